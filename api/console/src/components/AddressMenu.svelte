@@ -15,7 +15,7 @@
   const blocked = $derived(said !== null && ['blocked', 'soft-blocked', 'denied'].includes(said.decision));
 
   async function copy(): Promise<void> {
-    if (await copyText(address)) toasts.say(address, words.addressMenu.copied(address));
+    if (await copyText(address)) toasts.show(address, words.addressMenu.copied(address));
   }
 </script>
 

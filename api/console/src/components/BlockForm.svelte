@@ -18,7 +18,7 @@
 
   const MAX_NOTE = 256;
   const DEFAULT_SECONDS = 3600;
-  const text = words.lists.blockForm;
+  const texts = words.lists.blockForm;
 
   let address = $state('');
   let seconds = $state(DEFAULT_SECONDS);
@@ -37,7 +37,7 @@
   async function submit(): Promise<void> {
     const wanted = address.trim();
     if (!isAddress(wanted)) {
-      problem = { text: text.addressWrong, of: 'address', lockOut: false };
+      problem = { text: texts.addressWrong, of: 'address', lockOut: false };
       input?.focus();
       return;
     }
@@ -48,7 +48,7 @@
         { address: wanted, seconds, note: note.trim(), ...(confirmed ? { confirm: true } : {}) },
         key,
       );
-      toasts.say(wanted, words.lists.blocks.blockedToast(wanted), {
+      toasts.show(wanted, words.lists.blocks.blockedToast(wanted), {
         label: words.lists.blocks.undoBlock,
         run: () => onunblock(wanted),
       });
@@ -58,7 +58,7 @@
       if (!(cause instanceof Problem)) throw cause;
       const lockOut = cause.code === 'would_lock_out';
       problem = {
-        text: lockOut ? (serverWarning(cause) ?? text.lockOutWarning(wanted)) : cause.message,
+        text: lockOut ? (serverWarning(cause) ?? texts.lockOutWarning(wanted)) : cause.message,
         of: 'form',
         lockOut,
       };
@@ -70,15 +70,15 @@
 </script>
 
 <DialogForm
-  title={text.title}
-  submit={busy ? text.busy : problem?.lockOut ? text.lockOut : text.submit}
+  title={texts.title}
+  submit={busy ? texts.busy : problem?.lockOut ? texts.lockOut : texts.submit}
   {busy}
   problem={problem?.text}
   onsubmit={submit}
   {onclose}
 >
   <div>
-    <label for="block-address">{text.address}</label>
+    <label for="block-address">{texts.address}</label>
     <input
       id="block-address"
       class="field mono"
@@ -92,18 +92,18 @@
       bind:this={input}
       oninput={change}
     />
-    <p id="block-address-hint" class="dim small">{text.addressHint}</p>
+    <p id="block-address-hint" class="dim small">{texts.addressHint}</p>
   </div>
   <div>
-    <label for="block-duration">{text.duration}</label>
+    <label for="block-duration">{texts.duration}</label>
     <select id="block-duration" class="field" bind:value={seconds} onchange={change}>
-      {#each text.durations as choice (choice.seconds)}<option value={choice.seconds}>
+      {#each texts.durations as choice (choice.seconds)}<option value={choice.seconds}>
           {choice.text}
         </option>{/each}
     </select>
   </div>
   <div>
-    <label for="block-note">{text.note}</label>
+    <label for="block-note">{texts.note}</label>
     <input
       id="block-note"
       class="field"
@@ -113,6 +113,6 @@
       bind:value={note}
       oninput={change}
     />
-    <p id="block-note-hint" class="dim small">{text.noteHint}</p>
+    <p id="block-note-hint" class="dim small">{texts.noteHint}</p>
   </div>
 </DialogForm>

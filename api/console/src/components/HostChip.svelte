@@ -8,28 +8,28 @@
 
   const { host }: { host: Host } = $props();
 
-  const say = words.cluster;
+  const texts = words.cluster;
   const FIREWALLS: Record<FirewallMode, string> = {
-    enforcing: say.blocking,
-    'watch-only': say.watchOnly,
-    failing: say.failing,
-    unknown: say.unknownFirewall,
+    enforcing: texts.blocking,
+    'watch-only': texts.watchOnly,
+    failing: texts.failing,
+    unknown: texts.unknownFirewall,
   };
   /** A healthy host is a few entries behind at times. */
   const FAR_BEHIND = 100;
 
   const silent = $derived(!isHeard(host));
   const state = $derived.by(() => {
-    if (host.unknown_since !== null) return say.unknownSince(shortTime(host.unknown_since, clock.now));
+    if (host.unknown_since !== null) return texts.unknownSince(shortTime(host.unknown_since, clock.now));
     if (host.witness && !silent) return words.cluster.witness;
     return silent
-      ? say.noAnswer
-      : FIREWALLS[host.firewall.mode] + ((host.lag ?? 0) > FAR_BEHIND ? `, ${say.catchingUp}` : '');
+      ? texts.noAnswer
+      : FIREWALLS[host.firewall.mode] + ((host.lag ?? 0) > FAR_BEHIND ? `, ${texts.catchingUp}` : '');
   });
   const explanation = $derived.by(() => {
     if (host.unknown_since === null)
       return (!silent && words.original === '' && host.firewall.reason) || undefined;
-    return host.last_heard_ms === null ? say.neverHeard : say.lastHeard(fullTime(host.unknown_since));
+    return host.last_heard_ms === null ? texts.neverHeard : texts.lastHeard(fullTime(host.unknown_since));
   });
 </script>
 

@@ -43,17 +43,17 @@
       </Notice>{/if}
   {:else if hosts.cluster?.removed}
     <Notice tone="bad">
-      <strong>{words.cluster.removed}</strong> <span>{words.cluster.removedMore}</span>
+      <strong>{words.cluster.removed}</strong> <span>{words.cluster.removedHelp}</span>
     </Notice>
   {:else if hosts.cluster !== null && hosts.cluster.leader === null}
     <Notice tone="bad">
-      <strong>{words.cluster.noLeader}</strong> <span>{words.cluster.noLeaderMore}</span>
+      <strong>{words.cluster.noLeader}</strong> <span>{words.cluster.noLeaderHelp}</span>
     </Notice>
   {/if}
   {#if hosts.cluster !== null && hosts.cluster.diverged.length > 0}
     <Notice tone="bad">
       <strong>{words.cluster.diverged(list.format(hosts.cluster.diverged))}</strong>
-      <span>{words.cluster.divergedMore}</span>
+      <span>{words.cluster.divergedHelp}</span>
     </Notice>
   {/if}
   {#if sessions.me?.user === null && !sessions.me.has_administrator && may('user.edit') && ['/', '/users', '/account'].includes(route.path)}
@@ -86,7 +86,7 @@
         {#if hasTally && tally.Component !== null}<tally.Component
             hosts={notice.hosts.map(({ id }) => id)}
           />{/if}
-        <span>{words.cluster.silentMore}</span>
+        <span>{words.cluster.silentHelp}</span>
         {#if may('vps.read') && route.path !== '/servers'}
           {#each notice.hosts as { id, name } (id)}<a href="/servers?host={id}">
               {words.cluster.itsServers(name)}
@@ -101,7 +101,7 @@
               text={sentence(notice.reason)}
             />{/if}
         </span>
-        <span>{words.cluster.failingMore}</span>
+        <span>{words.cluster.failingHelp}</span>
       </Notice>
     {:else}
       <Notice tone="warn">
@@ -111,7 +111,7 @@
               text={sentence(notice.reason)}
             />{/if}
         </span>
-        <span>{words.cluster.watchingMore}</span>
+        <span>{words.cluster.watchingHelp}</span>
       </Notice>
     {/if}
   {/each}

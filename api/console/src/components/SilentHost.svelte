@@ -10,16 +10,16 @@
 
   const { host }: { host: string } = $props();
 
-  const say = words.live;
+  const texts = words.live;
 </script>
 
 <div aria-live="polite">
   {#if silence.since !== null}
     <Notice tone="bad">
-      <strong>{say.silentSince(host, timeOfDay(silence.since))}</strong>
-      <span>{say.silentMore}</span>
+      <strong>{texts.silentSince(host, timeOfDay(silence.since))}</strong>
+      <span>{texts.silentHelp}</span>
       {#each otherConsoles(hosts.cluster?.hosts ?? [], location.port) as { name, origin } (name)}
-        <a class="button small" href={origin + route.with({})}>{say.consoleOf(name)}</a>
+        <a class="button small" href={origin + route.with({})}>{texts.consoleOf(name)}</a>
       {/each}
     </Notice>
   {/if}

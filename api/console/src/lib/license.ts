@@ -23,18 +23,18 @@ export function licenseDay(text: string): string {
 export function licenseWarnings(licensing: Licensing | null): LicenseWarning[] {
   if (!licensing?.license) return [];
   const { license, hosts } = licensing;
-  const say = words.license;
+  const texts = words.license;
   const warnings: LicenseWarning[] = [];
   if (license.state !== 'valid') {
-    const what = (license.state === 'expiring' ? say.expires : say.expired)(licenseDay(license.expires_at));
-    const joining = license.state === 'expired' ? say.noJoin : say.joinUntil(licenseDay(license.grace_until));
-    warnings.push({ key: 'license expiry', what, why: `${joining} ${say.protects}` });
+    const what = (license.state === 'expiring' ? texts.expires : texts.expired)(licenseDay(license.expires_at));
+    const joining = license.state === 'expired' ? texts.noJoin : texts.joinUntil(licenseDay(license.grace_until));
+    warnings.push({ key: 'license expiry', what, why: `${joining} ${texts.protects}` });
   }
   if (hosts > license.host_limit) {
     warnings.push({
       key: 'license limit',
-      what: say.over(hosts, license.host_limit),
-      why: `${say.noJoin} ${say.protects}`,
+      what: texts.over(hosts, license.host_limit),
+      why: `${texts.noJoin} ${texts.protects}`,
     });
   }
   return warnings;

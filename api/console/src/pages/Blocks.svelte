@@ -177,7 +177,7 @@
 {:else}
   <div class="none">
     <h2>{words.lists.blocks.none}</h2>
-    <p class="dim">{words.lists.blocks.noneMore}</p>
+    <p class="dim">{words.lists.blocks.noneHelp}</p>
   </div>
 {/if}
 

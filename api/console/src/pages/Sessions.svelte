@@ -14,23 +14,23 @@
   import Message from '../components/Message.svelte';
   import When from '../components/When.svelte';
 
-  const say = words.sessions;
+  const texts = words.sessions;
   const EVERY_MS = 3000;
   const list = new Resource<components['schemas']['OpenSessionList']>(() => '/sessions', { every: EVERY_MS });
   $effect(() => list.follow());
 
   const open = $derived(list.value?.items ?? []);
   const refused = $derived(hosts.writesRefused);
-  const allRefused = $derived(refused ?? (open.every((session) => session.this) ? say.noOthers : null));
+  const allRefused = $derived(refused ?? (open.every((session) => session.this) ? texts.noOthers : null));
 
   async function end(path: string): Promise<void> {
     const done = await attempt(path, () => api.write<components['schemas']['SessionsEnded']>('DELETE', path));
-    if (done !== null) toasts.say(path, say.ended(done.ended));
+    if (done !== null) toasts.show(path, texts.ended(done.ended));
     await list.load();
   }
 </script>
 
-<Head title={words.titles.sessions} about={list.value === null ? '' : say.results(open.length)}>
+<Head title={words.titles.sessions} about={list.value === null ? '' : texts.results(open.length)}>
   <button
     type="button"
     class="button"
@@ -38,7 +38,7 @@
     title={allRefused}
     onclick={() => allRefused ?? end('/sessions')}
   >
-    {say.endOthers}
+    {texts.endOthers}
   </button>
 </Head>
 
@@ -52,8 +52,8 @@
 >
   <thead>
     <tr>
-      <th>{say.user}</th><th>{say.address}</th><th>{say.host}</th><th>{say.since}</th><th>
-        <span class="unseen">{say.actions}</span>
+      <th>{texts.user}</th><th>{texts.address}</th><th>{texts.host}</th><th>{texts.since}</th><th>
+        <span class="unseen">{texts.actions}</span>
       </th>
     </tr>
   </thead>
@@ -61,25 +61,25 @@
     {#each open as { id, name, address, host, since, this: isOwn } (id)}
       <tr>
         <th scope="row" class="first"><bdi>{visible(name)}</bdi></th>
-        <td data-label={say.address}><Address {address} /></td>
-        <td data-label={say.host}>
+        <td data-label={texts.address}><Address {address} /></td>
+        <td data-label={texts.host}>
           {#if may('host.read')}<a class="mono" href="/hosts/{host.id}">
               {visible(host.name)}
             </a>{:else}<span class="mono">{visible(host.name)}</span>{/if}
         </td>
-        <td data-label={say.since}><When at={since} /></td>
+        <td data-label={texts.since}><When at={since} /></td>
         <td class="act">
-          {#if isOwn}<span class="dim small">{say.own}</span>
+          {#if isOwn}<span class="dim small">{texts.own}</span>
           {:else}
             <button
               type="button"
               class="button small"
-              aria-label={say.endNamed(address, host.name)}
+              aria-label={texts.endNamed(address, host.name)}
               aria-disabled={refused !== null}
               title={refused}
               onclick={() => refused ?? end(`/sessions/${id}`)}
             >
-              {say.end}
+              {texts.end}
             </button>
           {/if}
         </td>
@@ -87,7 +87,7 @@
     {/each}
   </tbody>
 </table>
-{#if may('log.read')}<p><a href="/events?kind=access">{say.history}</a></p>{/if}
+{#if may('log.read')}<p><a href="/events?kind=access">{texts.history}</a></p>{/if}
 
 <style>
   p {

@@ -29,7 +29,7 @@ class Addresses {
 
   async unblock(address: string): Promise<boolean> {
     const done = await attempt(address, () => api.unblock(address));
-    if (done !== null) toasts.say(address, words.blocks.unblockedToast(address));
+    if (done !== null) toasts.show(address, words.blocks.unblockedToast(address));
     return done !== null;
   }
 
@@ -53,7 +53,7 @@ class Addresses {
       ? () => void put({ note: before.note, expires: before.expires })
       : () => void this.delist(list, network);
     const undo = { label: words.addressMenu.undo, run };
-    toasts.say(
+    toasts.show(
       network,
       list === 'allow' ? words.addressMenu.allowed(network) : words.addressMenu.denied(network),
       undo,
@@ -66,7 +66,7 @@ class Addresses {
     const done = await attempt(network, (confirm) =>
       api.write<Written>('DELETE', path + api.query({ confirm: confirm ? 'true' : null })),
     );
-    if (done !== null) toasts.say(network, words.addressMenu.delisted(network));
+    if (done !== null) toasts.show(network, words.addressMenu.delisted(network));
     return done !== null;
   }
 }

@@ -34,7 +34,7 @@ export async function enlist(
   );
   const run = undo === 'remove' ? () => void delist(list, done, 'nothing') : undo;
   const back = run === 'nothing' ? null : { label: words.addressMenu.undo, run };
-  if (done.length > 0) toasts.say(list, words.blocks.listed[list](nameOf(done)), back);
+  if (done.length > 0) toasts.show(list, words.blocks.listed[list](nameOf(done)), back);
   return done.length;
 }
 
@@ -54,7 +54,7 @@ export async function delist(
     undo === 'nothing'
       ? null
       : { label: words.addressMenu.undo, run: () => void enlist(list, done, 'nothing') };
-  if (done.length > 0) toasts.say(list, words.blocks.delisted[list](nameOf(done)), back);
+  if (done.length > 0) toasts.show(list, words.blocks.delisted[list](nameOf(done)), back);
   return done.length;
 }
 

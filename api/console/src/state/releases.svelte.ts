@@ -46,7 +46,7 @@ class Releases {
   async unblock(block: Block): Promise<number | null> {
     const index = await this.release(block.address);
     const { address } = block;
-    if (index !== null) toasts.say(address, words.blocks.unblockedToast(address), this.#undoOf(block));
+    if (index !== null) toasts.show(address, words.blocks.unblockedToast(address), this.#undoOf(block));
     return index;
   }
 
@@ -61,7 +61,7 @@ class Releases {
     } catch (problem) {
       this.forget(address);
       if (!(problem instanceof Problem)) throw problem;
-      if (problem.code === 'not_listed') toasts.say(address, words.blocks.goneBefore(address));
+      if (problem.code === 'not_listed') toasts.show(address, words.blocks.goneBefore(address));
       else toasts.complain(address, words.blocks.didNotWork(problem.message));
       return null;
     }
@@ -81,7 +81,7 @@ class Releases {
     if (done === null) return null;
     void hosts.load();
     const undo = { label: words.blocks.undoSeveral, run: () => void blockSeveral(wanted) };
-    toasts.say('blocks', words.blocks.unblockedSeveral(addresses.length - done.missing.length), undo);
+    toasts.show('blocks', words.blocks.unblockedSeveral(addresses.length - done.missing.length), undo);
     return index;
   }
 
@@ -94,7 +94,7 @@ class Releases {
     );
     if (done === null) return;
     this.forget(block.address);
-    toasts.say(block.address, words.blocks.undone(block.address, duration(ms)));
+    toasts.show(block.address, words.blocks.undone(block.address, duration(ms)));
   }
 
   #undoOf(block: Block): { label: string; run: () => void } | null {
@@ -137,5 +137,5 @@ async function blockSeveral(blocks: readonly Block[]): Promise<void> {
       items: batch.map((item) => ({ ...item, ...(confirm ? { confirm } : {}) })),
     }),
   );
-  if (done.length > 0) toasts.say('blocks', words.blocks.blockedAgain(done.length));
+  if (done.length > 0) toasts.show('blocks', words.blocks.blockedAgain(done.length));
 }

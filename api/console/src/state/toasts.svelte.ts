@@ -25,7 +25,7 @@ class Toasts {
     setInterval(() => this.#tick(), TICK_MS);
   }
 
-  say(about: string, text: string, action: Toast['action'] = null): void {
+  show(about: string, text: string, action: Toast['action'] = null): void {
     this.#add({ id: this.#next++, text, tone: 'plain', about, action, left: LIFE_MS });
   }
 

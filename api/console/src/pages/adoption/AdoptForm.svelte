@@ -16,7 +16,7 @@
   const { title, host, onclose }: { title: string; host: HostStorage['host']; onclose: () => void } =
     $props();
 
-  const say = words.adoption;
+  const texts = words.adoption;
   const sending = new Sending();
   const waiting = new AbortController();
   $effect(() => () => waiting.abort());
@@ -25,7 +25,7 @@
   async function adopt(): Promise<string> {
     const body = {
       host: host.id,
-      path: given(draft.path) ?? refuse('path', say.pathMissing),
+      path: given(draft.path) ?? refuse('path', texts.pathMissing),
       name: given(draft.name),
     };
     const { task, pool } = await api.write<PoolAdoption>('POST', '/storage/adoptions', body);
@@ -37,7 +37,7 @@
     const pool = await sending.run(adopt);
     if (pool === null) {
       const cause = causeOf(sending.problem);
-      if (cause?.code === 'pool_keeps_name') sending.refuse('name', say.keepsName(cause.name ?? ''));
+      if (cause?.code === 'pool_keeps_name') sending.refuse('name', texts.keepsName(cause.name ?? ''));
       return;
     }
     route.go(`/storage${api.query({ host: host.id, pool })}`);
@@ -48,19 +48,19 @@
 
 <DialogForm
   {title}
-  submit={sending.busy ? say.opening : say.adopt}
+  submit={sending.busy ? texts.opening : texts.adopt}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}
   {onclose}
 >
-  <p>{say.about}</p>
-  <Remark>{say.mustBeGone}</Remark>
+  <p>{texts.about}</p>
+  <Remark>{texts.mustBeGone}</Remark>
   <Field
     name="path"
     autocapitalize="off"
-    label={say.path}
-    hint={say.pathHint}
+    label={texts.path}
+    hint={texts.pathHint}
     {sending}
     bind:value={draft.path}
   />
@@ -69,7 +69,7 @@
     autocapitalize="off"
     placeholder="adopted"
     label={words.compute.name}
-    hint={say.nameHint}
+    hint={texts.nameHint}
     {sending}
     bind:value={draft.name}
   />

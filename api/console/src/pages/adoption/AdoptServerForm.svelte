@@ -19,8 +19,8 @@
   const { server: held, path, host, onclose }: { server: PoolServer; path: string; host: string; onclose: () => void } =
     $props();
 
-  const say = words.adoption;
-  const shared = words.compute;
+  const texts = words.adoption;
+  const computeTexts = words.compute;
   const sending = new Sending();
   const networks = new Polled<Network[]>(() => '/networks', { fetch: getAll });
   $effect(() => networks.follow());
@@ -57,9 +57,9 @@
     done(
       name,
       [
-        say.adopted(name),
-        snapshots > 0 && say.snapshots(snapshots),
-        dataset !== null && say.backups(backups, dataset),
+        texts.adopted(name),
+        snapshots > 0 && texts.snapshots(snapshots),
+        dataset !== null && texts.backups(backups, dataset),
       ]
         .filter(Boolean)
         .join(' '),
@@ -69,41 +69,41 @@
 </script>
 
 <DialogForm
-  title={shared.named(say.adopt, held.name)}
-  submit={say.adopt}
+  title={computeTexts.named(texts.adopt, held.name)}
+  submit={texts.adopt}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}
   {onclose}
 >
-  {#if !held.described}<Remark>{say.asks}</Remark>{/if}
-  {#if held.has_old_volume}<p>{say.oldVolume}</p>{/if}
-  {#if !isServer && held.new_copies > 0}<p>{say.onlySnapshots(held.new_copies)}</p>{/if}
+  {#if !held.described}<Remark>{texts.asks}</Remark>{/if}
+  {#if held.has_old_volume}<p>{texts.oldVolume}</p>{/if}
+  {#if !isServer && held.new_copies > 0}<p>{texts.onlySnapshots(held.new_copies)}</p>{/if}
   {#if isServer || !held.described}<Field
       name="name"
       autocapitalize="off"
-      label={shared.name}
-      hint={shared.nameHint}
+      label={computeTexts.name}
+      hint={computeTexts.nameHint}
       {sending}
       bind:value={draft.name}
     />{/if}
   {#if !held.described}<Field
       name="memory"
-      label={shared.memory}
-      hint={shared.sizeHint}
+      label={computeTexts.memory}
+      hint={computeTexts.sizeHint}
       {sending}
       bind:value={draft.memory}
     />{/if}
   {#if isServer}
-    <Select label={shared.network} bind:value={draft.network}>
+    <Select label={computeTexts.network} bind:value={draft.network}>
       {#if held.networks.length > 0}<option value="">
-          {say.ownNetwork(held.networks.map(({ name }) => name).join(', '))}
+          {texts.ownNetwork(held.networks.map(({ name }) => name).join(', '))}
         </option>{/if}
       {#each networks.value ?? [] as { name, range } (name)}<option value={name}>
           {name} - {range}
         </option>{/each}
-      <option value={null}>{say.noNetwork}</option>
+      <option value={null}>{texts.noNetwork}</option>
     </Select>
-    <Check label={say.start} bind:checked={draft.start} />
+    <Check label={texts.start} bind:checked={draft.start} />
   {/if}
 </DialogForm>

@@ -17,13 +17,13 @@
 
   /** The host reads the whole pool for each answer. */
   const IDLE_MS = 60_000;
-  const say = words.adoption;
-  const shared = words.compute;
+  const texts = words.adoption;
+  const computeTexts = words.compute;
   const path = $derived(`/storage/pools/${encodeURIComponent(pool)}/holdings`);
   const poolServers = new Polled<Page<PoolServer>>(() => path + api.query({ host: host.id }), { idleMs: IDLE_MS });
   $effect(() => poolServers.follow());
 
-  const title = $derived(say.contentsOf(pool, host.name));
+  const title = $derived(texts.contentsOf(pool, host.name));
   const networkForm = new Later(() => import('../storage/NetworkForm.svelte'));
   let adopting = $state.raw<PoolServer | null>(null);
   let network = $state.raw<PoolServer['networks'][number] | null>(null);
@@ -35,12 +35,12 @@
 <Section {title}>
   <Loading of={poolServers} />
   {#if poolServers.value?.total === 0}
-    <Nothing text={say.empty} />
+    <Nothing text={texts.empty} />
   {:else if poolServers.value !== null}
     <table class="rows" aria-label={title}>
       <thead>
         <tr>
-          <th>{shared.server}</th><th>{shared.state}</th><th>{say.networks}</th><th>{say.copies}</th><th>
+          <th>{computeTexts.server}</th><th>{computeTexts.state}</th><th>{texts.networks}</th><th>{texts.copies}</th><th>
             <span class="unseen">{words.blocks.actions}</span>
           </th>
         </tr>
@@ -54,31 +54,31 @@
                   <bdi>{server.name}</bdi>
                 </strong>{/if}
               <div class="dim small">
-                {shared.engines[server.engine === 'qemu' ? 'qemu' : 'lxc']}, {server.described
+                {computeTexts.engines[server.engine === 'qemu' ? 'qemu' : 'lxc']}, {server.described
                   ? size(server.memory_bytes)
-                  : say.undescribed}
+                  : texts.undescribed}
               </div>
             </th>
-            <td class="wide">{say.states[server.known ? 'known' : isNew ? 'new' : 'copies']}</td>
+            <td class="wide">{texts.states[server.known ? 'known' : isNew ? 'new' : 'copies']}</td>
             <td class="wide">
               {#each server.networks as own, place (place)}
                 <div>
                   {own.name} <span class="dim tabular">{own.range}</span>
-                  {#if isNew && !own.exists}<span class="small warn">{say.missing}</span>
-                    <Act kind="small" onclick={() => (network = own)}>{say.addNetwork(own.name)}</Act>{/if}
+                  {#if isNew && !own.exists}<span class="small warn">{texts.missing}</span>
+                    <Act kind="small" onclick={() => (network = own)}>{texts.addNetwork(own.name)}</Act>{/if}
                 </div>
               {/each}
             </td>
-            <td class="wide" class:dim={server.new_copies === 0} data-label={say.copies}>
-              {say.newSnapshots(server.new_copies)}
+            <td class="wide" class:dim={server.new_copies === 0} data-label={texts.copies}>
+              {texts.newSnapshots(server.new_copies)}
             </td>
             <td class="act wide">
               {#if isNew || server.has_old_volume || server.new_copies > 0}<Act
                   kind="small"
-                  label={shared.named(say.adopt, server.name)}
+                  label={computeTexts.named(texts.adopt, server.name)}
                   onclick={() => (adopting = server)}
                 >
-                  {say.adopt}
+                  {texts.adopt}
                 </Act>{/if}
             </td>
           </tr>

@@ -9,7 +9,7 @@
   const { affected }: { affected: Affected[] } = $props();
 
   const FIRST = 5;
-  const say = words.alerts;
+  const texts = words.alerts;
   let isOpen = $state(false);
   const isFated = $derived(hasFates({ affected }));
   const hasPoints = $derived(isFated && affected.some((one) => one.point_age_seconds !== null));
@@ -19,12 +19,12 @@
 
 {#if shown.length > 0}
   <div class:scrolls={isOpen}>
-    <table aria-label={say.affected}>
+    <table aria-label={texts.affected}>
       <thead>
         <tr>
-          <th>{say.columns.server}</th><th>{say.columns.customer}</th>
-          {#if isFated}<th>{say.columns.fate}</th>{/if}
-          {#if hasPoints}<th>{say.columns.point}</th>{/if}
+          <th>{texts.columns.server}</th><th>{texts.columns.customer}</th>
+          {#if isFated}<th>{texts.columns.fate}</th>{/if}
+          {#if hasPoints}<th>{texts.columns.point}</th>{/if}
         </tr>
       </thead>
       <tbody>
@@ -35,8 +35,8 @@
             {#if isFated}<td data-fate={one.fate}>{fateOf(one)}</td>{/if}
             {#if hasPoints}
               <td class="dim tabular side">
-                {#if one.point_age_seconds !== null}<span class="label">{say.columns.point}</span>
-                  <span class="nowrap">{say.old(duration(one.point_age_seconds * 1000))}</span>{/if}
+                {#if one.point_age_seconds !== null}<span class="label">{texts.columns.point}</span>
+                  <span class="nowrap">{texts.old(duration(one.point_age_seconds * 1000))}</span>{/if}
               </td>
             {/if}
           </tr>
@@ -47,7 +47,7 @@
 {/if}
 {#if affected.length > first}
   <button type="button" class="link" aria-expanded={isOpen} onclick={() => (isOpen = !isOpen)}>
-    {isOpen ? say.fold : say.unfold(affected.length)}
+    {isOpen ? texts.fold : texts.unfold(affected.length)}
   </button>
 {/if}
 

@@ -12,7 +12,7 @@
   import Rows from './Rows.svelte';
 
   const SHOWN = 50;
-  const say = words.alerts;
+  const texts = words.alerts;
   const open = openAlerts();
   $effect(() => open.follow());
 
@@ -20,11 +20,11 @@
   const found = $derived(matching(open.value ?? [], query));
 </script>
 
-<Head title={words.titles.alerts} about={open.value === null ? '' : say.open(found.length)} />
-<search class="filters"><Search hint={say.searchHint} /><Reset /></search>
+<Head title={words.titles.alerts} about={open.value === null ? '' : texts.open(found.length)} />
+<search class="filters"><Search hint={texts.searchHint} /><Reset /></search>
 <Loading of={open} />
 {#if open.value !== null && found.length === 0}<p class="intro">
-    {query === '' ? say.noneMore : words.blocks.nothing}
+    {query === '' ? texts.noneHelp : words.blocks.nothing}
   </p>{/if}
 <Rows alerts={found} most={SHOWN} />
 <Ended {query} />

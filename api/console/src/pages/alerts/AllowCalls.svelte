@@ -14,7 +14,7 @@
   /** `what`: their headline. */
   const { alerts, what }: { alerts: readonly Alert[]; what: string } = $props();
 
-  const say = words.alerts.allowCalls;
+  const texts = words.alerts.allowCalls;
   // The host names this command for as long as calls are stopped.
   const stopped = $derived(alerts.filter(({ remedy }) => remedy.includes('palisade calls allow')));
 
@@ -22,7 +22,7 @@
     const servers = stopped.map(({ subject }) => subject);
     const about = what;
     const items = servers.map(({ name }) => visible(name));
-    if (!(await questions.ask({ title: say.title, text: say.text, items, yes: say.allow }))) return;
+    if (!(await questions.ask({ title: texts.title, text: texts.text, items, yes: texts.allow }))) return;
     for (const { id } of servers)
       await attempt(about, () => api.write('POST', `/vps/${encodeURIComponent(id)}/allow-calls`));
     await refresh();
@@ -30,5 +30,5 @@
 </script>
 
 {#if stopped.length > 0 && may('vps.edit') && route.at === null}
-  <Act kind="small" onclick={allow}>{say.allow}</Act>
+  <Act kind="small" onclick={allow}>{texts.allow}</Act>
 {/if}

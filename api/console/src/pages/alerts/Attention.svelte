@@ -13,7 +13,7 @@
     cards,
   }: { open: Polled<Alert[]>; hasAnswers: boolean; cards: Snippet<[isHostLost: boolean]> } = $props();
 
-  const say = words.alerts;
+  const texts = words.alerts;
   const all = $derived(open.value ?? []);
   const { lost, rest } = $derived(forOverview(all, hasAnswers));
   const isFine = $derived(open.value !== null && open.problem === null && rest.length === 0);
@@ -27,12 +27,12 @@
     {#if isFine}<svg viewBox="0 0 16 16" width="16" height="16" aria-hidden="true">
         <path d="M2.5 8.5l3.5 3.5l7.5-8" />
       </svg>{/if}
-    <h2 id="needs">{!isFine ? say.title : all.length === 0 ? say.none : say.noOther}</h2>
-    <a class="small" href="/alerts">{say.all(all.length)}</a>
+    <h2 id="needs">{!isFine ? texts.title : all.length === 0 ? texts.none : texts.noOther}</h2>
+    <a class="small" href="/alerts">{texts.all(all.length)}</a>
   </div>
   {#if open.problem !== null}
     <p class="failed" role="alert">
-      {say.failed}
+      {texts.failed}
       <button type="button" class="button small" onclick={() => open.load()}>{words.blocks.retry}</button>
     </p>
   {/if}

@@ -14,7 +14,7 @@
   /** `what`: their headline. */
   const { alerts, what }: { alerts: readonly Alert[]; what: string } = $props();
 
-  const say = words.alerts;
+  const texts = words.alerts;
   const able = $derived(alerts.filter(({ dismissible }) => dismissible));
 
   async function dismiss(): Promise<void> {
@@ -23,10 +23,10 @@
     const about = what;
     const items = [...new Set(asked.map(({ subject }) => visible(subject.name)))];
     const question = {
-      title: say.dismissTitle(asked.length),
-      text: say.dismissMore,
+      title: texts.dismissTitle(asked.length),
+      text: texts.dismissHelp,
       items,
-      yes: say.dismiss,
+      yes: texts.dismiss,
     };
     if (!(await questions.ask(question))) return;
     for (const { id } of asked) {
@@ -38,5 +38,5 @@
 </script>
 
 {#if able.length > 0 && may('host.operate') && route.at === null}
-  <Act kind="small" label="{say.dismiss}: {what}" onclick={dismiss}>{say.dismiss}</Act>
+  <Act kind="small" label="{texts.dismiss}: {what}" onclick={dismiss}>{texts.dismiss}</Act>
 {/if}

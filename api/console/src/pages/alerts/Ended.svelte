@@ -20,7 +20,7 @@
   const { query }: { query: string } = $props();
 
   const PER = 10;
-  const say = words.alerts;
+  const texts = words.alerts;
   const all = new Polled<Alert[]>(() => '/alerts', {
     idleMs: 30_000,
     fetch: (path, signal) =>
@@ -35,11 +35,11 @@
   );
 </script>
 
-<Section title={say.ended}>
+<Section title={texts.ended}>
   <Loading of={all} />
   {#if ended.length > 0}
-    <table class="rows" aria-label={say.ended}>
-      <thead><tr><th>{say.alert}</th><th>{say.began}</th><th>{say.end}</th><th>{say.lasted}</th></tr></thead>
+    <table class="rows" aria-label={texts.ended}>
+      <thead><tr><th>{texts.alert}</th><th>{texts.began}</th><th>{texts.end}</th><th>{texts.lasted}</th></tr></thead>
       <tbody>
         {#each ended.slice((pageIn('ended') - 1) * PER, pageIn('ended') * PER) as { alert, end } (`${alert.id} ${end}`)}
           {@const { what } = told([alert])}
@@ -52,11 +52,11 @@
                 </p>{/if}
               {#if alert.subject.type !== 'server'}<Affected affected={affectedBy([alert])} />{/if}
             </th>
-            <td class="tabular nowrap" data-label={say.began}>
+            <td class="tabular nowrap" data-label={texts.began}>
               {alert.since === null ? '' : shortTime(alert.since, clock.now)}
             </td>
-            <td class="tabular nowrap" data-label={say.end}>{shortTime(end, clock.now)}</td>
-            <td class="tabular nowrap" data-label={say.lasted}>
+            <td class="tabular nowrap" data-label={texts.end}>{shortTime(end, clock.now)}</td>
+            <td class="tabular nowrap" data-label={texts.lasted}>
               {alert.since === null ? '' : duration(instant(end) - instant(alert.since))}
             </td>
           </tr>
@@ -65,7 +65,7 @@
     </table>
     <Turn name="ended" total={ended.length} per={PER} />
   {:else if all.value !== null}
-    <p class="dim">{query === '' ? say.noneEnded : words.blocks.nothing}</p>
+    <p class="dim">{query === '' ? texts.noneEnded : words.blocks.nothing}</p>
   {/if}
 </Section>
 

@@ -28,7 +28,7 @@
 
   const { alerts, most = 4, isBrief = false }: Props = $props();
 
-  const say = words.alerts;
+  const texts = words.alerts;
   const rows = $derived(rowsOf(alerts));
   let isAsked = $state(false);
   const hasDetails = $derived(isAsked || (!isBrief && words.original === ''));
@@ -60,7 +60,7 @@
           {#if alert.partition !== null && alert.partition !== 'system' && ['/', '/alerts'].includes(route.path) && (hasDetails || alerts.length === 1)}<a
               href="/servers?customer={encodeURIComponent(alert.partition)}"
             >
-              {say.customer(escapeInvisible(alert.affected[0]?.partition_display_name ?? alert.partition))}
+              {texts.customer(escapeInvisible(alert.affected[0]?.partition_display_name ?? alert.partition))}
             </a>{/if}
           {#if isFated && affected.some(({ fate }) => fate !== 'moved')}{advice}{/if}
           {#if detail !== null && hasDetails}<bdi lang="en">
@@ -70,7 +70,7 @@
               class="nowrap"
               datetime={alert.since}
             >
-              ({say.since(shortTime(alert.since, clock.now))})
+              ({texts.since(shortTime(alert.since, clock.now))})
             </time>{/if}
         </p>
       {/each}
@@ -103,19 +103,19 @@
   </Item>
 {/snippet}
 
-{#if rows.length > 0}<ul aria-label={say.list}>
+{#if rows.length > 0}<ul aria-label={texts.list}>
     {#each rows.slice(0, shown) as row (row.key)}{@render item(row)}{/each}
   </ul>{/if}
 {#if rows.length > shown}
   <details>
-    <summary>{say.more(rows.length - shown)}</summary>
+    <summary>{texts.more(rows.length - shown)}</summary>
     <ul>
       {#each rows.slice(shown) as row (row.key)}{@render item(row)}{/each}
     </ul>
   </details>
 {/if}
 {#if !hasDetails && alerts.some((alert) => detailOf(alert) !== null)}
-  <button type="button" class="link small" onclick={() => (isAsked = true)}>{say.details}</button>
+  <button type="button" class="link small" onclick={() => (isAsked = true)}>{texts.details}</button>
 {/if}
 
 <style>

@@ -15,7 +15,7 @@
   /** `what`: their headline. */
   const { alerts, what }: { alerts: readonly Alert[]; what: string } = $props();
 
-  const say = words.alerts;
+  const texts = words.alerts;
   const id = $props.id();
   const until = $derived(alerts[0]?.silenced_until ?? null);
 
@@ -34,20 +34,20 @@
   }
 </script>
 
-{#if until !== null}<span class="dim small nowrap">{say.silenced(shortTime(until, clock.now))}</span>{/if}
+{#if until !== null}<span class="dim small nowrap">{texts.silenced(shortTime(until, clock.now))}</span>{/if}
 {#if alerts.length > 0 && may('host.operate') && route.at === null}
-  <button type="button" class="button small plain" popovertarget={id} aria-label={say.silenceNamed(what)}>
-    {say.silence}
+  <button type="button" class="button small plain" popovertarget={id} aria-label={texts.silenceNamed(what)}>
+    {texts.silence}
   </button>
-  <Menu {id} label={say.silence}>
-    <p class="dim small">{say.silenceMore}</p>
-    {#each Object.entries(say.spans) as [seconds, text] (seconds)}<Act
+  <Menu {id} label={texts.silence}>
+    <p class="dim small">{texts.silenceHelp}</p>
+    {#each Object.entries(texts.spans) as [seconds, text] (seconds)}<Act
         kind="item"
         onclick={() => silence(Number(seconds))}
       >
         {text}
       </Act>{/each}
-    {#if until !== null}<Act kind="item" onclick={() => silence(null)}>{say.endSilence}</Act>{/if}
+    {#if until !== null}<Act kind="item" onclick={() => silence(null)}>{texts.endSilence}</Act>{/if}
   </Menu>
 {/if}
 

@@ -14,7 +14,7 @@
   /** `what`: their headline. */
   const { alerts, what }: { alerts: readonly Alert[]; what: string } = $props();
 
-  const say = words.alerts.fraud;
+  const texts = words.alerts.fraud;
   // The host names this command for as long as the server may call abroad.
   const open = $derived(
     alerts.filter(({ kind, remedy }) => kind === 'toll-fraud' && remedy.includes('--trunks home')),
@@ -24,7 +24,7 @@
     const servers = open.map(({ subject }) => subject);
     const about = what;
     const items = servers.map(({ name }) => visible(name));
-    if (!(await questions.ask({ title: say.title, text: say.text, items, yes: say.stop }))) return;
+    if (!(await questions.ask({ title: texts.title, text: texts.text, items, yes: texts.stop }))) return;
     for (const { id } of servers)
       await attempt(about, () => api.write('PATCH', `/vps/${encodeURIComponent(id)}`, { trunks: 'home' }));
     await refresh();
@@ -32,5 +32,5 @@
 </script>
 
 {#if open.length > 0 && may('vps.edit') && route.at === null}
-  <Act kind="small" onclick={stop}>{say.stop}</Act>
+  <Act kind="small" onclick={stop}>{texts.stop}</Act>
 {/if}

@@ -40,10 +40,10 @@ export function affectedBy(alerts: readonly Alert[]): Affected[] {
 
 /** `1 server is back, 2 wait for you, 26 have no copy.` Empty without fates. */
 export function tally(affected: readonly Affected[]): string {
-  const say = words.alerts;
+  const texts = words.alerts;
   const parts = TOLD.map((fate) => ({ fate, n: affected.filter((one) => one.fate === fate).length }))
     .filter(({ n }) => n > 0)
-    .map(({ fate, n }, place) => `${say.counted(n, place === 0)} ${say.tally[fate][n === 1 ? 0 : 1]}`);
+    .map(({ fate, n }, place) => `${texts.counted(n, place === 0)} ${texts.tally[fate][n === 1 ? 0 : 1]}`);
   return parts.length === 0 ? '' : `${parts.join(', ')}.`;
 }
 

@@ -8,19 +8,19 @@
 
   const { name, moved, onclose }: { name: string; moved: MovedIn; onclose: () => void } = $props();
 
-  const say = words.archives;
+  const texts = words.archives;
 </script>
 
-<Dialog title={say.arrived(name)} {onclose}>
-  {#if moved.test_boot !== null}<p>{say.staysStopped}</p>{/if}
+<Dialog title={texts.arrived(name)} {onclose}>
+  {#if moved.test_boot !== null}<p>{texts.staysStopped}</p>{/if}
   {#each moved.notes as note, place (place)}<Remark>{visible(note)}</Remark>{/each}
   {#if moved.changes.length > 0}
-    <p>{say.changed}</p>
+    <p>{texts.changed}</p>
     <ul class="small">
       {#each moved.changes as change, place (place)}<li>{visible(change)}</li>{/each}
     </ul>
   {/if}
-  <button type="button" class="button" onclick={onclose}>{say.close}</button>
+  <button type="button" class="button" onclick={onclose}>{texts.close}</button>
 </Dialog>
 
 <style>

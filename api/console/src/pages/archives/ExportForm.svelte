@@ -15,7 +15,7 @@
     onclose,
   }: { server: Point['vps']; point?: Point | null; onclose: () => void } = $props();
 
-  const say = words.archives;
+  const texts = words.archives;
 
   /** An export is too large to hold in the page, and too costly to start twice. The host names the file. */
   function download(): void {
@@ -23,20 +23,20 @@
       api.download(point === null ? `/vps/${server.id}/export` : `/points/${point.id}/export`, { at: null }),
       '',
     );
-    toasts.say(server.name, say.downloads(server.name));
+    toasts.show(server.name, texts.downloads(server.name));
     onclose();
   }
 </script>
 
 <DialogForm
   title={words.compute.named(words.compute.export, server.name)}
-  submit={say.download}
+  submit={texts.download}
   onsubmit={download}
   {onclose}
 >
   <p>
-    {point === null ? say.exportsNow(server.name) : say.exportsPoint(server.name, fullTime(point.taken_at))}
-    {say.exportMore}
+    {point === null ? texts.exportsNow(server.name) : texts.exportsPoint(server.name, fullTime(point.taken_at))}
+    {texts.exportHelp}
   </p>
-  <Remark>{say.notEncrypted}</Remark>
+  <Remark>{texts.notEncrypted}</Remark>
 </DialogForm>

@@ -21,8 +21,8 @@
   const { onclose }: { onclose: () => void } = $props();
 
   const id = $props.id();
-  const say = words.archives;
-  const shared = words.compute;
+  const texts = words.archives;
+  const computeTexts = words.compute;
   const sending = new Sending();
   const request = new AbortController();
   $effect(() => () => request.abort());
@@ -51,8 +51,8 @@
   let moved = $state.raw<MovedIn | null>(null);
 
   async function update(): Promise<void> {
-    const path = `/vps/${encodeURIComponent(given(draft.name) ?? refuse('name', say.updateHint))}`;
-    const chosen = file ?? refuse('file', say.noFile);
+    const path = `/vps/${encodeURIComponent(given(draft.name) ?? refuse('name', texts.updateHint))}`;
+    const chosen = file ?? refuse('file', texts.noFile);
     const answer = await api.upload<MovedIn>('PUT', `${path}/import`, {}, chosen, request.signal);
     if (draft.start) await api.write('POST', `${path}/start`);
     moved = answer;
@@ -70,7 +70,7 @@
       ...(draft.withTrunks && { with_trunks: 'true' }),
       ...(draft.keepSettings && { keep_settings: 'true' }),
     };
-    const chosen = file ?? refuse('file', say.noFile);
+    const chosen = file ?? refuse('file', texts.noFile);
     const started = await api.upload<Started>('POST', '/vps-imports', params, chosen, request.signal);
     began(given(draft.name) ?? chosen.name, 'import', started);
     moved = started.moved_in ?? null;
@@ -84,15 +84,15 @@
 
 {#if moved !== null}<Changes name={draft.name.trim()} {moved} {onclose} />{:else}
   <DialogForm
-    title={say.importServer}
-    submit={sending.busy ? say.uploading : say.import}
+    title={texts.importServer}
+    submit={sending.busy ? texts.uploading : texts.import}
     busy={sending.busy}
     problem={sending.message}
     onsubmit={send}
     {onclose}
   >
     <div>
-      <label for={id}>{say.file}</label>
+      <label for={id}>{texts.file}</label>
       <input
         {id}
         type="file"
@@ -101,49 +101,49 @@
         aria-describedby="{id}-hint"
         bind:files
       />
-      <p id="{id}-hint" class="dim small">{say.fileHint}</p>
+      <p id="{id}-hint" class="dim small">{texts.fileHint}</p>
     </div>
     <Field
       name="name"
       autocapitalize="off"
-      label={shared.name}
-      hint={draft.isUpdate ? say.updateHint : say.nameHint}
+      label={computeTexts.name}
+      hint={draft.isUpdate ? texts.updateHint : texts.nameHint}
       {sending}
       bind:value={draft.name}
     />
-    {#if may('vps.enter')}<Check label={say.update} bind:checked={draft.isUpdate} />{/if}
+    {#if may('vps.enter')}<Check label={texts.update} bind:checked={draft.isUpdate} />{/if}
     {#if !draft.isUpdate}
       {#if customers.length > 1}
-        <Select label={shared.customer} bind:value={draft.partition}>
+        <Select label={computeTexts.customer} bind:value={draft.partition}>
           {#each customers as name (name)}<option>{name}</option>{/each}
         </Select>
       {/if}
-      <Select label={shared.network} bind:value={draft.network}>
-        <option value="">{say.ownNetwork}</option>
+      <Select label={computeTexts.network} bind:value={draft.network}>
+        <option value="">{texts.ownNetwork}</option>
         {#each networks.value ?? [] as { name, range } (name)}<option value={name}>
             {name} - {range}
           </option>{/each}
-        <option value={null}>{say.noNetwork}</option>
+        <option value={null}>{texts.noNetwork}</option>
       </Select>
       {#if draft.network !== null && networks.value?.length}<Field
           name="address"
-          label={shared.address}
-          hint={say.addressHint}
+          label={computeTexts.address}
+          hint={texts.addressHint}
           {sending}
           bind:value={draft.address}
         />{/if}
       {#if places.size > 1}
-        <Select label={say.place} bind:value={draft.place}>
-          <option value="">{say.anyPlace}</option>
+        <Select label={texts.place} bind:value={draft.place}>
+          <option value="">{texts.anyPlace}</option>
           {#each places.keys() as place (place)}<option>{place}</option>{/each}
         </Select>
       {/if}
-      {#if draft.network !== null}<Check label={shared.withTrunks} bind:checked={draft.withTrunks} />{/if}
-      {#if isProvider()}<Check label={shared.keepSettings} bind:checked={draft.keepSettings} />{/if}
+      {#if draft.network !== null}<Check label={computeTexts.withTrunks} bind:checked={draft.withTrunks} />{/if}
+      {#if isProvider()}<Check label={computeTexts.keepSettings} bind:checked={draft.keepSettings} />{/if}
     {/if}
-    <Check label={say.start} bind:checked={draft.start} />
+    <Check label={texts.start} bind:checked={draft.start} />
     <p role="status" class:unseen={!sending.busy}>
-      {sending.busy && file !== undefined ? say.keepOpen(size(file.size)) : ''}
+      {sending.busy && file !== undefined ? texts.keepOpen(size(file.size)) : ''}
     </p>
   </DialogForm>
 {/if}

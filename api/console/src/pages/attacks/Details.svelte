@@ -8,12 +8,12 @@
 
   const { attack }: { attack: Attack } = $props();
 
-  const say = words.attackLog;
+  const texts = words.attackLog;
   /** What applied at the host when it saw the attack. */
   const then = $derived([
-    [say.geo, attack.geo_protection === null ? null : attack.geo_protection ? say.geoOn : say.geoOff],
-    [say.version, attack.host_version],
-    [say.kernel, attack.host_kernel],
+    [texts.geo, attack.geo_protection === null ? null : attack.geo_protection ? texts.geoOn : texts.geoOff],
+    [texts.version, attack.host_version],
+    [texts.kernel, attack.host_kernel],
   ] as const);
   const find = (field: string, value: string) => `/attacks?q=${encodeURIComponent(term(field, value))}`;
   /** Guessing for which the sensor asked no block. It names several accounts. */
@@ -25,20 +25,20 @@
 
 <dl>
   <div>
-    <dt>{say.seenBy}</dt>
+    <dt>{texts.seenBy}</dt>
     <dd>
-      {#if attack.host.name === ''}{say.removedHost(attack.host.id)}
+      {#if attack.host.name === ''}{texts.removedHost(attack.host.id)}
       {:else}<a class="mono" href={find('host', attack.host.name)}>{attack.host.name}</a>{/if}
     </dd>
   </div>
   {#each then as [name, value] (name)}
     <div>
-      <dt title={say.thenTitle}>{name}</dt>
-      <dd class:dim={value === null}>{visible(value ?? say.unknown)}</dd>
+      <dt title={texts.thenTitle}>{name}</dt>
+      <dd class:dim={value === null}>{visible(value ?? texts.unknown)}</dd>
     </div>
   {/each}
   <div>
-    <dt>{say.rule}</dt>
+    <dt>{texts.rule}</dt>
     <dd>
       <a href={find('rule', attack.rule)}>{words.rules[attack.rule]}</a>
       <span class="dim small more" title={words.evidenceTitle[attack.evidence]}>
@@ -47,38 +47,38 @@
     </dd>
   </div>
   <div>
-    <dt title={say.doneTitle}>{say.done}</dt>
+    <dt title={texts.doneTitle}>{texts.done}</dt>
     <dd>
-      {say.sanctions[attack.sanction]}
+      {texts.sanctions[attack.sanction]}
       {#if isSpared}<span class="dim small more">
-          {attack.evidence === 'unproven' ? say.sparedForged : say.spared}
+          {attack.evidence === 'unproven' ? texts.sparedForged : texts.spared}
         </span>{/if}
-      <a class="small more" href="/ip/{attack.source}">{say.verdict}</a>
+      <a class="small more" href="/ip/{attack.source}">{texts.verdict}</a>
     </dd>
   </div>
   <div>
-    <dt title={say.countedTitle}>{say.counted}</dt>
-    <dd>{say.times(attack.count)}</dd>
+    <dt title={texts.countedTitle}>{texts.counted}</dt>
+    <dd>{texts.times(attack.count)}</dd>
   </div>
   {#if attack.account !== ''}
     <div>
-      <dt>{say.account}</dt>
+      <dt>{texts.account}</dt>
       <dd><a class="mono" href={find('account', attack.account)}><bdi>{visible(attack.account)}</bdi></a></dd>
     </div>
   {/if}
   <div>
-    <dt>{say.ports}</dt>
-    <dd>{say.portsFromTo(attack.source_port, attack.victim_port)}</dd>
+    <dt>{texts.ports}</dt>
+    <dd>{texts.portsFromTo(attack.source_port, attack.victim_port)}</dd>
   </div>
   {#if may('log.read')}
     <div>
       <dt>{words.titles.events}</dt>
-      <dd><a href="/events?since={attack.log_index}&until={attack.log_index}">{say.event}</a></dd>
+      <dd><a href="/events?since={attack.log_index}&until={attack.log_index}">{texts.event}</a></dd>
     </div>
   {/if}
   {#if attack.line !== ''}
     <div class="line">
-      <dt>{say.line}</dt>
+      <dt>{texts.line}</dt>
       <dd class="mono"><bdi>{visible(attack.line)}</bdi></dd>
     </div>
   {/if}

@@ -15,10 +15,10 @@
   import Retention from './Retention.svelte';
   import { FILTERS, Records } from './records.svelte';
 
-  const say = words.audit;
+  const texts = words.audit;
   const RESULTS = [
-    { value: '', text: say.allResults },
-    ...Object.entries(say.results).map(([value, text]) => ({ value, text })),
+    { value: '', text: texts.allResults },
+    ...Object.entries(texts.results).map(([value, text]) => ({ value, text })),
   ];
   const records = new Records();
   let exporting = $state(false);
@@ -28,23 +28,23 @@
   const found = $derived(records.value);
 </script>
 
-<Head title={words.titles.audit} about={say.about}>
-  <button type="button" class="button" onclick={() => records.load()}>{say.refresh}</button>
+<Head title={words.titles.audit} about={texts.about}>
+  <button type="button" class="button" onclick={() => records.load()}>{texts.refresh}</button>
   {#if may('audit.export')}<button type="button" class="button" onclick={() => (exporting = true)}>
-      {say.export}
+      {texts.export}
     </button>{/if}
 </Head>
 
 <search class="filters">
-  <Search hint={say.searchHint} />
-  <Search name="user" label={say.userHint} hint={say.userHint} />
-  <Choice name="result" label={say.result} choices={RESULTS} />
+  <Search hint={texts.searchHint} />
+  <Search name="user" label={texts.userHint} hint={texts.userHint} />
+  <Choice name="result" label={texts.result} choices={RESULTS} />
   <Choice
     name="automatic"
-    label={say.actors}
+    label={texts.actors}
     choices={[
-      { value: '', text: say.manual },
-      { value: 'true', text: say.automatic },
+      { value: '', text: texts.manual },
+      { value: 'true', text: texts.automatic },
     ]}
   />
   <TimeRange usual="all" />
@@ -56,9 +56,9 @@
     <table class="rows" aria-label={words.titles.audit}>
       <thead>
         <tr>
-          <th>{say.time} ({zone(clock.now)})</th><th>{say.who}</th><th>{say.what}</th><th>
-            {say.source}
-          </th><th>{say.result}</th>
+          <th>{texts.time} ({zone(clock.now)})</th><th>{texts.who}</th><th>{texts.what}</th><th>
+            {texts.source}
+          </th><th>{texts.result}</th>
         </tr>
       </thead>
       <tbody>
@@ -68,24 +68,24 @@
   {/if}
   <p aria-busy={records.searching}>
     {#if records.searching}
-      <span class="dim">{say.searching}</span>
+      <span class="dim">{texts.searching}</span>
     {:else}
       {#if found.items.length === 0}
-        {#if found.next !== null}{say.noneSoFar}
-        {:else if route.params.has('upto')}{say.noOlder}
+        {#if found.next !== null}{texts.noneSoFar}
+        {:else if route.params.has('upto')}{texts.noOlder}
         {:else if FILTERS.some((name) => route.params.has(name))}{words.blocks.nothing}
           <a href="/audit">{words.blocks.clear}</a>
-        {:else}{say.none}{/if}
+        {:else}{texts.none}{/if}
       {/if}
       {#if route.params.has('upto')}<a class="button small" href={route.with({ upto: null, open: null })}>
-          {say.newest}
+          {texts.newest}
         </a>{/if}
       {#if found.next !== null}<a
           class="button small"
           href={route.with({ upto: found.next, open: null })}
           onclick={() => scrollTo(0, 0)}
         >
-          {say.older}
+          {texts.older}
         </a>{/if}
     {/if}
   </p>

@@ -10,7 +10,7 @@
 
   const { onclose }: { onclose: () => void } = $props();
 
-  const say = words.audit;
+  const texts = words.audit;
   const FORMATS = ['csv', 'jsonl', 'cef', 'ocsf'];
   let format = $state('csv');
   let pseudonymise = $state(false);
@@ -23,10 +23,10 @@
   }
 </script>
 
-<DialogForm title={say.export} submit={say.download} onsubmit={download} {onclose}>
-  <Select label={say.format} hint={format === 'proof' ? '' : say.exportMore} bind:value={format}>
+<DialogForm title={texts.export} submit={texts.download} onsubmit={download} {onclose}>
+  <Select label={texts.format} hint={format === 'proof' ? '' : texts.exportHelp} bind:value={format}>
     {#each FORMATS as value (value)}<option {value}>{value.toUpperCase()}</option>{/each}
-    {#if sessions.me?.all_partitions}<option value="proof">{say.proof}</option>{/if}
+    {#if sessions.me?.all_partitions}<option value="proof">{texts.proof}</option>{/if}
   </Select>
-  {#if format !== 'proof'}<Check label={say.pseudonymise} bind:checked={pseudonymise} />{/if}
+  {#if format !== 'proof'}<Check label={texts.pseudonymise} bind:checked={pseudonymise} />{/if}
 </DialogForm>

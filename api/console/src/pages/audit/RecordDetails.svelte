@@ -8,16 +8,16 @@
 
   const { record }: { record: AuditRecord } = $props();
 
-  const say = words.audit;
+  const texts = words.audit;
   /** An import has up to a thousand. */
   const SHOWN = 50;
   const joined = (...parts: (string | number | null)[]) => parts.filter((part) => part !== null).join(' ');
 </script>
 
 {#if record.changes.length > 0}
-  <div class="changes" role="table" aria-label={say.changes}>
+  <div class="changes" role="table" aria-label={texts.changes}>
     <div role="row" class="dim small">
-      {#each [say.changes, say.before, say.after] as name (name)}<span role="columnheader">
+      {#each [texts.changes, texts.before, texts.after] as name (name)}<span role="columnheader">
           {name}
         </span>{/each}
     </div>
@@ -34,24 +34,24 @@
       </div>
     {/each}
   </div>
-  {#if record.changes.length > SHOWN}<p class="dim small">{say.more(record.changes.length - SHOWN)}</p>{/if}
+  {#if record.changes.length > SHOWN}<p class="dim small">{texts.more(record.changes.length - SHOWN)}</p>{/if}
 {/if}
 <Facts
   facts={[
-    [say.action, record.action],
+    [texts.action, record.action],
     [words.titles.customers, record.partitions.join(', ')],
-    [say.host, record.host.name || record.host.id],
-    [say.request, joined(record.method, record.path)],
-    [say.result, joined(record.http_status, record.error_code)],
-    [say.kinds.token, record.actor.token_id && `plsd_${record.actor.token_id}`],
-    [say.requestId, record.request_id],
-    [say.targets, record.targets.map(({ type, name }) => `${type} ${name}`).join(', ')],
+    [texts.host, record.host.name || record.host.id],
+    [texts.request, joined(record.method, record.path)],
+    [texts.result, joined(record.http_status, record.error_code)],
+    [texts.kinds.token, record.actor.token_id && `plsd_${record.actor.token_id}`],
+    [texts.requestId, record.request_id],
+    [texts.targets, record.targets.map(({ type, name }) => `${type} ${name}`).join(', ')],
     [words.blocks.userAgent, record.user_agent],
-    [say.seal, record.sealed ? say.sealedMore : say.unsealedMore],
+    [texts.seal, record.sealed ? texts.sealedHelp : texts.unsealedHelp],
   ]}
 />
 {#if may('log.read')}<p>
-    <a href="/events?since={record.seq}&until={record.seq}&open={record.seq}">{say.events}</a>
+    <a href="/events?since={record.seq}&until={record.seq}&open={record.seq}">{texts.events}</a>
   </p>{/if}
 
 <style>

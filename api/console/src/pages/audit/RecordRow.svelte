@@ -23,12 +23,12 @@
 <script lang="ts">
   const { record }: { record: AuditRecord } = $props();
 
-  const say = words.audit;
+  const texts = words.audit;
   const { seq, at, actor, result } = $derived(record);
   const open = $derived(route.params.get('open') === String(seq));
-  const what = $derived(told(record, say.actions));
+  const what = $derived(told(record, texts.actions));
   const who = $derived(actor.email ?? actor.name);
-  const how = $derived(actor.kind === 'user' ? '' : `${say.kinds[actor.kind]} ${actor.token_name ?? ''}`);
+  const how = $derived(actor.kind === 'user' ? '' : `${texts.kinds[actor.kind]} ${actor.token_name ?? ''}`);
 </script>
 
 <tr>
@@ -37,7 +37,7 @@
       type="button"
       class="link"
       aria-expanded={open}
-      aria-label={say.open(`${day.format(instant(at))} ${timeOfDay(instant(at))}`)}
+      aria-label={texts.open(`${day.format(instant(at))} ${timeOfDay(instant(at))}`)}
       onclick={() => route.filter({ open: open ? null : seq })}
     >
       <time datetime={at}>{day.format(instant(at))}</time>
@@ -55,8 +55,8 @@
   <td class="wide" lang={what.lang}>{visible(what.text)}</td>
   <td class="mono">{record.source ?? ''}</td>
   <td>
-    <span class:bad={result !== 'success'}>{say.results[result]}</span>
-    <p class="dim small nowrap">{record.sealed ? say.sealed : say.unsealed}</p>
+    <span class:bad={result !== 'success'}>{texts.results[result]}</span>
+    <p class="dim small nowrap">{record.sealed ? texts.sealed : texts.unsealed}</p>
   </td>
 </tr>
 {#if open}

@@ -14,7 +14,7 @@
 
   const { onchange }: { onchange: () => void } = $props();
 
-  const say = words.audit;
+  const texts = words.audit;
   const PATH = '/audit/retention';
   const FEWEST_DAYS = 90;
   const kept = new Resource<components['schemas']['AuditRetention']>(() => PATH);
@@ -30,7 +30,7 @@
   });
 
   async function expireOld(): Promise<void> {
-    if (!(await questions.ask(say.expireOld))) return;
+    if (!(await questions.ask(texts.expireOld))) return;
     await api.write('DELETE', OLD);
     onchange();
     await old.load();
@@ -45,7 +45,7 @@
   async function save(): Promise<void> {
     const days = text.trim() === '' ? null : Number(text);
     if (days !== null && !(Number.isInteger(days) && days >= FEWEST_DAYS))
-      return sending.refuse('days', say.daysWrong(text));
+      return sending.refuse('days', texts.daysWrong(text));
     if ((await sending.run(() => api.write('PUT', PATH, { days }))) === null) return;
     editing = false;
     onchange();
@@ -56,22 +56,22 @@
 <Loading of={kept} />
 {#if kept.value !== null}
   <p>
-    <span class="dim">{kept.value.days === null ? say.keptAlways : say.kept(kept.value.days)}</span>
-    {#if may('audit.edit')}<Act kind="small" onclick={edit}>{say.retention}</Act>{/if}
-    {#if old.value?.expire === false}<Act kind="small" onclick={expireOld}>{say.expireOld.title}</Act>{/if}
+    <span class="dim">{kept.value.days === null ? texts.keptAlways : texts.kept(kept.value.days)}</span>
+    {#if may('audit.edit')}<Act kind="small" onclick={edit}>{texts.retention}</Act>{/if}
+    {#if old.value?.expire === false}<Act kind="small" onclick={expireOld}>{texts.expireOld.title}</Act>{/if}
   </p>
 {/if}
 
 {#if editing}
   <DialogForm
-    title={say.retention}
+    title={texts.retention}
     submit={words.access.save}
     busy={sending.busy}
     problem={sending.message}
     onsubmit={save}
     onclose={() => (editing = false)}
   >
-    <Field name="days" inputmode="numeric" label={say.days} hint={say.daysHint} {sending} bind:value={text} />
+    <Field name="days" inputmode="numeric" label={texts.days} hint={texts.daysHint} {sending} bind:value={text} />
   </DialogForm>
 {/if}
 

@@ -26,9 +26,9 @@
   const PERIODS = ['last', 'daily', 'weekly', 'monthly'] as const;
   const USUAL = { last: 0, daily: 14, weekly: 8, monthly: 6 };
   const MOST = 64;
-  const say = words.backups;
+  const texts = words.backups;
   const remote = words.repositories;
-  const shared = words.compute;
+  const computeTexts = words.compute;
   const sending = new Sending();
   const waiting = new AbortController();
   const storage = new Resource<Page<HostStorage>>(() => '/storage');
@@ -92,7 +92,7 @@
     const place =
       dataset !== null && !elsewhere
         ? {}
-        : (places.get(draft.place) ?? refuse('pool', (elsewhere ? remote : say).poolMissing));
+        : (places.get(draft.place) ?? refuse('pool', (elsewhere ? remote : texts).poolMissing));
     const counts = PERIODS.map((period) => [
       `keep_${period}`,
       whole(period, draft[period].trim() || '0', 0, MOST),
@@ -124,9 +124,9 @@
     done(
       name,
       dataset !== null
-        ? shared.saved(name)
+        ? computeTexts.saved(name)
         : found === null
-          ? shared.added(name)
+          ? computeTexts.added(name)
           : remote.opened(name, found),
     );
     onclose();
@@ -135,13 +135,13 @@
 
 {#if made !== null && sending.problem === null}
   <ShownOnce title={remote.passwordOf(name)} secret={made} {onclose}>
-    <p><strong>{remote.keepElsewhere}</strong> {remote.keepElsewhereMore}</p>
+    <p><strong>{remote.keepElsewhere}</strong> {remote.keepElsewhereHelp}</p>
     <p class="dim" role="status">{found === null ? remote.opening : remote.opened(name, found)}</p>
   </ShownOnce>
 {:else}
   <DialogForm
-    title={dataset === null ? say.add : shared.named(shared.edit, name)}
-    submit={opening !== null ? remote.opening : dataset === null ? shared.add : shared.save}
+    title={dataset === null ? texts.add : computeTexts.named(computeTexts.edit, name)}
+    submit={opening !== null ? remote.opening : dataset === null ? computeTexts.add : computeTexts.save}
     busy={sending.busy}
     problem={sending.message}
     onsubmit={send}
@@ -152,7 +152,7 @@
         name="name"
         autocapitalize="off"
         placeholder="vault"
-        label={shared.name}
+        label={computeTexts.name}
         {sending}
         bind:value={draft.name}
       />
@@ -192,27 +192,27 @@
     {/if}
     {#if dataset === null || draft.kind !== 'pool'}
       <Select
-        label={shared.pool}
-        hint={(draft.kind === 'pool' ? say : remote).poolHint}
+        label={computeTexts.pool}
+        hint={(draft.kind === 'pool' ? texts : remote).poolHint}
         bind:value={draft.place}
       >
         <option value="">{words.jobs.choose}</option>
         {#each places.keys() as place (place)}<option>{place}</option>{/each}
       </Select>
     {/if}
-    <Check label={say.keepRecent} bind:checked={draft.recent} />
-    <p class="dim">{say.retentionMore}</p>
+    <Check label={texts.keepRecent} bind:checked={draft.recent} />
+    <p class="dim">{texts.retentionHelp}</p>
     <div>
       {#each PERIODS as period (period)}<Field
           name={period}
           inputmode="numeric"
-          label={say.periods[period]}
+          label={texts.periods[period]}
           {sending}
           bind:value={draft[period]}
         />{/each}
     </div>
     {#if draft.kind !== 'pool'}<Check label={remote.neverDelete} bind:checked={draft.neverDelete} />{/if}
-    <Check label={say.check} bind:checked={draft.check} />
+    <Check label={texts.check} bind:checked={draft.check} />
     {#if draft.kind !== 'pool' && may('host.members')}<Check
         label={remote.withState}
         bind:checked={draft.withState}

@@ -9,27 +9,27 @@
   let { kind, sending, keys = $bindable() }: { kind: Kind; sending: Sending; keys: Keys } = $props();
 
   const HIDDEN: readonly Variable[] = ['AWS_SECRET_ACCESS_KEY', 'RESTIC_REST_PASSWORD'];
-  const say = words.repositories;
+  const texts = words.repositories;
   const { needed, optional } = $derived(KINDS[kind]);
 </script>
 
 {#each [...needed, ...optional] as name (name)}
-  {@const long = say.hints[name]}
+  {@const long = texts.hints[name]}
   {#if long === undefined}
     {@const hidden = HIDDEN.includes(name) && ({ type: 'password', autocomplete: 'new-password' } as const)}
     <Field
       {name}
       autocapitalize="off"
       {...hidden}
-      label={say.variables[name]}
-      hint={optional.includes(name) ? say.optional : ''}
+      label={texts.variables[name]}
+      hint={optional.includes(name) ? texts.optional : ''}
       {sending}
       bind:value={() => keys[name] ?? '', (value) => (keys[name] = value)}
     />
   {:else}
     <Lines
       {name}
-      label={say.variables[name]}
+      label={texts.variables[name]}
       hint={long}
       {sending}
       bind:value={() => keys[name] ?? '', (value) => (keys[name] = value)}

@@ -25,8 +25,8 @@
   let { datasets, adding = $bindable() }: { datasets: Polled<Page<Dataset>>; adding: boolean } = $props();
 
   const PERIODS = ['last', 'daily', 'weekly', 'monthly'] as const;
-  const say = words.backups;
-  const shared = words.compute;
+  const texts = words.backups;
+  const computeTexts = words.compute;
   const form = laterWithTexts(() => import('./DatasetForm.svelte'), 'repositories');
   /** The dataset of the open form; null for a new one. */
   let editing = $state.raw<Dataset | null>();
@@ -35,12 +35,12 @@
   });
 
   function retention(dataset: Dataset): string {
-    if (dataset.repository?.never_delete) return say.keepsAll;
-    if (dataset.repository?.refuses_removal) return say.refusesRemoval;
+    if (dataset.repository?.never_delete) return texts.keepsAll;
+    if (dataset.repository?.refuses_removal) return texts.refusesRemoval;
     const counts = PERIODS.filter((period) => dataset[`keep_${period}`] > 0).map((period) =>
-      say.keeps[period](dataset[`keep_${period}`]),
+      texts.keeps[period](dataset[`keep_${period}`]),
     );
-    return (dataset.keep_recent ? [say.keepsRecent, ...counts] : counts).join(', ');
+    return (dataset.keep_recent ? [texts.keepsRecent, ...counts] : counts).join(', ');
   }
 
   async function verify({ name }: Dataset): Promise<void> {
@@ -51,9 +51,9 @@
   async function remove({ name, backups, repository }: Dataset): Promise<void> {
     if (
       !(await questions.ask({
-        title: shared.named(shared.remove, name),
-        text: repository ? say.removeRepository : say.removeMore(backups),
-        yes: shared.remove,
+        title: computeTexts.named(computeTexts.remove, name),
+        text: repository ? texts.removeRepository : texts.removeHelp(backups),
+        yes: computeTexts.remove,
         typed: name,
       }))
     )
@@ -65,22 +65,22 @@
     )
       return;
     if (route.params.get('dataset') === name) route.filter({ dataset: null });
-    done(name, shared.removed(name));
+    done(name, computeTexts.removed(name));
   }
 </script>
 
-<Section title={say.datasets}>
+<Section title={texts.datasets}>
   {#snippet actions()}{#if mayAct('replication.edit')}<Act kind="small" onclick={() => (editing = null)}>
-        {say.add}
+        {texts.add}
       </Act>{/if}{/snippet}
   <Loading of={datasets} />
   {#if datasets.value?.total === 0}
-    <Nothing text={say.none} more={say.noneMore} />
+    <Nothing text={texts.none} help={texts.noneHelp} />
   {:else if datasets.value !== null}
-    <table class="rows" aria-label={say.datasets}>
+    <table class="rows" aria-label={texts.datasets}>
       <thead>
         <tr>
-          <th>{shared.dataset}</th><th>{say.keptIn}</th><th>{say.retention}</th><th>{say.checks}</th><th>
+          <th>{computeTexts.dataset}</th><th>{texts.keptIn}</th><th>{texts.retention}</th><th>{texts.checks}</th><th>
             {words.titles.backups}
           </th><th><span class="unseen">{words.blocks.actions}</span></th>
         </tr>
@@ -100,41 +100,41 @@
               {@const problem = dataset.repository.damage ?? dataset.repository.problem}
               <td class="wide location">
                 <span class="mono">{visible(location)}</span>
-                {#if !open}<div class="dim small">{say.notOpen}</div>
+                {#if !open}<div class="dim small">{texts.notOpen}</div>
                 {:else if problem === null}<div class="dim small">
-                    {say.verifiedAt(verifiedAt && shortTime(verifiedAt, clock.now))}
+                    {texts.verifiedAt(verifiedAt && shortTime(verifiedAt, clock.now))}
                   </div>{/if}
-                {#if withState}<div class="dim small">{say.stateAt(at && shortTime(at, clock.now))}</div>{/if}
+                {#if withState}<div class="dim small">{texts.stateAt(at && shortTime(at, clock.now))}</div>{/if}
                 {#if problem !== null}<div class="small problem"><Reason {...reasonOf(problem)} /></div>{/if}
               </td>
             {:else}
               <td>{dataset.host.name} <span class="dim">{dataset.pool}</span></td>
             {/if}
-            <td data-label={say.retention}>{retention(dataset)}</td>
-            <td data-label={say.checks}>{dataset.check ? shared.on : shared.off}</td>
-            <td><a href={route.with({ dataset: dataset.name })}>{shared.backups(dataset.backups)}</a></td>
+            <td data-label={texts.retention}>{retention(dataset)}</td>
+            <td data-label={texts.checks}>{dataset.check ? computeTexts.on : computeTexts.off}</td>
+            <td><a href={route.with({ dataset: dataset.name })}>{computeTexts.backups(dataset.backups)}</a></td>
             <td class="act">
               {#if mayAct('replication.edit')}
                 {#if dataset.repository?.open}<Act
                     kind="small"
-                    label={shared.named(say.verify, dataset.name)}
+                    label={computeTexts.named(texts.verify, dataset.name)}
                     onclick={() => verify(dataset)}
                   >
-                    {say.verify}
+                    {texts.verify}
                   </Act>{/if}
                 {#if mayAct('storage.edit') && reachesAll()}<Act
                     kind="small"
-                    label={shared.named(shared.edit, dataset.name)}
+                    label={computeTexts.named(computeTexts.edit, dataset.name)}
                     onclick={() => (editing = dataset)}
                   >
-                    {shared.edit}
+                    {computeTexts.edit}
                   </Act>{/if}
                 <Act
                   kind="small"
-                  label={shared.named(shared.remove, dataset.name)}
+                  label={computeTexts.named(computeTexts.remove, dataset.name)}
                   onclick={() => remove(dataset)}
                 >
-                  {shared.remove}
+                  {computeTexts.remove}
                 </Act>
               {/if}
             </td>

@@ -18,7 +18,7 @@
 
   const { scope, id }: { scope: Scope; id: string } = $props();
 
-  const say = words.calls;
+  const texts = words.calls;
   const params = $derived({ ...scope, call: id });
   const trace = new Polled<Trace>(() => `/calls/trace${query(params)}`, {
     isBusy: ({ call }) => call !== null && lasts(call),
@@ -28,22 +28,22 @@
   const call = $derived(trace.value?.call ?? null);
 </script>
 
-{#if trace.problem?.status === 404}<Nothing text={say.unknownCall} />{:else}<Loading of={trace} />{/if}
+{#if trace.problem?.status === 404}<Nothing text={texts.unknownCall} />{:else}<Loading of={trace} />{/if}
 {#if call !== null}
   {@const { what, why } = verdictOf(call)}
-  <section aria-label={say.result}>
+  <section aria-label={texts.result}>
     <h2 class:faulty={isFaulty(call)}>{what}</h2>
     <p>{why}</p>
   </section>
   <Facts
     facts={[
-      [say.from, call.from],
-      [say.to, call.to],
-      [say.began, shortTime(call.at, clock.now)],
-      [say.length, lengthOf(call)],
-      [say.endedBy, call.ended_by && say.enders[call.ended_by]],
-      [say.trunk, call.trunk],
-      [say.estimatedMos, call.mos === null ? null : decimal(call.mos)],
+      [texts.from, call.from],
+      [texts.to, call.to],
+      [texts.began, shortTime(call.at, clock.now)],
+      [texts.length, lengthOf(call)],
+      [texts.endedBy, call.ended_by && texts.enders[call.ended_by]],
+      [texts.trunk, call.trunk],
+      [texts.estimatedMos, call.mos === null ? null : decimal(call.mos)],
     ]}
   />
   <Legs {scope} {call} />
@@ -51,7 +51,7 @@
 {/if}
 {#if trace.value !== null}
   <Messages
-    title={say.messages}
+    title={texts.messages}
     trace={trace.value}
     {params}
     file="call-{id}"

@@ -13,10 +13,10 @@
 
   const { server }: { server: Server } = $props();
 
-  const say = words.calls.dialling;
+  const texts = words.calls.dialling;
   const sending = new Sending();
   const tollFraud = $derived(server.tolls);
-  const source = $derived(tollFraud.home_source === null ? '' : ` (${say.sources[tollFraud.home_source]})`);
+  const source = $derived(tollFraud.home_source === null ? '' : ` (${texts.sources[tollFraud.home_source]})`);
   let form = $state<{ country: string; prefixes: string } | null>(null);
 
   function edit(): void {
@@ -37,14 +37,14 @@
 
 <Section title={words.calls.tollFraud.title}>
   {#snippet actions()}
-    {#if mayAct('vps.edit')}<Act kind="small" onclick={edit}>{say.change}</Act>{/if}
+    {#if mayAct('vps.edit')}<Act kind="small" onclick={edit}>{texts.change}</Act>{/if}
   {/snippet}
   <Facts
     facts={[
-      [say.state, tollFraud.gap === null ? say.stopped : say.gaps[tollFraud.gap]],
+      [texts.state, tollFraud.gap === null ? texts.stopped : texts.gaps[tollFraud.gap]],
       [words.calls.home.title, server.home_country === null ? null : server.home_country + source],
-      [say.prefixes, [...tollFraud.trunk_prefixes, ...tollFraud.learned_prefixes].join(', ') || null],
-      [say.unreadable, tollFraud.unreadable_calls === 0 ? null : say.atLeast(tollFraud.unreadable_calls)],
+      [texts.prefixes, [...tollFraud.trunk_prefixes, ...tollFraud.learned_prefixes].join(', ') || null],
+      [texts.unreadable, tollFraud.unreadable_calls === 0 ? null : texts.atLeast(tollFraud.unreadable_calls)],
     ]}
   />
 </Section>
@@ -52,7 +52,7 @@
 {#if form !== null}
   {@const typed = form}
   <DialogForm
-    title={say.change}
+    title={texts.change}
     submit={words.compute.save}
     busy={sending.busy}
     problem={sending.message}
@@ -62,14 +62,14 @@
     <Field
       name="home_country"
       label={words.calls.home.title}
-      hint={say.homeHint}
+      hint={texts.homeHint}
       {sending}
       bind:value={typed.country}
     />
     <Field
       name="trunk_prefixes"
-      label={say.prefixes}
-      hint={say.prefixesHint}
+      label={texts.prefixes}
+      hint={texts.prefixesHint}
       {sending}
       bind:value={typed.prefixes}
     />

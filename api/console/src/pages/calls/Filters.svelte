@@ -8,21 +8,21 @@
 
   const { isOfAll }: { isOfAll: boolean } = $props();
 
-  const say = words.calls;
+  const texts = words.calls;
   const account = $derived(route.params.get('account')?.trim() ?? '');
   const choices = (texts: Record<string, string>) =>
     Object.entries(texts).map(([value, text]) => ({ value, text }));
 </script>
 
 <search class="filters">
-  <Search name="number" label={say.number} hint={say.number} />
-  <Search name="account" label={say.account} hint={say.account} />
-  <Choice name="show" label={say.result} choices={choices(say.shows)} />
-  <Choice name="range" label={say.range} choices={choices(say.ranges)} />
+  <Search name="number" label={texts.number} hint={texts.number} />
+  <Search name="account" label={texts.account} hint={texts.account} />
+  <Choice name="show" label={texts.result} choices={choices(texts.shows)} />
+  <Choice name="range" label={texts.range} choices={choices(texts.ranges)} />
   {#if !isOfAll}
     <div>
-      {#if account !== ''}<a href={route.with({ trace: account })}>{say.messagesOf(visible(account))}</a>{/if}
-      <a href={route.with({ quality: 'true' })}>{say.quality}</a>
+      {#if account !== ''}<a href={route.with({ trace: account })}>{texts.messagesOf(visible(account))}</a>{/if}
+      <a href={route.with({ quality: 'true' })}>{texts.quality}</a>
     </div>
   {/if}
 </search>

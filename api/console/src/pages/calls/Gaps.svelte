@@ -9,15 +9,15 @@
 
   const { gaps }: { gaps: readonly Gap[] } = $props();
 
-  const say = words.calls;
+  const texts = words.calls;
 </script>
 
 {#each gaps as { code, host, since, until, count }, place (place)}
   {@const isChosen = code === 'off' || code === 'messages_off'}
   <Remark tone={isChosen ? 'plain' : 'warn'}>
-    {say.gaps[code](host || say.aHost, count)}
-    {#if since && until}{say.gapBetween(shortTime(since, clock.now), shortTime(until, clock.now))}
-    {:else if until}{say.gapUntil(shortTime(until, clock.now))}{/if}
+    {texts.gaps[code](host || texts.aHost, count)}
+    {#if since && until}{texts.gapBetween(shortTime(since, clock.now), shortTime(until, clock.now))}
+    {:else if until}{texts.gapUntil(shortTime(until, clock.now))}{/if}
     {#if isChosen && may('host.read')}<a href="/settings/calls">{words.titles.callRetention}</a>{/if}
   </Remark>
 {/each}

@@ -15,7 +15,7 @@
   /** Without `partition`: the cluster. */
   const { customer }: { customer?: string } = $props();
 
-  const say = words.calls.home;
+  const texts = words.calls.home;
   const path = $derived(customer === undefined ? '/calls/home' : `/partitions/${customer}/home`);
   const home = new Polled<Home>(() => path, { idleMs: 60_000 });
   const sending = new Sending();
@@ -30,31 +30,31 @@
   async function save(country: string): Promise<void> {
     await api.write('PUT', path, { country: country.trim() });
     form = null;
-    done(say.title, words.calls.tollFraud.saved);
+    done(texts.title, words.calls.tollFraud.saved);
   }
 </script>
 
-<Section title={say.title}>
+<Section title={texts.title}>
   {#snippet actions()}
     {@const now = home.value}
     {#if now !== null && mayAct('settings.edit')}<Act kind="small" onclick={() => edit(now)}>
-        {say.change}
+        {texts.change}
       </Act>{/if}
   {/snippet}
   <Loading of={home} />
-  {#if home.value !== null}<p>{home.value.country === null ? say.none : say.is(home.value.country)}</p>{/if}
+  {#if home.value !== null}<p>{home.value.country === null ? texts.none : texts.is(home.value.country)}</p>{/if}
 </Section>
 
 {#if form !== null}
   {@const typed = form}
   <DialogForm
-    title={say.title}
+    title={texts.title}
     submit={words.calls.retention.save}
     busy={sending.busy}
     problem={sending.message}
     onsubmit={() => sending.run(() => save(typed.country))}
     onclose={() => (form = null)}
   >
-    <Field name="country" label={say.title} hint={say.hint} {sending} bind:value={typed.country} />
+    <Field name="country" label={texts.title} hint={texts.hint} {sending} bind:value={typed.country} />
   </DialogForm>
 {/if}

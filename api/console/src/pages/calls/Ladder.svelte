@@ -6,7 +6,7 @@
 
   const { rungs }: { rungs: readonly Rung[] } = $props();
 
-  const say = words.calls;
+  const texts = words.calls;
   const time = new Intl.DateTimeFormat(words.locale, {
     hour: '2-digit',
     minute: '2-digit',
@@ -33,7 +33,7 @@
 <div class="ladder" style:--sides={heads.right === undefined ? 1 : 2}>
   <div class="heads">
     {@render head(heads.left)}
-    <strong>{say.system}</strong>
+    <strong>{texts.system}</strong>
     {#if heads.right !== undefined}{@render head(heads.right)}{/if}
   </div>
   <ol>
@@ -52,7 +52,7 @@
               >
                 <bdi class="mono">{visible(message.label)}</bdi>
                 <span class={peer === heads[side]?.peer ? 'unseen' : 'dim small'}>
-                  <span class="unseen">{message.inbound ? say.from : say.to}</span>
+                  <span class="unseen">{message.inbound ? texts.from : texts.to}</span>
                   {peer}
                 </span>
               </span>
@@ -60,7 +60,7 @@
           </summary>
           <div class="message">
             <p class="dim small">
-              {message.source} → {message.destination} · {say.transports[message.transport]}
+              {message.source} → {message.destination} · {texts.transports[message.transport]}
             </p>
             <pre class="mono">{textOf(message)}</pre>
           </div>

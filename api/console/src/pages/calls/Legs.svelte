@@ -13,50 +13,50 @@
 
   const { scope, call }: { scope: Scope; call: Call } = $props();
 
-  const say = words.calls;
+  const texts = words.calls;
   const streams = $derived(call.legs.flatMap((leg) => leg.streams.map((stream) => ({ leg, stream }))));
   const METRICS: [name: string, of: (stream: Leg['streams'][number]) => string][] = [
-    [say.packets, ({ packets }) => formatNumber(packets)],
+    [texts.packets, ({ packets }) => formatNumber(packets)],
     [
-      say.lost,
+      texts.lost,
       ({ lost, loss_percent: share }) => (lost === 0 ? '0' : `${formatNumber(lost)} (${percent(share)})`),
     ],
-    [say.bursts, ({ bursts }) => formatNumber(bursts)],
-    [say.late, ({ late }) => formatNumber(late)],
+    [texts.bursts, ({ bursts }) => formatNumber(bursts)],
+    [texts.late, ({ late }) => formatNumber(late)],
     [
-      say.jitter,
+      texts.jitter,
       ({ mean_jitter_ms: mean, jitter_ms: most }) =>
         mean === null || most === null ? '–' : `${decimal(mean)} / ${millis(most)}`,
     ],
     ['MOS', ({ mos }) => decimal(mos)],
-    [say.worstMos, ({ worst_mos: mos }) => decimal(mos)],
+    [texts.worstMos, ({ worst_mos: mos }) => decimal(mos)],
   ];
 
   function notesOf(leg: Leg): string {
     const { outcome, status, encrypted, round_trip_ms: trip, reported_loss_percent: loss } = leg;
     return [
-      outcome && say.outcomes[outcome],
+      outcome && texts.outcomes[outcome],
       status !== null && `SIP ${status}`,
-      encrypted && say.encrypted,
-      trip !== null && say.roundTrip(millis(trip)),
-      loss !== null && say.reportedLoss(percent(loss)),
+      encrypted && texts.encrypted,
+      trip !== null && texts.roundTrip(millis(trip)),
+      loss !== null && texts.reportedLoss(percent(loss)),
     ]
       .filter(Boolean)
       .join(' · ');
   }
 </script>
 
-<Section title={say.legs} about={call.joined_by_guess ? `${say.guessed} ${say.guessedMore}` : ''}>
-  <table class="rows" aria-label={say.legs}>
+<Section title={texts.legs} about={call.joined_by_guess ? `${texts.guessed} ${texts.guessedHelp}` : ''}>
+  <table class="rows" aria-label={texts.legs}>
     <thead>
-      <tr><th>{say.peer}</th><th>{say.address}</th><th>{words.blocks.userAgent}</th><th>{say.result}</th></tr>
+      <tr><th>{texts.peer}</th><th>{texts.address}</th><th>{words.blocks.userAgent}</th><th>{texts.result}</th></tr>
     </thead>
     <tbody>
       {#each call.legs as leg, place (place)}
         <tr>
           <th scope="row" class="wide">
-            <span class="dim">{leg.inbound ? say.enders.caller : say.enders.callee}:</span>
-            {leg.side === 'carrier' && leg.side_is_guess ? say.eitherSide : say.sides[leg.side]}
+            <span class="dim">{leg.inbound ? texts.enders.caller : texts.enders.callee}:</span>
+            {leg.side === 'carrier' && leg.side_is_guess ? texts.eitherSide : texts.sides[leg.side]}
             {#if leg.account !== ''}<a class="mono" href={callsPage(scope, { account: leg.account })}>
                 <bdi>{visible(leg.account)}</bdi>
               </a>{/if}
@@ -71,18 +71,18 @@
 </Section>
 
 {#if streams.length > 0}
-  <Section title={say.audio}>
-    <table class="rows" aria-label={say.audio}>
+  <Section title={texts.audio}>
+    <table class="rows" aria-label={texts.audio}>
       <thead>
         <tr>
-          <th>{say.stream}</th>{#each METRICS as [name] (name)}<th class="number">{name}</th>{/each}
+          <th>{texts.stream}</th>{#each METRICS as [name] (name)}<th class="number">{name}</th>{/each}
         </tr>
       </thead>
       <tbody>
         {#each streams as { leg, stream }, place (place)}
           <tr>
             <th scope="row" class="wide">
-              {stream.inbound ? say.from : say.to}
+              {stream.inbound ? texts.from : texts.to}
               <bdi>{visible(leg.account) || leg.address}</bdi>
               <div class="dim small">
                 {stream.source} → {stream.destination} · <bdi>{visible(stream.codec)}</bdi>
@@ -94,12 +94,12 @@
       </tbody>
     </table>
     <p class="dim small">
-      {say.mosScale}
-      {streams.some(({ leg }) => leg.round_trip_ms === null) ? say.listeningOnly : ''}
+      {texts.mosScale}
+      {streams.some(({ leg }) => leg.round_trip_ms === null) ? texts.listeningOnly : ''}
     </p>
   </Section>
 {:else if call.state === 'completed'}
-  <Section title={say.audio}><p class="dim">{say.noAudio}</p></Section>
+  <Section title={texts.audio}><p class="dim">{texts.noAudio}</p></Section>
 {/if}
 
 <style>

@@ -19,7 +19,7 @@
 
   const { filter, isOfAll }: { filter: api.Params; isOfAll: boolean } = $props();
 
-  const say = words.calls;
+  const texts = words.calls;
   const since = sinceOf(route.params, clock.read());
   const page = route.params.get('page');
   const isFiltered = ['number', 'account', 'show', 'range', 'page'].some((name) => route.params.has(name));
@@ -46,15 +46,15 @@
   {#if shown.items.length > 0}
     <p class="new">
       {#if hasNew}<button type="button" class="link" onclick={() => (shown = latest.value)}>
-          {say.showNew}
+          {texts.showNew}
         </button>{/if}
     </p>
     <table class="rows" aria-label={words.titles.calls}>
       <thead>
         <tr>
-          <th>{say.call}</th><th>{say.began}</th>
-          {#if isOfAll}<th>{say.system}</th>{/if}
-          <th class="number">{say.length}</th><th class="number">MOS</th><th class="result">{say.result}</th>
+          <th>{texts.call}</th><th>{texts.began}</th>
+          {#if isOfAll}<th>{texts.system}</th>{/if}
+          <th class="number">{texts.length}</th><th class="number">MOS</th><th class="result">{texts.result}</th>
         </tr>
       </thead>
       <tbody>
@@ -66,7 +66,7 @@
                 <bdi>{visible(call.from)}</bdi> → <bdi>{visible(call.to)}</bdi>
               </a>
               {#if call.trunk !== null}<div class="dim small">
-                  {say.trunk} <bdi>{visible(call.trunk)}</bdi>
+                  {texts.trunk} <bdi>{visible(call.trunk)}</bdi>
                 </div>{/if}
             </th>
             <td><When at={call.at} stacked /></td>
@@ -79,26 +79,26 @@
             </td>
             <td class="wide result">
               <div class:faulty={isFaulty(call)}>{what}</div>
-              <div class="dim small">{why} {call.joined_by_guess ? say.guessed : ''}</div>
+              <div class="dim small">{why} {call.joined_by_guess ? texts.guessed : ''}</div>
             </td>
           </tr>
         {/each}
       </tbody>
     </table>
   {:else if !shown.gaps.some(({ code }) => code === 'off')}
-    <Nothing text={isFiltered ? say.noneFound : say.none} more={isFiltered ? say.noneFoundMore : ''} />
+    <Nothing text={isFiltered ? texts.noneFound : texts.none} help={isFiltered ? texts.noneFoundHelp : ''} />
   {/if}
   {#snippet turn(text: string, to: string | null)}
     <a class="button" href={route.with({ page: to })} onclick={() => scrollTo(0, 0)}>{text}</a>
   {/snippet}
   <p class="filters">
-    {#if page !== null}{@render turn(say.newest, null)}{/if}
-    {#if shown.more}{@render turn(say.older, shown.items.at(-1)?.id ?? null)}{/if}
+    {#if page !== null}{@render turn(texts.newest, null)}{/if}
+    {#if shown.more}{@render turn(texts.older, shown.items.at(-1)?.id ?? null)}{/if}
     {#if shown.items.length > 0}<a
         href={api.download('/calls', { ...filter, since, format: 'csv' })}
         download
       >
-        {say.csv}
+        {texts.csv}
       </a>{/if}
   </p>
 {/if}

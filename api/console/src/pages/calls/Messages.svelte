@@ -29,7 +29,7 @@
 
   /** An account's ladder opens with so many messages, so that the newest is on the screen. */
   const NEWEST = 12;
-  const say = words.calls;
+  const texts = words.calls;
   const sending = new Sending();
   const leaving = new AbortController();
   let from = $state(untrack(() => (trace.call === null ? (trace.messages.at(-NEWEST)?.micros ?? 0) : 0)));
@@ -43,7 +43,7 @@
 </script>
 
 <div>
-  <Section {title} about={isLive && !live.paused ? say.live : ''}>
+  <Section {title} about={isLive && !live.paused ? texts.live : ''}>
     {#snippet actions()}
       {#if shown.length > 0}<button
           type="button"
@@ -51,7 +51,7 @@
           aria-disabled={sending.busy}
           onclick={download}
         >
-          {say.download}
+          {texts.download}
         </button>{/if}
     {/snippet}
     <div role="alert">
@@ -62,13 +62,13 @@
     <Gaps gaps={trace.gaps} />
     {#if shown.length < trace.messages.length}
       <button type="button" class="link" onclick={() => (from = 0)}>
-        {say.showEarlier(trace.messages.length - shown.length)}
+        {texts.showEarlier(trace.messages.length - shown.length)}
       </button>
-    {:else if trace.more}<p class="dim">{say.earlierLeftOut}</p>{/if}
+    {:else if trace.more}<p class="dim">{texts.earlierLeftOut}</p>{/if}
     {#if shown.length > 0}
       <Ladder rungs={rungsOf(shown, trace.call?.legs ?? [])} />
-      <p class="dim small">{say.blanked}</p>
-    {:else}<p class="dim">{say.noMessages}</p>{/if}
+      <p class="dim small">{texts.blanked}</p>
+    {:else}<p class="dim">{texts.noMessages}</p>{/if}
   </Section>
 </div>
 

@@ -21,7 +21,7 @@
   const { scope }: { scope: Scope } = $props();
 
   const SPANS = { hour: { stepMs: 3_600_000, steps: 48 }, day: { stepMs: 86_400_000, steps: 30 } };
-  const say = words.calls;
+  const texts = words.calls;
   const step = $derived(route.params.get('step') === 'day' ? 'day' : 'hour');
   const quality = new Polled<Quality>(() => `/calls/quality${query({ ...scope, step })}`, { idleMs: 60_000 });
   $effect(() => quality.follow());
@@ -34,36 +34,36 @@
   const series = $derived(quality.value?.series.filter(({ points }) => points.length > 0) ?? []);
 
   const graphsOf = ({ side, points }: Quality['series'][number]) => [
-    { title: say.meanMos, lines: [mosLine(points)], ceiling: 5 },
-    { title: side === null ? say.badSound : say.badFromHere, lines: [countLine(points, 'bad', times)] },
+    { title: texts.meanMos, lines: [mosLine(points)], ceiling: 5 },
+    { title: side === null ? texts.badSound : texts.badFromHere, lines: [countLine(points, 'bad', times)] },
     {
       title: words.titles.calls,
       lines: [
         countLine(points, 'calls', times),
-        { name: say.failedCalls, ...countLine(points, 'failed', times) },
+        { name: texts.failedCalls, ...countLine(points, 'failed', times) },
       ],
     },
   ];
 </script>
 
 <Section
-  title={say.quality}
+  title={texts.quality}
   about={pointed === null
     ? ''
     : shortTime(new Date(Math.round(pointed / stepMs) * stepMs).toISOString(), clock.now)}
 >
   {#snippet actions()}<Choice
       name="step"
-      label={say.range}
-      choices={Object.entries(say.steps).map(([value, text]) => ({ value, text }))}
+      label={texts.range}
+      choices={Object.entries(texts.steps).map(([value, text]) => ({ value, text }))}
     />{/snippet}
   <Loading of={quality} />
   <Gaps gaps={quality.value?.gaps.filter(({ code }) => !code.startsWith('messages_')) ?? []} />
   {#each series as one (`${one.side} ${one.address}`)}
     <h3>
       {one.side === null
-        ? say.wholeSystem
-        : `${one.side === 'phone' ? say.office : say.trunk} ${visible(one.address)}`}
+        ? texts.wholeSystem
+        : `${one.side === 'phone' ? texts.office : texts.trunk} ${visible(one.address)}`}
     </h3>
     <div>
       {#each graphsOf(one) as graph (graph.title)}<Graph
@@ -77,7 +77,7 @@
         />{/each}
     </div>
   {:else}
-    {#if quality.value !== null}<Nothing text={say.none} />{/if}
+    {#if quality.value !== null}<Nothing text={texts.none} />{/if}
   {/each}
 </Section>
 

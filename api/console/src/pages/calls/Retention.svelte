@@ -22,7 +22,7 @@
 
   /** The days of a new cluster, which the form proposes while nothing is kept. */
   const USUAL = { summary_days: 30, message_days: 7 };
-  const say = words.calls.retention;
+  const texts = words.calls.retention;
   const title = words.titles.callRetention;
   const path = $derived(customer === undefined ? '/calls/settings' : `/partitions/${customer}/calls`);
   const settings = new Polled<Settings>(() => path, { idleMs: 60_000 });
@@ -46,11 +46,11 @@
   async function save(before: Settings, typed: Typed): Promise<void> {
     const change = changeOf(before, typed);
     const isErasure = erases(before, change);
-    if (isErasure && !(await questions.ask(say.erase))) return;
+    if (isErasure && !(await questions.ask(texts.erase))) return;
     const query = isErasure ? '?confirm=true' : '';
     if (Object.keys(change).length > 0) await api.write('PATCH', `${path}${query}`, change);
     form = null;
-    done(title, say.saved);
+    done(title, texts.saved);
   }
 </script>
 
@@ -58,10 +58,10 @@
   {#if kept !== null && mayAct(customer === undefined ? 'settings.edit' : 'vps.edit')}
     <Act
       kind={customer === undefined ? 'main' : 'small'}
-      refused={kept.max_summary_days === 0 ? say.offInCluster : null}
+      refused={kept.max_summary_days === 0 ? texts.offInCluster : null}
       onclick={() => edit(kept)}
     >
-      {kept.summary_days === 0 ? say.turnOn : say.change}
+      {kept.summary_days === 0 ? texts.turnOn : texts.change}
     </Act>
   {/if}
 {/snippet}
@@ -69,16 +69,16 @@
   <Loading of={settings} />
   {#if kept !== null}<Facts
       facts={[
-        [words.titles.calls, say.days(kept.summary_days)],
-        [words.calls.messages, say.days(kept.message_days)],
-        [say.size, kept.size_bytes === null ? null : size(kept.size_bytes)],
+        [words.titles.calls, texts.days(kept.summary_days)],
+        [words.calls.messages, texts.days(kept.message_days)],
+        [texts.size, kept.size_bytes === null ? null : size(kept.size_bytes)],
       ]}
     />{/if}
 {/snippet}
 
 {#if customer === undefined}
   <Head {title}>{@render actions()}</Head>
-  <p class="intro">{say.intro} {words.calls.blanked}</p>
+  <p class="intro">{texts.intro} {words.calls.blanked}</p>
   {@render facts()}
 {:else}
   <Section {title} {actions}>{@render facts()}</Section>
@@ -88,7 +88,7 @@
   {@const { before, typed } = form}
   <DialogForm
     {title}
-    submit={say.save}
+    submit={texts.save}
     busy={sending.busy}
     problem={sending.message}
     onsubmit={() => sending.run(() => save(before, typed))}
@@ -97,23 +97,23 @@
     <Field
       name="summary_days"
       inputmode="numeric"
-      label={say.summaryDays}
-      hint={say.summaryHint(before.max_summary_days)}
+      label={texts.summaryDays}
+      hint={texts.summaryHint(before.max_summary_days)}
       {sending}
       bind:value={typed.summary_days}
     />
     <Field
       name="message_days"
       inputmode="numeric"
-      label={say.messageDays}
-      hint={say.messageHint(before.max_message_days)}
+      label={texts.messageDays}
+      hint={texts.messageHint(before.max_message_days)}
       {sending}
       bind:value={typed.message_days}
     />
     {#if before.size_bytes !== null}<Field
         name="size_bytes"
-        label={say.size}
-        hint={say.sizeHint}
+        label={texts.size}
+        hint={texts.sizeHint}
         {sending}
         bind:value={typed.size_bytes}
       />{/if}

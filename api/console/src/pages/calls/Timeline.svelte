@@ -9,19 +9,19 @@
 
   const { legs }: { legs: readonly Leg[] } = $props();
 
-  const say = words.calls;
+  const texts = words.calls;
   const lanes = $derived(lanesOf(legs));
   const end = $derived(endOf(lanes));
   const textOf = ({ from_second: from, until_second: until, state }: Stretch) =>
-    `${clockOf(from)}–${clockOf(until)} ${say.audioStates[state]}`;
+    `${clockOf(from)}–${clockOf(until)} ${texts.audioStates[state]}`;
 </script>
 
 {#if lanes.length > 0}
-  <Section title={say.timeline}>
+  <Section title={texts.timeline}>
     <ul>
       {#each lanes as { leg, inbound, stretches }, place (place)}
         <li>
-          <span>{inbound ? say.from : say.to} <bdi>{visible(leg.account) || leg.address}</bdi></span>
+          <span>{inbound ? texts.from : texts.to} <bdi>{visible(leg.account) || leg.address}</bdi></span>
           <svg
             viewBox="0 0 {end} 1"
             preserveAspectRatio="none"

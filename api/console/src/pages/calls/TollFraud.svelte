@@ -18,7 +18,7 @@
   const { customer }: { customer: string } = $props();
 
   const MODES = ['cluster', 'observe', 'stop-new', 'enforce', 'off'] as const;
-  const say = words.calls.tollFraud;
+  const texts = words.calls.tollFraud;
   const path = $derived(`/partitions/${customer}/tolls`);
   const chosen = new Polled<TollFraudSettings>(() => path, { idleMs: 60_000 });
   const sending = new Sending();
@@ -36,22 +36,22 @@
       always_call: countries.split(/[\s,]+/).filter(Boolean),
     });
     form = null;
-    done(say.title, say.saved);
+    done(texts.title, texts.saved);
   }
 </script>
 
-<Section title={say.title}>
+<Section title={texts.title}>
   {#snippet actions()}
     {@const now = chosen.value}
     {#if now !== null && mayAct('settings.edit')}<Act kind="small" onclick={() => edit(now)}>
-        {say.change}
+        {texts.change}
       </Act>{/if}
   {/snippet}
   <Loading of={chosen} />
   {#if chosen.value !== null}<Facts
       facts={[
-        [say.mode, say.modes[chosen.value.mode ?? 'cluster'].name],
-        [say.always, chosen.value.always_call.join(', ') || null],
+        [texts.mode, texts.modes[chosen.value.mode ?? 'cluster'].name],
+        [texts.always, chosen.value.always_call.join(', ') || null],
       ]}
     />{/if}
 </Section>
@@ -60,7 +60,7 @@
 {#if form !== null}
   {@const typed = form}
   <DialogForm
-    title={say.title}
+    title={texts.title}
     submit={words.calls.retention.save}
     busy={sending.busy}
     problem={sending.message}
@@ -68,14 +68,14 @@
     onclose={() => (form = null)}
   >
     <Options
-      options={MODES.map((value) => ({ value, ...say.modes[value] }))}
+      options={MODES.map((value) => ({ value, ...texts.modes[value] }))}
       value={typed.mode}
       onchange={(mode) => (typed.mode = mode)}
     />
     <Field
       name="always_call"
-      label={say.always}
-      hint={say.alwaysHint}
+      label={texts.always}
+      hint={texts.alwaysHint}
       {sending}
       bind:value={typed.countries}
     />

@@ -33,69 +33,69 @@ export const lengthOf = ({ state, seconds }: Call): string =>
   seconds > 0 || state === 'completed' ? duration(seconds * 1000) : '';
 
 export function verdictOf(call: Call): { what: string; why: string } {
-  const say = words.calls;
+  const texts = words.calls;
   const why = [failureOf(call), evidence(call)].filter(Boolean).join(' ');
   if (call.blame !== null && call.state !== 'dropped')
-    return { what: `${call.one_way ? say.oneWay : say.badSound}: ${say.blames[call.blame]}.`, why };
-  if (call.state === 'failed') return { what: say.failed(call.status), why };
-  if (call.status === DECLINED) return { what: say.declined, why: '' };
-  if (call.state === 'busy') return { what: say.states.busy, why: '' };
+    return { what: `${call.one_way ? texts.oneWay : texts.badSound}: ${texts.blames[call.blame]}.`, why };
+  if (call.state === 'failed') return { what: texts.failed(call.status), why };
+  if (call.status === DECLINED) return { what: texts.declined, why: '' };
+  if (call.state === 'busy') return { what: texts.states.busy, why: '' };
   const hasCallee = call.legs.some(({ inbound, outcome }) => !inbound && outcome === 'answered');
-  if (call.state === 'completed' && why !== '' && !hasCallee) return { what: say.systemAnswered, why };
-  const end = call.state === 'completed' && call.ended_by !== null ? say.hungUp[call.ended_by] : '';
-  return { what: say.states[call.state], why: why || end };
+  if (call.state === 'completed' && why !== '' && !hasCallee) return { what: texts.systemAnswered, why };
+  const end = call.state === 'completed' && call.ended_by !== null ? texts.hungUp[call.ended_by] : '';
+  return { what: texts.states[call.state], why: why || end };
 }
 
 function evidence({ finding, legs }: Call): string {
-  const say = words.calls;
+  const texts = words.calls;
   if (!finding) return '';
   const { code, cause, from_second: from, until_second: until } = finding;
   const peer = peerOf(legs[finding.leg]);
-  if (code === 'delayed') return say.delayed(peer, millis(finding.round_trip_ms ?? 0));
-  const metrics = say.metrics(percent(finding.loss_percent), millis(finding.jitter_ms));
+  if (code === 'delayed') return texts.delayed(peer, millis(finding.round_trip_ms ?? 0));
+  const metrics = texts.metrics(percent(finding.loss_percent), millis(finding.jitter_ms));
   return [
     code === 'misdirected'
-      ? say.misdirected(peer, finding.sent_to ?? '', finding.comes_from ?? '')
-      : say.findings[code](peer, metrics),
-    until > 0 && say.when(clockOf(from), clockOf(until)),
-    cause !== null && say.strains[cause](finding.amount),
+      ? texts.misdirected(peer, finding.sent_to ?? '', finding.comes_from ?? '')
+      : texts.findings[code](peer, metrics),
+    until > 0 && texts.when(clockOf(from), clockOf(until)),
+    cause !== null && texts.strains[cause](finding.amount),
   ]
     .filter(Boolean)
     .join(' ');
 }
 
 function failureOf(call: Call): string {
-  const say = words.calls;
+  const texts = words.calls;
   if (!call.failure) return call.state === 'failed' ? byStatuses(call) : '';
   const { code, leg, by_peer: isByPeer, status } = call.failure;
-  const who = isByPeer ? peerOf(call.legs[leg]) : say.theSystem;
+  const who = isByPeer ? peerOf(call.legs[leg]) : texts.theSystem;
   if (code === 'refused') return refusal(who, status ?? 0, call);
-  if (code === 'no_acknowledgement' && !isByPeer) return say.ackLost(peerOf(call.legs[leg]));
-  return say.failures[code](who, status ?? 0);
+  if (code === 'no_acknowledgement' && !isByPeer) return texts.ackLost(peerOf(call.legs[leg]));
+  return texts.failures[code](who, status ?? 0);
 }
 
 /** A record of 0.2.0 names no failure. */
 function byStatuses(call: Call): string {
-  const say = words.calls;
+  const texts = words.calls;
   const callee = call.legs.findLast(({ inbound }) => !inbound);
-  if (callee?.status === null) return say.noResponse(peerOf(callee));
-  if (call.status === null) return say.noResponse(say.theSystem);
+  if (callee?.status === null) return texts.noResponse(peerOf(callee));
+  if (call.status === null) return texts.noResponse(texts.theSystem);
   return call.ended_by === 'callee'
     ? refusal(peerOf(callee), callee?.status ?? call.status, call)
-    : refusal(say.theSystem, call.status, call);
+    : refusal(texts.theSystem, call.status, call);
 }
 
 /** A system often gives the caller another status than it got from the callee. */
 function refusal(who: string, status: number, call: Call): string {
-  const say = words.calls;
+  const texts = words.calls;
   const reason = REASONS.find(([, statuses]) => statuses.includes(status))?.[0];
-  const refused = say.refusedBy(who, status === call.status ? null : status);
-  return reason === undefined ? `${refused}.` : `${refused}: ${say.reasons[reason]}.`;
+  const refused = texts.refusedBy(who, status === call.status ? null : status);
+  return reason === undefined ? `${refused}.` : `${refused}: ${texts.reasons[reason]}.`;
 }
 
 function peerOf(leg: Leg | undefined): string {
-  const say = words.calls;
-  if (leg === undefined) return say.thePeer;
-  if (leg.side === 'phone') return say.thePhone(visible(leg.account), leg.address);
-  return leg.side_is_guess ? say.theAddress(leg.address) : say.theCarrier(leg.address);
+  const texts = words.calls;
+  if (leg === undefined) return texts.thePeer;
+  if (leg.side === 'phone') return texts.thePhone(visible(leg.account), leg.address);
+  return leg.side_is_guess ? texts.theAddress(leg.address) : texts.theCarrier(leg.address);
 }

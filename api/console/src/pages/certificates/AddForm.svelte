@@ -11,7 +11,7 @@
 
   const { onclose }: { onclose: () => void } = $props();
 
-  const say = words.certificates;
+  const texts = words.certificates;
   const sending = new Sending();
   const draft = $state({ name: '', isForConsole: false, vps: '' });
 
@@ -20,13 +20,13 @@
       name: draft.name,
       vps: draft.isForConsole ? undefined : draft.vps.trim(),
     });
-    done(draft.name, say.ordered(draft.name));
+    done(draft.name, texts.ordered(draft.name));
     onclose();
   }
 </script>
 
 <DialogForm
-  title={say.add}
+  title={texts.add}
   submit={words.compute.add}
   busy={sending.busy}
   problem={sending.message}
@@ -37,20 +37,20 @@
     name="name"
     autocapitalize="off"
     first
-    label={say.name}
-    hint={say.nameHint}
+    label={texts.name}
+    hint={texts.nameHint}
     {sending}
     bind:value={draft.name}
   />
   {#if may('settings.edit')}
-    <Select label={say.owner} bind:value={draft.isForConsole}>
-      <option value={false}>{say.server}</option><option value={true}>{say.console}</option>
+    <Select label={texts.owner} bind:value={draft.isForConsole}>
+      <option value={false}>{texts.server}</option><option value={true}>{texts.console}</option>
     </Select>
   {/if}
   {#if !draft.isForConsole}<Field
       name="vps"
       autocapitalize="off"
-      label={say.serverName}
+      label={texts.serverName}
       {sending}
       bind:value={draft.vps}
     />{/if}

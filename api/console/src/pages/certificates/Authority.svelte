@@ -16,7 +16,7 @@
   const { acme }: { acme: Acme } = $props();
 
   const LETS_ENCRYPT = 'https://acme-v02.api.letsencrypt.org/directory';
-  const say = words.certificates;
+  const texts = words.certificates;
   const sending = new Sending();
   let form = $state<Record<keyof Acme | 'eab_key_id' | 'eab_hmac_key', string> | null>(null);
 
@@ -35,47 +35,47 @@
   async function save(): Promise<void> {
     await api.write('PUT', '/acme', form);
     form = null;
-    done(say.authority, say.saved);
+    done(texts.authority, texts.saved);
   }
 </script>
 
-<Section title={say.authority}>
+<Section title={texts.authority}>
   {#snippet actions()}
-    {#if mayAct('settings.edit')}<Act kind="small" onclick={edit}>{say.chooseAuthority}</Act>{/if}
+    {#if mayAct('settings.edit')}<Act kind="small" onclick={edit}>{texts.chooseAuthority}</Act>{/if}
   {/snippet}
-  {#if acme.directory === null}<p>{say.noAuthority}</p>{:else}<Facts
+  {#if acme.directory === null}<p>{texts.noAuthority}</p>{:else}<Facts
       facts={[
-        [say.directory, acme.directory],
-        [say.email, acme.email],
-        [say.hook, acme.dns_hook],
+        [texts.directory, acme.directory],
+        [texts.email, acme.email],
+        [texts.hook, acme.dns_hook],
       ]}
     />{/if}
 </Section>
 
 {#if form !== null}
   <DialogForm
-    title={say.authority}
-    submit={say.save}
+    title={texts.authority}
+    submit={texts.save}
     busy={sending.busy}
     problem={sending.message}
     onsubmit={() => sending.run(save)}
     onclose={() => (form = null)}
   >
-    <Field name="directory" inputmode="url" label={say.directory} {sending} bind:value={form.directory} />
-    <Field name="email" inputmode="email" label={say.email} {sending} bind:value={form.email} />
+    <Field name="directory" inputmode="url" label={texts.directory} {sending} bind:value={form.directory} />
+    <Field name="email" inputmode="email" label={texts.email} {sending} bind:value={form.email} />
     <Field
       name="dns_hook"
       autocapitalize="off"
-      label={say.hook}
-      hint={say.hookHint}
+      label={texts.hook}
+      hint={texts.hookHint}
       {sending}
       bind:value={form.dns_hook}
     />
     <Field
       name="eab_key_id"
       autocapitalize="off"
-      label={say.eabId}
-      hint={say.eabHint}
+      label={texts.eabId}
+      hint={texts.eabHint}
       {sending}
       bind:value={form.eab_key_id}
     />
@@ -83,17 +83,17 @@
       name="eab_hmac_key"
       type="password"
       autocomplete="off"
-      label={say.eabKey}
+      label={texts.eabKey}
       {sending}
       bind:value={form.eab_hmac_key}
     />
     <Lines
       name="directory_ca"
-      label={say.root}
-      hint={say.rootHint}
+      label={texts.root}
+      hint={texts.rootHint}
       {sending}
       bind:value={form.directory_ca}
     />
-    <Remark>{say.terms}</Remark>
+    <Remark>{texts.terms}</Remark>
   </DialogForm>
 {/if}

@@ -35,8 +35,8 @@
     failed: 'failed',
     expired: 'failed',
   } as const;
-  const say = words.certificates;
-  const shared = words.compute;
+  const texts = words.certificates;
+  const computeTexts = words.compute;
   const typed = $derived(route.params.get('q') ?? '');
   const list = new Searched<Page<Certificate>>(
     () => `/certificates?per=${PER}&page=${pageIn('page')}&q=${encodeURIComponent(typed)}`,
@@ -47,34 +47,34 @@
   let isAdding = $state(false);
 
   const renew = (name: string) =>
-    act(name, say.ordered(name), () => api.write('POST', `/certificates/${name}/renew`));
+    act(name, texts.ordered(name), () => api.write('POST', `/certificates/${name}/renew`));
 
   async function remove(name: string): Promise<void> {
-    const title = shared.named(shared.remove, name);
-    if (await questions.ask({ title, text: say.removeMore, yes: shared.remove }))
-      await act(name, shared.removed(name), () => api.write('DELETE', `/certificates/${name}`));
+    const title = computeTexts.named(computeTexts.remove, name);
+    if (await questions.ask({ title, text: texts.removeHelp, yes: computeTexts.remove }))
+      await act(name, computeTexts.removed(name), () => api.write('DELETE', `/certificates/${name}`));
   }
 </script>
 
 <Head title={words.titles.certificates}>
   {#if mayAct('vps.edit')}<Act
       kind="main"
-      refused={acme.value?.directory === null ? say.noAuthority : null}
+      refused={acme.value?.directory === null ? texts.noAuthority : null}
       onclick={() => (isAdding = true)}
     >
-      {say.add}
+      {texts.add}
     </Act>{/if}
 </Head>
 <Loading of={list} />
 {#if list.shown?.total === 0 && typed === '' && !list.isStale}
-  <Nothing text={say.none} more={say.intro} />
+  <Nothing text={texts.none} help={texts.intro} />
 {:else if list.shown !== null}
-  <search class="filters"><Search hint={say.searchHint} /></search>
+  <search class="filters"><Search hint={texts.searchHint} /></search>
   <table class="rows" aria-label={words.titles.certificates}>
     <thead>
       <tr>
-        <th>{say.name}</th><th>{say.owner}</th><th>{shared.state}</th><th>{say.expires}</th><th>
-          {say.nextOrder}
+        <th>{texts.name}</th><th>{texts.owner}</th><th>{computeTexts.state}</th><th>{texts.expires}</th><th>
+          {texts.nextOrder}
         </th><th><span class="unseen">{words.blocks.actions}</span></th>
       </tr>
     </thead>
@@ -85,25 +85,25 @@
             <strong>{name}</strong>
             {#if own.problem !== null}<div class="dim small"><HostText text={own.problem} /></div>{/if}
           </th>
-          <td data-label={say.owner}>
-            {#if own.vps === null}{say.console}{:else}<a class="nowrap" href="/servers/{own.vps}">
+          <td data-label={texts.owner}>
+            {#if own.vps === null}{texts.console}{:else}<a class="nowrap" href="/servers/{own.vps}">
                 {own.vps}
               </a>{/if}
           </td>
-          <td data-label={shared.state}><State state={COLOURS[own.state]} text={say.states[own.state]} /></td>
-          <td data-label={say.expires}>
+          <td data-label={computeTexts.state}><State state={COLOURS[own.state]} text={texts.states[own.state]} /></td>
+          <td data-label={texts.expires}>
             {#if own.expires_at !== null}{fullTime(own.expires_at)}{/if}
           </td>
-          <td data-label={say.nextOrder}>
+          <td data-label={texts.nextOrder}>
             {#if own.next_order_at !== null}{fullTime(own.next_order_at)}{/if}
           </td>
           <td class="act wide">
             {#if mayAct('vps.edit')}
-              <Act kind="small" label={shared.named(say.renew, name)} onclick={() => renew(name)}>
-                {say.renew}
+              <Act kind="small" label={computeTexts.named(texts.renew, name)} onclick={() => renew(name)}>
+                {texts.renew}
               </Act>
-              <Act kind="small" label={shared.named(shared.remove, name)} onclick={() => remove(name)}>
-                {shared.remove}
+              <Act kind="small" label={computeTexts.named(computeTexts.remove, name)} onclick={() => remove(name)}>
+                {computeTexts.remove}
               </Act>
             {/if}
           </td>

@@ -14,7 +14,7 @@
 
   const { customer }: { customer: string } = $props();
 
-  const say = words.certificates;
+  const texts = words.certificates;
   const path = $derived(`/partitions/${customer}/certificate-names`);
   const given = new Polled<Names>(() => path, { idleMs: 60_000 });
   const sending = new Sending();
@@ -24,30 +24,30 @@
   async function save(): Promise<void> {
     await api.write('PUT', path, { names: typed?.match(/[^\s,]+/g) ?? [] });
     typed = null;
-    done(say.given, say.saved);
+    done(texts.given, texts.saved);
   }
 </script>
 
-<Section title={say.given}>
+<Section title={texts.given}>
   {#snippet actions()}
     {#if given.value !== null && mayAct('settings.edit')}
       {@const { names } = given.value}
-      <Act kind="small" onclick={() => (typed = names.join('\n'))}>{say.give}</Act>
+      <Act kind="small" onclick={() => (typed = names.join('\n'))}>{texts.give}</Act>
     {/if}
   {/snippet}
   <Loading of={given} />
-  {#if given.value !== null}<p>{given.value.names.join(', ') || say.noneGiven}</p>{/if}
+  {#if given.value !== null}<p>{given.value.names.join(', ') || texts.noneGiven}</p>{/if}
 </Section>
 
 {#if typed !== null}
   <DialogForm
-    title={say.given}
-    submit={say.save}
+    title={texts.given}
+    submit={texts.save}
     busy={sending.busy}
     problem={sending.message}
     onsubmit={() => sending.run(save)}
     onclose={() => (typed = null)}
   >
-    <Lines name="names" rows={4} label={say.names} hint={say.namesHint} {sending} bind:value={typed} />
+    <Lines name="names" rows={4} label={texts.names} hint={texts.namesHint} {sending} bind:value={typed} />
   </DialogForm>
 {/if}

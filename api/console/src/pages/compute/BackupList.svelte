@@ -20,7 +20,7 @@
   }: { server?: string | null; customer?: string | null; datasets: readonly Dataset[] } = $props();
 
   const PER = 20;
-  const say = words.compute;
+  const texts = words.compute;
   const dataset = $derived(route.params.get('dataset'));
   const backups = new Polled<Page<Point>>(
     () => `/backups${api.query({ dataset, vps: server, partition: customer, per: PER, page: pageIn('page') })}`,
@@ -41,20 +41,20 @@
 </script>
 
 <Section
-  title={server === null && customer === null ? say.kept : words.titles.backups}
-  about={backups.value?.total ? say.backups(backups.value.total) : ''}
+  title={server === null && customer === null ? texts.kept : words.titles.backups}
+  about={backups.value?.total ? texts.backups(backups.value.total) : ''}
 >
   {#snippet actions()}
     {#if choices.length > 0}<Choice
         name="dataset"
-        label={say.dataset}
+        label={texts.dataset}
         shown
-        choices={[{ value: '', text: say.allDatasets }, ...choices]}
+        choices={[{ value: '', text: texts.allDatasets }, ...choices]}
       />{/if}
   {/snippet}
   <Loading of={backups} />
   {#if backups.value?.total === 0}
-    <Nothing text={dataset === null ? say.noBackups : say.noBackupsIn(dataset)} more={say.noBackupsMore} />
+    <Nothing text={dataset === null ? texts.noBackups : texts.noBackupsIn(dataset)} help={texts.noBackupsHelp} />
   {:else if backups.value !== null}
     <Points points={backups.value.items} label={words.titles.backups} isMixed={server === null} />
     <Turn name="page" total={backups.value.total} per={PER} />

@@ -12,14 +12,14 @@
   const { lack, about, tone = 'warn' }: { lack: Lack; about: string; tone?: 'plain' | 'warn' } = $props();
 
   const HAVE_THE_FORM = ['/storage', '/setup'];
-  const say = words.readiness;
+  const texts = words.readiness;
   let copied = $state(false);
 </script>
 
 <Remark {tone}>
   <p><strong>{about}:</strong> <Reason {...lackOf(lack)} /></p>
   {#if !lacksOnlyPool(lack)}
-    <p class="dim small">{say.runThere}</p>
+    <p class="dim small">{texts.runThere}</p>
     <p class="remedy">
       <code>{lack.remedy}</code>
       <button type="button" class="button small" onclick={async () => (copied = await copyText(lack.remedy))}>
@@ -27,7 +27,7 @@
       </button>
     </p>
   {:else if may('storage.edit') && !HAVE_THE_FORM.includes(route.path)}
-    <p><a href="/storage">{say.addPool}</a></p>
+    <p><a href="/storage">{texts.addPool}</a></p>
   {/if}
 </Remark>
 

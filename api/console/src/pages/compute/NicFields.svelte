@@ -39,7 +39,7 @@
     sending,
   }: Props = $props();
 
-  const say = words.compute;
+  const texts = words.compute;
   const all = new Polled<Network[]>(() => '/networks', { fetch: getAll });
   $effect(() => all.follow());
 
@@ -82,24 +82,24 @@
 
 <Loading of={all} />
 {#if offered.length > 0}
-  <Select label={say.network} {hint} bind:value={network}>
+  <Select label={texts.network} {hint} bind:value={network}>
     {#each offered as { name, range } (name)}<option value={name}>
         {range === null ? name : `${name} - ${range}`}
       </option>{/each}
   </Select>
   {#if known.some(({ name, follows }) => name === network && follows === 'no')}
-    <Remark>{say.addressStays}</Remark>
+    <Remark>{texts.addressStays}</Remark>
   {/if}
   {#if mayChoose}<Field
       name="address"
       {label}
-      hint={free === '' ? say.anyFree : say.nextFree(free)}
+      hint={free === '' ? texts.anyFree : texts.nextFree(free)}
       {sending}
       bind:value={address}
-    />{:else}<p>{say.sharedNetwork}</p>{/if}
+    />{:else}<p>{texts.sharedNetwork}</p>{/if}
 {:else if all.value !== null}
   <Remark>
-    {#if isProvider()}{say.noNetwork}
-      <a href="/networks">{words.titles.networks}</a>{:else}{say.noneOffered}{/if}
+    {#if isProvider()}{texts.noNetwork}
+      <a href="/networks">{words.titles.networks}</a>{:else}{texts.noneOffered}{/if}
   </Remark>
 {/if}

@@ -1,9 +1,9 @@
 <!-- Stands for an empty list, and says what it is for. -->
 <script lang="ts">
-  const { text, more = '' }: { text: string; more?: string } = $props();
+  const { text, help = '' }: { text: string; help?: string } = $props();
 </script>
 
-<p>{text} <span class="dim">{more}</span></p>
+<p>{text} <span class="dim">{help}</span></p>
 
 <style>
   p {

@@ -6,13 +6,13 @@
   /** The texts by their value of `sort`, besides the usual one. */
   const { orders }: { orders: Record<string, string> } = $props();
 
-  const say = words.compute;
+  const texts = words.compute;
   const choices = $derived(
-    Object.entries({ trouble: say.troubleFirst, ...orders }).map(([value, text]) => ({ value, text })),
+    Object.entries({ trouble: texts.troubleFirst, ...orders }).map(([value, text]) => ({ value, text })),
   );
 </script>
 
-<div><Choice name="sort" label={say.order} {choices} /></div>
+<div><Choice name="sort" label={texts.order} {choices} /></div>
 
 <style>
   @media (min-width: 721px) {

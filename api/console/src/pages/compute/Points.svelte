@@ -29,13 +29,13 @@
 
   const { points, label, isMixed = false, more }: Props = $props();
 
-  const say = words.compute;
+  const texts = words.compute;
   const id = $props.id();
   /** The drill of a backup is called its check. */
   const restoreTest = $derived(
     points[0]?.kind === 'backup'
-      ? { run: say.check, last: say.lastCheck, none: say.notChecked }
-      : { run: say.kinds.drill, last: say.lastRestoreTest, none: say.noRestoreTest },
+      ? { run: texts.check, last: texts.lastCheck, none: texts.notChecked }
+      : { run: texts.kinds.drill, last: texts.lastRestoreTest, none: texts.noRestoreTest },
   );
   let restoring = $state.raw<Point | null>(null);
   let downloading = $state.raw<Point | null>(null);
@@ -59,14 +59,14 @@
   async function remove({ id, vps: server, taken_at: at }: Point): Promise<void> {
     if (
       !(await questions.ask({
-        title: say.removePoint(server.name),
-        text: say.removePointMore(fullTime(at)),
-        yes: say.remove,
+        title: texts.removePoint(server.name),
+        text: texts.removePointHelp(fullTime(at)),
+        yes: texts.remove,
         typed: server.name,
       }))
     )
       return;
-    await act(server.name, say.pointRemoved, () => api.write('DELETE', `/points/${id}`));
+    await act(server.name, texts.pointRemoved, () => api.write('DELETE', `/points/${id}`));
   }
 
   const restoreForm = laterWithTexts(() => import('./RestoreForm.svelte'));
@@ -78,8 +78,8 @@
 <table class="rows" aria-label={label}>
   <thead>
     <tr>
-      {#if isMixed}<th>{say.server}</th>{/if}<th>{say.taken}</th><th>{say.keptBy}</th><th>{say.host}</th><th>
-        {say.size}
+      {#if isMixed}<th>{texts.server}</th>{/if}<th>{texts.taken}</th><th>{texts.keptBy}</th><th>{texts.host}</th><th>
+        {texts.size}
       </th><th>{restoreTest.last}</th><th><span class="unseen">{words.blocks.actions}</span></th>
     </tr>
   </thead>
@@ -91,16 +91,16 @@
           <td class="wide">
             {#if point.vps_exists}<a href="/servers/{point.vps.id}?part=recovery">
                 {point.vps.name}
-              </a>{:else}{point.vps.name} <span class="dim">{say.deleted}</span>{/if}
+              </a>{:else}{point.vps.name} <span class="dim">{texts.deleted}</span>{/if}
           </td>
         {/if}
         <th scope="row" class="wide"><When at={point.taken_at} /></th>
-        <td>{say.pointKinds[point.kind]} {point.keeper ?? ''}</td>
+        <td>{texts.pointKinds[point.kind]} {point.keeper ?? ''}</td>
         <td>
-          {#if point.repository}{say.inRepository}{:else}{point.host.name}
+          {#if point.repository}{texts.inRepository}{:else}{point.host.name}
             <span class="dim">{point.pool}</span>{/if}
         </td>
-        <td class="tabular nowrap" data-label={point.size_bytes === null ? undefined : say.size}>
+        <td class="tabular nowrap" data-label={point.size_bytes === null ? undefined : texts.size}>
           {point.size_bytes === null ? '' : size(point.size_bytes)}
         </td>
         <td data-label={restoreTest.last}>
@@ -112,7 +112,7 @@
               {shortTime(point.check.at, clock.now)}
             </span>{/if}
           {#if point.check?.state === 'failed'}<p class="dim small">
-              {#if point.check.problem}<Reason {...reasonOf(point.check.problem)} />{:else}{say.silent}{/if}
+              {#if point.check.problem}<Reason {...reasonOf(point.check.problem)} />{:else}{texts.silent}{/if}
             </p>{/if}
         </td>
         <td class="act wide">
@@ -120,49 +120,49 @@
             {@render more?.(point)}
             {#if mayAct('vps.edit')}<Act
                 kind="small"
-                label={say.named(say.restore, name)}
+                label={texts.named(texts.restore, name)}
                 onclick={() => (restoring = point)}
               >
-                {say.restore}
+                {texts.restore}
               </Act>{/if}
             {#if mayAct('vps.edit') || mayAct('vps.enter') || mayAct('replication.edit')}
               <button
                 type="button"
                 class="button small plain"
                 popovertarget="{id}-{place}"
-                aria-label={say.menu(name)}
-                title={say.menu(name)}
+                aria-label={texts.menu(name)}
+                title={texts.menu(name)}
               >
                 <Ellipsis size={16} strokeWidth={1.75} />
               </button>
               <Menu id="{id}-{place}" label={name}>
                 {#if mayAct('vps.edit')}<Act
                     kind="item"
-                    label={say.named(restoreTest.run, name)}
+                    label={texts.named(restoreTest.run, name)}
                     onclick={() => check(point)}
                   >
                     {restoreTest.run}
                   </Act>{/if}
                 {#if point.engine === 'lxc' && mayAct('vps.enter')}<Act
                     kind="item"
-                    label="{say.downloadFile}: {name}"
+                    label="{texts.downloadFile}: {name}"
                     onclick={() => download(point)}
                   >
-                    {say.downloadFile}
+                    {texts.downloadFile}
                   </Act>{/if}
                 {#if mayAct('vps.enter')}<Act
                     kind="item"
-                    label={say.named(say.export, name)}
+                    label={texts.named(texts.export, name)}
                     onclick={() => (exporting = point)}
                   >
-                    {say.export}
+                    {texts.export}
                   </Act>{/if}
                 {#if mayAct('replication.edit')}<Act
                     kind="item"
-                    label={say.named(say.remove, name)}
+                    label={texts.named(texts.remove, name)}
                     onclick={() => remove(point)}
                   >
-                    {say.remove}
+                    {texts.remove}
                   </Act>{/if}
               </Menu>
             {/if}

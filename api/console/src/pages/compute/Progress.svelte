@@ -10,16 +10,16 @@
 
   const { task }: { task: Task } = $props();
 
-  const say = words.compute;
+  const texts = words.compute;
   const share = $derived(task.total_bytes ? Math.min((task.done_bytes ?? 0) / task.total_bytes, 1) : 0);
 </script>
 
-{#if !showsPast()}<progress max={task.steps.length} value={task.steps_done + share} aria-label={say.progress}
+{#if !showsPast()}<progress max={task.steps.length} value={task.steps_done + share} aria-label={texts.progress}
   ></progress>{/if}
 <div class="dim small">{doing(task)}</div>
 {#if task.idle !== null}<div class="small">
-    {showsPast() ? '' : say.callsNow(task.idle.calls)}
-    {say.deadlineAt(shortTime(task.idle.deadline, clock.now))}
+    {showsPast() ? '' : texts.callsNow(task.idle.calls)}
+    {texts.deadlineAt(shortTime(task.idle.deadline, clock.now))}
   </div>
 {:else if task.waits_for !== null}<div class="small">
     <Reason {...waitOf(task, clock.now)} />

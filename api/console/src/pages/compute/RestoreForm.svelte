@@ -18,8 +18,8 @@
 
   const { point, onclose }: { point: Point; onclose: () => void } = $props();
 
-  const say = words.guest;
-  const shared = words.compute;
+  const texts = words.guest;
+  const computeTexts = words.compute;
   const sending = new Sending();
   const networks = ownNetworks();
   $effect(() => networks.follow());
@@ -50,45 +50,45 @@
 </script>
 
 <DialogForm
-  title={shared.named(shared.restore, point.vps.name)}
-  submit={replaces ? say.replace : shared.restore}
+  title={computeTexts.named(computeTexts.restore, point.vps.name)}
+  submit={replaces ? texts.replace : computeTexts.restore}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}
   {onclose}
 >
   {#if point.vps_exists}
-    <Select label={say.restoreAs} bind:value={replaces}>
-      <option value={false}>{say.asNew}</option>
-      <option value={true}>{say.inPlace(point.vps.name)}</option>
+    <Select label={texts.restoreAs} bind:value={replaces}>
+      <option value={false}>{texts.asNew}</option>
+      <option value={true}>{texts.inPlace(point.vps.name)}</option>
     </Select>
   {/if}
   {#if replaces}
-    <Remark>{say.replaceAbout(point.vps.name, fullTime(point.taken_at))}</Remark>
+    <Remark>{texts.replaceAbout(point.vps.name, fullTime(point.taken_at))}</Remark>
   {:else}
-    <p>{say.restoreAbout(fullTime(point.taken_at), point.host.name)}</p>
+    <p>{texts.restoreAbout(fullTime(point.taken_at), point.host.name)}</p>
     <Field
       name="name"
       autocapitalize="off"
-      label={shared.name}
-      hint={shared.nameHint}
+      label={computeTexts.name}
+      hint={computeTexts.nameHint}
       {sending}
       bind:value={name}
     />
     {#if networks.ownsAny()}
       <Field
         name="address"
-        label={shared.address}
-        hint="{say.restoreAddress} {isProvider() ? '' : say.onlyOwnNetworks}"
+        label={computeTexts.address}
+        hint="{texts.restoreAddress} {isProvider() ? '' : texts.onlyOwnNetworks}"
         disabled={isolated}
         {sending}
         bind:value={address}
       />
-    {:else if !isolated}<p>{say.restoredAddress}</p>{/if}
-    <Check label={say.isolated} bind:checked={isolated} />
-    {#if !isolated}<Check label={shared.withTrunks} bind:checked={withTrunks} />{/if}
+    {:else if !isolated}<p>{texts.restoredAddress}</p>{/if}
+    <Check label={texts.isolated} bind:checked={isolated} />
+    {#if !isolated}<Check label={computeTexts.withTrunks} bind:checked={withTrunks} />{/if}
     {#if isProvider() && !point.vps_exists}<Check
-        label={shared.keepSettings}
+        label={computeTexts.keepSettings}
         bind:checked={keepSettings}
       />{/if}
   {/if}

@@ -22,7 +22,7 @@
   /** With a `filter` it fills a page, which has the heading. */
   const { server = null, per, filter }: { server?: string | null; per: number; filter?: api.Params } = $props();
 
-  const say = words.compute;
+  const texts = words.compute;
   const tasks = new Polled<Page<Task>>(
     () => `/vps-tasks${api.query({ ...filter, vps: server, per, page: pageIn('tasks') })}`,
     {
@@ -34,7 +34,7 @@
   const subjectOf = (task: Task) => task.vps?.name ?? task.image ?? task.repository ?? task.pool;
   /** A site takes a server over by restoring it. */
   const kindOf = ({ automatic, kind, site }: Task) =>
-    automatic ? say.failover : say.kinds[kind === 'restore' && site ? 'takeover' : kind];
+    automatic ? texts.failover : texts.kinds[kind === 'restore' && site ? 'takeover' : kind];
   const targetOf = ({ kind, host, to, site, repository }: Task) =>
     to !== null && to.id !== host.id
       ? to.name
@@ -45,7 +45,7 @@
           : null;
   const nameOf = (task: Task) => `${kindOf(task)} ${subjectOf(task)}`;
   const cancel = (task: Task) =>
-    act(subjectOf(task), `${nameOf(task)}: ${say.states.cancelled.toLowerCase()}.`, () =>
+    act(subjectOf(task), `${nameOf(task)}: ${texts.states.cancelled.toLowerCase()}.`, () =>
       api.write('POST', `/vps-tasks/${task.id}/cancel`),
     );
 </script>
@@ -53,13 +53,13 @@
 {#snippet list()}
   <Loading of={tasks} />
   {#if tasks.value?.total === 0}
-    <Nothing text={Object.values(filter ?? {}).some(Boolean) ? words.blocks.nothing : say.noTasks} />
+    <Nothing text={Object.values(filter ?? {}).some(Boolean) ? words.blocks.nothing : texts.noTasks} />
   {:else if tasks.value !== null}
-    <table class="rows" aria-label={say.tasks}>
+    <table class="rows" aria-label={texts.tasks}>
       <thead>
         <tr>
-          <th>{say.task}</th><th>{say.state}</th><th>{say.host}</th><th>{say.started}</th><th>
-            {say.duration}
+          <th>{texts.task}</th><th>{texts.state}</th><th>{texts.host}</th><th>{texts.started}</th><th>
+            {texts.duration}
           </th><th><span class="unseen">{words.blocks.actions}</span></th>
         </tr>
       </thead>
@@ -73,7 +73,7 @@
                     {task.vps.name}
                   </a>{:else}{subjectOf(task)}{/if}
               </strong>
-              <div class="dim small">{task.by === 'system' ? say.automatic : task.by}</div>
+              <div class="dim small">{task.by === 'system' ? texts.automatic : task.by}</div>
             </th>
             <td class="wide state">
               {#if task.state === 'running'}<Progress {task} />{:else}<State state={task.state} />{/if}
@@ -81,21 +81,21 @@
                   <Reason {...reasonOf(task.problem)} />
                 </div>{/if}
               <div class="dim small">
-                {[...findings(task), task.cancelled_by, task.cleaning_up && say.cleaning]
+                {[...findings(task), task.cancelled_by, task.cleaning_up && texts.cleaning]
                   .filter(Boolean)
                   .join(' ')}
               </div>
             </td>
             <td class="nowrap">{task.host.name}{targetOf(task) ? ` → ${targetOf(task)}` : ''}</td>
             <td><When at={task.started_at} /></td>
-            <td class="tabular nowrap" data-label={say.duration}>{took(task.duration_ms)}</td>
+            <td class="tabular nowrap" data-label={texts.duration}>{took(task.duration_ms)}</td>
             <td class="act">
               {#if task.can_cancel && mayAct('vps.operate')}<Act
                   kind="small"
-                  label={say.named(say.cancel, nameOf(task))}
+                  label={texts.named(texts.cancel, nameOf(task))}
                   onclick={() => cancel(task)}
                 >
-                  {say.cancel}
+                  {texts.cancel}
                 </Act>{/if}
             </td>
           </tr>
@@ -106,7 +106,7 @@
   {/if}
 {/snippet}
 
-{#if filter === undefined}<Section title={say.tasks}>{@render list()}</Section>{:else}{@render list()}{/if}
+{#if filter === undefined}<Section title={texts.tasks}>{@render list()}</Section>{:else}{@render list()}{/if}
 
 <style>
   .state {

@@ -13,21 +13,21 @@
     deadline = $bindable(),
   }: { sending: Sending; calls?: number | null; deadline: string | null } = $props();
 
-  const say = words.compute;
+  const texts = words.compute;
 </script>
 
 <div>
   <Check
-    label={say.whenIdle}
+    label={texts.whenIdle}
     bind:checked={() => deadline !== null, (waits) => (deadline = waits ? DEFAULT_DEADLINE : null)}
   />
-  {#if calls !== null}<p class="dim small">{say.callsNow(calls)}</p>{/if}
+  {#if calls !== null}<p class="dim small">{texts.callsNow(calls)}</p>{/if}
 </div>
 {#if deadline !== null}<Field
     name="deadline_seconds"
     autocapitalize="off"
-    label={say.deadline}
-    hint={say.deadlineHint}
+    label={texts.deadline}
+    hint={texts.deadlineHint}
     {sending}
     bind:value={deadline}
   />{/if}

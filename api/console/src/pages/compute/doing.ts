@@ -41,7 +41,7 @@ export function doing(
     rate: { mbps: number } | null;
   },
 ): string {
-  const say = words.tasks;
+  const texts = words.tasks;
   const { done_bytes: done, total_bytes: total, rate } = task;
   const step = task.steps[task.steps_done];
   const kind = (Object.keys(STEPS) as (keyof typeof STEPS)[]).find(
@@ -49,11 +49,11 @@ export function doing(
   );
   const leftMs = done && total && rate?.mbps && done < total && ((total - done) * 8) / rate.mbps / 1000;
   return [
-    say.doing[kind ?? 'working'],
+    texts.doing[kind ?? 'working'],
     done && (total ? words.compute.of(size(done), size(total)) : size(done)),
     rate?.mbps && speed(rate.mbps),
-    leftMs && say.left(duration(leftMs)),
-    task.attempt > 1 && say.again,
+    leftMs && texts.left(duration(leftMs)),
+    task.attempt > 1 && texts.again,
   ]
     .filter(Boolean)
     .join(' · ');
@@ -68,14 +68,14 @@ const WAITS = {
 
 /** Why a task makes no progress. The end of a lease is shown in the page's zone. */
 export function waitOf({ wait, waits_for }: Pick<Task, 'wait' | 'waits_for'>, now: number): Reason {
-  const say = words.tasks.waits;
+  const texts = words.tasks.waits;
   const kind = wait && WAITS[wait.code];
   if (!wait || !kind) return worded(null, null, waits_for ?? '');
-  const cause = say[kind](wait.host);
+  const cause = texts[kind](wait.host);
   if (wait.lease_seconds === null) return { text: cause, detail: '' };
   const left = duration(wait.lease_seconds * 1000);
   const lease =
-    wait.lease_until === null ? say.atMost(left) : say.until(left, shortTime(wait.lease_until, now));
+    wait.lease_until === null ? texts.atMost(left) : texts.until(left, shortTime(wait.lease_until, now));
   return { text: `${cause} ${lease}`, detail: '' };
 }
 
@@ -84,12 +84,12 @@ export function fallbackOf({
   fallback,
   fallback_reason,
 }: Pick<Task, 'fallback' | 'fallback_reason'>): Reason {
-  const say = words.tasks.fallbacks;
+  const labels = words.tasks.fallbacks;
   const texts = {
-    incremental_failed: say.failed,
-    older_base: say.older,
-    no_base: say.full,
-    at_target: say.there,
+    incremental_failed: labels.failed,
+    older_base: labels.older,
+    no_base: labels.full,
+    at_target: labels.there,
   };
   return worded(fallback && texts[fallback.code], fallback?.error, fallback_reason ?? '');
 }

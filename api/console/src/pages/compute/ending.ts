@@ -27,7 +27,7 @@ export async function watch(about: string, name: string, id: string): Promise<vo
       .filter(Boolean)
       .join(' ');
     if (task.state === 'failed' || task.answers_sip === false) toasts.complain(about, text);
-    else toasts.say(about, text);
+    else toasts.show(about, text);
     return refresh();
   }
 }
@@ -35,12 +35,12 @@ export async function watch(about: string, name: string, id: string): Promise<vo
 /** What a task found out that its state does not say. */
 export function findings(task: Task): string[] {
   const { answers_sip: answers, mac_held_by: holder, overdue, stop, phones_back: phones } = task;
-  const say = words.compute;
+  const texts = words.compute;
   return [
-    answers !== null && (answers ? say.answers : say.silent),
-    holder !== null && say.newMac(holder),
-    overdue && say.overdue,
-    stop?.graceful === false && say.killed(stop.grace_seconds),
+    answers !== null && (answers ? texts.answers : texts.silent),
+    holder !== null && texts.newMac(holder),
+    overdue && texts.overdue,
+    stop?.graceful === false && texts.killed(stop.grace_seconds),
     phones !== null && phonesBack(phones, task.awaits_phones),
   ].filter((text) => text !== false);
 }

@@ -9,15 +9,15 @@ export const missingOf = ({ phones, back, unheard }: Count): number => phones - 
 
 /** `412 of 420 phones are back. Missing: 8 at 203.0.113.7.` */
 export function phonesBack(count: Count, isAwaited = false): string {
-  const say = words.compute.phones;
+  const texts = words.compute.phones;
   const others = count.offices.reduce((left, { phones }) => left - phones, missingOf(count));
-  const offices = count.offices.map(({ phones, address }) => say.missingAt(phones, address));
-  if (others > 0) offices.push(say.missingElsewhere(others));
+  const offices = count.offices.map(({ phones, address }) => texts.missingAt(phones, address));
+  if (others > 0) offices.push(texts.missingElsewhere(others));
   return [
-    isAwaited && say.soFar,
-    say.back(count.back, count.phones),
-    offices.length > 0 && say.missing(offices.join(', ')),
-    count.unheard > 0 && say.unheard(count.unheard),
+    isAwaited && texts.soFar,
+    texts.back(count.back, count.phones),
+    offices.length > 0 && texts.missing(offices.join(', ')),
+    count.unheard > 0 && texts.unheard(count.unheard),
   ]
     .filter(Boolean)
     .join(' ');

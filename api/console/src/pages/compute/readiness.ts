@@ -8,17 +8,17 @@ import { worded, type Reason } from './reason';
 export const lacksOnlyPool = ({ cause }: Lack): boolean => cause?.code === 'no_pool';
 
 export function lackOf({ what, cause }: Lack): Reason {
-  const say = words.readiness.lacks;
+  const labels = words.readiness.lacks;
   const name = cause?.name ?? '';
   const texts = {
-    pool_closed: say.poolClosed(name),
-    no_service: say.noService,
-    service_silent: say.serviceSilent,
-    no_pool: say.noPool(name),
-    not_installed: say.notInstalled(name),
-    no_btrfs_tools: say.notInstalled('btrfs-progs'),
-    zfs_off: say.zfsOff,
-    no_zfs_module: say.noZfsModule,
+    pool_closed: labels.poolClosed(name),
+    no_service: labels.noService,
+    service_silent: labels.serviceSilent,
+    no_pool: labels.noPool(name),
+    not_installed: labels.notInstalled(name),
+    no_btrfs_tools: labels.notInstalled('btrfs-progs'),
+    zfs_off: labels.zfsOff,
+    no_zfs_module: labels.noZfsModule,
   };
   return worded(cause && texts[cause.code], cause?.error, what);
 }
@@ -28,9 +28,9 @@ export function virtualizationWarning({
   host,
   virtualization_code: code,
 }: Pick<HostStorage, 'host' | 'virtualization_code'>): string {
-  const say = words.readiness;
+  const texts = words.readiness;
   if (code === null || code === 'active') return '';
-  return `${say.noMachines(host.name)} ${say.virtualization[code] ?? ''}`.trim();
+  return `${texts.noMachines(host.name)} ${texts.virtualization[code] ?? ''}`.trim();
 }
 
 export const aboutTemplate = (template: Templates['items'][number] | undefined): string =>

@@ -28,11 +28,11 @@ export function worded(
 }
 
 export function reasonOf({ code = '', detail, brief = detail, cause }: Failure): Reason {
-  const say = words.compute;
-  if (cause?.code === 'not_live') return worded(say.notLive, cause.error, brief);
-  if (cause?.code === 'needs_uefi') return { text: say.needsUefi, detail: '' };
+  const texts = words.compute;
+  if (cause?.code === 'not_live') return worded(texts.notLive, cause.error, brief);
+  if (cause?.code === 'needs_uefi') return { text: texts.needsUefi, detail: '' };
   // The detail of `fenced` only compares two epochs.
-  return { text: say.problems[code] ?? '', detail: code === 'fenced' ? '' : escapeInvisible(brief) };
+  return { text: texts.problems[code] ?? '', detail: code === 'fenced' ? '' : escapeInvisible(brief) };
 }
 
 /** For places that take plain text: messages and the errors of dialogs. */

@@ -14,7 +14,7 @@ export const mayAct = (privilege: Privilege): boolean => may(privilege) && !show
 
 /** Says that a write is done, and shows its effect. */
 export function done(about: string, text: string): void {
-  toasts.say(about, text);
+  toasts.show(about, text);
   void refresh();
 }
 

@@ -14,7 +14,7 @@
 
   const { added, onclose }: { added: CustomerAdded; onclose: () => void } = $props();
 
-  const say = words.customers;
+  const texts = words.customers;
   const { name, admin, server: created, jobs, notes } = $derived(added);
   // The host has chosen the address, and the first copy ends while this is open.
   const polledServer = new Polled<ServerWithUsage>(() => (created?.vps ? `/vps/${created.vps}` : null), {
@@ -23,7 +23,7 @@
   $effect(() => polledServer.follow());
 
   const lines = $derived([
-    ...(admin?.link ? [say.linkFor(visible(admin.email)), location.origin + admin.link, ''] : []),
+    ...(admin?.link ? [texts.linkFor(visible(admin.email)), location.origin + admin.link, ''] : []),
     ...(polledServer.value === null ? [] : [words.servers.sipServer(polledServer.value.address ?? polledServer.value.name)]),
     ...(created?.accounts ?? []).map(({ number, password }) => words.servers.account(number, password)),
     ...(created?.echo_number ? [words.servers.echoNumber(created.echo_number)] : []),
@@ -31,7 +31,7 @@
 
   function noteOf(note: string, place: number) {
     const cause = added.note_causes[place];
-    return worded(cause && say.notes[cause.code], cause?.error, note);
+    return worded(cause && texts.notes[cause.code], cause?.error, note);
   }
 
   function close(): void {
@@ -40,9 +40,9 @@
   }
 </script>
 
-<ShownOnce title={say.handOver(name)} secret={lines.join('\n').trim()} onclose={close}>
-  {#if admin !== null}<p>{admin.mailed ? say.linkMailed : say.linkNotMailed}</p>{/if}
-  {#if jobs.length > 0}<p>{say.copiedBy(jobs.join(', '))}</p>{/if}
+<ShownOnce title={texts.handOver(name)} secret={lines.join('\n').trim()} onclose={close}>
+  {#if admin !== null}<p>{admin.mailed ? texts.linkMailed : texts.linkNotMailed}</p>{/if}
+  {#if jobs.length > 0}<p>{texts.copiedBy(jobs.join(', '))}</p>{/if}
   {#if polledServer.value !== null}<Fate server={polledServer.value} withCause />{/if}
   {#each notes as note, place (note)}<Remark><Reason {...noteOf(note, place)} /></Remark>{/each}
 </ShownOnce>

@@ -23,9 +23,9 @@
 
   const { onclose }: { onclose: () => void } = $props();
 
-  const say = words.customers;
-  const shared = words.compute;
-  const first = words.readiness.firstServer;
+  const texts = words.customers;
+  const computeTexts = words.compute;
+  const firstServerTexts = words.readiness.firstServer;
   const sending = new Sending();
   const hasServers = may('vps.read') && may('vps.edit');
   const templates = new Polled<Templates>(() => (hasServers ? '/templates' : null), { idleMs: 60_000 });
@@ -59,9 +59,9 @@
   const lack = $derived(templates.value?.missing ?? template?.missing);
   const jobsHint = $derived.by(() => {
     const defaults = cluster.value?.defaults;
-    if (!draft.jobs) return say.withoutJobs;
+    if (!draft.jobs) return texts.withoutJobs;
     if (defaults === undefined) return '';
-    return say.asDefaults(summary(defaults));
+    return texts.asDefaults(summary(defaults));
   });
   const shareable = $derived((networks.value ?? []).filter(({ partition: customer }) => customer === 'system'));
   $effect(() => {
@@ -77,7 +77,7 @@
     network: given(draft.network),
     jobs: draft.jobs,
     ...(given(sizes.memory) && { memory_bytes: bytes('server.memory', sizes.memory) }),
-    cpus: (readCpus(sizes.cpus, 'lxc') ?? refuse('server.cpus', say.notCpus(sizes.cpus))) || undefined,
+    cpus: (readCpus(sizes.cpus, 'lxc') ?? refuse('server.cpus', texts.notCpus(sizes.cpus))) || undefined,
     ...(given(sizes.disk) && { disk_bytes: bytes('server.disk_bytes', sizes.disk) }),
   });
 
@@ -102,8 +102,8 @@
     if (answer === null) return;
     // Forms take their partitions from the session.
     await sessions.refresh();
-    done(answer.name, shared.added(answer.name));
-    if (answer.server !== null) began(say.systemOf(answer.name), 'create', answer.server);
+    done(answer.name, computeTexts.added(answer.name));
+    if (answer.server !== null) began(texts.systemOf(answer.name), 'create', answer.server);
     if (answer.admin === null && answer.server === null) onclose();
     else added = answer;
   }
@@ -113,41 +113,41 @@
   <Handover {added} {onclose} />
 {:else}
   <DialogForm
-    title={say.add}
-    submit={shared.add}
+    title={texts.add}
+    submit={computeTexts.add}
     refused={template && lack ? words.servers.notReady : null}
     busy={sending.busy}
     problem={sending.message}
     onsubmit={send}
     {onclose}
   >
-    <Field name="name" label={shared.name} hint={say.nameHint} {sending} bind:value={draft.name} />
-    <Field name="contact" label={say.contact} hint={say.contactHint} {sending} bind:value={draft.contact} />
+    <Field name="name" label={computeTexts.name} hint={texts.nameHint} {sending} bind:value={draft.name} />
+    <Field name="contact" label={texts.contact} hint={texts.contactHint} {sending} bind:value={draft.contact} />
     {#if may('user.edit')}<Field
         name="admin.email"
         inputmode="email"
         autocapitalize="off"
-        label={say.firstUser}
-        hint={say.firstUserHint}
+        label={texts.firstUser}
+        hint={texts.firstUserHint}
         {sending}
         bind:value={draft.email}
       />{/if}
     {#if offered.length > 0}
-      <Select label={say.firstServer} hint={aboutTemplate(template)} bind:value={draft.template}>
-        <option value="">{say.noServer}</option>
+      <Select label={texts.firstServer} hint={aboutTemplate(template)} bind:value={draft.template}>
+        <option value="">{texts.noServer}</option>
         {#each offered as { name, missing } (name)}<option value={name}>
             {missing === null ? name : words.readiness.notReady(name)}
           </option>{/each}
-        {#each ownImages as { id, name } (id)}<option value="image {name}">{first.image(name)}</option>{/each}
+        {#each ownImages as { id, name } (id)}<option value="image {name}">{firstServerTexts.image(name)}</option>{/each}
       </Select>
     {/if}
     {#if template ?? image}
       <details open={image !== undefined}>
-        <summary>{first.sizes}</summary>
+        <summary>{firstServerTexts.sizes}</summary>
         <div class="fields">
           <Field
             name="server.memory"
-            label={first.serverMemory}
+            label={firstServerTexts.serverMemory}
             placeholder="512M"
             {sending}
             bind:value={sizes.memory}
@@ -155,42 +155,42 @@
           <Field
             name="server.cpus"
             inputmode="decimal"
-            label={first.serverCpus}
-            placeholder={say.default}
+            label={firstServerTexts.serverCpus}
+            placeholder={texts.default}
             {sending}
             bind:value={sizes.cpus}
           />
           <Field
             name="server.disk_bytes"
-            label={first.serverDisk}
-            placeholder={say.default}
+            label={firstServerTexts.serverDisk}
+            placeholder={texts.default}
             {sending}
             bind:value={sizes.disk}
           />
         </div>
       </details>
       {#if shareable.length > 0}
-        <Select label={shared.network} hint={say.networkHint} bind:value={draft.network}>
+        <Select label={computeTexts.network} hint={texts.networkHint} bind:value={draft.network}>
           {#each shareable as { name, range } (name)}<option value={name}>{name} - {range}</option>{/each}
         </Select>
       {:else if networks.value !== null}<Remark>
-          {shared.noNetwork} <a href="/networks">{words.titles.networks}</a>
+          {computeTexts.noNetwork} <a href="/networks">{words.titles.networks}</a>
         </Remark>{/if}
       <div>
-        <Check label={say.withJobs} bind:checked={draft.jobs} />
+        <Check label={texts.withJobs} bind:checked={draft.jobs} />
         <p class="dim small hint">{jobsHint}</p>
       </div>
       {#if lack}<Missing {lack} about={words.servers.notReady} />{/if}
     {/if}
     <details bind:open={isUnfolded}>
-      <summary>{say.quotas}</summary>
+      <summary>{texts.quotas}</summary>
       <div class="fields">
         {#each AMOUNTS as amount (amount)}
           <Field
             name={amount}
             inputmode={isSize(amount) ? 'text' : 'decimal'}
-            label={say.amounts[amount]}
-            placeholder={say.default}
+            label={texts.amounts[amount]}
+            placeholder={texts.default}
             {sending}
             bind:value={typed[amount]}
           />

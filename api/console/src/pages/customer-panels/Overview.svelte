@@ -12,7 +12,7 @@
 
   const { customer }: { customer: string } = $props();
 
-  const say = words.customers;
+  const texts = words.customers;
   const phones = $derived(polledPhones(() => (showsPast() ? null : '/phones'), { partition: customer }));
   $effect(() => phones.follow());
 
@@ -32,7 +32,7 @@
 {#if !showsPast()}
   <Section title={words.servers.phones} about={phones.value?.total ? String(phones.value.total) : ''}>
     <Loading of={phones} />
-    {#if phones.value?.total === 0}<Nothing text={phones.value.complete ? say.noPhones : say.phonesUnknown} />
+    {#if phones.value?.total === 0}<Nothing text={phones.value.complete ? texts.noPhones : texts.phonesUnknown} />
     {:else if phones.value !== null && list.Component !== null}<list.Component
         phones={phones.value.items}
         label={words.servers.phones}

@@ -13,8 +13,8 @@
   const { customer }: { customer: string } = $props();
 
   const SHOWN = 10;
-  const say = words.customers;
-  const shared = words.access;
+  const texts = words.customers;
+  const accessTexts = words.access;
   const users = new Polled<Page<User>>(() => `/users?partition=${customer}&per=${SHOWN}`, {
     idleMs: 30_000,
   });
@@ -26,28 +26,28 @@
         class="button small"
         href="/users?partition={customer}&add=*"
       >
-        {say.invite}
+        {texts.invite}
       </a>{/if}{/snippet}
   <Loading of={users} />
   {#if users.value?.total === 0}
-    <Nothing text={say.noUsers} />
+    <Nothing text={texts.noUsers} />
   {:else if users.value !== null}
     <table class="rows" aria-label={words.titles.users}>
-      <thead><tr><th>{shared.email}</th><th>{shared.role}</th><th>{say.signedIn}</th></tr></thead>
+      <thead><tr><th>{accessTexts.email}</th><th>{accessTexts.role}</th><th>{texts.signedIn}</th></tr></thead>
       <tbody>
         {#each users.value.items as { id, email, role, signed_in_at: at } (id)}
           <tr>
             <th scope="row" class="first"><a href="/users/{id}">{visible(email)}</a></th>
             <td>{role}</td>
-            <td data-label={say.signedIn}>
-              {#if at === null}{shared.never}{:else}<When {at} />{/if}
+            <td data-label={texts.signedIn}>
+              {#if at === null}{accessTexts.never}{:else}<When {at} />{/if}
             </td>
           </tr>
         {/each}
       </tbody>
     </table>
     {#if users.value.total > SHOWN}<p>
-        <a href="/users?partition={customer}">{shared.users(users.value.total)}</a>
+        <a href="/users?partition={customer}">{accessTexts.users(users.value.total)}</a>
       </p>{/if}
   {/if}
 </Section>

@@ -15,7 +15,7 @@
 
   const { customer }: { customer: Quotas } = $props();
 
-  const say = words.customers;
+  const texts = words.customers;
   const sending = new Sending();
   const name = $derived(customer.name);
   let isEditing = $state(false);
@@ -24,23 +24,23 @@
   async function suspend(): Promise<void> {
     if ((await sending.run(() => api.write('POST', `/partitions/${name}/suspend`, { reason }))) === null)
       return;
-    done(name, say.suspended(name));
+    done(name, texts.suspended(name));
     reason = null;
   }
 </script>
 
 {#if customer.state === 'suspended'}<Act
     kind="main"
-    onclick={() => act(name, say.resumed(name), () => api.write('POST', `/partitions/${name}/resume`))}
+    onclick={() => act(name, texts.resumed(name), () => api.write('POST', `/partitions/${name}/resume`))}
   >
-    {say.resume}
+    {texts.resume}
   </Act>{/if}
 {#if customer.state !== 'removing'}
   <Act label={words.compute.named(words.compute.edit, name)} onclick={() => (isEditing = true)}>
     {words.compute.edit}
   </Act>
   <More label={words.compute.menu(name)} inHead>
-    {#if customer.state === 'active'}<Act kind="item" onclick={() => (reason = '')}>{say.suspend}</Act>{/if}
+    {#if customer.state === 'active'}<Act kind="item" onclick={() => (reason = '')}>{texts.suspend}</Act>{/if}
     <Act
       kind="item"
       label={words.access.removeNamed(name)}
@@ -55,14 +55,14 @@
 
 {#if reason !== null}
   <DialogForm
-    title={words.compute.named(say.suspend, name)}
-    submit={say.suspend}
+    title={words.compute.named(texts.suspend, name)}
+    submit={texts.suspend}
     busy={sending.busy}
     problem={sending.message}
     onsubmit={suspend}
     onclose={() => (reason = null)}
   >
-    <p>{say.suspendMore}</p>
-    <Field name="reason" label={say.reason} hint={say.reasonHint} {sending} bind:value={reason} />
+    <p>{texts.suspendHelp}</p>
+    <Field name="reason" label={texts.reason} hint={texts.reasonHint} {sending} bind:value={reason} />
   </DialogForm>
 {/if}

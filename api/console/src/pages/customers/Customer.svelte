@@ -23,7 +23,7 @@
   import Summary from './Summary.svelte';
   import Usage from './Usage.svelte';
 
-  const say = words.customers;
+  const texts = words.customers;
   const typed = $derived(/^\/customers\/([^/]+)$/.exec(route.path)?.[1]);
   const customer = new Polled<Quotas>(() => (typed === undefined ? null : `/partitions/${typed}`), {
     isBusy: ({ state }) => state === 'removing',
@@ -49,7 +49,7 @@
   );
   const tabs = $derived(
     parts.map((name) => ({
-      text: say.parts[name],
+      text: texts.parts[name],
       href: `${route.path}?part=${name}`,
       current: name === part,
     })),
@@ -93,10 +93,10 @@
 {#if customer.value !== null}
   {@const { name, state, suspended_since: since, reason } = customer.value}
   {#if tabs.length > 1}<Tabs label={name} {tabs} />{/if}
-  {#if state === 'removing'}<Remark>{say.beingRemoved(name)}</Remark>
+  {#if state === 'removing'}<Remark>{texts.beingRemoved(name)}</Remark>
   {:else if since !== null}<Remark>
-      <strong>{say.suspendedSince(shortTime(since, clock.now))}</strong>
-      {say.suspendedMore} <bdi>{reason ? `${say.reason}: ${visible(reason)}` : ''}</bdi>
+      <strong>{texts.suspendedSince(shortTime(since, clock.now))}</strong>
+      {texts.suspendedHelp} <bdi>{reason ? `${texts.reason}: ${visible(reason)}` : ''}</bdi>
     </Remark>{/if}
   {#key name}
     {#if part === 'overview'}
@@ -109,16 +109,16 @@
     {:else if part === 'protection'}
       {#if protection.Component !== null}<protection.Component customer={name} />{/if}
     {:else}
-      <Section title={say.quotas}>
+      <Section title={texts.quotas}>
         {#snippet actions()}{#if mayEdit}<Act
               kind="small"
-              label={say.quotasOf(name)}
+              label={texts.quotasOf(name)}
               onclick={() => (editing = true)}
             >
               {words.access.edit}
             </Act>{/if}{/snippet}
         <Usage quotas={customer.value} />
-        <p class="dim small intro">{say.nominal}</p>
+        <p class="dim small intro">{texts.nominal}</p>
       </Section>
       {#if !showsPast()}
         <Month customer={name} />

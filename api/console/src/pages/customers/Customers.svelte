@@ -20,7 +20,7 @@
 
   const PER = 25;
   const CHIPS = [['all'], ['trouble', 'bad'], ['unsafe', 'warn']] as const;
-  const say = words.customers;
+  const texts = words.customers;
   const view = $derived({
     q: route.params.get('q')?.trim(),
     only: route.params.get('only'),
@@ -51,7 +51,7 @@
   const hasHealth = $derived(list?.items.some(({ health }) => health !== null));
   const chips = $derived(
     CHIPS.map(([name, tone]) => ({
-      text: say.only[name],
+      text: texts.only[name],
       href: route.with({ only: name === 'all' ? null : name }),
       current: name === (view.only ?? 'all'),
       count: list?.counts?.[name],
@@ -62,14 +62,14 @@
 
 <Head title={words.titles.customers}>
   {#if mayAct('partition.edit')}<Act kind="main" onclick={() => (adding = true)}>
-      <Plus size={16} strokeWidth={1.75} />{say.add}
+      <Plus size={16} strokeWidth={1.75} />{texts.add}
     </Act>{/if}
 </Head>
 
 {#if list === null || list.counts}<Chips label={words.compute.show} {chips} />{/if}
 <div class="filters">
-  <Search hint={say.searchHint} />
-  <PhoneSort orders={{ name: words.compute.name, '-phones': say.phones, '-servers': words.titles.servers }} />
+  <Search hint={texts.searchHint} />
+  <PhoneSort orders={{ name: words.compute.name, '-phones': texts.phones, '-servers': words.titles.servers }} />
 </div>
 {#if list === null || customers.problem !== null}<Loading of={customers} />{/if}
 {#if list?.total === 0}
@@ -81,12 +81,12 @@
         <SortHead by="name">{words.compute.customer}</SortHead>
         <SortHead by="trouble" usual="trouble">{words.compute.state}</SortHead>
         {#if hasHealth}
-          <SortHead by="phones" first="desc" class="number">{say.phones}</SortHead>
-          <SortHead by="calls" first="desc" class="number">{say.calls}</SortHead>
+          <SortHead by="phones" first="desc" class="number">{texts.phones}</SortHead>
+          <SortHead by="calls" first="desc" class="number">{texts.calls}</SortHead>
           <SortHead by="servers" first="desc" class="number">{words.titles.servers}</SortHead>
         {/if}
         <SortHead by="users" first="desc" class="number">{words.titles.users}</SortHead>
-        {#if hasHealth}<th class="safety">{say.safety}</th>{/if}
+        {#if hasHealth}<th class="safety">{texts.safety}</th>{/if}
         <th><span class="unseen">{words.blocks.actions}</span></th>
       </tr>
     </thead>

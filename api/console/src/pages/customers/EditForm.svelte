@@ -13,7 +13,7 @@
 
   const { customer, onclose }: { customer: Quotas; onclose: () => void } = $props();
 
-  const say = words.customers;
+  const texts = words.customers;
   const sending = new Sending();
   const { name, display_name, contact, note } = untrack(() => customer);
   const before = { display_name: display_name ?? '', contact: contact ?? '', note: note ?? '' };
@@ -38,14 +38,14 @@
 >
   <Field
     name="display_name"
-    label={say.displayName}
-    hint={say.displayNameHint(name)}
+    label={texts.displayName}
+    hint={texts.displayNameHint(name)}
     {sending}
     bind:value={draft.display_name}
   />
-  <Field name="contact" label={say.contact} hint={say.contactHint} {sending} bind:value={draft.contact} />
+  <Field name="contact" label={texts.contact} hint={texts.contactHint} {sending} bind:value={draft.contact} />
   <div class="note">
-    <Lines name="note" label={say.note} hint={say.reasonHint} rows={5} {sending} bind:value={draft.note} />
+    <Lines name="note" label={texts.note} hint={texts.reasonHint} rows={5} {sending} bind:value={draft.note} />
   </div>
 </DialogForm>
 

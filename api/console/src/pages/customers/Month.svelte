@@ -18,7 +18,7 @@
   const { customer }: { customer: string } = $props();
 
   const MONTHS = 13;
-  const say = words.customers;
+  const texts = words.customers;
   const named = new Intl.DateTimeFormat(words.locale, { month: 'long', year: 'numeric', timeZone: 'UTC' });
   const number = new Intl.NumberFormat(words.locale, { maximumFractionDigits: 2 });
   const share = new Intl.NumberFormat(words.locale, { maximumFractionDigits: 4 });
@@ -44,10 +44,10 @@
       size(row.received_bytes),
       size(row.sent_bytes),
       ...[row.most_phones, row.most_calls].map((most) =>
-        most === null ? say.notCounted : number.format(most),
+        most === null ? texts.notCounted : number.format(most),
       ),
       duration((row.down_seconds + row.planned_down_seconds) * 1000),
-      row.availability_percent === null ? say.notCounted : `${share.format(row.availability_percent)}\u00a0%`,
+      row.availability_percent === null ? texts.notCounted : `${share.format(row.availability_percent)}\u00a0%`,
     ];
   }
 </script>
@@ -55,15 +55,15 @@
 {#snippet line(name: string, row: UsageRow)}
   <tr>
     <th scope="row" class="first wide">{name}</th>
-    {#each cells(row) as cell, place (place)}<td class="number tabular" data-label={say.columns[place]}>
+    {#each cells(row) as cell, place (place)}<td class="number tabular" data-label={texts.columns[place]}>
         {cell}
       </td>{/each}
   </tr>
 {/snippet}
 
-<Section title={say.usage} about={usage.value === null ? '' : usage.value.closed ? say.closed : say.open}>
+<Section title={texts.usage} about={usage.value === null ? '' : usage.value.closed ? texts.closed : texts.open}>
   {#snippet actions()}
-    <Choice name="month" label={say.month} {choices} />
+    <Choice name="month" label={texts.month} {choices} />
     <a
       class="button small"
       download="usage-{customer}-{usage.value?.month}.csv"
@@ -73,14 +73,14 @@
     </a>
   {/snippet}
   <Loading of={usage} />
-  {#if usage.value?.complete === false}<Remark>{say.incomplete}</Remark>{/if}
+  {#if usage.value?.complete === false}<Remark>{texts.incomplete}</Remark>{/if}
   {#if usage.value?.servers.length === 0}
-    <Nothing text={say.noUsage} />
+    <Nothing text={texts.noUsage} />
   {:else if usage.value !== null}
-    <table class="rows" aria-label={say.usage}>
+    <table class="rows" aria-label={texts.usage}>
       <thead>
         <tr>
-          <th>{words.compute.server}</th>{#each say.columns as column (column)}<th class="number">
+          <th>{words.compute.server}</th>{#each texts.columns as column (column)}<th class="number">
               {column}
             </th>{/each}
         </tr>
@@ -88,12 +88,12 @@
       <tbody>
         {#each usage.value.servers as row (row.server_id)}{@render line(row.server ?? '', row)}{/each}
         {#if usage.value.servers.length > 1}{#each usage.value.partitions as row (row.partition)}{@render line(
-              say.sum,
+              texts.sum,
               row,
             )}{/each}{/if}
       </tbody>
     </table>
-    <p class="dim small">{say.usageMore(usage.value.time_zone)}</p>
+    <p class="dim small">{texts.usageHelp(usage.value.time_zone)}</p>
   {/if}
 </Section>
 

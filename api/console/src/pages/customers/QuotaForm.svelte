@@ -14,7 +14,7 @@
 
   const { quotas, onclose }: { quotas: Quotas; onclose: () => void } = $props();
 
-  const say = words.customers;
+  const texts = words.customers;
   const sending = new Sending();
   const original = untrack(() => quotas);
   const typed = $state(typedQuotas(original));
@@ -24,8 +24,8 @@
   /** The API tells a default only while it applies. */
   const placeholder = (amount: Amount) =>
     original.quota === null || isSet(original, amount)
-      ? say.default
-      : `${say.default}: ${shownAmount(amount, original.quota[amount])}`;
+      ? texts.default
+      : `${texts.default}: ${shownAmount(amount, original.quota[amount])}`;
 
   async function send(): Promise<void> {
     if (
@@ -43,29 +43,29 @@
 </script>
 
 <DialogForm
-  title={say.quotasOf(original.name)}
+  title={texts.quotasOf(original.name)}
   submit={words.compute.save}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}
   {onclose}
 >
-  <p>{say.quotasMore}</p>
+  <p>{texts.quotasHelp}</p>
   <div class="fields">
     {#each AMOUNTS as amount (amount)}
       <Field
         name={amount}
         inputmode={isSize(amount) ? 'text' : 'decimal'}
-        label={say.amounts[amount]}
+        label={texts.amounts[amount]}
         placeholder={placeholder(amount)}
-        hint={say.uses(shownAmount(amount, original.used[amount]))}
+        hint={texts.uses(shownAmount(amount, original.used[amount]))}
         {sending}
         bind:value={typed[amount]}
       />
     {/each}
   </div>
-  <p class="dim small">{say.nominal} {say.nominalMore}</p>
-  <p>{say.limitsMore}</p>
+  <p class="dim small">{texts.nominal} {texts.nominalHelp}</p>
+  <p>{texts.limitsHelp}</p>
   <div class="fields">
     {#each LIMITS as limit (limit)}
       <Field

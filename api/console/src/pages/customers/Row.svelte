@@ -16,8 +16,8 @@
 
   const { customer }: { customer: Customer } = $props();
 
-  const say = words.customers;
-  const shared = words.access;
+  const texts = words.customers;
+  const accessTexts = words.access;
   const { name, users, state: customerState, health } = $derived(customer);
   const title = $derived(visible(customer.display_name ?? name));
   const mayInvite = $derived(may('user.read') && mayAct('user.edit'));
@@ -29,12 +29,12 @@
     <strong>
       {#if may('vps.read')}<a href="/customers/{name}"><bdi>{title}</bdi></a>{:else}<bdi>{title}</bdi>{/if}
     </strong>
-    {#if name === 'system'}<span class="dim small">{say.system}</span>{/if}
+    {#if name === 'system'}<span class="dim small">{texts.system}</span>{/if}
   </th>
   <td class="wide"><State {...lampOf(customerState, health)} /></td>
   {#if health !== null}
     {#each ['phones', 'calls'] as const as what (what)}
-      <td class="number nowrap" data-label={say[what]}>
+      <td class="number nowrap" data-label={texts[what]}>
         <span class:dim={health[what] === 0}>{counted(health, what)}</span>
       </td>
     {/each}
@@ -43,15 +43,15 @@
     </td>
   {/if}
   <td class="number" data-label={words.titles.users}>
-    {#if may('user.read')}<a class="quiet" href="/users?partition={name}" aria-label={shared.users(users)}>
+    {#if may('user.read')}<a class="quiet" href="/users?partition={name}" aria-label={accessTexts.users(users)}>
         {formatNumber(users)}
       </a>{:else}{formatNumber(users)}{/if}
   </td>
   {#if health !== null}<td class="safety"><Safety {name} {health} /></td>{/if}
   <td class="act">
     {#if may('calls.read') && health?.servers && !showsPast()}
-      <a class="quiet small" href={badCallsOfToday(name)} aria-label="{say.badCallsToday}: {title}">
-        {say.badCallsToday}
+      <a class="quiet small" href={badCallsOfToday(name)} aria-label="{texts.badCallsToday}: {title}">
+        {texts.badCallsToday}
       </a>
     {/if}
     {#if mayInvite || mayRemove}
@@ -60,12 +60,12 @@
           {#if mayInvite}<a
               class="item"
               href="/users?partition={name}&add=*"
-              aria-label={say.inviteNamed(name)}
+              aria-label={texts.inviteNamed(name)}
             >
-              {say.invite}
+              {texts.invite}
             </a>{/if}
-          {#if mayRemove}<Act kind="item" label={shared.removeNamed(name)} onclick={() => remove(name)}>
-              {shared.remove}
+          {#if mayRemove}<Act kind="item" label={accessTexts.removeNamed(name)} onclick={() => remove(name)}>
+              {accessTexts.remove}
             </Act>{/if}
         </More>
       </span>

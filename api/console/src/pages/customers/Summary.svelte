@@ -11,24 +11,24 @@
 
   const { customer }: { customer: Quotas } = $props();
 
-  const say = words.customers;
+  const texts = words.customers;
   const { name, health } = $derived(customer);
 </script>
 
 {#if health && !showsPast()}
   <p>
     <strong><State {...lampOf(customer.state, health)} /></strong>
-    <span><span class="dim">{say.phones}</span> {counted(health, 'phones')}</span>
-    <span><span class="dim">{say.calls}</span> {counted(health, 'calls')}</span>
+    <span><span class="dim">{texts.phones}</span> {counted(health, 'phones')}</span>
+    <span><span class="dim">{texts.calls}</span> {counted(health, 'calls')}</span>
     <span><Safety {name} {health} /></span>
-    {#if may('calls.read')}<a href={badCallsOfToday(name)}>{say.badCallsToday}</a>{/if}
+    {#if may('calls.read')}<a href={badCallsOfToday(name)}>{texts.badCallsToday}</a>{/if}
   </p>
 {/if}
 <dl>
   {#each ['contact', 'note'] as const as field (field)}
     {@const text = customer[field]}
     {#if text}<div>
-        <dt class="dim small">{say[field]}</dt>
+        <dt class="dim small">{texts[field]}</dt>
         <dd><bdi>{text.split('\n').map(escapeInvisible).join('\n')}</bdi></dd>
       </div>{/if}
   {/each}

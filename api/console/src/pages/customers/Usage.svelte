@@ -7,21 +7,21 @@
 
   const { quotas }: { quotas: Quotas } = $props();
 
-  const say = words.customers;
+  const texts = words.customers;
 </script>
 
 <dl>
   {#each AMOUNTS as amount (amount)}
     {@const [used, most] = [quotas.used[amount], quotas.quota?.[amount]]}
     <div>
-      <dt class="dim small">{say.amounts[amount]}</dt>
+      <dt class="dim small">{texts.amounts[amount]}</dt>
       <dd class="tabular">
         {#if most === undefined}{shownAmount(amount, used)}
         {:else}
           <div class:warn={used >= most}>
             {words.compute.of(shownAmount(amount, used), shownAmount(amount, most))}
           </div>
-          <Meter {used} {most} isTight={used >= most} label={say.amounts[amount]} />
+          <Meter {used} {most} isTight={used >= most} label={texts.amounts[amount]} />
         {/if}
       </dd>
     </div>

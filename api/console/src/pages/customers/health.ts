@@ -15,35 +15,35 @@ interface Lamp {
 
 /** The worst that is known. Only registered phones make it green: a server that runs proves nothing. */
 export function lampOf(customerState: string, health: Health | null): Lamp {
-  const say = words.customers.health;
+  const texts = words.customers.health;
   const trouble = (tone: 'warn' | 'bad', text: string): Lamp => ({ state: 'running', tone, text });
   if (customerState !== 'active') return { state: 'stopped', text: words.customers.states[customerState] ?? customerState };
-  if (health === null) return { state: 'running', text: say.active };
-  if (health.down > 0) return trouble('bad', say.down(health.down));
-  if (health.failing > 0) return trouble('bad', say.failing(health.failing));
-  if (health.failing_accounts > 0) return trouble('warn', say.accounts(health.failing_accounts));
-  if (health.bad_calls > 0) return trouble('warn', say.badCalls(health.bad_calls));
-  if (health.alerts > 0) return trouble('warn', say.alerts(health.alerts));
+  if (health === null) return { state: 'running', text: texts.active };
+  if (health.down > 0) return trouble('bad', texts.down(health.down));
+  if (health.failing > 0) return trouble('bad', texts.failing(health.failing));
+  if (health.failing_accounts > 0) return trouble('warn', texts.accounts(health.failing_accounts));
+  if (health.bad_calls > 0) return trouble('warn', texts.badCalls(health.bad_calls));
+  if (health.alerts > 0) return trouble('warn', texts.alerts(health.alerts));
   if (health.state === 'empty' || health.state === 'stopped')
-    return { state: 'stopped', text: say[health.state] };
-  return health.phones > 0 ? { state: 'answering', text: say.works } : { state: 'running', text: say.runs };
+    return { state: 'stopped', text: texts[health.state] };
+  return health.phones > 0 ? { state: 'answering', text: texts.works } : { state: 'running', text: texts.runs };
 }
 
 /** A sum that lacks some servers is a lower bound. */
 export function counted(health: Health, what: 'phones' | 'calls'): string {
-  const say = words.customers;
+  const texts = words.customers;
   if (health.unknown === 0) return formatNumber(health[what]);
-  return health[what] === 0 ? say.notCounted : say.health.atLeast(formatNumber(health[what]));
+  return health[what] === 0 ? texts.notCounted : texts.health.atLeast(formatNumber(health[what]));
 }
 
 /** The worst gap in the safety of a customer's servers, and the list that shows them. Null: there is none. */
 export function gapOf(customer: string, health: Health): { text: string; href: string } | null {
-  const say = words.customers.health;
+  const texts = words.customers.health;
   const gap = (text: string, view = {}) => ({ text, href: `/servers${query({ customer, ...view })}` });
-  if (health.no_copy > 0) return gap(say.noReplica(health.no_copy), { only: 'no_copy' });
-  if (health.not_failing_over > 0) return gap(say.noFailover(health.not_failing_over));
-  if (health.no_backup > 0) return gap(say.noBackup(health.no_backup), { only: 'no_backup' });
-  return health.safe || health.servers === 0 ? null : gap(say.lateBackup, { sort: '-backup' });
+  if (health.no_copy > 0) return gap(texts.noReplica(health.no_copy), { only: 'no_copy' });
+  if (health.not_failing_over > 0) return gap(texts.noFailover(health.not_failing_over));
+  if (health.no_backup > 0) return gap(texts.noBackup(health.no_backup), { only: 'no_backup' });
+  return health.safe || health.servers === 0 ? null : gap(texts.lateBackup, { sort: '-backup' });
 }
 
 export const badCallsOfToday = (customer: string): string =>

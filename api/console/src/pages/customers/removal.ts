@@ -13,20 +13,20 @@ import { done } from '../compute/writes';
 const NAMED = 5;
 
 function whatGoes({ copies, ...named }: NonNullable<Quotas['contents']>): string[] {
-  const say = words.customers.contents;
+  const texts = words.customers.contents;
   const some = (names: string[]) =>
     names.slice(0, NAMED).map(visible).join(', ') +
     (names.length > NAMED ? ` (+${names.length - NAMED})` : '');
   const kinds = (Object.keys(named) as (keyof typeof named)[]).filter((kind) => named[kind].length > 0);
   return [
-    ...kinds.map((kind) => `${say[kind]}: ${some(named[kind])}.`),
-    ...(copies > 0 ? [`${say.copies}: ${copies}.`] : []),
+    ...kinds.map((kind) => `${texts[kind]}: ${some(named[kind])}.`),
+    ...(copies > 0 ? [`${texts.copies}: ${copies}.`] : []),
   ];
 }
 
 /** Returns whether the removal has begun. */
 export async function remove(name: string): Promise<boolean> {
-  const say = words.customers;
+  const texts = words.customers;
   const path = `/partitions/${name}`;
   // A user who cannot see what goes removes only an empty partition.
   const shown = may('vps.read') ? await attempt(name, () => api.get<Quotas>(path)) : { contents: null };
@@ -37,8 +37,8 @@ export async function remove(name: string): Promise<boolean> {
   if (
     !(await questions.ask(
       isEmpty
-        ? { ...question, text: say.onlyListsGo }
-        : { ...question, text: [say.allGoes, ...goes, say.usageStays].join(' '), typed: name },
+        ? { ...question, text: texts.onlyListsGo }
+        : { ...question, text: [texts.allGoes, ...goes, texts.usageStays].join(' '), typed: name },
     ))
   )
     return false;
@@ -46,6 +46,6 @@ export async function remove(name: string): Promise<boolean> {
     return false;
   // Forms take their partitions from the session.
   await sessions.refresh();
-  done(name, isEmpty ? words.access.removed(name) : say.beingRemoved(name));
+  done(name, isEmpty ? words.access.removed(name) : texts.beingRemoved(name));
   return true;
 }

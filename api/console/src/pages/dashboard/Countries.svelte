@@ -31,7 +31,7 @@
 
   const places = $derived(lands(counts.rows ?? []));
   const title = $derived(by === 'attacks' ? words.dashboard.attacksPerCountry : words.dashboard.mostBlocked);
-  const say = $derived(by === 'attacks' ? words.dashboard.attacksFrom : words.dashboard.addressesIn);
+  const texts = $derived(by === 'attacks' ? words.dashboard.attacksFrom : words.dashboard.addressesIn);
   const hrefOf = $derived((code: string) =>
     by === 'attacks'
       ? attacksLink(route.params, { q: `country:${code}` })
@@ -43,7 +43,7 @@
       name,
       value: n,
       href: hrefOf(code),
-      title: say(n, name),
+      title: texts(n, name),
     })),
   );
 
@@ -82,7 +82,7 @@
         <div class="map">
           {#if map.Component !== null}<map.Component
               lands={places.known}
-              {say}
+              describe={texts}
               {hrefOf}
               label={by === 'attacks' ? words.dashboard.attacksMap : words.dashboard.blockedMap}
             />{/if}

@@ -10,11 +10,11 @@
     /** Those with most first. */
     lands: readonly Land[];
     label: string;
-    say: (n: number, place: string) => string;
+    describe: (n: number, place: string) => string;
     hrefOf: (code: string) => string;
   }
 
-  const { lands, label, say, hrefOf }: Props = $props();
+  const { lands, label, describe, hrefOf }: Props = $props();
 
   const OUTLINES = Object.entries(world.lands);
   const DOTS = Object.entries(world.dots);
@@ -32,7 +32,7 @@
   const reached = $derived(stop !== null && byCode.has(stop) ? stop : lands[0]?.code);
   const said = $derived.by(() => {
     const land = pointed === null ? undefined : byCode.get(pointed);
-    return land === undefined ? words.dashboard.inCountries(total, lands.length) : say(land.n, land.name);
+    return land === undefined ? words.dashboard.inCountries(total, lands.length) : describe(land.n, land.name);
   });
 
   function move(press: KeyboardEvent, code: string): void {
@@ -63,7 +63,7 @@
       data-heat={legend.find(({ most }) => land.n <= most)?.heat}
       class:dot
       tabindex={code === reached ? 0 : -1}
-      aria-label={say(land.n, land.name)}
+      aria-label={describe(land.n, land.name)}
       onpointerenter={() => (pointed = code)}
       onpointerleave={() => (pointed = null)}
       onfocus={() => {

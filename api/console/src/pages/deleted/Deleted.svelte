@@ -17,7 +17,7 @@
 
   const { kind, customer }: { kind: 'servers' | 'customers'; customer?: string | undefined } = $props();
 
-  const say = words.deleted;
+  const texts = words.deleted;
   const path = $derived(kind === 'servers' ? '/deleted-vps' : '/removed-partitions');
   const kept = new Polled<Kept[]>(() => path, { fetch: getAll });
   $effect(() => kept.follow());
@@ -29,24 +29,24 @@
 
   function remark(own: Kept): string {
     if ('servers' in own) return own.servers.join(', ');
-    if (own.partition_removed) return say.withCustomer(own.partition);
-    return own.data_from === null ? say.hostAway(own.host.name) : `${own.partition}, ${own.host.name}`;
+    if (own.partition_removed) return texts.withCustomer(own.partition);
+    return own.data_from === null ? texts.hostAway(own.host.name) : `${own.partition}, ${own.host.name}`;
   }
 
   async function erase({ id, name }: Kept): Promise<void> {
-    const question = { title: say.eraseNamed(name), text: say.erases[kind], yes: say.erase, typed: name };
+    const question = { title: texts.eraseNamed(name), text: texts.erases[kind], yes: texts.erase, typed: name };
     if (await questions.ask(question))
-      await act(name, say.erased(name), () => api.write('DELETE', `${path}/${id}`));
+      await act(name, texts.erased(name), () => api.write('DELETE', `${path}/${id}`));
   }
 </script>
 
 {#if rows.length > 0}
-  <Section title={say.titles[kind]}>
-    <p class="dim">{say.about}</p>
-    <table class="rows" aria-label={say.titles[kind]}>
+  <Section title={texts.titles[kind]}>
+    <p class="dim">{texts.about}</p>
+    <table class="rows" aria-label={texts.titles[kind]}>
       <thead>
         <tr>
-          <th>{words.compute.name}</th><th>{say.since}</th><th>{say.until}</th>
+          <th>{words.compute.name}</th><th>{texts.since}</th><th>{texts.until}</th>
           <th><span class="unseen">{words.blocks.actions}</span></th>
         </tr>
       </thead>
@@ -57,18 +57,18 @@
               <strong>{own.name}</strong>
               <div class="dim small">{remark(own)}</div>
             </th>
-            <td data-label={say.since}><When at={'servers' in own ? own.removed_at : own.deleted_at} /></td>
-            <td class="tabular" data-label={say.until}>{fullTime(own.until)}</td>
+            <td data-label={texts.since}><When at={'servers' in own ? own.removed_at : own.deleted_at} /></td>
+            <td class="tabular" data-label={texts.until}>{fullTime(own.until)}</td>
             <td class="act wide">
               {#if mayAct(kind === 'servers' ? 'vps.edit' : 'partition.edit')}
                 <div class="buttons">
                   {#if 'servers' in own || !own.partition_removed}
-                    <Act kind="small" label={say.undeleteNamed(own.name)} onclick={() => (returning = own)}>
-                      {say.undelete}
+                    <Act kind="small" label={texts.undeleteNamed(own.name)} onclick={() => (returning = own)}>
+                      {texts.undelete}
                     </Act>
                   {/if}
-                  <Act kind="small" label={say.eraseNamed(own.name)} onclick={() => erase(own)}>
-                    {say.erase}
+                  <Act kind="small" label={texts.eraseNamed(own.name)} onclick={() => erase(own)}>
+                    {texts.erase}
                   </Act>
                 </div>
               {/if}

@@ -20,7 +20,7 @@
 
   const { kind, path, former, onclose }: Props = $props();
 
-  const say = words.deleted;
+  const texts = words.deleted;
   const sending = new Sending();
   let typed = $state(untrack(() => former));
 
@@ -33,21 +33,21 @@
     } else {
       // Forms take their partitions from the session.
       await sessions.refresh();
-      done(name, say.comesBack(name));
+      done(name, texts.comesBack(name));
     }
     onclose();
   }
 </script>
 
 <DialogForm
-  title={say.undeleteNamed(former)}
-  submit={say.undelete}
+  title={texts.undeleteNamed(former)}
+  submit={texts.undelete}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}
   {onclose}
 >
-  <p>{say.returns[kind]}</p>
+  <p>{texts.returns[kind]}</p>
   <Field
     name="name"
     autocapitalize="off"

@@ -22,7 +22,7 @@
   const LOOKED_THROUGH = 200;
   const OFFERED = 8;
   const CUSTOMERS = 'known-customers';
-  const text = words.endpoints;
+  const texts = words.endpoints;
 
   const q = $derived(route.params.get('q')?.trim() ?? null);
   const names = new Names(() => ({ q, sort: route.params.get('sort') ?? 'name', page: pageIn('page') }));
@@ -51,7 +51,7 @@
   const problem = $derived(names.problem ?? attacked.problem);
 </script>
 
-<Head title={words.titles.endpoints} about={names.value === null ? '' : text.results(total)}>
+<Head title={words.titles.endpoints} about={names.value === null ? '' : texts.results(total)}>
   {#if may('settings.edit')}
     <button
       type="button"
@@ -60,7 +60,7 @@
       title={hosts.writesRefused}
       onclick={() => (open = hosts.writesRefused === null ? 'new' : null)}
     >
-      <Plus size={16} strokeWidth={1.75} />{text.add}
+      <Plus size={16} strokeWidth={1.75} />{texts.add}
     </button>
   {/if}
 </Head>
@@ -83,21 +83,21 @@
 {/if}
 
 {#if names.value !== null && !hasList}
-  <p class="first">{text.none} <span class="dim">{text.noneMore}</span></p>
+  <p class="first">{texts.none} <span class="dim">{texts.noneHelp}</span></p>
 {/if}
 
 {#if unnamed.length > 0 && may('settings.edit')}
   <section>
-    <h2>{text.unnamed}</h2>
-    <p class="dim small">{text.unnamedMore}</p>
+    <h2>{texts.unnamed}</h2>
+    <p class="dim small">{texts.unnamedHelp}</p>
     <Unnamed systems={unnamed} {names} customers={CUSTOMERS} />
   </section>
 {/if}
 
 {#if hasList}
   <section>
-    <h2>{text.already}</h2>
-    <search class="filters"><Search hint={text.searchHint} /></search>
+    <h2>{texts.already}</h2>
+    <search class="filters"><Search hint={texts.searchHint} /></search>
     {#if found.length > 0}<Named {names} systems={found} onrename={(system) => (open = system)} />
     {:else}<p>{words.blocks.nothing} <a href={route.path}>{words.blocks.clear}</a></p>{/if}
     {#if names.value !== null}<Turn name="page" {total} per={PER} />{/if}

@@ -18,7 +18,7 @@
 
   const MAX_LENGTH = 100;
   const id = $props.id();
-  const text = words.endpoints;
+  const texts = words.endpoints;
   let naming = $state(
     untrack(() => ({
       network: before?.network ?? '',
@@ -29,7 +29,7 @@
   let busy = $state(false);
 
   const missing = $derived(
-    naming.network.trim() === '' ? text.networkMissing : naming.name.trim() === '' ? text.nameMissing : null,
+    naming.network.trim() === '' ? texts.networkMissing : naming.name.trim() === '' ? texts.nameMissing : null,
   );
 
   async function submit(): Promise<void> {
@@ -45,8 +45,8 @@
 </script>
 
 <DialogForm
-  title={before === null ? text.add : text.renameNamed(before.name)}
-  submit={text.save}
+  title={before === null ? texts.add : texts.renameNamed(before.name)}
+  submit={texts.save}
   refused={missing}
   {busy}
   onsubmit={submit}
@@ -54,7 +54,7 @@
 >
   {#if before === null}
     <div>
-      <label for="{id}-network">{text.network}</label>
+      <label for="{id}-network">{texts.network}</label>
       <input
         id="{id}-network"
         class="field mono"
@@ -65,15 +65,15 @@
         aria-describedby="{id}-hint"
         bind:value={naming.network}
       />
-      <p id="{id}-hint" class="dim small">{text.networkHint}</p>
+      <p id="{id}-hint" class="dim small">{texts.networkHint}</p>
     </div>
   {/if}
   <div>
-    <label for="{id}-name">{text.name}</label>
+    <label for="{id}-name">{texts.name}</label>
     <input id="{id}-name" class="field" autocomplete="off" maxlength={MAX_LENGTH} bind:value={naming.name} />
   </div>
   <div>
-    <label for="{id}-customer">{text.customer}</label>
+    <label for="{id}-customer">{texts.customer}</label>
     <input
       id="{id}-customer"
       class="field"

@@ -17,7 +17,7 @@
     onrename,
   }: { names: Names; systems: readonly Endpoint[]; onrename: (system: Endpoint) => void } = $props();
 
-  const text = words.endpoints;
+  const texts = words.endpoints;
   const refused = $derived(hosts.writesRefused);
 
   /** The attacks of the last 30 days that fit one field of the search. */
@@ -27,15 +27,15 @@
 </script>
 
 <table class="rows">
-  <caption class="unseen">{text.caption}</caption>
+  <caption class="unseen">{texts.caption}</caption>
   <thead>
     <tr>
-      <SortHead by="name" usual="name">{text.name}</SortHead>
-      <SortHead by="customer">{text.customer}</SortHead>
-      <SortHead by="network">{text.network}</SortHead>
+      <SortHead by="name" usual="name">{texts.name}</SortHead>
+      <SortHead by="customer">{texts.customer}</SortHead>
+      <SortHead by="network">{texts.network}</SortHead>
       <th scope="col">{words.service.title}</th>
-      <th scope="col">{text.by}</th>
-      <th scope="col">{text.since}</th>
+      <th scope="col">{texts.by}</th>
+      <th scope="col">{texts.since}</th>
       <th scope="col"><span class="unseen">{words.blocks.actions}</span></th>
     </tr>
   </thead>
@@ -44,12 +44,12 @@
       {@const name = visible(system.name)}
       <tr>
         <th scope="row" class="first">
-          <a href={attacks('to', system.network)} title={text.attacksOf(name)}><bdi>{name}</bdi></a>
+          <a href={attacks('to', system.network)} title={texts.attacksOf(name)}><bdi>{name}</bdi></a>
         </th>
         <td>
           {#if system.customer !== ''}<a
               href={attacks('customer', system.customer)}
-              title={text.attacksOfCustomer(visible(system.customer))}
+              title={texts.attacksOfCustomer(visible(system.customer))}
             >
               <bdi>{visible(system.customer)}</bdi>
             </a>{/if}
@@ -58,8 +58,8 @@
         <td class="wide">
           {#if system.service !== null}<Brief service={system.service} network={system.network} />{/if}
         </td>
-        <td data-label={text.by}>{visible(system.by)}</td>
-        <td class="since" data-label={text.since}><When at={system.since} stacked /></td>
+        <td data-label={texts.by}>{visible(system.by)}</td>
+        <td class="since" data-label={texts.since}><When at={system.since} stacked /></td>
         <td class="act">
           {#if may('calls.read')}<a class="button small" href={callsPage({ system: system.network })}>
               {words.titles.calls}
@@ -68,22 +68,22 @@
             <button
               type="button"
               class="button small"
-              aria-label={text.renameNamed(name)}
+              aria-label={texts.renameNamed(name)}
               aria-disabled={refused !== null}
               title={refused}
               onclick={() => refused === null && onrename(system)}
             >
-              {text.rename}
+              {texts.rename}
             </button>
             <button
               type="button"
               class="button small"
-              aria-label={text.removeNamed(name)}
+              aria-label={texts.removeNamed(name)}
               aria-disabled={refused !== null}
               title={refused}
               onclick={() => refused === null && void names.take(system)}
             >
-              {text.remove}
+              {texts.remove}
             </button>
           {/if}
         </td>

@@ -16,7 +16,7 @@
   const { systems, names, customers }: Props = $props();
 
   const MAX_LENGTH = 100;
-  const text = words.endpoints;
+  const texts = words.endpoints;
   /** A system that was named here stays, so that the next field does not move away from the fingers. */
   const { given } = $derived(names);
   const refused = $derived(hosts.writesRefused);
@@ -42,7 +42,7 @@
     <li>
       <span class="mono address">{endpoint}</span>
       <a class="tabular count" href="/attacks?range=30d&q={encodeURIComponent(`to:${endpoint}`)}">
-        {text.attacks(attacks)}
+        {texts.attacks(attacks)}
       </a>
       {#if name === undefined}
         <form onsubmit={(event) => save(event, endpoint)}>
@@ -52,8 +52,8 @@
             required
             autocomplete="off"
             maxlength={MAX_LENGTH}
-            aria-label={text.nameOf(endpoint)}
-            placeholder={text.name}
+            aria-label={texts.nameOf(endpoint)}
+            placeholder={texts.name}
           />
           <input
             class="field"
@@ -61,17 +61,17 @@
             autocomplete="off"
             maxlength={MAX_LENGTH}
             list={customers}
-            aria-label={text.customerOf(endpoint)}
-            placeholder={text.customer}
+            aria-label={texts.customerOf(endpoint)}
+            placeholder={texts.customer}
           />
           <button
             type="submit"
             class="button"
-            aria-label={text.saveNamed(endpoint)}
+            aria-label={texts.saveNamed(endpoint)}
             aria-disabled={refused !== null}
             title={refused}
           >
-            {text.save}
+            {texts.save}
           </button>
         </form>
       {:else}

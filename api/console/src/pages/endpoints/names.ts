@@ -34,7 +34,7 @@ export class Names extends Resource<Page<Endpoint>> {
     if (done === null) return false;
     this.given.set(network, name);
     const run = () => void (before === null ? this.take(naming) : this.give(before, naming));
-    toasts.say(network, words.endpoints.named(network, visible(name)), {
+    toasts.show(network, words.endpoints.named(network, visible(name)), {
       label: words.addressMenu.undo,
       run,
     });
@@ -48,7 +48,7 @@ export class Names extends Resource<Page<Endpoint>> {
     if (done === null) return;
     this.given.delete(network);
     const run = () => void this.give(naming, null);
-    toasts.say(network, words.endpoints.removed(visible(name)), { label: words.addressMenu.undo, run });
+    toasts.show(network, words.endpoints.removed(visible(name)), { label: words.addressMenu.undo, run });
     await this.load();
   }
 }

@@ -12,24 +12,24 @@
 
   const { entry }: { entry: Entry } = $props();
 
-  const say = words.events;
+  const texts = words.events;
   const ADDRESSES = ['source', 'network'];
 
   async function copy(): Promise<void> {
-    if (await copyText(asText(entry))) toasts.say('entry', say.copied(entry.index));
+    if (await copyText(asText(entry))) toasts.show('entry', texts.copied(entry.index));
   }
 </script>
 
 <div class="acts">
-  {#if entry.index > 1}<a class="button small" href="/dashboard?at={entry.index - 1}">{say.before}</a>{/if}
-  <a class="button small" href="/dashboard?at={entry.index}">{say.after}</a>
-  <button type="button" class="button small" onclick={copy}>{say.copy}</button>
+  {#if entry.index > 1}<a class="button small" href="/dashboard?at={entry.index - 1}">{texts.before}</a>{/if}
+  <a class="button small" href="/dashboard?at={entry.index}">{texts.after}</a>
+  <button type="button" class="button small" onclick={copy}>{texts.copy}</button>
 </div>
 {#each entry.events as event, place (place)}
   {@const told = tell(event, hostName)}
   <section>
     <h3>
-      <code>{event.kind}</code> <span class="dim small">{say.observed} {fullTime(event.observed_at)}</span>
+      <code>{event.kind}</code> <span class="dim small">{texts.observed} {fullTime(event.observed_at)}</span>
     </h3>
     {#if entry.events.length > 1 || told.length > SHOWN_CHARACTERS}<p>{whole(told)}</p>{/if}
     <dl>
@@ -49,7 +49,7 @@
     </dl>
   </section>
 {/each}
-<p class="dim small">{say.command} <code>{entry.command}</code></p>
+<p class="dim small">{texts.command} <code>{entry.command}</code></p>
 
 <style>
   .acts {

@@ -13,7 +13,7 @@
   /** `events`: those that the page's filter is about. */
   const { entry, events, open }: { entry: Entry; events: EntryEvent[]; open: boolean } = $props();
 
-  const say = words.events;
+  const texts = words.events;
   const COLUMNS = 5;
   /** Sentences of an entry that was not opened: an import may have hundreds. */
   const SHOWN = 3;
@@ -33,7 +33,7 @@
       type="button"
       class="link mono"
       aria-expanded={open}
-      aria-label={say.open(entry.index)}
+      aria-label={texts.open(entry.index)}
       onclick={toggle}
     >
       {formatNumber(entry.index)}
@@ -43,20 +43,20 @@
   <td class="wide happened">
     {#each events.slice(0, SHOWN) as event, place (place)}<p><Sentence {event} /></p>{/each}
     {#if more > 0 && !open}<p>
-        <button type="button" class="link small" onclick={toggle}>{say.more(more)}</button>
+        <button type="button" class="link small" onclick={toggle}>{texts.more(more)}</button>
       </p>{/if}
   </td>
-  <td class="by" data-label={say.by}>
+  <td class="by" data-label={texts.by}>
     {#if by === null}<a class="mono" href="/hosts/{entry.host.id}">{host}</a>
     {:else}<bdi>{visible(by)}</bdi>
-      <a class="under dim small" href="/hosts/{entry.host.id}">{say.on(host)}</a>{/if}
+      <a class="under dim small" href="/hosts/{entry.host.id}">{texts.on(host)}</a>{/if}
   </td>
   <td class="act">
     <a
       class="then"
       href="/dashboard?at={entry.index}"
-      aria-label={say.then(entry.index)}
-      title={say.then(entry.index)}
+      aria-label={texts.then(entry.index)}
+      title={texts.then(entry.index)}
     >
       <History size={16} strokeWidth={1.75} />
     </a>

@@ -14,12 +14,12 @@
   import { LogPage } from './log.svelte';
   import Moments from './Moments.svelte';
 
-  const say = words.events;
+  const texts = words.events;
   const ALL = '';
   const FILTERS = ['kind', 'source', 'host', 'range', 'since', 'until'];
   const KINDS = [
-    { value: ALL, text: say.kinds.all },
-    ...GROUPS.map((value) => ({ value, text: say.kinds[value] })),
+    { value: ALL, text: texts.kinds.all },
+    ...GROUPS.map((value) => ({ value, text: texts.kinds[value] })),
   ];
 
   const log = new LogPage();
@@ -32,24 +32,24 @@
   const group = $derived(readGroup(route.params.get('kind')));
   const source = $derived(route.params.get('source') ?? '');
   const places = $derived([
-    { value: ALL, text: say.allHosts },
+    { value: ALL, text: texts.allHosts },
     ...(hosts.cluster?.hosts ?? []).map(({ id, name }) => ({ value: id, text: name })),
   ]);
   const filtered = $derived(FILTERS.some((name) => route.params.has(name)));
   const cleared = $derived(route.with(Object.fromEntries(FILTERS.map((name) => [name, null]))));
 </script>
 
-<Head title={say.title} about={say.about} />
+<Head title={texts.title} about={texts.about} />
 
 {#if route.at === null}<Moments />{/if}
 
 <div class="filters">
-  <Choice name="kind" label={say.kind} choices={KINDS} />
-  <Search name="source" hint={say.source} />
-  <Choice name="host" label={say.host} choices={places} />
+  <Choice name="kind" label={texts.kind} choices={KINDS} />
+  <Search name="source" hint={texts.source} />
+  <Choice name="host" label={texts.host} choices={places} />
   <TimeRange usual="all" />
 </div>
-{#if source !== '' && !isSource(source) && !isName(source)}<p class="dim">{say.sourceWrong(source)}</p>{/if}
+{#if source !== '' && !isSource(source) && !isName(source)}<p class="dim">{texts.sourceWrong(source)}</p>{/if}
 
 <Fresh count={log.fresh} onshow={() => log.load()} />
 
@@ -59,15 +59,15 @@
     <button type="button" class="button small" onclick={() => log.load()}>{words.blocks.retry}</button>
   </p>
 {:else if log.answer === null}
-  <p class="state dim" aria-busy="true">{say.searching}</p>
+  <p class="state dim" aria-busy="true">{texts.searching}</p>
 {:else}
   {@const { items, next } = log.answer}
   {#if items.length > 0}
-    <table class="rows" class:turning={log.turning} aria-label={say.caption}>
+    <table class="rows" class:turning={log.turning} aria-label={texts.caption}>
       <thead>
         <tr>
-          <th>{say.entry}</th><th>{say.time}</th><th>{say.happened}</th><th>{say.by}</th><th>
-            <span class="unseen">{say.actions}</span>
+          <th>{texts.entry}</th><th>{texts.time}</th><th>{texts.happened}</th><th>{texts.by}</th><th>
+            <span class="unseen">{texts.actions}</span>
           </th>
         </tr>
       </thead>
@@ -83,21 +83,21 @@
     </table>
   {:else if next === null}
     <p class="state">
-      {#if filtered}{words.blocks.nothing} <a href={cleared}>{words.blocks.clear}</a>{:else}{say.none}{/if}
+      {#if filtered}{words.blocks.nothing} <a href={cleared}>{words.blocks.clear}</a>{:else}{texts.none}{/if}
     </p>
   {:else}
-    <p class="state">{say.partial}</p>
+    <p class="state">{texts.partial}</p>
   {/if}
   <nav aria-label={words.blocks.pages}>
-    {#if log.last !== null}<a class="button small" href={route.with({ open: null })}>{say.newest}</a>{/if}
+    {#if log.last !== null}<a class="button small" href={route.with({ open: null })}>{texts.newest}</a>{/if}
     {#if next !== null}<a class="button small" href={route.with({ page: next, open: null })}>
-        {items.length === 0 ? say.further : say.older}
+        {items.length === 0 ? texts.further : texts.older}
       </a>
-    {:else if items.length > 0 && !filtered}<span class="dim">{say.start}</span>{/if}
+    {:else if items.length > 0 && !filtered}<span class="dim">{texts.start}</span>{/if}
   </nav>
 {/if}
 
-<p class="audit dim small">{say.audit} <code>{say.auditCommand}</code></p>
+<p class="audit dim small">{texts.audit} <code>{texts.auditCommand}</code></p>
 
 <style>
   .state {

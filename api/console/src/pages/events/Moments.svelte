@@ -9,7 +9,7 @@
   import { route } from '../../state/route.svelte';
   import type { Entry } from './entries';
 
-  const say = words.events;
+  const texts = words.events;
   const HOUR = 3_600_000;
   const NOON = 12;
 
@@ -19,9 +19,9 @@
   noon.setDate(noon.getDate() - 1);
   noon.setHours(NOON, 0, 0, 0);
   const MOMENTS = [
-    { text: say.hourAgo, at: opened - HOUR },
-    { text: say.yesterday, at: noon.getTime() },
-    { text: say.weekAgo, at: opened - 168 * HOUR },
+    { text: texts.hourAgo, at: opened - HOUR },
+    { text: texts.yesterday, at: noon.getTime() },
+    { text: texts.weekAgo, at: opened - 168 * HOUR },
   ];
 
   /** Nothing is known of the time before the first entry. */
@@ -31,7 +31,7 @@
   $effect(() => oldest.follow());
   const begin = $derived(oldest.value?.items[0]?.at ?? null);
   const tooEarly = (time: number) =>
-    begin !== null && time < Date.parse(begin) ? say.begins(shortTime(begin, clock.now)) : null;
+    begin !== null && time < Date.parse(begin) ? texts.begins(shortTime(begin, clock.now)) : null;
 
   let chosen = $state('');
   const at = $derived(chosen === '' ? null : new Date(chosen).toISOString());
@@ -44,7 +44,7 @@
 </script>
 
 <section aria-labelledby="past">
-  <h2 id="past"><History size={16} strokeWidth={1.75} />{say.past}</h2>
+  <h2 id="past"><History size={16} strokeWidth={1.75} />{texts.past}</h2>
   {#each MOMENTS as { text, at } (text)}
     {@const early = tooEarly(at)}
     {#if early === null}<a class="button small" href="/dashboard{query({ at: new Date(at).toISOString() })}">
@@ -54,17 +54,17 @@
   {/each}
   <form onsubmit={open}>
     <label>
-      <span class="dim">{say.moment}</span><input class="field" type="datetime-local" bind:value={chosen} />
+      <span class="dim">{texts.moment}</span><input class="field" type="datetime-local" bind:value={chosen} />
     </label>
     {#if refused !== null}<span class="dim">{refused}</span>
     {:else if at !== null}
-      <button type="submit" class="button small main">{say.openConsole}</button>
+      <button type="submit" class="button small main">{texts.openConsole}</button>
       <button
         type="button"
         class="button small"
         onclick={() => route.filter({ range: null, since: null, until: at })}
       >
-        {say.openLog}
+        {texts.openLog}
       </button>
     {/if}
   </form>

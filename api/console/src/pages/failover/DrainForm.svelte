@@ -20,8 +20,8 @@
     onclose,
   }: { host: Server['host']; verb: 'drain' | 'drainAgain' | 'undrain'; onclose: () => void } = $props();
 
-  const say = words.failover;
-  const shared = words.compute;
+  const texts = words.failover;
+  const computeTexts = words.compute;
   const sending = new Sending();
   const all = new Polled<Server[]>(() => '/vps', {
     fetch: (path, signal) =>
@@ -45,28 +45,28 @@
       )) === null
     )
       return;
-    done(host.id, (isBack ? say.undrains : say.drains)(host.name));
+    done(host.id, (isBack ? texts.undrains : texts.drains)(host.name));
     onclose();
     await hosts.load();
   }
 </script>
 
 <DialogForm
-  title={shared.named(say[verb === 'undrain' ? verb : 'drain'], host.name)}
-  submit={say[verb]}
+  title={computeTexts.named(texts[verb === 'undrain' ? verb : 'drain'], host.name)}
+  submit={texts[verb]}
   busy={sending.busy || isLoading}
   problem={sending.message}
   onsubmit={send}
   {onclose}
 >
-  <p>{say[`${verb}More`]}</p>
+  <p>{texts[`${verb}Help`]}</p>
   <Loading of={all} />
   <Warnings servers={moving} />
   <Field
     name="deadline_seconds"
     autocapitalize="off"
-    label={shared.deadline}
-    hint={shared.deadlineHint}
+    label={computeTexts.deadline}
+    hint={computeTexts.deadlineHint}
     {sending}
     bind:value={deadline}
   />

@@ -8,22 +8,22 @@
 
   const { drain, label }: { drain: HostServers['drain']; label: string } = $props();
 
-  const say = words.failover;
+  const texts = words.failover;
   const done = $derived(drain.filter(({ state }) => state === 'done').length);
 </script>
 
 <div class="sum">
   <progress max={drain.length} value={done} aria-label={label}></progress>
-  <span role="status">{say.moved(done, drain.length)}</span>
+  <span role="status">{texts.moved(done, drain.length)}</span>
 </div>
 <ul aria-label={label}>
   {#each drain as { vps: server, name, state, to, calls, overdue, problem, phones_back: phones, awaits_phones: isAwaited } (server)}
     <li>
       <a href="/servers/{server}">{name}</a>
       <div>
-        <span data-state={state}>{say.states[state]}</span>
+        <span data-state={state}>{texts.states[state]}</span>
         <span class="dim">
-          {[state === 'waiting_for_calls' && `(${say.calls(calls)})`, to !== null && `→\u00a0${to}`]
+          {[state === 'waiting_for_calls' && `(${texts.calls(calls)})`, to !== null && `→\u00a0${to}`]
             .filter(Boolean)
             .join(' ')}
         </span>

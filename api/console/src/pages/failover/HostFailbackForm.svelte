@@ -14,7 +14,7 @@
 
   const { host, count, onclose }: { host: Server['host']; count: number; onclose: () => void } = $props();
 
-  const say = words.failover;
+  const texts = words.failover;
   const sending = new Sending();
   const all = new Polled<Server[]>(() => '/vps', { fetch: getAll });
   $effect(() => all.follow());
@@ -25,14 +25,14 @@
 </script>
 
 <WholeHostForm
-  title={say.failBackAllTo(host.name)}
-  submit={say.failBack}
+  title={texts.failBackAllTo(host.name)}
+  submit={texts.failBack}
   refused={all.value === null && all.problem === null ? '' : null}
   {sending}
   {request}
   {onclose}
 >
-  <p>{say.failBackMore(count)}</p>
+  <p>{texts.failBackHelp(count)}</p>
   <Loading of={all} />
   <Warnings servers={(all.value ?? []).filter((server) => server.former_host?.id === host.id)} />
   <WhenIdle {sending} bind:deadline />

@@ -19,7 +19,7 @@
 
   const { host }: { host: Host } = $props();
 
-  const say = words.failover;
+  const texts = words.failover;
   const id = $props.id();
   const own = new Polled<HostServers>(() => `/hosts/${host.id}/servers`, { isBusy: isDrainAtWork });
   const alerts = openAlerts(() => ({ host: host.id, kind: 'engines-down' }));
@@ -40,24 +40,24 @@
   {@const offered = offers(own.value, isDown)}
   {#if here + away > 0 || offered.length > 0}
     <section aria-labelledby={id}>
-      <h2 {id}>{say.title}</h2>
+      <h2 {id}>{texts.title}</h2>
       <p>
-        {say.here(here)}
-        {#if here > 0}<a href="/servers?host={host.id}">{say.seeThem}</a>.{/if}
-        {#if away > 0 && !draining}{say.movedAway(away)}{/if}
-        {#if draining}{here + dependents.length > 0 ? say.draining : say.drained}{/if}
-        {#if deadline !== null && isDrainAtWork(own.value)}{say.movesBy(shortTime(deadline, clock.now))}{/if}
+        {texts.here(here)}
+        {#if here > 0}<a href="/servers?host={host.id}">{texts.seeThem}</a>.{/if}
+        {#if away > 0 && !draining}{texts.movedAway(away)}{/if}
+        {#if draining}{here + dependents.length > 0 ? texts.draining : texts.drained}{/if}
+        {#if deadline !== null && isDrainAtWork(own.value)}{texts.movesBy(shortTime(deadline, clock.now))}{/if}
       </p>
       {#each draining ? dependents : [] as { vps: server, name, code, address } (server)}
-        <p><a href="/servers/{server}/network">{name}</a> {say.depends[code](address)}</p>
+        <p><a href="/servers/{server}/network">{name}</a> {texts.depends[code](address)}</p>
       {/each}
-      {#if here > 0 && lease.state === 'shut_down'}<p>{say.shutDown}</p>
+      {#if here > 0 && lease.state === 'shut_down'}<p>{texts.shutDown}</p>
       {:else if here > 0 && lease.long_lease_until !== null && clock.now < Date.parse(lease.long_lease_until)}<p>
-          {say.stopped(shortTime(lease.long_lease_until, clock.now))}
+          {texts.stopped(shortTime(lease.long_lease_until, clock.now))}
         </p>{/if}
       {#if drain.length > 0 && (draining || drain.some(({ state }) => state !== 'done'))}<DrainProgress
           {drain}
-          label={say.progress[draining ? 'drain' : 'undrain']}
+          label={texts.progress[draining ? 'drain' : 'undrain']}
         />{/if}
       {#if may('vps.takeover') && offered.length > 0}
         <div class="buttons">
@@ -65,7 +65,7 @@
               {...place === 0 && { kind: 'main' }}
               onclick={() => (asked = offer)}
             >
-              {say[offer]}
+              {texts[offer]}
             </Act>{/each}
         </div>
       {/if}

@@ -16,7 +16,7 @@
 
   const { host, onclose }: { host: Server['host']; onclose: () => void } = $props();
 
-  const say = words.failover;
+  const texts = words.failover;
   const sending = new Sending();
   const all = new Polled<Server[]>(() => '/vps', {
     fetch: (path, signal) => getAllBy<Server>(({ id }) => id, path, signal, { host: host.id }),
@@ -38,9 +38,9 @@
 </script>
 
 <WholeHostForm
-  title={say.takeOverAllOf(host.name)}
-  submit={say.takeOver}
-  refused={able.length === 0 ? say.noneLeft : null}
+  title={texts.takeOverAllOf(host.name)}
+  submit={texts.takeOver}
+  refused={able.length === 0 ? texts.noneLeft : null}
   {sending}
   {request}
   {onclose}
@@ -51,6 +51,6 @@
     <Warnings servers={able} />
     <TakeoverFields servers={able} word={host.name} {sending} bind:draft />
   {:else if all.value !== null}
-    <p>{servers.length === 0 ? say.here(0) : say.noPoints}</p>
+    <p>{servers.length === 0 ? texts.here(0) : texts.noPoints}</p>
   {/if}
 </WholeHostForm>

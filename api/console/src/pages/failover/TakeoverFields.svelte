@@ -21,7 +21,7 @@
     draft = $bindable(),
   }: { servers: readonly Server[]; word: string; sending: Sending; draft: ReturnType<typeof newDraft> } = $props();
 
-  const say = words.failover;
+  const texts = words.failover;
   const sources = $derived([...new Map(servers.map(({ host }) => [host.id, host])).values()]);
 </script>
 
@@ -29,11 +29,11 @@
     {host}
     servers={servers.filter((server) => server.host.id === host.id)}
   />{/each}
-<p class="dim">{say.macKept}</p>
-<Field name="reason" label={say.reason} hint={say.reasonHint} {sending} bind:value={draft.reason} />
+<p class="dim">{texts.macKept}</p>
+<Field name="reason" label={texts.reason} hint={texts.reasonHint} {sending} bind:value={draft.reason} />
 {#if may('vps.takeover.force') && sources.length === 1}<Check
-    label={say.sourceIsOff(sources[0]?.name ?? '')}
+    label={texts.sourceIsOff(sources[0]?.name ?? '')}
     bind:checked={draft.isOff}
   />{/if}
-{#if draft.isOff}<Remark tone="bad">{say.sourceIsOffMore}</Remark>{/if}
+{#if draft.isOff}<Remark tone="bad">{texts.sourceIsOffHelp}</Remark>{/if}
 <Field name="typed" autocapitalize="off" label={words.ask.type(word)} {sending} bind:value={draft.typed} />

@@ -21,7 +21,7 @@
     onclose,
   }: { servers: readonly Server[]; point: Point | undefined; onclose: () => void } = $props();
 
-  const say = words.failover;
+  const texts = words.failover;
   const sending = new Sending();
   /** After a refusal, only the refused servers are left. */
   let left = $state.raw(untrack(() => servers));
@@ -61,14 +61,14 @@
 </script>
 
 <DialogForm
-  title={only ? say.takeOverOn(only.vps.name, only.host.name) : words.servers.several.takeOver(left.length)}
-  submit={say.takeOver}
+  title={only ? texts.takeOverOn(only.vps.name, only.host.name) : words.servers.several.takeOver(left.length)}
+  submit={texts.takeOver}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}
   {onclose}
 >
-  {#if only !== undefined}<p>{say.takeOverMore(only.vps.host.name, fullTime(only.at))}</p>{:else}<Targets
+  {#if only !== undefined}<p>{texts.takeOverHelp(only.vps.host.name, fullTime(only.at))}</p>{:else}<Targets
       servers={left}
     />{/if}
   <Warnings servers={left} />

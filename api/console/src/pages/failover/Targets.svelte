@@ -8,22 +8,22 @@
   /** `off`: those that stay since they are switched off. */
   const { servers, off = [] }: { servers: readonly Server[]; off?: readonly Server[] } = $props();
 
-  const say = words.failover;
+  const texts = words.failover;
 </script>
 
-{#if servers.some((server) => !server.shared_with)}<p>{say.takeOverSeveralMore}</p>{/if}
+{#if servers.some((server) => !server.shared_with)}<p>{texts.takeOverSeveralHelp}</p>{/if}
 <ul>
   {#each servers as { id, name, recovery, shared_with } (id)}
     <li>
       <strong>{name}</strong>
       {#if shared_with?.length}{words.servers.shared
-          .goesOn}{:else if recovery?.host && recovery.taken_at}{say.goesOn(
+          .goesOn}{:else if recovery?.host && recovery.taken_at}{texts.goesOn(
           recovery.host.name,
           shortTime(recovery.taken_at, clock.now),
-        )}{:else}<span>{say.noPoint}</span>{/if}
+        )}{:else}<span>{texts.noPoint}</span>{/if}
     </li>
   {/each}
-  {#each off as { id, name } (id)}<li class="dim"><strong>{name}</strong> {say.switchedOff}</li>{/each}
+  {#each off as { id, name } (id)}<li class="dim"><strong>{name}</strong> {texts.switchedOff}</li>{/each}
 </ul>
 
 <style>

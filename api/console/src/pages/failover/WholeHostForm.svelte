@@ -22,14 +22,14 @@
 
   const { title, submit, refused = null, sending, request, onclose, children }: Props = $props();
 
-  const say = words.failover;
+  const texts = words.failover;
   let answer = $state.raw<HostTasks | null>(null);
 
   async function send(): Promise<void> {
     const started = await sending.run(request);
     if (started === null) return;
     if (started.tasks.length > 0 || started.skipped.length === 0)
-      done(title, `${title}: ${say.begun(started.tasks.length)}`);
+      done(title, `${title}: ${texts.begun(started.tasks.length)}`);
     if (started.skipped.length === 0) onclose();
     else answer = started;
   }
@@ -49,14 +49,14 @@
   </DialogForm>
 {:else}
   <Dialog {title} {onclose}>
-    <p>{say.begun(answer.tasks.length)} {say.skipped(answer.skipped.length)}</p>
+    <p>{texts.begun(answer.tasks.length)} {texts.skipped(answer.skipped.length)}</p>
     <ul>
       {#each answer.skipped as { vps: server, name, ...failure } (server)}<li>
           <a href="/servers/{server}"><strong>{name}</strong></a>
           <Reason {...reasonOf(failure)} />
         </li>{/each}
     </ul>
-    <div><button type="button" class="button main" onclick={onclose}>{say.close}</button></div>
+    <div><button type="button" class="button main" onclick={onclose}>{texts.close}</button></div>
   </Dialog>
 {/if}
 

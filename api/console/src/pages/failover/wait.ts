@@ -25,26 +25,26 @@ export function waitOf(
   lease: HostServers['lease'] | null,
   now: number,
 ): Wait {
-  const say = words.failover.waits;
+  const texts = words.failover.waits;
   const plain = (text: string) => ({ text, isWarning: false });
   const until = lease?.long_lease_until ?? null;
   const isFenced = servers.length > 0 && servers.every(({ fence }) => fence === 'gateway');
   if (servers.some(({ answers_standbys: answers }) => answers))
-    return { text: say.runsOn(host), isWarning: true };
+    return { text: texts.runsOn(host), isWarning: true };
   if (
     lease?.state !== 'stopped' &&
     lease?.state !== 'shut_down' &&
     servers.every(({ state }) => state !== 'unknown')
   )
-    return plain(say.answers(host));
-  if (lease?.seconds === 0 || servers.some(hasNoLease)) return { text: say.none(host), isWarning: true };
-  if (isFenced && lease?.state !== 'shut_down') return plain(say.claims);
-  if (lease === null) return plain(say.unknown(host));
-  if (lease.state === 'shut_down') return plain(say.shutDown(host));
+    return plain(texts.answers(host));
+  if (lease?.seconds === 0 || servers.some(hasNoLease)) return { text: texts.none(host), isWarning: true };
+  if (isFenced && lease?.state !== 'shut_down') return plain(texts.claims);
+  if (lease === null) return plain(texts.unknown(host));
+  if (lease.state === 'shut_down') return plain(texts.shutDown(host));
   if (until !== null && now < instant(until))
-    return { text: say.long(host, shortTime(until, now), duration(instant(until) - now)), isWarning: true };
+    return { text: texts.long(host, shortTime(until, now), duration(instant(until) - now)), isWarning: true };
   if (lease.unplugs)
-    return plain(say.unplugs(host, duration((lease.seconds + UNPLUG_MARGIN_SECONDS) * 1000)));
+    return plain(texts.unplugs(host, duration((lease.seconds + UNPLUG_MARGIN_SECONDS) * 1000)));
   const grace = Math.max(0, ...servers.map((server) => server.grace_seconds));
-  return plain(say.stops(host, duration((lease.seconds + grace + STOP_MARGIN_SECONDS) * 1000)));
+  return plain(texts.stops(host, duration((lease.seconds + grace + STOP_MARGIN_SECONDS) * 1000)));
 }

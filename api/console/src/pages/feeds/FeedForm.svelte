@@ -14,14 +14,14 @@
   const NAME = /^[a-z0-9-]{1,32}$/;
   const NEW: Subscription = { name: '', url: '', lasts_seconds: 86_400, mode: 'enforce' };
   const id = $props.id();
-  const text = words.feeds.form;
+  const texts = words.feeds.form;
   const draft = $state(untrack(() => ({ ...(before ?? NEW) })));
   let busy = $state(false);
 
   /** The usual times, and the one that the feed has. */
-  const lengths = Object.entries({ [draft.lasts_seconds]: text.seconds(draft.lasts_seconds), ...text.lengths });
+  const lengths = Object.entries({ [draft.lasts_seconds]: texts.seconds(draft.lasts_seconds), ...texts.lengths });
   const wrong = $derived(
-    !NAME.test(draft.name.trim()) ? text.nameWrong : draft.url.trim() === '' ? text.urlWrong : null,
+    !NAME.test(draft.name.trim()) ? texts.nameWrong : draft.url.trim() === '' ? texts.urlWrong : null,
   );
 
   async function submit(): Promise<void> {
@@ -33,8 +33,8 @@
 </script>
 
 <DialogForm
-  title={before === null ? text.title : words.feeds.changeNamed(before.name)}
-  submit={before === null ? words.feeds.subscribe : text.save}
+  title={before === null ? texts.title : words.feeds.changeNamed(before.name)}
+  submit={before === null ? words.feeds.subscribe : texts.save}
   refused={wrong}
   {busy}
   onsubmit={submit}
@@ -42,7 +42,7 @@
 >
   {#if before === null}
     <div>
-      <label for="{id}-name">{text.name}</label>
+      <label for="{id}-name">{texts.name}</label>
       <input
         id="{id}-name"
         class="field"
@@ -53,11 +53,11 @@
         aria-describedby="{id}-name-hint"
         bind:value={draft.name}
       />
-      <p id="{id}-name-hint" class="dim small">{text.nameHint}</p>
+      <p id="{id}-name-hint" class="dim small">{texts.nameHint}</p>
     </div>
   {/if}
   <div>
-    <label for="{id}-url">{text.url}</label>
+    <label for="{id}-url">{texts.url}</label>
     <input
       id="{id}-url"
       class="field"
@@ -68,7 +68,7 @@
       aria-describedby="{id}-url-hint"
       bind:value={draft.url}
     />
-    <p id="{id}-url-hint" class="dim small">{text.urlHint}</p>
+    <p id="{id}-url-hint" class="dim small">{texts.urlHint}</p>
   </div>
   <div>
     <label for="{id}-mode">{words.feeds.mode}</label>
@@ -78,10 +78,10 @@
     <p id="{id}-mode-hint" class="dim small">{words.feeds.modeTitles[draft.mode]}.</p>
   </div>
   <div>
-    <label for="{id}-lasts">{text.lasts}</label>
+    <label for="{id}-lasts">{texts.lasts}</label>
     <select id="{id}-lasts" class="field" aria-describedby="{id}-lasts-hint" bind:value={draft.lasts_seconds}>
       {#each lengths as [seconds, name] (seconds)}<option value={Number(seconds)}>{name}</option>{/each}
     </select>
-    <p id="{id}-lasts-hint" class="dim small">{text.lastsHint}</p>
+    <p id="{id}-lasts-hint" class="dim small">{texts.lastsHint}</p>
   </div>
 </DialogForm>

@@ -12,17 +12,17 @@
 
   const { feeds, onchange }: { feeds: Subscriptions; onchange: (feed: Feed) => void } = $props();
 
-  const text = words.feeds;
+  const texts = words.feeds;
   const refused = $derived(hosts.writesRefused);
 </script>
 
 <table class="rows">
-  <caption class="unseen">{text.caption}</caption>
+  <caption class="unseen">{texts.caption}</caption>
   <thead>
     <tr>
-      <th scope="col">{text.feed}</th>
-      <th scope="col">{text.mode}</th>
-      <th scope="col">{text.file}</th>
+      <th scope="col">{texts.feed}</th>
+      <th scope="col">{texts.mode}</th>
+      <th scope="col">{texts.file}</th>
       <th scope="col"><span class="unseen">{words.blocks.actions}</span></th>
     </tr>
   </thead>
@@ -36,30 +36,30 @@
         <td>
           <select
             class="field"
-            aria-label={text.modeOf(name)}
-            title={refused ?? text.modeTitles[feed.mode]}
+            aria-label={texts.modeOf(name)}
+            title={refused ?? texts.modeTitles[feed.mode]}
             disabled={refused !== null || !may('settings.edit')}
             value={feed.mode}
             onchange={({ currentTarget }) =>
               feeds.subscribe({ ...feed, mode: currentTarget.value as Mode }, feed)}
           >
-            {#each MODES as mode (mode)}<option value={mode}>{text.modes[mode]}</option>{/each}
+            {#each MODES as mode (mode)}<option value={mode}>{texts.modes[mode]}</option>{/each}
           </select>
         </td>
         <td class="wide">
-          {#if file === null}<span class="dim">{text.noFile}</span>
+          {#if file === null}<span class="dim">{texts.noFile}</span>
           {:else}
-            <span title={text.usedUntil(fullTime(file.until))}>
-              {text.entries(file.entries)}, {text.fetched}
+            <span title={texts.usedUntil(fullTime(file.until))}>
+              {texts.entries(file.entries)}, {texts.fetched}
               <When at={file.at} />
             </span>
-            {#if file.left_out > 0}<span class="dim small line" title={text.leftOutTitle}>
-                {text.leftOut(file.left_out)}
+            {#if file.left_out > 0}<span class="dim small line" title={texts.leftOutTitle}>
+                {texts.leftOut(file.left_out)}
               </span>{/if}
-            {#if !file.holds && feed.mode !== 'off'}<span class="bad line">{text.expired}</span>{/if}
+            {#if !file.holds && feed.mode !== 'off'}<span class="bad line">{texts.expired}</span>{/if}
           {/if}
           {#if failure !== null}<span class="bad line">
-              {text.failing}
+              {texts.failing}
               <time datetime={failure.since} title={fullTime(failure.since)}>
                 {shortTime(failure.since, clock.now)}
               </time>: <HostText text={sentence(failure.reason)} />
@@ -70,32 +70,32 @@
             <button
               type="button"
               class="button small"
-              aria-label={text.refreshNamed(name)}
+              aria-label={texts.refreshNamed(name)}
               aria-disabled={refused !== null}
-              title={refused ?? text.refreshTitle}
+              title={refused ?? texts.refreshTitle}
               onclick={() => refused === null && void feeds.refresh(name)}
             >
-              {text.refresh}
+              {texts.refresh}
             </button>
             <button
               type="button"
               class="button small"
-              aria-label={text.changeNamed(name)}
+              aria-label={texts.changeNamed(name)}
               aria-disabled={refused !== null}
               title={refused}
               onclick={() => refused === null && onchange(feed)}
             >
-              {text.change}
+              {texts.change}
             </button>
             <button
               type="button"
               class="button small"
-              aria-label={text.unsubscribeNamed(name)}
+              aria-label={texts.unsubscribeNamed(name)}
               aria-disabled={refused !== null}
               title={refused}
               onclick={() => refused === null && void feeds.unsubscribe(feed)}
             >
-              {text.unsubscribe}
+              {texts.unsubscribe}
             </button>
           {/if}
         </td>

@@ -11,7 +11,7 @@
   import Own from './Own.svelte';
   import { Subscriptions, type Feed } from './subscriptions';
 
-  const text = words.feeds;
+  const texts = words.feeds;
   const feeds = new Subscriptions();
   /** What the form changes; 'new' for a subscription. */
   let open = $state.raw<Feed | 'new' | null>(null);
@@ -22,7 +22,7 @@
   const all = $derived(feeds.value?.items ?? null);
 </script>
 
-<Head title={words.titles.feeds} about={all === null ? '' : text.results(all.length)}>
+<Head title={words.titles.feeds} about={all === null ? '' : texts.results(all.length)}>
   {#if may('settings.edit')}
     <button
       type="button"
@@ -31,7 +31,7 @@
       title={refused}
       onclick={() => (open = refused === null ? 'new' : null)}
     >
-      <Plus size={16} strokeWidth={1.75} />{text.subscribe}
+      <Plus size={16} strokeWidth={1.75} />{texts.subscribe}
     </button>
   {/if}
 </Head>
@@ -47,8 +47,8 @@
   <FeedTable {feeds} onchange={(feed) => (open = feed)} />
 {:else if all !== null}
   <div class="state">
-    <p><strong>{text.none}</strong></p>
-    <p class="dim">{text.noneMore}</p>
+    <p><strong>{texts.none}</strong></p>
+    <p class="dim">{texts.noneHelp}</p>
   </div>
 {/if}
 <Own />

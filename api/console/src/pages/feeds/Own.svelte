@@ -5,13 +5,13 @@
   import { copyText } from '../../lib/clipboard';
   import { toasts } from '../../state/toasts.svelte';
 
-  const text = words.feeds.own;
+  const texts = words.feeds.own;
   /** Always the present: the past of this list is not kept. */
   const path = api.download('/feed.txt', { at: null });
   const address = location.origin + path;
 
   async function copy(): Promise<void> {
-    if (await copyText(address)) toasts.say(address, text.copied);
+    if (await copyText(address)) toasts.show(address, texts.copied);
   }
 
   async function count(): Promise<number | null> {
@@ -24,18 +24,18 @@
 
 <section>
   <div class="head">
-    <h2>{text.title}</h2>
+    <h2>{texts.title}</h2>
     {#await count() then n}{#if n !== null}<a class="dim nowrap" href={path} target="_blank" rel="noreferrer">
-          {text.now(n)}
+          {texts.now(n)}
         </a>{/if}{/await}
   </div>
-  <p>{text.text}</p>
+  <p>{texts.text}</p>
   <p class="place"><code>{address}</code></p>
   <p class="buttons">
-    <a class="button small" href={path} target="_blank" rel="noreferrer">{text.open}</a>
-    <button type="button" class="button small" onclick={copy}>{text.copy}</button>
+    <a class="button small" href={path} target="_blank" rel="noreferrer">{texts.open}</a>
+    <button type="button" class="button small" onclick={copy}>{texts.copy}</button>
   </p>
-  <p class="dim small">{text.subscribers} <code class="nowrap">console.subscribers</code></p>
+  <p class="dim small">{texts.subscribers} <code class="nowrap">console.subscribers</code></p>
 </section>
 
 <style>

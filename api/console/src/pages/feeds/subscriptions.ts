@@ -38,26 +38,26 @@ export class Subscriptions extends Resource<Page<Feed>> {
     if (done === null) return false;
     const run = () => void (before === null ? this.unsubscribe(draft) : this.subscribe(before, draft));
     const text = before === null ? words.feeds.subscribed(name) : words.feeds.changed(name);
-    toasts.say(name, text, { label: words.addressMenu.undo, run });
+    toasts.show(name, text, { label: words.addressMenu.undo, run });
     return true;
   }
 
   async unsubscribe(from: Subscription): Promise<void> {
-    const text = words.feeds;
+    const texts = words.feeds;
     const canUndo = !from.url.endsWith(SEALED_REST);
-    const question = { title: text.unsubscribeNamed(from.name), text: text.erasesUrl, yes: text.unsubscribe };
+    const question = { title: texts.unsubscribeNamed(from.name), text: texts.erasesUrl, yes: texts.unsubscribe };
     if (!canUndo && !(await questions.ask(question))) return;
     const done = await attempt(from.name, () => api.write<Written>('DELETE', pathOf(from.name)));
     if (done === null) return;
     const undo = { label: words.addressMenu.undo, run: () => void this.subscribe(from, null) };
-    if (canUndo) toasts.say(from.name, text.unsubscribed(from.name), undo);
-    else toasts.say(from.name, text.unsubscribed(from.name));
+    if (canUndo) toasts.show(from.name, texts.unsubscribed(from.name), undo);
+    else toasts.show(from.name, texts.unsubscribed(from.name));
     await this.load();
   }
 
   async refresh(name: string): Promise<void> {
     const done = await attempt(name, () => api.write<Written>('POST', `${pathOf(name)}/refresh`));
-    if (done !== null) toasts.say(name, words.feeds.refreshing(name));
+    if (done !== null) toasts.show(name, words.feeds.refreshing(name));
   }
 }
 

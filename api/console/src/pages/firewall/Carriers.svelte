@@ -6,7 +6,7 @@
   import { isNetwork } from './network';
   import Setting from './Setting.svelte';
 
-  const text = words.firewall.carriers;
+  const texts = words.firewall.carriers;
   const id = $props.id();
 
   let network = $state('');
@@ -16,10 +16,10 @@
   async function allow(): Promise<void> {
     const wanted = network.trim();
     if (busy || hosts.writesRefused !== null) return;
-    wrong = isNetwork(wanted) ? null : text.wrong;
+    wrong = isNetwork(wanted) ? null : texts.wrong;
     if (wrong !== null) return;
     busy = true;
-    if (await addresses.list('allow', wanted, text.note)) network = '';
+    if (await addresses.list('allow', wanted, texts.note)) network = '';
     busy = false;
   }
 
@@ -30,7 +30,7 @@
   }
 </script>
 
-<Setting name={text.name} about={text.about} {wrong} control={id}>
+<Setting name={texts.name} about={texts.about} {wrong} control={id}>
   <div class="add">
     <!-- It is no setting: a wrong address here does not keep the settings from being saved. -->
     <input
@@ -57,7 +57,7 @@
       {words.addressMenu.allow}
     </button>
   </div>
-  <p class="dim"><a href="/allow">{text.open}</a> {text.kept}</p>
+  <p class="dim"><a href="/allow">{texts.open}</a> {texts.kept}</p>
 </Setting>
 
 <style>

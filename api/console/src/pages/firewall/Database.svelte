@@ -21,7 +21,7 @@
 
   /** DB-IP publishes a new one each month. */
   const OLD_MS = 60 * 86_400_000;
-  const text = words.firewall.database;
+  const texts = words.firewall.database;
   const day = new Intl.DateTimeFormat(words.locale, { dateStyle: 'medium' });
 
   const geo = new Resource<Geo>(() => '/geo', { changedBy: (event) => event.kind === 'settings' });
@@ -58,11 +58,11 @@
       await replaceDatabase(source, false);
     } catch (problem) {
       if (!(problem instanceof Problem) || problem.code !== 'countries_change') throw problem;
-      if (!(await questions.ask({ title: text.differs, text: sentence(problem.message), yes: text.anyway })))
+      if (!(await questions.ask({ title: texts.differs, text: sentence(problem.message), yes: texts.anyway })))
         return;
       await replaceDatabase(source, true);
     }
-    toasts.say('geo', text.replaced);
+    toasts.show('geo', texts.replaced);
   }
 
   function choose(): void {
@@ -72,15 +72,15 @@
   }
 </script>
 
-<Setting name={text.name} about={text.about} {wrong}>
+<Setting name={texts.name} about={texts.about} {wrong}>
   {#if built !== null}
     <p>
-      {text.built(day.format(instant(built)))}
-      {#if geo.value?.database}<span class="dim">{text.by(geo.value.database.by)}</span>{/if}
+      {texts.built(day.format(instant(built)))}
+      {#if geo.value?.database}<span class="dim">{texts.by(geo.value.database.by)}</span>{/if}
     </p>
-    {#if clock.now - instant(built) > OLD_MS}<p class="warn">{text.old}</p>{/if}
+    {#if clock.now - instant(built) > OLD_MS}<p class="warn">{texts.old}</p>{/if}
   {:else if hosts.cluster !== null}
-    <p class="warn">{text.none}</p>
+    <p class="warn">{texts.none}</p>
   {/if}
   {#each new Set(failing.map((host) => host.geo?.problem ?? '')) as problem (problem)}
     <p class="dim problem">
@@ -99,7 +99,7 @@
         title={refused}
         onclick={() => replace('publisher')}
       >
-        {busy === 'publisher' ? text.fetching : text.fetch}
+        {busy === 'publisher' ? texts.fetching : texts.fetch}
       </button>
       <button
         type="button"
@@ -108,7 +108,7 @@
         title={refused}
         onclick={() => busy === null && refused === null && input?.click()}
       >
-        {busy === 'file' ? text.uploading : text.upload}
+        {busy === 'file' ? texts.uploading : texts.upload}
       </button>
     {/if}
     <input
@@ -116,7 +116,7 @@
       type="file"
       accept=".mmdb,.gz"
       tabindex="-1"
-      aria-label={text.file}
+      aria-label={texts.file}
       bind:this={input}
       onchange={choose}
     />

@@ -16,7 +16,7 @@
 
   const { settings }: { settings: Settings } = $props();
 
-  const text = words.firewall.previewed;
+  const texts = words.firewall.previewed;
 
   let result = $state.raw<Backtested | null>(null);
   let problem = $state<string | null>(null);
@@ -54,42 +54,42 @@
   }
 
   const penalty = (of: Penalty | null) =>
-    of === null ? text.notBlocked : `${words.sanctions[of.sanction]}, ${words.rules[of.rule as Rule]}`;
+    of === null ? texts.notBlocked : `${words.sanctions[of.sanction]}, ${words.rules[of.rule as Rule]}`;
 </script>
 
 <div class="filters">
   <Choice
     name="back"
-    label={text.back}
+    label={texts.back}
     shown
     choices={BACK.map(({ value }) => ({ value, text: words.range.last[value] }))}
   />
-  <span class="dim" role="status">{busy ? text.busy : ''}</span>
+  <span class="dim" role="status">{busy ? texts.busy : ''}</span>
 </div>
 
 {#if problem !== null}
   <p class="problem" role="alert"><Message text={problem} /></p>
 {:else if result !== null}
   <div class:busy>
-    <p class="lead">{text.lead(words.range.last[back.value])} <strong>{outcome(result)}</strong></p>
+    <p class="lead">{texts.lead(words.range.last[back.value])} <strong>{outcome(result)}</strong></p>
     <p class="dim">
-      {text.judged(
+      {texts.judged(
         result.observations,
         shortTime(result.since, clock.now),
         shortTime(result.until, clock.now),
       )}
-      {text.limits}
-      {#if result.erased > 0}{text.erased(result.erased)}{/if}
+      {texts.limits}
+      {#if result.erased > 0}{texts.erased(result.erased)}{/if}
     </p>
     {#if result.items.length > 0}
       <table class="rows">
-        <caption class="unseen">{text.caption}</caption>
+        <caption class="unseen">{texts.caption}</caption>
         <thead>
           <tr>
             <th scope="col">{words.blocks.address}</th>
-            <th scope="col">{text.change}</th>
-            <th scope="col">{text.was}</th>
-            <th scope="col">{text.would}</th>
+            <th scope="col">{texts.change}</th>
+            <th scope="col">{texts.was}</th>
+            <th scope="col">{texts.would}</th>
           </tr>
         </thead>
         <tbody>
@@ -97,17 +97,17 @@
             <tr>
               <td class="first"><Address address={item.source} /></td>
               <td>
-                {text.changes[item.change]}
-                {#if item.registered}<strong class="phone">{text.phone}</strong>{/if}
+                {texts.changes[item.change]}
+                {#if item.registered}<strong class="phone">{texts.phone}</strong>{/if}
               </td>
-              <td class="wide" data-label={text.was}>{penalty(item.was)}</td>
-              <td class="wide" data-label={text.would}>{penalty(item.would)}</td>
+              <td class="wide" data-label={texts.was}>{penalty(item.was)}</td>
+              <td class="wide" data-label={texts.would}>{penalty(item.would)}</td>
             </tr>
           {/each}
         </tbody>
       </table>
       {@const all = Object.values(result.counts).reduce((sum, count) => sum + count, 0)}
-      {#if all > result.items.length}<p class="dim more">{text.first(result.items.length, all)}</p>{/if}
+      {#if all > result.items.length}<p class="dim more">{texts.first(result.items.length, all)}</p>{/if}
     {/if}
   </div>
 {/if}

@@ -92,7 +92,7 @@ export class Draft {
       this.mine = rebase(mine, this.mine ?? mine, this.base);
       this.theirs = [];
       this.#keep();
-      toasts.say(ABOUT, saved.onTrial ? words.firewall.trial.begun : words.firewall.saved, {
+      toasts.show(ABOUT, saved.onTrial ? words.firewall.trial.begun : words.firewall.saved, {
         label: words.firewall.undo,
         run: () => void this.#undo(version, base),
       });
@@ -110,7 +110,7 @@ export class Draft {
   async confirm(): Promise<void> {
     try {
       await api.write('POST', `${PATH}/confirm`);
-      toasts.say(ABOUT, words.firewall.trial.kept);
+      toasts.show(ABOUT, words.firewall.trial.kept);
     } catch (problem) {
       if (!(problem instanceof Problem)) throw problem;
       toasts.complain(ABOUT, visible(problem.message));
@@ -137,7 +137,7 @@ export class Draft {
 
   async #undo(version: number, before: Settings): Promise<void> {
     try {
-      if ((await this.#put(version, before)) !== null) toasts.say(ABOUT, words.firewall.undone);
+      if ((await this.#put(version, before)) !== null) toasts.show(ABOUT, words.firewall.undone);
     } catch (problem) {
       if (!(problem instanceof Problem)) throw problem;
       toasts.complain(ABOUT, problem.status === 412 ? words.firewall.undoTooLate : visible(problem.message));

@@ -15,11 +15,11 @@ export const BACK = [
 
 /** `12 more addresses blocked, 1 of them registered as a phone.` */
 export function outcome({ counts, registered }: Pick<Backtested, 'counts' | 'registered'>): string {
-  const text = words.firewall.previewed;
+  const texts = words.firewall.previewed;
   const parts = (['blocked', 'spared', 'harder', 'milder'] as const)
     .filter((change) => counts[change] > 0)
-    .map((change) => text.counts[change](counts[change]));
-  if (parts.length === 0) return text.nothing;
-  const phones = registered === null || registered === 0 ? text.noPhones : text.phones(registered);
+    .map((change) => texts.counts[change](counts[change]));
+  if (parts.length === 0) return texts.nothing;
+  const phones = registered === null || registered === 0 ? texts.noPhones : texts.phones(registered);
   return `${parts.join(', ')}; ${phones}.`;
 }

@@ -17,7 +17,7 @@
     onclose,
   }: { server: Point['vps']; point?: Point | null; onclose: () => void } = $props();
 
-  const say = words.guest;
+  const texts = words.guest;
   const sending = new Sending();
   const request = new AbortController();
   $effect(() => () => request.abort());
@@ -26,7 +26,7 @@
 
   function download(): Promise<void> {
     const path = typed.trim();
-    if (!path.startsWith('/')) refuse('path', say.notPath(path));
+    if (!path.startsWith('/')) refuse('path', texts.notPath(path));
     return save(
       `/vps/${server.id}/files`,
       { path, from: point?.id, archive: isArchive ? 'true' : null },
@@ -41,14 +41,14 @@
 </script>
 
 <DialogForm
-  title={say.downloadFrom(server.name)}
-  submit={sending.busy ? say.downloading : say.download}
+  title={texts.downloadFrom(server.name)}
+  submit={sending.busy ? texts.downloading : texts.download}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}
   {onclose}
 >
-  {#if point !== null}<p>{say.asOf(fullTime(point.taken_at))}</p>{/if}
-  <Field name="path" autocapitalize="off" label={say.path} hint={say.pathHint} {sending} bind:value={typed} />
-  <Check label={say.asArchive} bind:checked={isArchive} />
+  {#if point !== null}<p>{texts.asOf(fullTime(point.taken_at))}</p>{/if}
+  <Field name="path" autocapitalize="off" label={texts.path} hint={texts.pathHint} {sending} bind:value={typed} />
+  <Check label={texts.asArchive} bind:checked={isArchive} />
 </DialogForm>

@@ -17,7 +17,7 @@
   const DRAW_MS = 250;
   /** A reader who has scrolled further up than this is not moved to new output. */
   const NEAR_END_PX = 24;
-  const say = words.guest;
+  const texts = words.guest;
   const path = $derived(`/vps/${server.id}/logs`);
   let shown = $state('');
   /** Why no more output arrives; null while the stream is open. */
@@ -45,11 +45,11 @@
         received = keepEnd(received + decoder.decode(bytes, { stream: true }));
         timer ??= setTimeout(draw, DRAW_MS);
       }
-      ending = say.outputEnded;
+      ending = texts.outputEnded;
     } catch (problem) {
       if (signal.aborted) return;
       if (!(problem instanceof Problem)) throw problem;
-      ending = `${say.outputEnded} ${sentence(problem.message)}`;
+      ending = `${texts.outputEnded} ${sentence(problem.message)}`;
     }
   }
 
@@ -63,14 +63,14 @@
 </script>
 
 <div class="filters">
-  <p role="status" class:dim={ending === null}><Message text={ending ?? say.following} /></p>
-  {#if ending !== null}<Act kind="small" onclick={() => void follow()}>{say.reconnect}</Act>{/if}
+  <p role="status" class:dim={ending === null}><Message text={ending ?? texts.following} /></p>
+  {#if ending !== null}<Act kind="small" onclick={() => void follow()}>{texts.reconnect}</Act>{/if}
   <a class="button small" href={api.download(path, { at: null })} download="{server.name}.log">
-    {say.downloadOutput}
+    {texts.downloadOutput}
   </a>
 </div>
 {#if shown === ''}
-  <Nothing text={say.noOutput} more={say.noOutputMore} />
+  <Nothing text={texts.noOutput} help={texts.noOutputHelp} />
 {:else}
   <!-- svelte-ignore a11y_no_noninteractive_tabindex (the keyboard scrolls the output) -->
   <pre

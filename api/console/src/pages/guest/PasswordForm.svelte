@@ -10,13 +10,13 @@
 
   const { server, onclose }: { server: Server; onclose: () => void } = $props();
 
-  const say = words.guest.password;
+  const texts = words.guest.password;
   const sending = new Sending();
   let password = $state('');
 
   async function request(): Promise<void> {
     await api.write('PUT', `/vps/${server.id}/root-password`, { root_password: password });
-    done(server.name, say.done(server.name));
+    done(server.name, texts.done(server.name));
   }
 
   async function send(): Promise<void> {
@@ -25,8 +25,8 @@
 </script>
 
 <DialogForm
-  title={say.title(server.name)}
-  submit={say.set}
+  title={texts.title(server.name)}
+  submit={texts.set}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}

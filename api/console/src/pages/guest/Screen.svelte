@@ -10,7 +10,7 @@
 
   const { server }: { server: Server } = $props();
 
-  const say = words.guest;
+  const texts = words.guest;
   let frame = $state<HTMLElement>();
   let session = $state<'idle' | 'connecting' | 'open' | 'refused' | 'cut'>('idle');
   /** Why the host has closed the connection, if it has said so. */
@@ -20,10 +20,10 @@
   const hasEnded = $derived(session === 'refused' || session === 'cut');
   const status = $derived(
     session === 'idle' || session === 'open'
-      ? say.screen[session](server.name)
+      ? texts.screen[session](server.name)
       : reason
         ? sentence(reason)
-        : say.session[session](server.name),
+        : texts.session[session](server.name),
   );
 
   function connect(): void {
@@ -61,15 +61,15 @@
   <div class="filters">
     <p role="status" class:dim={!hasEnded}>{status}</p>
     {#if hasEnded}<Act kind="small" refused={server.booted ? null : words.servers.notRunning} onclick={connect}>
-        {say.reconnect}
+        {texts.reconnect}
       </Act>{/if}
     {#if session === 'open'}
-      <Act kind="small" onclick={() => screen?.focus()}>{say.screen.type}</Act>
-      <Act kind="small" onclick={() => screen?.sendCtrlAltDel()}>{say.screen.ctrlAltDel}</Act>
+      <Act kind="small" onclick={() => screen?.focus()}>{texts.screen.type}</Act>
+      <Act kind="small" onclick={() => screen?.sendCtrlAltDel()}>{texts.screen.ctrlAltDel}</Act>
     {/if}
   </div>
   <div class="frame" bind:this={frame} onkeydowncapture={leaveOnShiftTab}></div>
-  <p class="dim small">{say.screen.keys}</p>
+  <p class="dim small">{texts.screen.keys}</p>
 </section>
 
 <style>

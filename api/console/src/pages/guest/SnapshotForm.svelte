@@ -10,7 +10,7 @@
 
   const { server, onclose }: { server: Server; onclose: () => void } = $props();
 
-  const say = words.guest;
+  const texts = words.guest;
   const sending = new Sending();
   let label = $state('');
 
@@ -25,8 +25,8 @@
 </script>
 
 <DialogForm
-  title={say.snapshotOf(server.name)}
-  submit={say.take}
+  title={texts.snapshotOf(server.name)}
+  submit={texts.take}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}
@@ -36,7 +36,7 @@
     name="label"
     autocapitalize="off"
     placeholder="before-upgrade"
-    label={say.label}
+    label={texts.label}
     hint={words.compute.nameHint}
     {sending}
     bind:value={label}

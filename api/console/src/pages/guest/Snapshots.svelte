@@ -28,8 +28,8 @@
 
   const { server, hasFiles, refused }: Props = $props();
 
-  const say = words.guest;
-  const shared = words.compute;
+  const texts = words.guest;
+  const computeTexts = words.compute;
   const keyOf = ({ id, kind, host, pool }: Point) => `${id} ${kind} ${host.id} ${pool}`;
   const points = new Polled<Point[]>(() => `/vps/${server.id}/points`, {
     fetch: (path, signal) => getAllBy(keyOf, path, signal),
@@ -46,9 +46,9 @@
   async function rollBack({ id, taken_at: at }: Point, label: string): Promise<void> {
     if (
       !(await questions.ask({
-        title: say.rollBackTo(label),
-        text: say.replaceAbout(server.name, fullTime(at)),
-        yes: say.rollBack,
+        title: texts.rollBackTo(label),
+        text: texts.replaceAbout(server.name, fullTime(at)),
+        yes: texts.rollBack,
       }))
     )
       return;
@@ -61,42 +61,42 @@
   async function remove({ taken_at: at }: Point, label: string): Promise<void> {
     if (
       !(await questions.ask({
-        title: shared.named(shared.remove, label),
-        text: shared.removePointMore(fullTime(at)),
-        yes: shared.remove,
+        title: computeTexts.named(computeTexts.remove, label),
+        text: computeTexts.removePointHelp(fullTime(at)),
+        yes: computeTexts.remove,
       }))
     )
       return;
-    await act(server.name, shared.removed(label), () =>
+    await act(server.name, computeTexts.removed(label), () =>
       api.write('DELETE', `/vps/${server.id}/snapshots/${encodeURIComponent(label)}`),
     );
   }
 </script>
 
 {#if hasFiles}
-  <Section title={say.files}>
-    <p class="dim">{server.engine === 'qemu' ? say.needsAgent : say.filesMore}</p>
+  <Section title={texts.files}>
+    <p class="dim">{server.engine === 'qemu' ? texts.needsAgent : texts.filesHelp}</p>
     <div class="filters">
-      <Act onclick={() => (open = { form: 'download', point: null })}>{shared.downloadFile}</Act>
-      <Act {refused} onclick={() => (open = { form: 'upload' })}>{say.uploadFile}</Act>
+      <Act onclick={() => (open = { form: 'download', point: null })}>{computeTexts.downloadFile}</Act>
+      <Act {refused} onclick={() => (open = { form: 'upload' })}>{texts.uploadFile}</Act>
     </div>
   </Section>
 {/if}
 
-<Section title={say.snapshots}>
+<Section title={texts.snapshots}>
   {#snippet actions()}{#if mayAct('vps.edit')}<Act
         kind="small"
         {refused}
         onclick={() => (open = { form: 'snapshot' })}
       >
-        {say.take}
+        {texts.take}
       </Act>{/if}{/snippet}
   <Loading of={points} />
   {#if snapshots.length > 0}
-    <table class="rows" aria-label={say.snapshots}>
+    <table class="rows" aria-label={texts.snapshots}>
       <thead>
         <tr>
-          <th>{say.label}</th><th>{shared.taken}</th><th>{shared.host}</th><th>
+          <th>{texts.label}</th><th>{computeTexts.taken}</th><th>{computeTexts.host}</th><th>
             <span class="unseen">{words.blocks.actions}</span>
           </th>
         </tr>
@@ -112,26 +112,26 @@
               <div class="buttons">
                 {#if hasFiles && server.engine === 'lxc'}<Act
                     kind="small"
-                    label="{shared.downloadFile}: {label}"
+                    label="{computeTexts.downloadFile}: {label}"
                     onclick={() => (open = { form: 'download', point })}
                   >
-                    {shared.downloadFile}
+                    {computeTexts.downloadFile}
                   </Act>{/if}
                 {#if mayAct('vps.edit')}
                   <Act
                     kind="small"
-                    label={say.rollBackTo(label)}
+                    label={texts.rollBackTo(label)}
                     {refused}
                     onclick={() => rollBack(point, label)}
                   >
-                    {say.rollBack}
+                    {texts.rollBack}
                   </Act>
                   <Act
                     kind="small"
-                    label={shared.named(shared.remove, label)}
+                    label={computeTexts.named(computeTexts.remove, label)}
                     onclick={() => remove(point, label)}
                   >
-                    {shared.remove}
+                    {computeTexts.remove}
                   </Act>
                 {/if}
               </div>
@@ -141,7 +141,7 @@
       </tbody>
     </table>
   {:else if points.value !== null}
-    <Nothing text={say.noSnapshots} more={say.noSnapshotsMore} />
+    <Nothing text={texts.noSnapshots} help={texts.noSnapshotsHelp} />
   {/if}
 </Section>
 

@@ -14,7 +14,7 @@
 
   const { server, isShown }: { server: Server; isShown: boolean } = $props();
 
-  const say = words.guest;
+  const texts = words.guest;
   let shell = $state.raw<Shell | null>(null);
   let forScreenReader = $state(false);
 
@@ -23,15 +23,15 @@
   const hasEnded = $derived(!['idle', 'connecting', 'open'].includes(session.kind));
 
   function describe(state: ShellState): string {
-    if (state.kind === 'exit') return say.exited(state.code);
-    if (state.kind === 'failure') return say.failed(sentence(state.detail || state.code));
-    if (state.kind === 'open' && server.engine === 'qemu') return say.serial(server.name);
-    return say.session[state.kind](server.name);
+    if (state.kind === 'exit') return texts.exited(state.code);
+    if (state.kind === 'failure') return texts.failed(sentence(state.detail || state.code));
+    if (state.kind === 'open' && server.engine === 'qemu') return texts.serial(server.name);
+    return texts.session[state.kind](server.name);
   }
 
   function open(screen: HTMLElement): () => void {
     const opened = untrack(() => new Shell(server.id, openTerminal(screen)));
-    opened.terminal.textarea?.setAttribute('aria-label', say.input);
+    opened.terminal.textarea?.setAttribute('aria-label', texts.input);
     opened.terminal.textarea?.setAttribute('aria-describedby', 'terminal-keys');
     shell = opened;
     return () => {
@@ -61,18 +61,18 @@
   <div class="filters">
     <p role="status" class:dim={!hasEnded}>{describe(session)}</p>
     {#if hasEnded}<Act kind="small" refused={isRunning ? null : words.servers.notRunning} onclick={reconnect}>
-        {say.reconnect}
+        {texts.reconnect}
       </Act>{/if}
     {#if isRunning}<Act kind="small" onclick={() => (forms.open = { form: 'password', server })}>
-        {say.password.open}
+        {texts.password.open}
       </Act>{/if}
-    <div class="reader"><Check label={say.screenReader} bind:checked={forScreenReader} /></div>
+    <div class="reader"><Check label={texts.screenReader} bind:checked={forScreenReader} /></div>
   </div>
-  {#if shell?.hasDropped}<Remark>{say.dropped}</Remark>{/if}
+  {#if shell?.hasDropped}<Remark>{texts.dropped}</Remark>{/if}
   <div class="frame"><div class="screen" {@attach open}></div></div>
   <p id="terminal-keys" class="dim small">
-    {say.keys}
-    {server.engine === 'qemu' ? say.staysSignedIn : say.shellEnds}
+    {texts.keys}
+    {server.engine === 'qemu' ? texts.staysSignedIn : texts.shellEnds}
   </p>
 </section>
 

@@ -14,7 +14,7 @@
   const { server, onclose }: { server: Server; onclose: () => void } = $props();
 
   const id = $props.id();
-  const say = words.guest;
+  const texts = words.guest;
   const sending = new Sending();
   const request = new AbortController();
   $effect(() => () => request.abort());
@@ -22,11 +22,11 @@
   let typed = $state('/root/');
 
   async function upload(): Promise<void> {
-    const file = files?.[0] ?? refuse('file', say.noFile);
+    const file = files?.[0] ?? refuse('file', texts.noFile);
     const path = targetPath(typed.trim(), file.name);
-    if (!path.startsWith('/')) refuse('path', say.notPath(path));
+    if (!path.startsWith('/')) refuse('path', texts.notPath(path));
     await api.upload('PUT', `/vps/${server.id}/files`, { path }, file, request.signal);
-    done(server.name, say.uploaded(visible(path), server.name));
+    done(server.name, texts.uploaded(visible(path), server.name));
   }
 
   async function send(): Promise<void> {
@@ -35,22 +35,22 @@
 </script>
 
 <DialogForm
-  title={say.uploadTo(server.name)}
-  submit={sending.busy ? say.uploading : say.upload}
+  title={texts.uploadTo(server.name)}
+  submit={sending.busy ? texts.uploading : texts.upload}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}
   {onclose}
 >
   <div>
-    <label for={id}>{say.file}</label>
+    <label for={id}>{texts.file}</label>
     <input {id} type="file" class="field" aria-invalid={sending.isWrong('file')} bind:files />
   </div>
   <Field
     name="path"
     autocapitalize="off"
-    label={say.path}
-    hint={say.targetHint}
+    label={texts.path}
+    hint={texts.targetHint}
     {sending}
     bind:value={typed}
   />

@@ -12,7 +12,7 @@
 
   const { cluster }: { cluster: Cluster } = $props();
 
-  const say = words.health;
+  const texts = words.health;
   const list = new Intl.ListFormat(words.locale);
   /** Enough of the hash to tell two apart. */
   const SHOWN = 16;
@@ -20,27 +20,27 @@
 
   async function rotate(): Promise<void> {
     if (hosts.writesRefused !== null) return;
-    if (!(await questions.ask({ title: say.rotateTitle, text: say.rotateText, yes: say.rotateYes }))) return;
+    if (!(await questions.ask({ title: texts.rotateTitle, text: texts.rotateText, yes: texts.rotateYes }))) return;
     const done = await attempt('authority', () => api.write('POST', '/authorities'));
-    if (done !== null) toasts.say('authority', say.rotated);
+    if (done !== null) toasts.show('authority', texts.rotated);
     await hosts.load();
   }
 
   const refused = ({ hosts: users }: Authority) =>
-    hosts.writesRefused ?? (users.length > 0 ? say.retireInUse(list.format(users)) : null);
+    hosts.writesRefused ?? (users.length > 0 ? texts.retireInUse(list.format(users)) : null);
 
   async function retire(authority: Authority): Promise<void> {
     if (refused(authority) !== null) return;
-    if (!(await questions.ask({ title: say.retireTitle, text: say.retireText, yes: say.retireYes }))) return;
+    if (!(await questions.ask({ title: texts.retireTitle, text: texts.retireText, yes: texts.retireYes }))) return;
     const done = await attempt('authority', () => api.write('DELETE', `/authorities/${authority.hash}`));
-    if (done !== null) toasts.say('authority', say.retired);
+    if (done !== null) toasts.show('authority', texts.retired);
     await hosts.load();
   }
 </script>
 
 <section>
   <div class="title">
-    <h2 id="authorities">{say.authorities}</h2>
+    <h2 id="authorities">{texts.authorities}</h2>
     {#if may('host.members')}
       <button
         type="button"
@@ -49,16 +49,16 @@
         title={hosts.writesRefused}
         onclick={rotate}
       >
-        {say.rotate}
+        {texts.rotate}
       </button>
     {/if}
   </div>
-  <p class="dim">{say.authoritiesMore}</p>
+  <p class="dim">{texts.authoritiesHelp}</p>
   <table class="rows" aria-labelledby="authorities">
     <thead>
       <tr>
-        <th>{say.authority}</th><th>{say.part}</th><th>{say.certificates}</th><th>
-          <span class="unseen">{say.actions}</span>
+        <th>{texts.authority}</th><th>{texts.part}</th><th>{texts.certificates}</th><th>
+          <span class="unseen">{texts.actions}</span>
         </th>
       </tr>
     </thead>
@@ -66,9 +66,9 @@
       {#each rows as row (row.hash)}
         <tr>
           <th scope="row" class="first"><code title={row.hash}>{row.hash.slice(0, SHOWN)}</code></th>
-          <td>{row.signs ? say.signs : say.retiring}</td>
-          <td data-label={say.certificates}>
-            {row.hosts.length === 0 ? say.noCertificates : list.format(row.hosts)}
+          <td>{row.signs ? texts.signs : texts.retiring}</td>
+          <td data-label={texts.certificates}>
+            {row.hosts.length === 0 ? texts.noCertificates : list.format(row.hosts)}
           </td>
           <td class="act">
             {#if !row.signs}
@@ -80,7 +80,7 @@
                   title={refused(row)}
                   onclick={() => retire(row)}
                 >
-                  {say.retire}
+                  {texts.retire}
                 </button>
               {/if}
             {/if}

@@ -14,13 +14,13 @@
 
   const { cluster }: { cluster: Cluster } = $props();
 
-  const say = words.health;
+  const texts = words.health;
   const ROLES: Record<Role, string> = {
-    ...say.roles,
-    'pre-candidate': say.roles.candidate,
+    ...texts.roles,
+    'pre-candidate': texts.roles.candidate,
     unknown: words.cluster.noAnswer,
   };
-  const TITLES: Partial<Record<Role, string>> = { leader: say.leaderTitle, learner: say.learnerTitle };
+  const TITLES: Partial<Record<Role, string>> = { leader: texts.leaderTitle, learner: texts.learnerTitle };
   /** Certificates and one-time passwords tolerate less than this. */
   const CLOCK_WRONG_MS = 2000;
   /** A difference that the measurement itself explains. */
@@ -30,13 +30,13 @@
 
   const refused = (host: Host) => {
     const reason = cannotLead(host);
-    return hosts.writesRefused ?? (reason === null ? null : say.cannotLead[reason]);
+    return hosts.writesRefused ?? (reason === null ? null : texts.cannotLead[reason]);
   };
 
   function clockOf(offset: number | null): string {
     if (offset === null) return '–';
-    if (Math.abs(offset) >= CLOCK_WRONG_MS) return say.clockWrong(Math.round(Math.abs(offset) / 1000));
-    return Math.abs(offset) <= CLOCK_RIGHT_MS ? say.clockRight : say.clockOff(offset);
+    if (Math.abs(offset) >= CLOCK_WRONG_MS) return texts.clockWrong(Math.round(Math.abs(offset) / 1000));
+    return Math.abs(offset) <= CLOCK_RIGHT_MS ? texts.clockRight : texts.clockOff(offset);
   }
 
   async function lead(host: Host): Promise<void> {
@@ -48,20 +48,20 @@
     next = null;
     if (done === null) return;
     const undo = before && {
-      label: say.undo(before.name),
+      label: texts.undo(before.name),
       run: () => void lead(hosts.cluster?.hosts.find(({ id }) => id === before.id) ?? before),
     };
-    toasts.say('leader', say.leadsNow(host.name), undo ?? null);
+    toasts.show('leader', texts.leadsNow(host.name), undo ?? null);
   }
 </script>
 
 <section>
-  <h2 id="members">{say.members}</h2>
+  <h2 id="members">{texts.members}</h2>
   <table class="rows" aria-labelledby="members">
     <thead>
       <tr>
-        <th>{say.member}</th><th>{say.role}</th><th>{say.lag}</th><th>{say.clock}</th><th>{say.heard}</th>
-        <th><span class="unseen">{say.actions}</span></th>
+        <th>{texts.member}</th><th>{texts.role}</th><th>{texts.lag}</th><th>{texts.clock}</th><th>{texts.heard}</th>
+        <th><span class="unseen">{texts.actions}</span></th>
       </tr>
     </thead>
     <tbody>
@@ -75,18 +75,18 @@
             {#if host.this}<span class="dim small">{words.cluster.thisHost}</span>{/if}
           </th>
           <td class="role" class:leads={role === 'leader'} title={TITLES[role]}>{ROLES[role]}</td>
-          <td class="tabular" data-label={say.lag}>
+          <td class="tabular" data-label={texts.lag}>
             {heard && host.lag !== null ? formatNumber(host.lag) : '–'}
           </td>
           <td
             class="tabular"
             class:wrong={heard && Math.abs(host.clock_offset_ms ?? 0) >= CLOCK_WRONG_MS}
-            data-label={say.clock}
-            title={say.clockTitle}
+            data-label={texts.clock}
+            title={texts.clockTitle}
           >
             {heard ? clockOf(host.clock_offset_ms) : '–'}
           </td>
-          <td data-label={say.heard}>
+          <td data-label={texts.heard}>
             {#if host.unknown_since !== null}<When at={host.unknown_since} />{:else if heard}{words.time
                 .justNow}{:else}–{/if}
           </td>
@@ -95,12 +95,12 @@
               <button
                 type="button"
                 class="button small"
-                aria-label={say.makeLeaderNamed(host.name)}
+                aria-label={texts.makeLeaderNamed(host.name)}
                 aria-disabled={next !== null || refused(host) !== null}
                 title={refused(host)}
                 onclick={() => lead(host)}
               >
-                {next === host.id ? say.transferring : say.makeLeader}
+                {next === host.id ? texts.transferring : texts.makeLeader}
               </button>
             {/if}
           </td>

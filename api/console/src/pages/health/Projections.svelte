@@ -15,31 +15,31 @@
 
   type Projection = components['schemas']['Projection'];
 
-  const say = words.health;
+  const texts = words.health;
   const EVERY_MS = 3000;
   const projections = new Resource<Page<Projection>>(() => '/projections', { every: EVERY_MS });
   $effect(() => projections.follow());
 
   const rows = $derived(projections.value?.items ?? []);
   const rebuilding = $derived(rows.some((row) => row.rebuild !== null));
-  const refused = $derived(hosts.writesRefused ?? (rebuilding ? say.rebuilding : null));
+  const refused = $derived(hosts.writesRefused ?? (rebuilding ? texts.rebuilding : null));
 
   function checked({ diverged_at: diverged, last_rebuild: last }: Projection): string {
-    if (last !== null) return say.outcomes[last.outcome];
-    return diverged === null ? say.neverRebuilt : say.divergedAt(diverged);
+    if (last !== null) return texts.outcomes[last.outcome];
+    return diverged === null ? texts.neverRebuilt : texts.divergedAt(diverged);
   }
 
   async function rebuild(): Promise<void> {
     if (refused !== null) return;
     const started = await attempt('rebuild', () => api.write('POST', '/projections/rebuild'));
-    if (started !== null) toasts.say('rebuild', say.rebuildStarted);
+    if (started !== null) toasts.show('rebuild', texts.rebuildStarted);
     await projections.load();
   }
 </script>
 
 <section>
   <div class="title">
-    <h2 id="projections">{say.projections}</h2>
+    <h2 id="projections">{texts.projections}</h2>
     {#if may('host.operate')}
       <button
         type="button"
@@ -48,25 +48,25 @@
         title={refused}
         onclick={rebuild}
       >
-        {rebuilding ? say.rebuilding : say.rebuild}
+        {rebuilding ? texts.rebuilding : texts.rebuild}
       </button>
     {/if}
   </div>
-  <p class="dim">{say.projectionsMore}</p>
+  <p class="dim">{texts.projectionsHelp}</p>
   {#if projections.problem !== null}
     <p class="bad" role="alert"><Message text={projections.problem.message} /></p>
   {:else if projections.value !== null}
     <table class="rows" aria-labelledby="projections">
       <thead>
-        <tr><th>{say.projection}</th><th>{say.progress}</th><th>{say.checkpoint}</th><th>{say.check}</th></tr>
+        <tr><th>{texts.projection}</th><th>{texts.progress}</th><th>{texts.checkpoint}</th><th>{texts.check}</th></tr>
       </thead>
       <tbody>
         {#each rows as row (row.name)}
           <tr>
-            <th scope="row" class="first" title={row.name}>{say.projectionNames[row.name] ?? row.name}</th>
-            <td>{row.rebuild === null ? say.upTo(row.applied) : say.rebuildingAt(row.rebuild.folded)}</td>
-            <td data-label={say.checkpoint}>
-              {row.checkpoint === null ? say.readsAll : say.continuesAt(row.checkpoint)}
+            <th scope="row" class="first" title={row.name}>{texts.projectionNames[row.name] ?? row.name}</th>
+            <td>{row.rebuild === null ? texts.upTo(row.applied) : texts.rebuildingAt(row.rebuild.folded)}</td>
+            <td data-label={texts.checkpoint}>
+              {row.checkpoint === null ? texts.readsAll : texts.continuesAt(row.checkpoint)}
             </td>
             <td class="wide" class:bad={row.diverged_at !== null || row.last_rebuild?.outcome === 'failed'}>
               {checked(row)}{#if row.last_rebuild?.detail}: <HostText

@@ -6,7 +6,7 @@
 
   const { cluster }: { cluster: Cluster } = $props();
 
-  const say = words.health;
+  const texts = words.health;
   const list = new Intl.ListFormat(words.locale);
   const quorum = $derived(quorumOf(cluster));
   const tone = $derived(
@@ -17,38 +17,38 @@
 
   const lead = $derived.by(() => {
     const { hosts, silent, behind } = quorum;
-    if (quorum.is === 'electing') return say.electing;
-    if (quorum.is === 'halted') return say.halted(names(silent));
-    if (silent.length > 0) return say.silent(hosts, names(silent), silent.length);
-    if (behind.length > 0) return say.behind(hosts, names(behind), behind.length);
-    return hosts === 1 ? say.alone : say.inStep(hosts);
+    if (quorum.is === 'electing') return texts.electing;
+    if (quorum.is === 'halted') return texts.halted(names(silent));
+    if (silent.length > 0) return texts.silent(hosts, names(silent), silent.length);
+    if (behind.length > 0) return texts.behind(hosts, names(behind), behind.length);
+    return hosts === 1 ? texts.alone : texts.inStep(hosts);
   });
   const more = $derived.by(() => {
-    if (quorum.is === 'electing') return say.electingMore;
-    if (quorum.is === 'halted') return say.haltedMore;
-    if (quorum.hosts === 1) return say.aloneMore;
-    return quorum.spare > 0 ? say.survives(quorum.spare) : say.survivesNone;
+    if (quorum.is === 'electing') return texts.electingHelp;
+    if (quorum.is === 'halted') return texts.haltedHelp;
+    if (quorum.hosts === 1) return texts.aloneHelp;
+    return quorum.spare > 0 ? texts.survives(quorum.spare) : texts.survivesNone;
   });
 </script>
 
 <section data-tone={tone} role="status">
   <p class="lead">{lead} <span class="more">{more}</span></p>
   <p class="dim tabular">
-    <a href="/events" title={say.termTitle}>{say.facts(cluster.term, cluster.commit)}</a>
+    <a href="/events" title={texts.termTitle}>{texts.facts(cluster.term, cluster.commit)}</a>
   </p>
 </section>
 {#if quorum.is !== 'led'}
   <div class="still">
     <div>
-      <h2>{say.stillWorks}</h2>
+      <h2>{texts.stillWorks}</h2>
       <ul>
-        {#each say.works as text (text)}<li>{text}</li>{/each}
+        {#each texts.works as text (text)}<li>{text}</li>{/each}
       </ul>
     </div>
     <div>
-      <h2>{say.waits}</h2>
+      <h2>{texts.waits}</h2>
       <ul>
-        {#each say.waiting as text (text)}<li>{text}</li>{/each}
+        {#each texts.waiting as text (text)}<li>{text}</li>{/each}
       </ul>
     </div>
   </div>

@@ -11,7 +11,7 @@
 
   type Task = components['schemas']['Task'];
 
-  const say = words.health;
+  const texts = words.health;
   const EVERY_MS = 10_000;
   const tasks = new Resource<Page<Task>>(() => '/tasks', { every: EVERY_MS });
   $effect(() => tasks.follow());
@@ -21,21 +21,21 @@
   const others = $derived(all.filter((task) => task.problem === null));
 
   function result(task: Task): string {
-    if (task.activity === 'standby') return say.standby;
-    if (task.activity === 'running') return say.running;
-    return task.last_run === null ? '–' : say.fine;
+    if (task.activity === 'standby') return texts.standby;
+    if (task.activity === 'running') return texts.running;
+    return task.last_run === null ? '–' : texts.fine;
   }
 </script>
 
 {#snippet table(rows: Task[], label: string)}
   <table class="rows" aria-label={label}>
-    <thead><tr><th>{say.task}</th><th>{say.lastRun}</th><th>{say.result}</th></tr></thead>
+    <thead><tr><th>{texts.task}</th><th>{texts.lastRun}</th><th>{texts.result}</th></tr></thead>
     <tbody>
       {#each rows as task (task.name)}
         <tr>
-          <th scope="row" class="first name" title={task.name}>{say.taskNames[task.name] ?? task.name}</th>
+          <th scope="row" class="first name" title={task.name}>{texts.taskNames[task.name] ?? task.name}</th>
           <td class="run">
-            {#if task.last_run === null}<span class="dim">{say.noRun}</span>{:else}<When
+            {#if task.last_run === null}<span class="dim">{texts.noRun}</span>{:else}<When
                 at={task.last_run}
               />{/if}
           </td>
@@ -49,22 +49,22 @@
 {/snippet}
 
 <section>
-  <h2>{say.tasks}</h2>
+  <h2>{texts.tasks}</h2>
   {#if tasks.problem !== null}
     <p class="bad" role="alert"><Message text={tasks.problem.message} /></p>
   {:else if tasks.value !== null}
     <p class:bad={failing.length > 0} class:dim={failing.length === 0}>
-      {failing.length > 0 ? say.tasksFailing(failing.length) : say.tasksFine(all.length)}
+      {failing.length > 0 ? texts.tasksFailing(failing.length) : texts.tasksFine(all.length)}
     </p>
-    {#if failing.length > 0}{@render table(failing, say.tasksFailing(failing.length))}{/if}
+    {#if failing.length > 0}{@render table(failing, texts.tasksFailing(failing.length))}{/if}
     {#each others as { name, progress } (name)}
       {#if progress !== null}
-        <p>{say.taskNames[name] ?? name}: <HostText text={visible(progress)} /></p>
+        <p>{texts.taskNames[name] ?? name}: <HostText text={visible(progress)} /></p>
       {/if}
     {/each}
     <details>
-      <summary>{say.allTasks}</summary>
-      {@render table(others, say.allTasks)}
+      <summary>{texts.allTasks}</summary>
+      {@render table(others, texts.allTasks)}
     </details>
   {/if}
 </section>

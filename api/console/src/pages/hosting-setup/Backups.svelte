@@ -19,7 +19,7 @@
 
   const { buttons }: { buttons: Snippet<[boolean]> } = $props();
 
-  const say = words.setup.backups;
+  const texts = words.setup.backups;
   const storage = new Polled<Page<HostStorage>>(() => '/storage');
   const datasets = new Polled<Page<Dataset>>(() => '/datasets');
   const cluster = new Polled<DefaultsEffect>(() => '/readiness/defaults');
@@ -49,30 +49,30 @@
     const [backup] = usableDatasets(added?.items ?? []);
     if (backup === undefined || !defaults?.chosen || defaults.backup !== null || whyNoDefaults() !== null)
       return;
-    await act(say.daily, say.named(backup), () => api.write('PUT', '/readiness/defaults', { backup }));
+    await act(texts.daily, texts.named(backup), () => api.write('PUT', '/readiness/defaults', { backup }));
   }
 </script>
 
-<p>{say.about}</p>
+<p>{texts.about}</p>
 <Loading of={datasets.value === null ? datasets : cluster} />
 {#if hasNoPool}<Remark tone="plain">
-    {say.poolFirst} <a href="/setup?step=storage">{words.setup.names.storage}</a>
+    {texts.poolFirst} <a href="/setup?step=storage">{words.setup.names.storage}</a>
   </Remark>{/if}
 {#if datasets.value !== null && defaults !== undefined}
   {@const { items, total } = datasets.value}
   <Need name={words.compute.dataset} isDone={total > 0}>
-    <p class="dim">{items.map(({ name }) => name).join(', ') || words.backups.noneMore}</p>
-    {#snippet action()}<Act refused={hasNoPool ? say.poolFirst : null} onclick={() => (open = 'dataset')}>
+    <p class="dim">{items.map(({ name }) => name).join(', ') || words.backups.noneHelp}</p>
+    {#snippet action()}<Act refused={hasNoPool ? texts.poolFirst : null} onclick={() => (open = 'dataset')}>
         {words.backups.add}
       </Act>{/snippet}
   </Need>
-  <Need name={say.daily} isDone={defaults.backup !== null}>
-    <p class="dim">{defaults.backup === null ? say.unnamed : say.named(defaults.backup)}</p>
+  <Need name={texts.daily} isDone={defaults.backup !== null}>
+    <p class="dim">{defaults.backup === null ? texts.unnamed : texts.named(defaults.backup)}</p>
     {#snippet action()}<Act
         refused={best === undefined ? words.backups.datasetFirst : whyNoDefaults()}
         onclick={() => (open = 'defaults')}
       >
-        {say.choose}
+        {texts.choose}
       </Act>{/snippet}
   </Need>
 {/if}

@@ -16,8 +16,8 @@
 
   const { buttons }: { buttons: Snippet<[boolean]> } = $props();
 
-  const say = words.notifications;
-  const own = words.setup.mail;
+  const texts = words.notifications;
+  const mailTexts = words.setup.mail;
   const mail = new Resource<components['schemas']['MailSettings']>(() => '/mail/server');
   const readiness = new Polled<Readiness>(() => '/readiness', { idleMs: 2000 });
   $effect(() => mail.follow());
@@ -26,24 +26,24 @@
   const alerts = $derived(readiness.value?.alerts);
 </script>
 
-<p>{own.about}</p>
+<p>{mailTexts.about}</p>
 <Loading of={mail.value === null ? mail : readiness} />
 {#if mail.value !== null && alerts !== undefined}
   {@const { server } = mail.value}
   {@const { addresses, mail_accepted_at: acceptedAt } = alerts}
-  {#if alerts.has_webhook}<p class="dim">{own.hasWebhook}</p>{/if}
-  <Need name={say.recipients} isDone={addresses.length > 0}>
-    {#if addresses.length > 0}<p class="dim">{own.getAlerts(addresses.map(visible).join(', '))}</p>
-    {:else}<p class="dim">{own.noRecipient}</p>
+  {#if alerts.has_webhook}<p class="dim">{mailTexts.hasWebhook}</p>{/if}
+  <Need name={texts.recipients} isDone={addresses.length > 0}>
+    {#if addresses.length > 0}<p class="dim">{mailTexts.getAlerts(addresses.map(visible).join(', '))}</p>
+    {:else}<p class="dim">{mailTexts.noRecipient}</p>
       <Recipients />{/if}
   </Need>
-  <Need name={say.parts.server} isDone={server !== null}>
-    <p class="dim">{server === null ? say.noServer : say.through(visible(server.host))}</p>
+  <Need name={texts.parts.server} isDone={server !== null}>
+    <p class="dim">{server === null ? texts.noServer : texts.through(visible(server.host))}</p>
   </Need>
   <Server {server} reload={() => mail.load()} />
-  <Need name={own.proof} isDone={server !== null && acceptedAt !== null}>
+  <Need name={mailTexts.proof} isDone={server !== null && acceptedAt !== null}>
     <p class="dim">
-      {server === null || acceptedAt === null ? own.unproven : own.accepted(shortTime(acceptedAt, clock.now))}
+      {server === null || acceptedAt === null ? mailTexts.unproven : mailTexts.accepted(shortTime(acceptedAt, clock.now))}
     </p>
   </Need>
 {/if}

@@ -11,7 +11,7 @@
   import Message from '../../components/Message.svelte';
   import { readRecipients } from '../notifications/mail';
 
-  const say = words.setup.mail;
+  const texts = words.setup.mail;
   const sending = new Sending();
   let typed = $state(sessions.me?.user?.email ?? '');
 
@@ -19,7 +19,7 @@
     event.preventDefault();
     const added = readRecipients(typed);
     if (sending.busy) return;
-    if (added.length === 0) return sending.refuse('recipients', say.addressMissing);
+    if (added.length === 0) return sending.refuse('recipients', texts.addressMissing);
     const written = await sending.run(async () => {
       const { recipients } = await api.get<Notifications>('/notifications');
       return api.write('PUT', '/notifications', {
@@ -36,11 +36,11 @@
     name="recipients"
     inputmode="email"
     autocapitalize="off"
-    label={say.address}
+    label={texts.address}
     {sending}
     bind:value={typed}
   />
-  <button type="submit" class="button" aria-disabled={sending.busy}>{say.addRecipient}</button>
+  <button type="submit" class="button" aria-disabled={sending.busy}>{texts.addRecipient}</button>
 </form>
 <p role="alert"><Message text={visible(sending.message)} /></p>
 

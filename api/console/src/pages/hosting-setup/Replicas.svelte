@@ -18,7 +18,7 @@
 
   const { buttons }: { buttons: Snippet<[boolean]> } = $props();
 
-  const say = words.setup.copies;
+  const texts = words.setup.copies;
   const readiness = new Polled<Readiness>(() => '/readiness', { idleMs: 2000 });
   $effect(() => readiness.follow());
 
@@ -34,7 +34,7 @@
   });
 </script>
 
-<p>{say.about}</p>
+<p>{texts.about}</p>
 <Lease />
 <Loading of={readiness} />
 {#if answer !== null}
@@ -46,8 +46,8 @@
         {isOn ? words.safety.changeDefaults : words.safety.switchOn.copies}
       </Act>{/snippet}
   </Need>
-  <Need name={say.first} {isDone}>
-    <p class="dim">{hasServers(answer) ? say.copied(counts.copied, counts.lacking) : say.noServer}</p>
+  <Need name={texts.first} {isDone}>
+    <p class="dim">{hasServers(answer) ? texts.copied(counts.copied, counts.lacking) : texts.noServer}</p>
     {#snippet action()}
       {#if !hasServers(answer)}<Act
           refused={lacking('vps.edit')}

@@ -17,7 +17,7 @@
 
   const { buttons }: { buttons: Snippet<[boolean]> } = $props();
 
-  const say = words.setup.storage;
+  const texts = words.setup.storage;
   const storage = new Polled<Page<HostStorage>>(() => '/storage');
   const networks = new Polled<Network[]>(() => '/networks', { fetch: getAll });
   $effect(() => storage.follow());
@@ -33,7 +33,7 @@
   });
 </script>
 
-<p>{say.about}</p>
+<p>{texts.about}</p>
 <Loading of={storage.value === null ? storage : networks} />
 {#each hosts as row (row.host.id)}
   <Need name={words.storage.poolsOf(row.host.name)} isDone={isReady(row)}>
@@ -57,7 +57,7 @@
   <Need name={words.compute.network} isDone={networks.value.length > 0}>
     <p class="dim">
       {networks.value.map(({ name, range }) => `${name} (${range})`).join(', ') ||
-        words.storage.noNetworksMore}
+        words.storage.noNetworksHelp}
     </p>
     {#snippet action()}<Act onclick={() => (adding = 'network')}>{words.storage.addNetwork}</Act>{/snippet}
   </Need>

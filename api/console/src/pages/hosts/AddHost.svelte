@@ -14,7 +14,7 @@
 
   const { onclose }: { onclose: () => void } = $props();
 
-  const say = words.hosts;
+  const texts = words.hosts;
   const SECONDS = 900;
   const host = $state<NewHost>({ name: '', address: '', device: 'eth0' });
   let votes = $state(true);
@@ -24,11 +24,11 @@
   let made = $state.raw<{ token: string | null; until: number } | null>(null);
 
   function wrong(): typeof problem {
-    if (!HOST_NAME.test(host.name)) return { field: 'name', text: say.nameHint };
+    if (!HOST_NAME.test(host.name)) return { field: 'name', text: texts.nameHint };
     if (hosts.cluster?.hosts.some(({ name }) => name === host.name))
-      return { field: 'name', text: say.nameTaken };
-    if (!isAddress(host.address)) return { field: 'address', text: say.addressWrong };
-    return DEVICE.test(host.device) ? null : { field: 'device', text: say.deviceHint };
+      return { field: 'name', text: texts.nameTaken };
+    if (!isAddress(host.address)) return { field: 'address', text: texts.addressWrong };
+    return DEVICE.test(host.device) ? null : { field: 'device', text: texts.deviceHint };
   }
 
   async function make(event: SubmitEvent & { currentTarget: HTMLFormElement }): Promise<void> {
@@ -86,22 +86,22 @@
   </div>
 {/snippet}
 
-<Dialog title={say.add} {onclose}>
+<Dialog title={texts.add} {onclose}>
   {#if made === null}
     <form onsubmit={make} novalidate>
-      <p>{say.addText}</p>
-      {@render field('name', say.name, say.nameHint)}
-      {@render field('address', say.newAddress, say.newAddressHint)}
-      {@render field('device', say.device, say.deviceHint)}
+      <p>{texts.addText}</p>
+      {@render field('name', texts.name, texts.nameHint)}
+      {@render field('address', texts.newAddress, texts.newAddressHint)}
+      {@render field('device', texts.device, texts.deviceHint)}
       <label class="check">
         <input type="checkbox" bind:checked={votes} /><span>
-          {say.vote}<span class="dim small">{say.voteHint}</span>
+          {texts.vote}<span class="dim small">{texts.voteHint}</span>
         </span>
       </label>
       <p class="bad" role="alert"><Message text={problem?.field === null ? problem.text : ''} /></p>
       <div class="buttons">
-        <button type="button" class="button" onclick={onclose}>{say.cancel}</button>
-        <button type="submit" class="button main" aria-disabled={busy}>{say.make}</button>
+        <button type="button" class="button" onclick={onclose}>{texts.cancel}</button>
+        <button type="submit" class="button main" aria-disabled={busy}>{texts.make}</button>
       </div>
     </form>
   {:else}

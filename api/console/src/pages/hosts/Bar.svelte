@@ -7,12 +7,12 @@
   const { usage, measure }: { usage: Usage | undefined; measure: Measure } = $props();
 
   const TIGHT = 85;
-  const say = words.hosts;
+  const texts = words.hosts;
   const fill = $derived(usage === undefined ? null : FILLS[measure](usage));
 </script>
 
 {#if usage === undefined || fill === null}
-  <div class="dim">{usage?.active === false ? say.unknown : '–'}</div>
+  <div class="dim">{usage?.active === false ? texts.unknown : '–'}</div>
 {:else}
   {@const percent = Math.round((100 * fill.used) / fill.most)}
   <div
@@ -23,9 +23,9 @@
     {percent}&nbsp;%
     <div class="bar" aria-hidden="true"><div style:width="{Math.min(percent, 100)}%"></div></div>
     <div class="dim small nowrap">
-      {#if measure !== 'processor'}{say.free(
+      {#if measure !== 'processor'}{texts.free(
           size(Math.max(fill.most - fill.used, 0)),
-        )}{:else if usage.processors !== null}{say.cores(usage.processors)}{/if}
+        )}{:else if usage.processors !== null}{texts.cores(usage.processors)}{/if}
     </div>
   </div>
 {/if}

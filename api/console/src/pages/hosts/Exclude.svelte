@@ -7,16 +7,16 @@
 
   const { host, class: look }: { host: Host; class: string } = $props();
 
-  const say = words.hosts;
+  const texts = words.hosts;
 </script>
 
 <button
   type="button"
   class={look}
-  aria-label={(host.excluded ? say.includeNamed : say.excludeNamed)(host.name)}
+  aria-label={(host.excluded ? texts.includeNamed : texts.excludeNamed)(host.name)}
   aria-disabled={hosts.writesRefused !== null}
-  title={hosts.writesRefused ?? (host.excluded ? null : say.excludeTitle)}
+  title={hosts.writesRefused ?? (host.excluded ? null : texts.excludeTitle)}
   onclick={() => setMode(host, host.excluded ? 'block' : 'watch')}
 >
-  {host.excluded ? say.include : say.exclude}
+  {host.excluded ? texts.include : texts.exclude}
 </button>

@@ -27,7 +27,7 @@
   import Status from './Status.svelte';
   import { MEASURES, type Usage } from './usage';
 
-  const say = words.hosts;
+  const texts = words.hosts;
   /** The page stays as it is until the next one is loaded. */
   let last = '';
   const wanted = $derived.by(() => (last = /^\/hosts\/(.+)/.exec(route.path)?.[1] ?? last));
@@ -63,19 +63,19 @@
   $effect(() => void load.load());
 </script>
 
-<Head title={host?.name ?? say.host} about={isNow ? (host?.address ?? '') : say.pastNote}>
+<Head title={host?.name ?? texts.host} about={isNow ? (host?.address ?? '') : texts.pastNote}>
   {#if host !== undefined && isNow}
-    <More label={say.menu(host.name)} inHead>
+    <More label={texts.menu(host.name)} inHead>
       <a class="item" href="/storage?host={host.id}">{words.titles.storage}</a>
-      {#if may('sip.read')}<a class="item" href={attacksLink(host)}>{say.attacks}</a>{/if}
-      {#if may('log.read')}<a class="item" href="/events?host={host.id}">{say.events}</a>{/if}
+      {#if may('sip.read')}<a class="item" href={attacksLink(host)}>{texts.attacks}</a>{/if}
+      {#if may('log.read')}<a class="item" href="/events?host={host.id}">{texts.events}</a>{/if}
       {#if may('host.edit')}<Exclude {host} class="item" />{/if}
       {#if may('host.members')}<Act
           kind="item"
-          refused={isHeard(host) ? say.removeRefused : null}
+          refused={isHeard(host) ? texts.removeRefused : null}
           onclick={() => remove(host)}
         >
-          {say.remove}
+          {texts.remove}
         </Act>{/if}
     </More>
   {/if}
@@ -86,13 +86,13 @@
 {:else if hosts.cluster === null}
   <p aria-busy="true"></p>
 {:else if host === undefined}
-  <p class="intro">{say.noSuch(visible(wanted))} <a href="/hosts">{say.title}</a></p>
+  <p class="intro">{texts.noSuch(visible(wanted))} <a href="/hosts">{texts.title}</a></p>
 {:else}
   {#if rows.Component !== null}<rows.Component {alerts} isBrief />{/if}
   {#if usages.problem !== null}<Loading of={usages} />{/if}
   <dl>
     <div>
-      <dt>{say.state}</dt>
+      <dt>{texts.state}</dt>
       <dd><Status {host} /></dd>
     </div>
     <div>
@@ -100,11 +100,11 @@
       <dd><Served {usage} /></dd>
     </div>
     <div>
-      <dt>{say.ifItDies}</dt>
+      <dt>{texts.ifItDies}</dt>
       <dd><Outlook {usage} /></dd>
     </div>
     {#each MEASURES as measure (measure)}<div>
-        <dt>{say.measures[measure]}</dt>
+        <dt>{texts.measures[measure]}</dt>
         <dd><Bar {usage} {measure} /></dd>
       </div>{/each}
   </dl>
@@ -114,9 +114,9 @@
     <Section title={words.titles.protection}>
       <HostDetails {host} />{#key host.id}<SelfTest {host} />{/key}
     </Section>
-    {#if load.Component !== null}<Section title={say.load}><load.Component id={host.id} /></Section>{/if}
+    {#if load.Component !== null}<Section title={texts.load}><load.Component id={host.id} /></Section>{/if}
   {:else}
-    <p class="intro">{say.silentMore}</p>
+    <p class="intro">{texts.silentHelp}</p>
   {/if}
 {/if}
 

@@ -10,42 +10,42 @@
 
   const { host }: { host: Host } = $props();
 
-  const say = words.hosts;
+  const texts = words.hosts;
 
   const facts = $derived.by((): [name: string, text: string | null | undefined, explanation?: string][] => {
     const { excluded, version, kernel, sensor, reports, geo, drop_delay: delay } = host;
     const built = geo?.built_at;
     return [
-      [say.state, excluded && say.excludedBy(visible(excluded.by))],
-      [say.version, version],
-      [say.kernel, kernel],
-      [say.sensorOn, sensor && visible(sensor.source)],
-      [say.sensor, sensor && say.packets(sensor.packets)],
-      [say.messages, sensor && formatNumber(sensor.sip_messages)],
-      [say.malformed, sensor && formatNumber(sensor.malformed)],
-      [say.lostPackets, sensor && formatNumber(sensor.dropped), say.lostTitle],
+      [texts.state, excluded && texts.excludedBy(visible(excluded.by))],
+      [texts.version, version],
+      [texts.kernel, kernel],
+      [texts.sensorOn, sensor && visible(sensor.source)],
+      [texts.sensor, sensor && texts.packets(sensor.packets)],
+      [texts.messages, sensor && formatNumber(sensor.sip_messages)],
+      [texts.malformed, sensor && formatNumber(sensor.malformed)],
+      [texts.lostPackets, sensor && formatNumber(sensor.dropped), texts.lostTitle],
       delay === null
-        ? [say.delay, say.noDelay, say.noDelayTitle]
+        ? [texts.delay, texts.noDelay, texts.noDelayTitle]
         : [
-            say.delay,
-            `${say.milliseconds(delay.p50_us)} (${say.atMost(say.milliseconds(delay.p99_us))})`,
-            say.delayTitle,
+            texts.delay,
+            `${texts.milliseconds(delay.p50_us)} (${texts.atMost(texts.milliseconds(delay.p99_us))})`,
+            texts.delayTitle,
           ],
       built
-        ? [say.database, say.days(daysSince(built, clock.now)), say.builtAt(fullTime(built))]
-        : [say.database, geo && say.noCountries],
+        ? [texts.database, texts.days(daysSince(built, clock.now)), texts.builtAt(fullTime(built))]
+        : [texts.database, geo && texts.noCountries],
       [
-        say.reports,
+        texts.reports,
         reports &&
           (reports.last_at === null
-            ? say.noReport(reports.listen)
-            : say.reportsCame(reports.received, reports.listen, fullTime(reports.last_at))),
+            ? texts.noReport(reports.listen)
+            : texts.reportsCame(reports.received, reports.listen, fullTime(reports.last_at))),
       ],
     ];
   });
   const sentences = $derived([
-    [say.firewall, host.firewall.reason],
-    [say.countries, host.geo?.problem],
+    [texts.firewall, host.firewall.reason],
+    [texts.countries, host.geo?.problem],
   ]);
 </script>
 

@@ -12,7 +12,7 @@
 
   const { host, usage, older }: Row & { older: boolean } = $props();
 
-  const say = words.hosts;
+  const texts = words.hosts;
 </script>
 
 <tr>
@@ -24,14 +24,14 @@
     <Status {host} />
     {#if host.version !== ''}
       <div class="small" class:dim={!older} class:warn={older}>
-        {words.account.version(host.version)}{older ? `, ${say.outdated}` : ''}
+        {words.account.version(host.version)}{older ? `, ${texts.outdated}` : ''}
       </div>
-      <div class="dim small kernel" title={host.kernel}>{say.kernel} {host.kernel}</div>
+      <div class="dim small kernel" title={host.kernel}>{texts.kernel} {host.kernel}</div>
     {/if}
   </td>
   <td class="half"><Served {usage} /></td>
-  <td class="half" data-label={say.ifItDies}><Outlook {usage} /></td>
-  {#each MEASURES as measure (measure)}<td class="measure" data-label={say.measures[measure]}>
+  <td class="half" data-label={texts.ifItDies}><Outlook {usage} /></td>
+  {#each MEASURES as measure (measure)}<td class="measure" data-label={texts.measures[measure]}>
       <Bar {usage} {measure} />
     </td>{/each}
   <td class="act wide">
@@ -39,9 +39,9 @@
       {#if may('sip.read')}<a
           class="button small plain"
           href={attacksLink(host)}
-          aria-label={say.attacksOf(host.name)}
+          aria-label={texts.attacksOf(host.name)}
         >
-          {say.attacks}
+          {texts.attacks}
         </a>{/if}
       {#if may('host.edit')}<Exclude {host} class="button small plain" />{/if}
     </div>

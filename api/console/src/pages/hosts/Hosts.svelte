@@ -23,7 +23,7 @@
   import PastHosts from './PastHosts.svelte';
   import { MEASURES, sorted, type Usage } from './usage';
 
-  const say = words.hosts;
+  const texts = words.hosts;
 
   let adding = $state(false);
   let balancing = $state(false);
@@ -45,23 +45,23 @@
     ),
   );
   const orders = [
-    { value: '', text: say.troubleFirst },
+    { value: '', text: texts.troubleFirst },
     { value: '-servers', text: words.titles.servers },
-    { value: '-dies', text: say.ifItDies },
-    ...MEASURES.map((measure) => ({ value: `-${measure}`, text: say.measures[measure] })),
+    { value: '-dies', text: texts.ifItDies },
+    ...MEASURES.map((measure) => ({ value: `-${measure}`, text: texts.measures[measure] })),
   ];
   const older = $derived(outdated(all ?? []));
   const about = $derived.by(() => {
-    if (route.at !== null) return say.pastNote;
+    if (route.at !== null) return texts.pastNote;
     if (all === null) return '';
-    if (query !== '') return say.found(rows.length);
+    if (query !== '') return texts.found(rows.length);
     return words.cluster.sentence(...blockers(all));
   });
 </script>
 
-<Head title={say.title} {about}>
+<Head title={texts.title} {about}>
   {#if may('vps.takeover') && (all?.length ?? 0) > 1}<Act onclick={() => (balancing = true)}>
-      {say.balance}
+      {texts.balance}
     </Act>{/if}
   {#if may('host.members')}
     <button
@@ -71,7 +71,7 @@
       title={hosts.writesRefused}
       onclick={() => (adding = hosts.writesRefused === null)}
     >
-      <Plus size={16} strokeWidth={1.75} />{say.add}
+      <Plus size={16} strokeWidth={1.75} />{texts.add}
     </button>
   {/if}
 </Head>
@@ -79,8 +79,8 @@
 <License isBrief />
 
 <search class="filters">
-  <Search hint={say.searchHint} />
-  <div class="order"><Choice name="sort" label={say.order} choices={orders} /></div>
+  <Search hint={texts.searchHint} />
+  <div class="order"><Choice name="sort" label={texts.order} choices={orders} /></div>
   <Reset />
 </search>
 {#if usages.problem !== null}<Loading of={usages} />{/if}
@@ -93,18 +93,18 @@
   <p class="state">{words.blocks.nothing} <a href={route.with({ q: null })}>{words.blocks.clear}</a></p>
 {:else}
   <div class="table">
-    <table class="rows" aria-label={say.title}>
+    <table class="rows" aria-label={texts.title}>
       <thead>
         <tr>
-          <SortHead by="name">{say.host}</SortHead>
-          <th>{say.state}</th>
+          <SortHead by="name">{texts.host}</SortHead>
+          <th>{texts.state}</th>
           <SortHead by="servers" first="desc">{words.titles.servers}</SortHead>
-          <SortHead by="dies" first="desc">{say.ifItDies}</SortHead>
+          <SortHead by="dies" first="desc">{texts.ifItDies}</SortHead>
           {#each MEASURES as measure (measure)}<SortHead by={measure} first="desc">
-              {say.measures[measure]}
+              {texts.measures[measure]}
             </SortHead>{/each}
           <th>
-            <span class="unseen">{say.actions}</span>
+            <span class="unseen">{texts.actions}</span>
           </th>
         </tr>
       </thead>

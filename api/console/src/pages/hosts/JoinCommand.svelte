@@ -18,11 +18,11 @@
 
   const { host, token, until, onclose }: Props = $props();
 
-  const say = words.hosts;
+  const texts = words.hosts;
   let copied = $state<string | null>(null);
 
   const via = $derived(hosts.cluster?.hosts.find((known) => known.this)?.address ?? '');
-  const command = $derived(`${joinCommand(host, via)} &&\n${say.then}`);
+  const command = $derived(`${joinCommand(host, via)} &&\n${texts.then}`);
   const joined = $derived(hosts.cluster?.hosts.some(({ name }) => name === host.name) ?? false);
   const left = $derived(until - clock.now);
 
@@ -33,31 +33,31 @@
 
 <div class="steps">
   {#if joined}
-    <p role="status" class="joined">{say.joined(host.name)}</p>
+    <p role="status" class="joined">{texts.joined(host.name)}</p>
   {:else}
     {#if token === null}
-      <p>{say.byCommand}</p>
-      <pre><code>{say.issue}</code></pre>
-      <p>{say.byCommandThen(host.name)}</p>
+      <p>{texts.byCommand}</p>
+      <pre><code>{texts.issue}</code></pre>
+      <p>{texts.byCommandThen(host.name)}</p>
     {:else}
-      <p>{say.run(host.name)}</p>
+      <p>{texts.run(host.name)}</p>
     {/if}
     <pre><code>{command}</code></pre>
     {#if token !== null}
-      <p>{say.asks}</p>
+      <p>{texts.asks}</p>
       <pre><code>{token}</code></pre>
-      <p class="dim small tabular">{left > 0 ? say.secret(duration(left)) : say.expired}</p>
+      <p class="dim small tabular">{left > 0 ? texts.secret(duration(left)) : texts.expired}</p>
     {/if}
-    <p role="status">{say.waiting(host.name)}</p>
+    <p role="status">{texts.waiting(host.name)}</p>
   {/if}
   <div class="buttons">
     {#if !joined}<button type="button" class="button" onclick={() => copy(command)}>
-        {copied === command ? words.copied : say.copy}
+        {copied === command ? words.copied : texts.copy}
       </button>{/if}
     {#if !joined && token !== null}<button type="button" class="button" onclick={() => copy(token)}>
-        {copied === token ? words.copied : say.copyToken}
+        {copied === token ? words.copied : texts.copyToken}
       </button>{/if}
-    <button type="button" class="button main" onclick={onclose}>{say.done}</button>
+    <button type="button" class="button main" onclick={onclose}>{texts.done}</button>
   </div>
 </div>
 

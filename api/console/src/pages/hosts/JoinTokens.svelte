@@ -13,7 +13,7 @@
 
   type JoinToken = components['schemas']['JoinToken'];
 
-  const say = words.hosts;
+  const texts = words.hosts;
   const EVERY_MS = 5000;
   /** Enough of the id to tell two apart. */
   const SHOWN = 8;
@@ -30,19 +30,19 @@
   async function revoke(id: string): Promise<void> {
     if (hosts.writesRefused !== null) return;
     const done = await attempt(id, () => api.write('DELETE', `/join-tokens/${id}`));
-    if (done !== null) toasts.say(id, say.revoked);
+    if (done !== null) toasts.show(id, texts.revoked);
     await tokens.load();
   }
 </script>
 
 {#if open.length > 0}
   <section>
-    <h2 id="tokens">{say.tokens}</h2>
+    <h2 id="tokens">{texts.tokens}</h2>
     <table class="rows" aria-labelledby="tokens">
       <thead>
         <tr>
-          <th>{say.token}</th><th>{say.newHost}</th><th>{say.left}</th><th>
-            <span class="unseen">{say.actions}</span>
+          <th>{texts.token}</th><th>{texts.newHost}</th><th>{texts.left}</th><th>
+            <span class="unseen">{texts.actions}</span>
           </th>
         </tr>
       </thead>
@@ -50,18 +50,18 @@
         {#each open as { id, role, left } (id)}
           <tr>
             <th scope="row" class="first"><code title={id}>{id.slice(0, SHOWN)}</code></th>
-            <td>{role === 'voter-capable' ? say.mayVote : say.sensorOnly}</td>
-            <td class="tabular" data-label={say.left}>{left}</td>
+            <td>{role === 'voter-capable' ? texts.mayVote : texts.sensorOnly}</td>
+            <td class="tabular" data-label={texts.left}>{left}</td>
             <td class="act">
               <button
                 type="button"
                 class="button small"
-                aria-label={say.revokeNamed(id.slice(0, SHOWN))}
+                aria-label={texts.revokeNamed(id.slice(0, SHOWN))}
                 aria-disabled={hosts.writesRefused !== null}
                 title={hosts.writesRefused}
                 onclick={() => revoke(id)}
               >
-                {say.revoke}
+                {texts.revoke}
               </button>
             </td>
           </tr>

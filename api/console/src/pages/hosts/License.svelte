@@ -15,7 +15,7 @@
   /** `isBrief`: shows only a licence that exists. */
   const { isBrief = false }: { isBrief?: boolean } = $props();
 
-  const say = words.license;
+  const texts = words.license;
   const POLL_MS = 10_000;
   /** Of the time that the page shows, which may be the past. */
   const licensing = new Resource<Licensing>(() => '/license', { every: POLL_MS });
@@ -28,25 +28,25 @@
       api.write<components['schemas']['LicenseApplied']>('POST', '/license/fetch', {}),
     );
     if (applied === null) return;
-    toasts.say('license', applied.changed ? words.hosts.renewed : words.hosts.notRenewed);
+    toasts.show('license', applied.changed ? words.hosts.renewed : words.hosts.notRenewed);
     await Promise.all([licensing.load(), banner.load()]);
   }
 </script>
 
 {#if license || !isBrief}
-  <section aria-label={say.title}>
+  <section aria-label={texts.title}>
     {#if license}
       <dl>
         <div>
-          <dt class="dim">{say.expiry}</dt>
+          <dt class="dim">{texts.expiry}</dt>
           <dd>{licenseDay(license.expires_at)}</dd>
         </div>
         <div>
-          <dt class="dim">{say.limit}</dt>
-          <dd>{license.host_limit} <span class="dim">{say.used(licensing.value?.hosts ?? 0)}</span></dd>
+          <dt class="dim">{texts.limit}</dt>
+          <dd>{license.host_limit} <span class="dim">{texts.used(licensing.value?.hosts ?? 0)}</span></dd>
         </div>
         <div>
-          <dt class="dim">{say.title}</dt>
+          <dt class="dim">{texts.title}</dt>
           <dd>{license.key} <bdi class="dim">{visible(license.customer)}</bdi></dd>
         </div>
       </dl>
@@ -54,9 +54,9 @@
           {words.hosts.renew}
         </Act>{/if}
     {:else if license === null}
-      <p class="dim">{say.none}</p>
+      <p class="dim">{texts.none}</p>
     {:else if licensing.problem !== null}
-      <p class="dim">{say.failed}</p>
+      <p class="dim">{texts.failed}</p>
     {/if}
   </section>
 {/if}

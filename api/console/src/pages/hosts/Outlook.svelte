@@ -5,7 +5,7 @@
 
   const { usage }: { usage: Usage | undefined } = $props();
 
-  const say = words.hosts;
+  const texts = words.hosts;
 </script>
 
 {#if usage === undefined || usage.health.servers === 0}
@@ -18,10 +18,10 @@
     fail_over: safe,
     switched_off: off,
   } = usage.if_it_dies}
-  {#if lost > 0}<a class="bad" href="/servers?host={id}&only=no_copy">{say.noReplica(lost)}</a>{/if}
-  {#if waiting > 0}<a class="warn" href="/recovery">{say.wait(waiting)}</a>{/if}
-  {#if safe > 0}<div class="good">{say.failOver(safe)}</div>{/if}
-  {#if off > 0}<div class="dim small">{say.off(off)}</div>{/if}
+  {#if lost > 0}<a class="bad" href="/servers?host={id}&only=no_copy">{texts.noReplica(lost)}</a>{/if}
+  {#if waiting > 0}<a class="warn" href="/recovery">{texts.wait(waiting)}</a>{/if}
+  {#if safe > 0}<div class="good">{texts.failOver(safe)}</div>{/if}
+  {#if off > 0}<div class="dim small">{texts.off(off)}</div>{/if}
 {/if}
 
 <style>

@@ -10,7 +10,7 @@
 
   const { query }: { query: string } = $props();
 
-  const say = words.hosts;
+  const texts = words.hosts;
   const past = new Resource<Page<Host>>(() => '/hosts');
   $effect(() => past.follow());
 </script>
@@ -18,11 +18,11 @@
 {#if past.problem !== null}
   <p role="alert"><Message text={past.problem.message} /></p>
 {:else if past.value !== null}
-  <table class="rows" aria-label={say.title}>
+  <table class="rows" aria-label={texts.title}>
     <thead>
       <tr>
-        <th>{say.host}</th><th>{say.state}</th><th>{say.heard}</th><th>
-          <span class="unseen">{say.actions}</span>
+        <th>{texts.host}</th><th>{texts.state}</th><th>{texts.heard}</th><th>
+          <span class="unseen">{texts.actions}</span>
         </th>
       </tr>
     </thead>
@@ -32,18 +32,18 @@
         <tr>
           <th scope="row" class="first mono">{host.name}</th>
           <td class:bad={does === 'silent'}>
-            {does === 'silent' ? words.cluster.noAnswer : does === 'excluded' ? say.excluded : say.answers}
+            {does === 'silent' ? words.cluster.noAnswer : does === 'excluded' ? texts.excluded : texts.answers}
           </td>
-          <td data-label={say.heard}>
+          <td data-label={texts.heard}>
             {#if host.unknown_since === null}–{:else}<When at={host.unknown_since} />{/if}
           </td>
           <td class="act">
             {#if may('sip.read')}<a
                 class="button small"
                 href={attacksLink(host)}
-                aria-label={say.attacksOf(host.name)}
+                aria-label={texts.attacksOf(host.name)}
               >
-                {say.attacks}
+                {texts.attacks}
               </a>{/if}
           </td>
         </tr>

@@ -16,7 +16,7 @@
 
   const { host }: { host: Host } = $props();
 
-  const say = words.hosts;
+  const texts = words.hosts;
   const EVERY_MS = 1500;
   /** The host itself changes with every report. */
   const id = $derived(host.id);
@@ -29,7 +29,7 @@
   /** A busy host may answer only when the test is over. */
   let asking = $state(false);
   const running = $derived(asking || (test.value?.running ?? false));
-  const refused = $derived(hosts.writesRefused ?? (running ? say.testing : null));
+  const refused = $derived(hosts.writesRefused ?? (running ? texts.testing : null));
   const tester = $derived(
     hosts.cluster?.hosts.find((other) => other.id === test.value?.tester)?.name ?? null,
   );
@@ -50,7 +50,7 @@
 
 <section>
   <div class="title">
-    <h2 id="tests-{host.id}">{say.tests}</h2>
+    <h2 id="tests-{host.id}">{texts.tests}</h2>
     {#if may('host.operate')}
       <button
         type="button"
@@ -59,16 +59,16 @@
         title={refused}
         onclick={start}
       >
-        {running ? say.testing : say.testNow}
+        {running ? texts.testing : texts.testNow}
       </button>
     {/if}
   </div>
   <p class="dim" role="status">
-    {#if running && tester !== null}{say.testingBy(tester)}
+    {#if running && tester !== null}{texts.testingBy(tester)}
     {:else if test.value !== null && test.value.failure !== ''}<span class="bad">
         {visible(test.value.failure)}
       </span>
-    {:else}{say.testsMore}{/if}
+    {:else}{texts.testsHelp}{/if}
   </p>
   {#if host.protection.length + elsewhere.length > 0}
     <ul aria-labelledby="tests-{host.id}">
@@ -87,11 +87,11 @@
         </li>
       {/each}
       {#each elsewhere as { system } (system)}
-        <li><span class="mono">{system}</span><span>{say.elsewhere}</span></li>
+        <li><span class="mono">{system}</span><span>{texts.elsewhere}</span></li>
       {/each}
     </ul>
   {:else if !running}
-    <p>{finished && test.value?.failure === '' ? say.nothingToTest : say.notTested}</p>
+    <p>{finished && test.value?.failure === '' ? texts.nothingToTest : texts.notTested}</p>
   {/if}
 </section>
 

@@ -5,16 +5,16 @@
 
   const { usage }: { usage: Usage | undefined } = $props();
 
-  const say = words.hosts;
+  const texts = words.hosts;
 </script>
 
 {#if usage === undefined || usage.health.servers === 0}
-  <div class="dim">{usage === undefined ? '–' : say.servers(0)}</div>
+  <div class="dim">{usage === undefined ? '–' : texts.servers(0)}</div>
 {:else}
   {@const { servers, down, phones, unknown } = usage.health}
-  <a href="/servers?host={usage.host.id}">{say.servers(servers)}</a>
-  {#if down > 0}<a class="bad" href="/servers?host={usage.host.id}&only=down">{say.down(down)}</a>
-  {:else if phones > 0}<div class="dim small">{unknown > 0 ? '≥ ' : ''}{say.phones(phones)}</div>{/if}
+  <a href="/servers?host={usage.host.id}">{texts.servers(servers)}</a>
+  {#if down > 0}<a class="bad" href="/servers?host={usage.host.id}&only=down">{texts.down(down)}</a>
+  {:else if phones > 0}<div class="dim small">{unknown > 0 ? '≥ ' : ''}{texts.phones(phones)}</div>{/if}
 {/if}
 
 <style>

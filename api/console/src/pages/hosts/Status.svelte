@@ -8,11 +8,11 @@
 
   const { host }: { host: Host } = $props();
 
-  const say = words.hosts;
+  const texts = words.hosts;
   const DOES: Record<Doing, string> = {
     silent: words.cluster.noAnswer,
     witness: words.cluster.witness,
-    excluded: say.excluded,
+    excluded: texts.excluded,
     enforcing: words.cluster.blocking,
     'watch-only': words.cluster.watchOnly,
     failing: words.cluster.failing,
@@ -27,10 +27,10 @@
 {#if host.unknown_since !== null}<div class="dim small">
     {words.cluster.unknownSince(shortTime(host.unknown_since, clock.now))}
   </div>{/if}
-{#if failed > 0}<div class="bad small">{say.unprotected(failed)}</div>{/if}
-{#if host.draining}<div class="warn small">{say.draining}</div>{/if}
+{#if failed > 0}<div class="bad small">{texts.unprotected(failed)}</div>{/if}
+{#if host.draining}<div class="warn small">{texts.draining}</div>{/if}
 {#if host.long_lease_until !== null}<div class="warn small">
-    {say.stoppedInOrder}, {say.leaseUntil(shortTime(host.long_lease_until, clock.now))}
+    {texts.stoppedInOrder}, {texts.leaseUntil(shortTime(host.long_lease_until, clock.now))}
   </div>{/if}
 
 <style>

@@ -10,7 +10,7 @@ import { route } from '../../state/route.svelte';
 import { toasts } from '../../state/toasts.svelte';
 import type { HostServers } from '../compute/dto';
 
-const say = words.hosts;
+const texts = words.hosts;
 
 /** Makes a host stop blocking (`watch`) or block again, and offers to undo it. */
 export async function setMode(host: Host, mode: 'watch' | 'block'): Promise<void> {
@@ -19,30 +19,30 @@ export async function setMode(host: Host, mode: 'watch' | 'block'): Promise<void
     api.write<Written>('PUT', `/hosts/${host.id}/mode`, { mode, note: '' }),
   );
   if (done === null) return;
-  const undo = { label: say.undo, run: () => void setMode(host, mode === 'watch' ? 'block' : 'watch') };
-  toasts.say(host.id, mode === 'watch' ? say.excludedToast(host.name) : say.includedToast(host.name), undo);
+  const undo = { label: texts.undo, run: () => void setMode(host, mode === 'watch' ? 'block' : 'watch') };
+  toasts.show(host.id, mode === 'watch' ? texts.excludedToast(host.name) : texts.includedToast(host.name), undo);
   await hosts.load();
 }
 
 /** What lies on a host or names it. A user who may only remove hosts gets no list. */
 async function tiesOf(host: Host): Promise<string[]> {
   const own = await api.get<HostServers>(`/hosts/${host.id}/servers`).catch(() => null);
-  return (own?.ties ?? []).map(({ kind, name, count }) => say.ties[kind](name, count));
+  return (own?.ties ?? []).map(({ kind, name, count }) => texts.ties[kind](name, count));
 }
 
 export async function remove(host: Host): Promise<void> {
   const items = await tiesOf(host);
   const question = {
-    title: say.removeTitle(host.name),
-    text: items.length === 0 ? say.removeText : `${say.removeText} ${say.removeLoses}`,
+    title: texts.removeTitle(host.name),
+    text: items.length === 0 ? texts.removeText : `${texts.removeText} ${texts.removeLoses}`,
     items,
-    yes: say.removeYes,
+    yes: texts.removeYes,
     typed: host.name,
   };
   if (!(await questions.ask(question))) return;
   const done = await attempt(host.id, () => api.write<Written>('DELETE', `/hosts/${host.id}`));
   if (done !== null) {
-    toasts.say(host.id, say.removed(host.name));
+    toasts.show(host.id, texts.removed(host.name));
     route.go('/hosts');
   }
   await hosts.load();

@@ -101,7 +101,7 @@
 
   async function copy(explanation: Explanation): Promise<void> {
     const text = ticket(explanation, verdictText(explanation, clock.read()), location.href);
-    if (await copyText(text)) toasts.say(address, words.ip.copied);
+    if (await copyText(text)) toasts.show(address, words.ip.copied);
     else toasts.complain(address, words.ip.notCopied);
   }
 </script>
@@ -109,7 +109,7 @@
 {#if !isRight}
   <Head title={words.ip.wrong(visible(asked))} />
   <div class="wrong">
-    <p>{words.ip.wrongMore}</p>
+    <p>{words.ip.wrongHelp}</p>
     <p><a href="/attacks?q={encodeURIComponent(asked)}">{words.ip.searchInstead(visible(asked))}</a></p>
   </div>
 {:else}

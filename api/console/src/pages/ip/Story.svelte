@@ -86,7 +86,7 @@
     {/each}
   </ol>
   {#if scenes !== null && scenes.length > 0}<p>
-      <a href="/events?source={encodeURIComponent(address)}">{ip.storyMore}</a>
+      <a href="/events?source={encodeURIComponent(address)}">{ip.allEvents}</a>
     </p>{/if}
 </section>
 

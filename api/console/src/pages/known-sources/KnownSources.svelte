@@ -11,7 +11,7 @@
   import Search from '../../components/Search.svelte';
   import Rows from './Rows.svelte';
 
-  const text = words.knownSources;
+  const texts = words.knownSources;
   const list = new Listing<KnownSource>(() => '/partners', { params: ['q', 'kind'] });
 
   $effect(() => {
@@ -23,18 +23,18 @@
   const rows = $derived(list.answer?.items ?? []);
 </script>
 
-<Head title={words.titles.knownSources} about={total === null ? '' : text.results(total)} />
-<p class="dim lead">{text.about}</p>
+<Head title={words.titles.knownSources} about={total === null ? '' : texts.results(total)} />
+<p class="dim lead">{texts.about}</p>
 
 {#if total !== 0 || list.filtered}
   <search class="filters">
-    <Search hint={text.searchHint} />
+    <Search hint={texts.searchHint} />
     <Choice
       name="kind"
-      label={text.why}
+      label={texts.why}
       choices={[
-        { value: '', text: text.allKinds },
-        ...Object.entries(text.kinds).map(([value, name]) => ({ value, text: name })),
+        { value: '', text: texts.allKinds },
+        ...Object.entries(texts.kinds).map(([value, name]) => ({ value, text: name })),
       ]}
     />
   </search>
@@ -42,8 +42,8 @@
 
 {#if rows.length > 0}<Rows {rows} onchange={() => list.reload()} />{/if}
 <ListEnd {list}>
-  <h2>{text.none}</h2>
-  <p class="dim">{text.noneMore}</p>
+  <h2>{texts.none}</h2>
+  <p class="dim">{texts.noneHelp}</p>
 </ListEnd>
 
 <style>

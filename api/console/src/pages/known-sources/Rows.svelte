@@ -16,11 +16,11 @@
 
   const { rows, onchange }: { rows: readonly KnownSource[]; onchange: () => unknown } = $props();
 
-  const text = words.knownSources;
+  const texts = words.knownSources;
 
   /** It cannot be undone, so it asks first. */
   async function remove(source: string): Promise<void> {
-    if (!(await questions.ask({ title: text.question(source), text: text.questionMore, yes: text.remove })))
+    if (!(await questions.ask({ title: texts.question(source), text: texts.questionHelp, yes: texts.remove })))
       return;
     if (
       (await attempt(source, () =>
@@ -28,20 +28,20 @@
       )) === null
     )
       return;
-    toasts.say(source, text.removed(source));
+    toasts.show(source, texts.removed(source));
     await onchange();
   }
 </script>
 
 <table class="rows">
-  <caption class="unseen">{text.caption}</caption>
+  <caption class="unseen">{texts.caption}</caption>
   <thead>
     <tr>
-      <th scope="col">{text.source}</th>
-      <th scope="col">{text.system}</th>
-      <th scope="col">{text.why}</th>
-      <th scope="col">{text.since}</th>
-      <th scope="col">{text.until}</th>
+      <th scope="col">{texts.source}</th>
+      <th scope="col">{texts.system}</th>
+      <th scope="col">{texts.why}</th>
+      <th scope="col">{texts.since}</th>
+      <th scope="col">{texts.until}</th>
       <th scope="col"><span class="unseen">{words.blocks.actions}</span></th>
     </tr>
   </thead>
@@ -49,22 +49,22 @@
     {#each rows as row (`${row.source} ${row.system}`)}
       <tr>
         <th scope="row" class="first"><a class="mono" href="/ip/{row.source}">{row.source}</a></th>
-        <td data-label={text.system}>
-          {#if row.system === null}{text.allSystems}{:else}<Victim
+        <td data-label={texts.system}>
+          {#if row.system === null}{texts.allSystems}{:else}<Victim
               address={row.system}
               name={row.system_name}
               customer={row.customer}
             />{/if}
         </td>
         <td>{reasonOf(row)}</td>
-        <td data-label={text.since}><When at={row.since} /></td>
-        <td data-label={text.until}>
+        <td data-label={texts.since}><When at={row.since} /></td>
+        <td data-label={texts.until}>
           <time class="nowrap" datetime={row.until}>{shortTime(row.until, clock.now)}</time>
         </td>
         <td class="act">
           {#if row.system !== null && may('sip.lists')}
-            <Act kind="small" label={text.removeNamed(row.source)} onclick={() => remove(row.source)}>
-              {text.remove}
+            <Act kind="small" label={texts.removeNamed(row.source)} onclick={() => remove(row.source)}>
+              {texts.remove}
             </Act>
           {/if}
         </td>

@@ -5,9 +5,9 @@ import { visible } from '../../lib/text';
 import { words } from '../../words';
 
 export function reasonOf({ accounts, shared_port, trunk, partner, removed_by }: KnownSource): string {
-  const text = words.knownSources;
-  if (removed_by !== null) return text.removedBy(visible(removed_by));
-  return [accounts > 0 && text.accounts(accounts, shared_port), trunk && text.trunk, partner && text.partner]
+  const texts = words.knownSources;
+  if (removed_by !== null) return texts.removedBy(visible(removed_by));
+  return [accounts > 0 && texts.accounts(accounts, shared_port), trunk && texts.trunk, partner && texts.partner]
     .filter(Boolean)
     .join('; ');
 }

@@ -16,7 +16,7 @@
 
   const { server }: { server: Server } = $props();
 
-  const say = words.limits;
+  const texts = words.limits;
   const networks = new Polled<Network[]>(() => '/networks', { fetch: getAll });
   $effect(() => networks.follow());
 
@@ -32,54 +32,54 @@
   let editing = $state(false);
 </script>
 
-<Section title={say.filter}>
+<Section title={texts.filter}>
   {#snippet actions()}
     {#if rights.editsServers && (hasAddresses || server.address_filter !== 'on')}<Act
         kind="small"
         onclick={() => (editing = true)}
       >
-        {say.changeFilter}
+        {texts.changeFilter}
       </Act>{/if}
   {/snippet}
   <p>
-    <strong>{say.modes[server.address_filter]}.</strong>
-    <span class="dim">{say.modesMore[server.address_filter]}</span>
+    <strong>{texts.modes[server.address_filter]}.</strong>
+    <span class="dim">{texts.modesHelp[server.address_filter]}</span>
   </p>
   {#if server.allowed_addresses.length > 0}<Facts
-      facts={[[say.allowed, server.allowed_addresses.join(', ')]]}
+      facts={[[texts.allowed, server.allowed_addresses.join(', ')]]}
     />{/if}
 </Section>
 
-<Section title={say.met}>
+<Section title={texts.met}>
   {#if server.filtered.length === 0}
-    <Nothing text={say.nothingMet} />
+    <Nothing text={texts.nothingMet} />
   {:else}
-    <table class="rows" aria-label={say.met}>
+    <table class="rows" aria-label={texts.met}>
       <thead>
         <tr>
-          <th>{say.packets}</th><th>{say.outcome}</th><th>
+          <th>{texts.packets}</th><th>{texts.outcome}</th><th>
             <span class="unseen">{words.blocks.actions}</span>
           </th>
         </tr>
       </thead>
       <tbody>
         {#each server.filtered as packets (`${packets.kind} ${packets.value}`)}
-          {@const what = say.kinds[packets.kind](packets.value ?? '')}
+          {@const what = texts.kinds[packets.kind](packets.value ?? '')}
           {@const remedy = remedyFor(packets, server, rights)}
           <tr>
             <th scope="row" class="wide">{what}</th>
-            <td class="nowrap outcome">{packets.dropped ? say.dropped : say.wouldDrop}</td>
+            <td class="nowrap outcome">{packets.dropped ? texts.dropped : texts.wouldDrop}</td>
             <td class="act">
               {#if remedy !== null}
-                {@const { button } = say.remedies[remedy.is]}
+                {@const { button } = texts.remedies[remedy.is]}
                 <Act kind="small" label="{button}: {what}" onclick={() => applyRemedy(remedy, server)}>
                   {button}
                 </Act>
-              {:else if packets.kind === 'peer_port'}<span class="dim small">{say.never}</span>
+              {:else if packets.kind === 'peer_port'}<span class="dim small">{texts.never}</span>
               {:else if !rights.isProvider && rights.editsServers && networks.value !== null}<span
                   class="dim small"
                 >
-                  {say.askProvider}
+                  {texts.askProvider}
                 </span>{/if}
             </td>
           </tr>

@@ -16,19 +16,19 @@
     sending,
   }: { mode: Mode; allowed: string; hasAddresses: boolean; sending: Sending } = $props();
 
-  const say = words.limits;
+  const texts = words.limits;
   const modes = untrack(() => modesFor(mode, isProvider()));
 </script>
 
 {#if modes.length > 1}
-  <Select label={say.filter} hint="{say.modesMore[mode]} {isProvider() ? '' : say.staysOn}" bind:value={mode}>
-    {#each modes as one (one)}<option value={one}>{say.modes[one]}</option>{/each}
+  <Select label={texts.filter} hint="{texts.modesHelp[mode]} {isProvider() ? '' : texts.staysOn}" bind:value={mode}>
+    {#each modes as one (one)}<option value={one}>{texts.modes[one]}</option>{/each}
   </Select>
 {/if}
 {#if hasAddresses}<Lines
     name="allowed_addresses"
-    label={say.allowed}
-    hint={isProvider() ? say.allowedHint : say.allowedOwnHint}
+    label={texts.allowed}
+    hint={isProvider() ? texts.allowedHint : texts.allowedOwnHint}
     {sending}
     bind:value={allowed}
   />{/if}

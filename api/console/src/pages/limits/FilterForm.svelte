@@ -13,7 +13,7 @@
 
   const { server, hasAddresses, onclose }: { server: Server; hasAddresses: boolean; onclose: () => void } = $props();
 
-  const say = words.limits;
+  const texts = words.limits;
   const sending = new Sending();
   const original = untrack(() => ({ mode: server.address_filter, allowed: server.allowed_addresses.join('\n') }));
   const draft = $state({ ...original });
@@ -30,7 +30,7 @@
 </script>
 
 <DialogForm
-  title={say.filterOf(server.name)}
+  title={texts.filterOf(server.name)}
   submit={words.compute.save}
   busy={sending.busy}
   problem={sending.message}
@@ -38,5 +38,5 @@
   {onclose}
 >
   <FilterFields {hasAddresses} {sending} bind:mode={draft.mode} bind:allowed={draft.allowed} />
-  {#if draft.mode === 'on' && server.filtered.some(({ dropped }) => !dropped)}<Remark>{say.willDrop}</Remark>{/if}
+  {#if draft.mode === 'on' && server.filtered.some(({ dropped }) => !dropped)}<Remark>{texts.willDrop}</Remark>{/if}
 </DialogForm>

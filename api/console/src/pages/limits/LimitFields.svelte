@@ -12,16 +12,16 @@
     sending,
   }: { typed: TypedLimits; engine: Server['engine']; sending: Sending } = $props();
 
-  const say = words.limits;
+  const texts = words.limits;
 </script>
 
 {#each limitsOf(engine) as limit (limit)}
-  {@const unit = limit === 'io_mbps' || limit === 'bandwidth_mbps' ? say.units[limit] : null}
+  {@const unit = limit === 'io_mbps' || limit === 'bandwidth_mbps' ? texts.units[limit] : null}
   <Field
     name={limit}
     inputmode={limit.endsWith('_bytes') ? 'text' : 'numeric'}
-    label={unit === null ? say.names[limit] : `${say.names[limit]} in ${unit}`}
-    hint={engine === 'qemu' && limit === 'disk_bytes' ? say.diskOfMachine : say.hints[limit]}
+    label={unit === null ? texts.names[limit] : `${texts.names[limit]} in ${unit}`}
+    hint={engine === 'qemu' && limit === 'disk_bytes' ? texts.diskOfMachine : texts.hints[limit]}
     {sending}
     bind:value={typed[limit]}
   />

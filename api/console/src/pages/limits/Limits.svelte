@@ -12,21 +12,21 @@
 
   const { server }: { server: Server } = $props();
 
-  const say = words.limits;
+  const texts = words.limits;
   let editing = $state(false);
 </script>
 
 <div class="limits">
-  <Section title={say.limits}>
+  <Section title={texts.limits}>
     {#snippet actions()}{#if mayAct('vps.edit')}<Act kind="small" onclick={() => (editing = true)}>
-          {say.changeLimits}
+          {texts.changeLimits}
         </Act>{/if}{/snippet}
     <div class="facts">
       <Facts
         facts={limitsOf(server.engine).map((limit) => [
-          say.names[limit],
+          texts.names[limit],
           server.engine === 'qemu' && limit === 'disk_bytes' && server[limit] === null
-            ? say.asItsImage
+            ? texts.asItsImage
             : shownLimit(limit, server[limit]),
         ])}
       />

@@ -15,7 +15,7 @@
 
   const { server, onclose }: { server: Server; onclose: () => void } = $props();
 
-  const say = words.limits;
+  const texts = words.limits;
   const sending = new Sending();
   /** The server as the form found it, so that another user's change of another limit stays. */
   const original = untrack(() => server);
@@ -36,7 +36,7 @@
 </script>
 
 <DialogForm
-  title={say.limitsOf(original.name)}
+  title={texts.limitsOf(original.name)}
   submit={words.compute.save}
   busy={sending.busy}
   problem={sending.message}
@@ -44,5 +44,5 @@
   {onclose}
 >
   <LimitFields engine={original.engine} {sending} bind:typed />
-  {#if !isProvider()}<Remark>{say.onlyProvider}</Remark>{/if}
+  {#if !isProvider()}<Remark>{texts.onlyProvider}</Remark>{/if}
 </DialogForm>

@@ -15,7 +15,7 @@
   const TYPING_MS = 250;
   const MAX_NOTE = 256;
   const id = $props.id();
-  const text = words.lists.form;
+  const texts = words.lists.form;
 
   let typed = $state('');
   let note = $state('');
@@ -75,16 +75,16 @@
 </script>
 
 <DialogForm
-  title={text.title[list]}
-  submit={text.submit[list]}
-  refused={good.length === 0 ? text.nothing : null}
+  title={texts.title[list]}
+  submit={texts.submit[list]}
+  refused={good.length === 0 ? texts.nothing : null}
   {busy}
   {problem}
   onsubmit={submit}
   {onclose}
 >
   <div>
-    <label for="{id}-networks">{text.networks}</label>
+    <label for="{id}-networks">{texts.networks}</label>
     <textarea
       id="{id}-networks"
       class="field mono"
@@ -94,17 +94,17 @@
       spellcheck="false"
       aria-describedby="{id}-hint"
       bind:value={typed}></textarea>
-    <p id="{id}-hint" class="dim small">{text.networksHint}</p>
+    <p id="{id}-hint" class="dim small">{texts.networksHint}</p>
   </div>
   {#if found !== null}
     <Effect
       {found}
-      note={good.length > 0 ? text.covers(words.lists.addressCount(formatSize(covered), covered)) : ''}
+      note={good.length > 0 ? texts.covers(words.lists.addressCount(formatSize(covered), covered)) : ''}
     />
   {/if}
   <Until bind:value={expires} />
   <div>
-    <label for="{id}-note">{text.note}</label>
+    <label for="{id}-note">{texts.note}</label>
     <input
       id="{id}-note"
       class="field"
@@ -113,6 +113,6 @@
       aria-describedby="{id}-note-hint"
       bind:value={note}
     />
-    <p id="{id}-note-hint" class="dim small">{text.noteHint}</p>
+    <p id="{id}-note-hint" class="dim small">{texts.noteHint}</p>
   </div>
 </DialogForm>

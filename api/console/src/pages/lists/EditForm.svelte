@@ -11,7 +11,7 @@
 
   const MAX_NOTE = 256;
   const id = $props.id();
-  const text = words.lists.edition;
+  const texts = words.lists.edition;
   let note = $state(untrack(() => entry.note));
   let expires = $state(untrack(() => entry.expires));
 
@@ -22,7 +22,7 @@
   }
 </script>
 
-<DialogForm title={text.title(entry.network)} submit={text.submit} onsubmit={submit} {onclose}>
+<DialogForm title={texts.title(entry.network)} submit={texts.submit} onsubmit={submit} {onclose}>
   <div>
     <label for="{id}-note">{words.lists.form.note}</label>
     <input id="{id}-note" class="field" autocomplete="off" maxlength={MAX_NOTE} bind:value={note} />

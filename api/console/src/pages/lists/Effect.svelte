@@ -7,14 +7,14 @@
   /** `note` says more about what is new. */
   const { found, note = '' }: { found: Imported; note?: string } = $props();
 
-  const text = words.lists.effect;
+  const texts = words.lists.effect;
   const missing = $derived(leftOut(found));
   const parts = $derived(
     [
-      { n: found.new, text: text.new },
-      { n: found.changed, text: text.changed },
-      { n: found.unchanged, text: text.unchanged },
-      { n: missing, text: text.leftOut },
+      { n: found.new, text: texts.new },
+      { n: found.changed, text: texts.changed },
+      { n: found.unchanged, text: texts.unchanged },
+      { n: missing, text: texts.leftOut },
     ].filter(({ n }) => n > 0),
   );
 </script>
@@ -23,14 +23,14 @@
   <p role="status"><strong class="tabular">{parts.map((part) => part.text(part.n)).join(' · ')}</strong></p>
   {#if note !== ''}<p class="dim small">{note}</p>{/if}
   {#if found.would_lock_out}<p class="warn">
-      {found.server === null ? text.lockOut : text.server(visible(found.server.name))}
+      {found.server === null ? texts.lockOut : texts.server(visible(found.server.name))}
     </p>{/if}
   {#if missing > 0}
-    {#if missing > found.left_out.length}<p class="dim small">{text.first(found.left_out.length)}</p>{/if}
+    {#if missing > found.left_out.length}<p class="dim small">{texts.first(found.left_out.length)}</p>{/if}
     <!-- svelte-ignore a11y_no_noninteractive_tabindex (the keyboard scrolls it) -->
-    <ul tabindex="0" aria-label={text.leftOut(missing)}>
+    <ul tabindex="0" aria-label={texts.leftOut(missing)}>
       {#each found.left_out as { line, reason }, place (place)}<li>
-          <span class="dim nowrap">{text.line(line)}</span> <span>{visible(reason)}</span>
+          <span class="dim nowrap">{texts.line(line)}</span> <span>{visible(reason)}</span>
         </li>{/each}
     </ul>
   {/if}

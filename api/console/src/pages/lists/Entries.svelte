@@ -25,22 +25,22 @@
 
   const { list, rows, selection, keys, onedit, onremove }: Props = $props();
 
-  const text = words.lists;
+  const texts = words.lists;
   const refused = $derived(hosts.writesRefused);
   const other = $derived(list === 'deny' ? '/allow' : '/deny');
 </script>
 
 <table class="rows">
-  <caption class="unseen">{text.caption[list]}</caption>
+  <caption class="unseen">{texts.caption[list]}</caption>
   <thead>
     <tr>
       <th scope="col"><span class="unseen">{words.blocks.selection}</span></th>
-      <th scope="col">{text.network}</th>
-      <th scope="col" class="number">{text.addresses}</th>
-      <th scope="col">{text.note}</th>
-      <th scope="col">{text.by}</th>
-      <th scope="col">{text.since}</th>
-      <th scope="col">{text.expires}</th>
+      <th scope="col">{texts.network}</th>
+      <th scope="col" class="number">{texts.addresses}</th>
+      <th scope="col">{texts.note}</th>
+      <th scope="col">{texts.by}</th>
+      <th scope="col">{texts.since}</th>
+      <th scope="col">{texts.expires}</th>
       <th scope="col"><span class="unseen">{words.blocks.actions}</span></th>
     </tr>
   </thead>
@@ -56,10 +56,10 @@
             />{/if}
         </td>
         <th scope="row" class="first"><Address address={row.network} strong /></th>
-        <td class="number" data-label={text.addresses}>
+        <td class="number" data-label={texts.addresses}>
           <a
             href="/attacks?q={encodeURIComponent(`from:${row.network}`)}"
-            title={text.attacksFrom(row.network)}
+            title={texts.attacksFrom(row.network)}
           >
             {formatSize(row.addresses)}
           </a>
@@ -68,18 +68,18 @@
           <bdi>{visible(row.note)}</bdi>
           {#if row.shadowed_by !== null}
             <span class="shadow small">
-              {text.overruled[list][row.shadowed_by.extent]}
+              {texts.overruled[list][row.shadowed_by.extent]}
               <a class="mono" href="{other}?q={encodeURIComponent(row.shadowed_by.network)}">
                 {row.shadowed_by.network}
               </a>
             </span>
           {/if}
         </td>
-        <td data-label={text.by}>{row.source === 'threshold' ? text.afterBlocks : visible(row.by)}</td>
-        <td class="since" data-label={text.since}><When at={row.since} stacked /></td>
-        <td class="left" data-label={text.expires}>
-          {#if row.gone}<span class="dim">{text.gone}</span>
-          {:else if row.expires === null}<span class="dim">{text.never}</span>
+        <td data-label={texts.by}>{row.source === 'threshold' ? texts.afterBlocks : visible(row.by)}</td>
+        <td class="since" data-label={texts.since}><When at={row.since} stacked /></td>
+        <td class="left" data-label={texts.expires}>
+          {#if row.gone}<span class="dim">{texts.gone}</span>
+          {:else if row.expires === null}<span class="dim">{texts.never}</span>
           {:else}<TimeLeft since={row.since} until={row.expires} />{/if}
         </td>
         <td class="act">
@@ -87,22 +87,22 @@
             <button
               type="button"
               class="button small"
-              aria-label={text.editNamed(row.network)}
+              aria-label={texts.editNamed(row.network)}
               aria-disabled={refused !== null || row.gone}
               title={refused}
               onclick={() => refused === null && !row.gone && onedit(row)}
             >
-              {text.edit}
+              {texts.edit}
             </button>
             <button
               type="button"
               class="button small"
-              aria-label={text.removeNamed(row.network)}
+              aria-label={texts.removeNamed(row.network)}
               aria-disabled={refused !== null || row.gone}
               title={refused}
               onclick={() => refused === null && !row.gone && onremove(row)}
             >
-              {text.remove}
+              {texts.remove}
             </button>
           {/if}
         </td>

@@ -14,7 +14,7 @@
   const { list, onclose, onadded }: { list: ListName; onclose: () => void; onadded: () => void } = $props();
 
   const id = $props.id();
-  const text = words.lists.file;
+  const texts = words.lists.file;
   let file = $state.raw<File | null>(null);
   let found = $state.raw<Imported | null>(null);
   let problem = $state('');
@@ -61,23 +61,23 @@
     const done = await attempt(list, (confirm) => importFile(list, chosen, { set, doubtful }, confirm));
     busy = false;
     if (done === null) return;
-    toasts.say(list, text.done(done.new + done.changed));
+    toasts.show(list, texts.done(done.new + done.changed));
     onadded();
     onclose();
   }
 </script>
 
 <DialogForm
-  title={text.title[list]}
-  submit={busy ? text.busy : text.submit(effective)}
-  refused={effective === 0 ? text.submit(0) : null}
+  title={texts.title[list]}
+  submit={busy ? texts.busy : texts.submit(effective)}
+  refused={effective === 0 ? texts.submit(0) : null}
   {busy}
   {problem}
   onsubmit={submit}
   {onclose}
 >
   <div>
-    <label for="{id}-file">{text.choose}</label>
+    <label for="{id}-file">{texts.choose}</label>
     <input
       id="{id}-file"
       class="field"
@@ -85,11 +85,11 @@
       aria-describedby="{id}-hint"
       onchange={({ currentTarget }) => choose(currentTarget.files?.[0] ?? null)}
     />
-    <p id="{id}-hint" class="dim small">{text.hint}</p>
+    <p id="{id}-hint" class="dim small">{texts.hint}</p>
   </div>
   {#if file !== null}
     <div>
-      <label for="{id}-set">{text.set}</label>
+      <label for="{id}-set">{texts.set}</label>
       <input
         id="{id}-set"
         class="field"
@@ -98,16 +98,16 @@
         bind:value={set}
         onchange={compare}
       />
-      <p id="{id}-set-hint" class="dim small">{text.setHint}</p>
+      <p id="{id}-set-hint" class="dim small">{texts.setHint}</p>
     </div>
   {/if}
   {#if found !== null}
-    <Effect {found} note={text.form(found.form ?? '')} />
+    <Effect {found} note={texts.form(found.form ?? '')} />
     {#each found.remarks as remark (remark)}<p class="dim small">{visible(remark)}</p>{/each}
   {:else if file !== null && problem === ''}
-    <p class="dim" role="status">{text.comparing}</p>
+    <p class="dim" role="status">{texts.comparing}</p>
   {/if}
   {#if doubtful || (found?.doubtful ?? 0) > 0}
-    <Check label={text.doubtful} bind:checked={() => doubtful, takeDoubtful} />
+    <Check label={texts.doubtful} bind:checked={() => doubtful, takeDoubtful} />
   {/if}
 </DialogForm>

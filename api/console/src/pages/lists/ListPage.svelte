@@ -27,7 +27,7 @@
 
   const { list }: { list: ListName } = $props();
 
-  const text = words.lists;
+  const texts = words.lists;
   const USUAL_ROWS = 50;
   const entries = new Listing<Listed>(() => `/lists/${list}`, { params: ['q', 'sort'], isNew });
   const selection = new Selection();
@@ -47,7 +47,7 @@
   const refused = $derived(hosts.writesRefused);
   const total = $derived(entries.answer?.total ?? null);
   const about = $derived(
-    total === null ? '' : entries.filtered ? text.resultsFiltered(total) : text.results(total),
+    total === null ? '' : entries.filtered ? texts.resultsFiltered(total) : texts.results(total),
   );
   const keys = $derived(rows.filter((row) => !row.gone).map(({ network }) => network));
   const picked = $derived(rows.filter((row) => !row.gone && selection.has(row.network)));
@@ -84,9 +84,9 @@
     class="button"
     href={api.download(`/lists/${list}/export`, { format: 'csv' })}
     download="{list}list.csv"
-    title={text.exportTitle}
+    title={texts.exportTitle}
   >
-    {text.export}
+    {texts.export}
   </a>
   {#if may('sip.lists')}
     <button
@@ -96,7 +96,7 @@
       title={refused}
       onclick={() => show('importing')}
     >
-      {text.import}
+      {texts.import}
     </button>
     <button
       type="button"
@@ -105,17 +105,17 @@
       title={refused}
       onclick={() => show('adding')}
     >
-      <Plus size={16} strokeWidth={1.75} />{text.add}
+      <Plus size={16} strokeWidth={1.75} />{texts.add}
     </button>
   {/if}
 </Head>
 
 <search class="filters">
-  <Search hint={text.searchHint} />
+  <Search hint={texts.searchHint} />
   <Choice
     name="sort"
-    label={text.sort}
-    choices={Object.entries(text.sorts).map(([value, name]) => ({ value, text: name }))}
+    label={texts.sort}
+    choices={Object.entries(texts.sorts).map(([value, name]) => ({ value, text: name }))}
   />
   <Reset />
   <span class="per">
@@ -148,11 +148,11 @@
   />
 {/if}
 <ListEnd list={entries}>
-  <h2>{text.empty[list]}</h2>
-  <p class="dim">{text.emptyMore[list]}</p>
-  <p class="order">{text.order}</p>
+  <h2>{texts.empty[list]}</h2>
+  <p class="dim">{texts.emptyHelp[list]}</p>
+  <p class="order">{texts.order}</p>
   <ol>
-    {#each text.orders as step (step)}<li>{step}</li>{/each}
+    {#each texts.orders as step (step)}<li>{step}</li>{/each}
   </ol>
 </ListEnd>
 <Selected {selection} count={picked.length}>
@@ -164,7 +164,7 @@
       title={refused}
       onclick={() => remove(picked)}
     >
-      {text.remove}
+      {texts.remove}
     </button>
   {/if}
 </Selected>

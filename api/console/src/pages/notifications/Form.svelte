@@ -22,7 +22,7 @@
 
   const { name, needs, edits, onsubmit, actions, children }: Props = $props();
 
-  const say = words.notifications;
+  const texts = words.notifications;
   const refused = $derived(hosts.writesRefused);
   /** The problem of a field stands beside that field. */
   const problem = $derived(edits.about(...Object.keys(edits.fields)) === null ? edits.message : '');
@@ -49,13 +49,13 @@
         aria-disabled={edits.busy || refused !== null}
         title={refused}
       >
-        {say.save}
+        {texts.save}
       </button>
       {@render actions?.()}
-      <p class="dim" role="status">{edits.isChanged ? say.unsaved : edits.saved ? say.saved : ''}</p>
+      <p class="dim" role="status">{edits.isChanged ? texts.unsaved : edits.saved ? texts.saved : ''}</p>
       {#if problem !== ''}<p class="bad" role="alert"><Message text={inFull(problem)} /></p>{/if}
     {:else}
-      <p class="dim">{say.needs(needs)}</p>
+      <p class="dim">{texts.needs(needs)}</p>
     {/if}
   </div>
 </form>

@@ -8,7 +8,7 @@
 
   /** The longest secret that a host takes. */
   const MAX_BYTES = 8192;
-  const say = words.notifications;
+  const texts = words.notifications;
   const id = $props.id();
   let input: HTMLInputElement;
 
@@ -16,7 +16,7 @@
     const file = input.files?.[0];
     const content = file === undefined || file.size > MAX_BYTES ? '' : await file.text().catch(() => '');
     text = content.trimStart().startsWith('{') ? content : '';
-    if (file !== undefined && text === '') sending.refuse('password', say.notKeyFile);
+    if (file !== undefined && text === '') sending.refuse('password', texts.notKeyFile);
     else sending.problem = null;
   }
 
@@ -27,7 +27,7 @@
 </script>
 
 <div>
-  <label for={id}>{say.keyFile}</label>
+  <label for={id}>{texts.keyFile}</label>
   <input
     {id}
     type="file"
@@ -38,5 +38,5 @@
     onchange={read}
     bind:this={input}
   />
-  <p id="{id}-hint" class="dim small">{isKept ? say.keyStored : say.keyFileHint}</p>
+  <p id="{id}-hint" class="dim small">{isKept ? texts.keyStored : texts.keyFileHint}</p>
 </div>

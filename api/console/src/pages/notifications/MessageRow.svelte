@@ -14,7 +14,7 @@
 
   const { message }: { message: Outbox['items'][number] } = $props();
 
-  const say = words.notifications;
+  const texts = words.notifications;
   const COLUMNS = 4;
   const {
     id,
@@ -27,7 +27,7 @@
     ended_at: ended,
     error,
   } = $derived(message);
-  const kind = $derived(say.kinds[message.kind] ?? visible(message.kind));
+  const kind = $derived(texts.kinds[message.kind] ?? visible(message.kind));
   const open = $derived(channel === 'mail' && route.params.get('open') === String(id));
 </script>
 
@@ -46,21 +46,21 @@
     <span class="dim small tabular">#{id}</span>
   </th>
   <td class="wide to">
-    {#if to === null}{say.channels.webhook}{:else}<bdi>{visible(to)}</bdi>{/if}
+    {#if to === null}{texts.channels.webhook}{:else}<bdi>{visible(to)}</bdi>{/if}
   </td>
-  <td data-label={say.queued}><When at={message.queued_at} /></td>
+  <td data-label={texts.queued}><When at={message.queued_at} /></td>
   <td class="wide state">
-    <span data-state={state}>{say.states[state]}</span>
+    <span data-state={state}>{texts.states[state]}</span>
     {#if ended !== null}<When at={ended} />{/if}
-    {#if host !== null}<span class="dim">{say.onHost(visible(host))}</span>{/if}
+    {#if host !== null}<span class="dim">{texts.onHost(visible(host))}</span>{/if}
     {#if next !== null}
       {@const left = instant(next) - clock.now}
       <time class="dim tabular" datetime={next} title={fullTime(next)}>
-        {left > 0 ? say.nextAttempt(duration(left), shortTime(next, clock.now)) : say.due}
+        {left > 0 ? texts.nextAttempt(duration(left), shortTime(next, clock.now)) : texts.due}
       </time>
     {/if}
     {#if error !== null && state !== 'sent'}<p class="small">
-        {say.attempts(attempts)}: <HostText text={inFull(error)} />
+        {texts.attempts(attempts)}: <HostText text={inFull(error)} />
       </p>{/if}
   </td>
 </tr>

@@ -16,7 +16,7 @@
   import Server from './Server.svelte';
   import Webhook from './Webhook.svelte';
 
-  const say = words.notifications;
+  const texts = words.notifications;
   const PARTS = ['server', 'reports', 'webhook', 'preview', 'outbox'] as const;
   const mail = new Resource<components['schemas']['MailSettings']>(() => '/mail/server');
   const settings = new Resource<Notifications>(() => '/notifications');
@@ -28,7 +28,7 @@
   const part = $derived(parts.find((name) => name === route.params.get('part')) ?? 'server');
   const tabs = $derived(
     parts.map((name) => ({
-      text: say.parts[name],
+      text: texts.parts[name],
       href: route.with({ part: name === 'server' ? null : name, mail: null, open: null }),
       current: name === part,
     })),
@@ -37,8 +37,8 @@
     if (mail.value === null) return '';
     const { server } = mail.value;
     return server === null
-      ? say.noServer
-      : `${say.through(visible(server.host))} ${settings.value?.enabled === false ? say.off : ''}`;
+      ? texts.noServer
+      : `${texts.through(visible(server.host))} ${settings.value?.enabled === false ? texts.off : ''}`;
   });
 </script>
 

@@ -16,7 +16,7 @@
   import MessageRow from './MessageRow.svelte';
   import { inFull } from './mail';
 
-  const say = words.notifications;
+  const texts = words.notifications;
   const CHANNELS = ['mail', 'webhook'] as const;
   const ROWS = 50;
   const EVERY_MS = 3000;
@@ -33,7 +33,7 @@
 
   async function retry(): Promise<void> {
     if ((await attempt('outbox', () => api.write('POST', '/outbox/retry'))) === null) return;
-    toasts.say('outbox', say.retried);
+    toasts.show('outbox', texts.retried);
     await outbox.load();
   }
 </script>
@@ -46,31 +46,31 @@
       {#each CHANNELS as channel (channel)}
         {@const { waiting, failed, error } = queues[channel]}
         <li>
-          <strong>{say.channels[channel]}</strong> <span class="tabular">{say.queue(waiting, failed)}</span>
-          {#if error !== null}<span class="bad">{say.stuck} <HostText text={inFull(error)} /></span>{/if}
+          <strong>{texts.channels[channel]}</strong> <span class="tabular">{texts.queue(waiting, failed)}</span>
+          {#if error !== null}<span class="bad">{texts.stuck} <HostText text={inFull(error)} /></span>{/if}
         </li>
       {/each}
     </ul>
     {#if may('settings.edit')}
       {@const hasUnsent = CHANNELS.some((channel) => queues[channel].waiting + queues[channel].failed > 0)}
-      <Act refused={hasUnsent ? null : say.nothingToRetry} onclick={retry}>{say.retry}</Act>
+      <Act refused={hasUnsent ? null : texts.nothingToRetry} onclick={retry}>{texts.retry}</Act>
     {/if}
   </div>
   {#if items.length > 0}
     <table
       class="rows"
-      aria-label={say.parts.outbox}
+      aria-label={texts.parts.outbox}
       onpointerenter={() => (pointed = true)}
       onpointerleave={() => (pointed = false)}
     >
-      <thead><tr><th>{say.message}</th><th>{say.to}</th><th>{say.queued}</th><th>{say.state}</th></tr></thead>
+      <thead><tr><th>{texts.message}</th><th>{texts.to}</th><th>{texts.queued}</th><th>{texts.state}</th></tr></thead>
       <tbody>
         {#each items as message (message.id)}<MessageRow {message} />{/each}
       </tbody>
     </table>
   {:else}
     <p class="none dim">
-      {#if total === 0}{say.empty}{:else}<a href={route.with({ page: null })}>{say.firstPage}</a>{/if}
+      {#if total === 0}{texts.empty}{:else}<a href={route.with({ page: null })}>{texts.firstPage}</a>{/if}
     </p>
   {/if}
   <Pager

@@ -9,7 +9,7 @@
 
   const { test, accepted }: { test: Test; accepted: (host: string, to: string) => string } = $props();
 
-  const say = words.notifications;
+  const texts = words.notifications;
   const { trial } = $derived(test);
   let outcome: HTMLElement | undefined;
 
@@ -21,17 +21,17 @@
 
 <div bind:this={outcome}>
   <div role="status">
-    {#if test.busy}<p class="dim">{say.testing}</p>
+    {#if test.busy}<p class="dim">{texts.testing}</p>
     {:else if test.problem !== null}<p class="bad"><Message text={inFull(test.message)} /></p>
     {:else if trial?.accepted}<p class="good">{accepted(visible(trial.host), visible(trial.to))}</p>
     {:else if trial !== null}<p class="bad">
-        <strong>{say.testFailed(visible(trial.host))}</strong>
+        <strong>{texts.testFailed(visible(trial.host))}</strong>
         <span lang="en">{inFull(trial.error ?? '')}</span>
       </p>{/if}
   </div>
   {#if trial?.dialogue.length}<Sheet
-      title={say.dialogue}
-      about={say.dialogueMore}
+      title={texts.dialogue}
+      about={texts.dialogueHelp}
       text={trial.dialogue.join('\n')}
     />{/if}
 </div>

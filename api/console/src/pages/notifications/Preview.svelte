@@ -11,8 +11,8 @@
 
   const { hasServer }: { hasServer: boolean } = $props();
 
-  const say = words.notifications;
-  const choices = Object.entries({ ...say.examples, ...say.summaries }).map(([value, text]) => ({
+  const texts = words.notifications;
+  const choices = Object.entries({ ...texts.examples, ...texts.summaries }).map(([value, text]) => ({
     value,
     text,
   }));
@@ -23,7 +23,7 @@
   const shown = $derived(
     (choices.find(({ value }) => value === route.params.get('mail')) ?? choices[0])?.value ?? '',
   );
-  const isExample = $derived(shown in say.examples);
+  const isExample = $derived(shown in texts.examples);
 
   // The result of a test belongs to the mail that was shown.
   $effect(() => {
@@ -33,22 +33,22 @@
 </script>
 
 <div class="filters">
-  <Choice name="mail" label={say.mail} shown {choices} />
+  <Choice name="mail" label={texts.mail} shown {choices} />
   {#if isExample && may('settings.edit')}<Act
-      refused={hasServer ? null : say.noServer}
+      refused={hasServer ? null : texts.noServer}
       onclick={() => test.send({ example: shown })}
     >
-      {say.sendExample}
+      {texts.sendExample}
     </Act>{/if}
 </div>
-<p class="dim">{isExample ? say.exampleMore : say.summaryMore} {say.textOnly}</p>
+<p class="dim">{isExample ? texts.exampleHelp : texts.summaryHelp} {texts.textOnly}</p>
 <div class="sheets">
   {#if isOpen}{#key shown}<div>
         <Letter path="/mail/{isExample ? 'examples' : 'summaries'}/{shown}" />
       </div>{/key}{:else}<p>
       <button type="button" class="link" onclick={() => (isOpen = true)}>{words.original}</button>
     </p>{/if}
-  <Outcome {test} accepted={say.mailAccepted} />
+  <Outcome {test} accepted={texts.mailAccepted} />
 </div>
 
 <style>

@@ -13,7 +13,7 @@
 
   const { settings, reload }: { settings: Notifications; reload: () => Promise<void> } = $props();
 
-  const say = words.notifications;
+  const texts = words.notifications;
   const id = $props.id();
   const ZONES = [...new Set(['UTC', ...Intl.supportedValuesOf('timeZone')])];
   const ownZone = new Intl.DateTimeFormat().resolvedOptions().timeZone;
@@ -44,39 +44,39 @@
     aria-disabled={fields[name] === value}
     onclick={() => (fields[name] = value)}
   >
-    {say.use(value)}
+    {texts.use(value)}
   </button>
 {/snippet}
 
-<Form name={say.parts.reports} needs="settings.edit" {edits} onsubmit={save}>
-  <Group name={words.titles.notifications} about={say.enabledMore}>
-    <Check label={say.enabled} bind:checked={fields.enabled} />
+<Form name={texts.parts.reports} needs="settings.edit" {edits} onsubmit={save}>
+  <Group name={words.titles.notifications} about={texts.enabledHelp}>
+    <Check label={texts.enabled} bind:checked={fields.enabled} />
   </Group>
-  <Group name={say.recipients} about={say.recipientsMore} wrong={edits.about('recipients')}>
+  <Group name={texts.recipients} about={texts.recipientsHelp} wrong={edits.about('recipients')}>
     <Field
       name="recipients"
       inputmode="email"
       autocapitalize="off"
-      label={say.addresses}
-      hint={say.addressesHint}
+      label={texts.addresses}
+      hint={texts.addressesHint}
       sending={edits}
       bind:value={fields.recipients}
     />
   </Group>
-  <Group name={say.attacks} about={say.attacksMore}>
-    <Check label={say.eachAttack} bind:checked={fields.each_attack} />
+  <Group name={texts.attacks} about={texts.attacksHelp}>
+    <Check label={texts.eachAttack} bind:checked={fields.each_attack} />
   </Group>
-  <Group name={say.summary} about={say.dailyMore} wrong={edits.about('daily_at', 'time_zone')}>
-    <Check label={say.daily} bind:checked={fields.daily_summary} />
+  <Group name={texts.summary} about={texts.dailyHelp} wrong={edits.about('daily_at', 'time_zone')}>
+    <Check label={texts.daily} bind:checked={fields.daily_summary} />
     <div class="beside">
       <div class="short">
-        <Field name="daily_at" type="time" label={say.dailyAt} sending={edits} bind:value={fields.daily_at} />
+        <Field name="daily_at" type="time" label={texts.dailyAt} sending={edits} bind:value={fields.daily_at} />
       </div>
       <Field
         name="time_zone"
         list={id}
         autocapitalize="off"
-        label={say.timeZone}
+        label={texts.timeZone}
         sending={edits}
         bind:value={fields.time_zone}
       />
@@ -86,19 +86,19 @@
       {#each ZONES as zone (zone)}<option value={zone}></option>{/each}
     </datalist>
   </Group>
-  <Group name={say.links} about={say.linksMore} wrong={edits.about('console_url')}>
+  <Group name={texts.links} about={texts.linksHelp} wrong={edits.about('console_url')}>
     <div class="beside">
       <Field
         name="console_url"
         inputmode="url"
         autocapitalize="off"
-        label={say.consoleUrl}
+        label={texts.consoleUrl}
         disabled={!may('mail.edit')}
         sending={edits}
         bind:value={fields.console_url}
       />
       {#if may('settings.edit') && may('mail.edit')}{@render offer('console_url', location.origin)}{/if}
     </div>
-    {#if may('settings.edit') && !may('mail.edit')}<p class="dim small">{say.needs('mail.edit')}</p>{/if}
+    {#if may('settings.edit') && !may('mail.edit')}<p class="dim small">{texts.needs('mail.edit')}</p>{/if}
   </Group>
 </Form>

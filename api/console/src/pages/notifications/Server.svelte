@@ -28,7 +28,7 @@
 
   const { server, reload }: { server: MailServer | null; reload: () => Promise<void> } = $props();
 
-  const say = words.notifications;
+  const texts = words.notifications;
   const PATH = '/mail/server';
   const ENCRYPTIONS = Object.keys(PORTS) as Encryption[];
   const edits = new Edits(
@@ -49,26 +49,26 @@
   async function save(): Promise<void> {
     const wrong = mistake(fields, server);
     if (wrong !== null)
-      return edits.refuse(wrong, say.mistakesOf[fields.signIn]?.[wrong] ?? say.mistakes[wrong]);
+      return edits.refuse(wrong, texts.mistakesOf[fields.signIn]?.[wrong] ?? texts.mistakes[wrong]);
     test.trial = null;
     await edits.save(() => api.write('PUT', PATH, serverRequest(fields)));
   }
 
   async function remove(): Promise<void> {
-    if (!(await questions.ask({ title: say.remove, text: say.removeMore, yes: say.remove }))) return;
+    if (!(await questions.ask({ title: texts.remove, text: texts.removeHelp, yes: texts.remove }))) return;
     test.trial = null;
     await edits.save(() => api.write('DELETE', PATH));
   }
 </script>
 
-<Form name={say.parts.server} needs="mail.edit" {edits} onsubmit={save}>
+<Form name={texts.parts.server} needs="mail.edit" {edits} onsubmit={save}>
   <Group
-    name={say.account}
-    about={say.accountMore[fields.signIn]}
+    name={texts.account}
+    about={texts.accountHelp[fields.signIn]}
     wrong={edits.about('user', 'password', 'tenant', 'client_id', 'token_url')}
   >
     <Select
-      label={say.signIn}
+      label={texts.signIn}
       bind:value={
         () => fields.signIn, (signIn) => {
 edits.fields = withSignIn(fields, signIn);
@@ -76,11 +76,11 @@ edits.problem = null;
 }
       }
     >
-      {#each Object.entries(say.signIns) as [name, text] (name)}<option value={name}>{text}</option>{/each}
+      {#each Object.entries(texts.signIns) as [name, text] (name)}<option value={name}>{text}</option>{/each}
     </Select>
     {#if fields.signIn !== 'none'}<Field
         name="user"
-        label={isOauth(fields.signIn) ? say.mailbox : say.user}
+        label={isOauth(fields.signIn) ? texts.mailbox : texts.user}
         autocapitalize="off"
         sending={edits}
         bind:value={fields.user}
@@ -90,15 +90,15 @@ edits.problem = null;
         name="password"
         type="password"
         autocomplete="new-password"
-        label={say.password}
-        hint={isKept ? say.passwordStored : ''}
+        label={texts.password}
+        hint={isKept ? texts.passwordStored : ''}
         sending={edits}
         bind:value={fields.password}
       />
     {:else if fields.signIn === 'microsoft'}
       <Field
         name="tenant"
-        label={say.tenant}
+        label={texts.tenant}
         placeholder="example.onmicrosoft.com"
         autocapitalize="off"
         sending={edits}
@@ -106,7 +106,7 @@ edits.problem = null;
       />
       <Field
         name="client_id"
-        label={say.clientId}
+        label={texts.clientId}
         autocapitalize="off"
         sending={edits}
         bind:value={fields.client_id}
@@ -115,8 +115,8 @@ edits.problem = null;
         name="password"
         type="password"
         autocomplete="new-password"
-        label={say.clientSecret}
-        hint={isKept ? say.secretStored : say.clientSecretHint}
+        label={texts.clientSecret}
+        hint={isKept ? texts.secretStored : texts.clientSecretHint}
         sending={edits}
         bind:value={fields.password}
       />
@@ -126,78 +126,78 @@ edits.problem = null;
     {#if isOauth(fields.signIn)}<Field
         name="token_url"
         inputmode="url"
-        label={say.tokenUrl}
-        hint={say.tokenUrlHint}
+        label={texts.tokenUrl}
+        hint={texts.tokenUrlHint}
         autocapitalize="off"
         sending={edits}
         bind:value={fields.token_url}
       />{/if}
   </Group>
   <Group
-    name={say.server}
-    about={say.serverMore}
+    name={texts.server}
+    about={texts.serverHelp}
     wrong={edits.about('encryption', 'host', 'port', 'ehlo_name')}
   >
-    <Select label={say.encryption} bind:value={() => fields.encryption, encrypt}>
-      {#each ENCRYPTIONS as name (name)}<option value={name}>{say.encryptions[name]}</option>{/each}
+    <Select label={texts.encryption} bind:value={() => fields.encryption, encrypt}>
+      {#each ENCRYPTIONS as name (name)}<option value={name}>{texts.encryptions[name]}</option>{/each}
     </Select>
-    {#if fields.encryption === 'none'}<p class="warn">{say.plain}</p>{/if}
+    {#if fields.encryption === 'none'}<p class="warn">{texts.plain}</p>{/if}
     <div class="beside">
       <Field
         name="host"
-        label={say.host}
+        label={texts.host}
         placeholder="mail.example.net"
         autocapitalize="off"
         sending={edits}
         bind:value={fields.host}
       />
       <div class="short">
-        <Field name="port" label={say.port} inputmode="numeric" sending={edits} bind:value={fields.port} />
+        <Field name="port" label={texts.port} inputmode="numeric" sending={edits} bind:value={fields.port} />
       </div>
     </div>
     <Field
       name="ehlo_name"
-      label={say.ehloName}
-      hint={say.ehloNameHint}
+      label={texts.ehloName}
+      hint={texts.ehloNameHint}
       autocapitalize="off"
       sending={edits}
       bind:value={fields.ehlo_name}
     />
   </Group>
-  <Group name={say.sender} about={say.senderMore} wrong={edits.about('from')}>
+  <Group name={texts.sender} about={texts.senderHelp} wrong={edits.about('from')}>
     <Field
       name="from"
       inputmode="email"
-      label={say.from}
+      label={texts.from}
       placeholder="palisade@example.net"
       autocapitalize="off"
       sending={edits}
       bind:value={fields.from}
     />
   </Group>
-  {#snippet actions()}{#if server !== null}<Act onclick={remove}>{say.remove}</Act>{/if}{/snippet}
+  {#snippet actions()}{#if server !== null}<Act onclick={remove}>{texts.remove}</Act>{/if}{/snippet}
 </Form>
 
 {#if may('settings.edit')}
-  {@const refused = server === null || edits.isChanged ? say.saveFirst : null}
+  {@const refused = server === null || edits.isChanged ? texts.saveFirst : null}
   {@const send = () => test.send({ to: to.trim() || null })}
-  <Group name={say.test} about={say.testMore}>
+  <Group name={texts.test} about={texts.testHelp}>
     <div class="beside">
       <Field
         name="to"
         inputmode="email"
-        label={say.sendTo}
+        label={texts.sendTo}
         placeholder={sessions.me?.user?.email}
         autocapitalize="off"
         sending={test}
         bind:value={to}
         onkeydown={({ key }) => key === 'Enter' && refused === null && send()}
       />
-      <Act {refused} onclick={send}>{say.sendTest}</Act>
+      <Act {refused} onclick={send}>{texts.sendTest}</Act>
     </div>
     {#if refused !== null}<p class="dim small">{refused}</p>{/if}
   </Group>
-  <Outcome {test} accepted={say.mailAccepted} />
+  <Outcome {test} accepted={texts.mailAccepted} />
 {/if}
 
 <style>

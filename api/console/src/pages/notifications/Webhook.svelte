@@ -22,8 +22,8 @@
 
   const { settings, reload }: { settings: Notifications; reload: () => Promise<void> } = $props();
 
-  const say = words.notifications;
-  const options = (['json', 'slack', 'discord'] as const).map((value) => ({ value, ...say.forms[value] }));
+  const texts = words.notifications;
+  const options = (['json', 'slack', 'discord'] as const).map((value) => ({ value, ...texts.forms[value] }));
   const firewall = new Resource<components['schemas']['FirewallSettings']>(() => '/settings/firewall', {
     changedBy: ({ kind }) => kind === 'settings',
   });
@@ -36,13 +36,13 @@
   $effect(() => firewall.follow());
 
   const url = $derived(firewall.value?.webhook);
-  const refused = $derived(url === '' ? say.noUrl : edits.isChanged ? say.saveFormFirst : null);
+  const refused = $derived(url === '' ? texts.noUrl : edits.isChanged ? texts.saveFormFirst : null);
 
   /** The host keeps the URL among the firewall's settings. */
   async function save(): Promise<void> {
     const { webhook: typed, ...rest } = edits.changed;
     if (typed !== undefined) {
-      const webhook = readWebhook(typed) ?? refuse('webhook', say.notUrl(visible(typed)));
+      const webhook = readWebhook(typed) ?? refuse('webhook', texts.notUrl(visible(typed)));
       await api.write('PATCH', '/settings/firewall', { webhook });
     }
     if (rest.webhook_form !== undefined) await api.write('PUT', '/notifications', rest);
@@ -50,20 +50,20 @@
 </script>
 
 <Loading of={firewall} />
-<Form name={say.parts.webhook} needs="settings.edit" {edits} onsubmit={() => edits.save(save)}>
-  <Group name={say.parts.webhook} about={say.urlMore} wrong={edits.about('webhook')}>
+<Form name={texts.parts.webhook} needs="settings.edit" {edits} onsubmit={() => edits.save(save)}>
+  <Group name={texts.parts.webhook} about={texts.urlHelp} wrong={edits.about('webhook')}>
     <Field
       name="webhook"
       inputmode="url"
       autocapitalize="off"
-      label={say.url}
+      label={texts.url}
       maxlength={600}
       disabled={firewall.value === null}
       sending={edits}
       bind:value={edits.fields.webhook}
     />
   </Group>
-  <Setting name={say.form} about={say.formMore} wrong={edits.about('webhook_form')}>
+  <Setting name={texts.form} about={texts.formHelp} wrong={edits.about('webhook_form')}>
     <Options
       {options}
       value={edits.fields.webhook_form}
@@ -72,9 +72,9 @@
   </Setting>
 </Form>
 {#if may('settings.edit')}
-  <Group name={say.test} about={say.webhookTestMore}>
-    <p><Act {refused} onclick={() => test.send()}>{say.sendWebhookTest}</Act></p>
+  <Group name={texts.test} about={texts.webhookTestHelp}>
+    <p><Act {refused} onclick={() => test.send()}>{texts.sendWebhookTest}</Act></p>
     {#if refused !== null}<p class="dim small">{refused}</p>{/if}
   </Group>
-  <Outcome {test} accepted={say.webhookAccepted} />
+  <Outcome {test} accepted={texts.webhookAccepted} />
 {/if}

@@ -25,7 +25,7 @@
   const PER = 10;
   const NAMED = 4;
   const DAY_MS = 86_400_000;
-  const say = words.outages;
+  const texts = words.outages;
 
   async function lastDay(_: string, signal: AbortSignal): Promise<Pick<Page<Outage>, 'items' | 'total'>> {
     const since = new Date(clock.read() - DAY_MS).toISOString();
@@ -46,7 +46,7 @@
   const groups = $derived(isLastDay ? byCause(items) : items.map((outage): Group => [outage]));
   const total = $derived(isLastDay ? groups.length : (outages.value?.total ?? 0));
   const first = $derived(isLastDay ? (pageIn('outages') - 1) * PER : 0);
-  const title = $derived(isLastDay ? say.lastDay : say.title);
+  const title = $derived(isLastDay ? texts.lastDay : texts.title);
 </script>
 
 {#if !isLastDay || total > 0}
@@ -56,9 +56,9 @@
       <table class="rows" aria-label={title}>
         <thead>
           <tr>
-            <th>{say.cause}</th>{#if server === undefined}<th>{say.servers}</th>{/if}<th>{say.from}</th><th>
-              {say.length}
-            </th><th>{say.cost}</th>
+            <th>{texts.cause}</th>{#if server === undefined}<th>{texts.servers}</th>{/if}<th>{texts.from}</th><th>
+              {texts.length}
+            </th><th>{texts.cost}</th>
           </tr>
         </thead>
         <tbody>
@@ -67,28 +67,28 @@
             {@const servers = [...new Map(group.map((own) => [own.server_id, own.server]))]}
             <tr>
               <th scope="row" class="first">
-                {say.causes[cause]}
+                {texts.causes[cause]}
                 <span class="dim small">
-                  {[planned && say.planned, isProvider() && visible(host.name)].filter(Boolean).join(', ')}
+                  {[planned && texts.planned, isProvider() && visible(host.name)].filter(Boolean).join(', ')}
                 </span>
               </th>
               {#if server === undefined}<td class="names">
                   {#each servers.slice(0, NAMED) as [id, name] (id)}<a href="/servers/{id}?part=timeline">
                       {name}
                     </a>{/each}
-                  {servers.length > NAMED ? say.more(servers.length - NAMED) : ''}
+                  {servers.length > NAMED ? texts.more(servers.length - NAMED) : ''}
                 </td>{/if}
-              <td class="tabular nowrap" data-label={say.from}>
+              <td class="tabular nowrap" data-label={texts.from}>
                 {shortTime((group.at(-1) ?? group[0]).from, clock.now)}
               </td>
-              <td class="tabular nowrap" data-label={say.length}>{lengthOf(group)}</td>
+              <td class="tabular nowrap" data-label={texts.length}>{lengthOf(group)}</td>
               <td class="wide">{costOf(group, clock.now)}</td>
             </tr>
           {/each}
         </tbody>
       </table>
       <Turn name="outages" {total} per={PER} />
-    {:else if outages.value !== null}<Nothing text={say.none} />{/if}
+    {:else if outages.value !== null}<Nothing text={texts.none} />{/if}
   </Section>
 {/if}
 

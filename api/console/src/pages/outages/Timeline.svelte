@@ -17,7 +17,7 @@
   const { server, customer }: { server?: string; customer?: string } = $props();
 
   const PER = 25;
-  const say = words.outages;
+  const texts = words.outages;
   const wanted = $derived({
     of: server === undefined ? `customer:${customer}` : `server:${server}`,
     routine: 'false',
@@ -35,11 +35,11 @@
 
 <Outages {server} {customer} />
 {#if mayRead}
-  <Section title={say.timeline}>
+  <Section title={texts.timeline}>
     <Loading of={log} />
-    {#if log.value?.items.length === 0}<Nothing text={say.nothingHappened} />
+    {#if log.value?.items.length === 0}<Nothing text={texts.nothingHappened} />
     {:else if log.value !== null}
-      <table class="rows" aria-label={say.timeline}>
+      <table class="rows" aria-label={texts.timeline}>
         <thead>
           <tr><th>{words.events.time}</th><th>{words.events.happened}</th><th>{words.events.by}</th></tr>
         </thead>
@@ -53,7 +53,7 @@
               <td>
                 {#if by !== null}<bdi>{visible(by)}</bdi>
                 {:else if cause !== null && isProvider()}<a href="/events?page={cause}&open={cause}">
-                    {say.because(cause)}
+                    {texts.because(cause)}
                   </a>{/if}
               </td>
             </tr>
@@ -61,6 +61,6 @@
         </tbody>
       </table>
     {/if}
-    {#if log.value?.next}<p><a href={route.with({ before: log.value.next })}>{say.older}</a></p>{/if}
+    {#if log.value?.next}<p><a href={route.with({ before: log.value.next })}>{texts.older}</a></p>{/if}
   </Section>
 {/if}

@@ -32,7 +32,7 @@ export function lengthOf(group: Group): string {
 }
 
 export function costOf(group: Group, now: number): string {
-  const say = words.outages;
+  const texts = words.outages;
   const sum = (metric: (outage: Outage) => number | null) =>
     group.reduce((all, outage) => all + (metric(outage) ?? 0), 0);
   const losses = group.flatMap(({ lost_seconds: seconds }) => seconds ?? []);
@@ -42,11 +42,11 @@ export function costOf(group: Group, now: number): string {
   const phones = sum((outage) => outage.phones);
   return [
     since === null
-      ? losses.length > 0 && say.lost(duration(Math.max(...losses) * 1000))
-      : say.lostSince(shortTime(since, now)),
-    calls > 0 && say.callsCut(calls),
-    missing > 0 && say.phonesMissing(missing),
-    phones > 0 && phones === sum((outage) => outage.phones_back) && say.phonesBack(phones),
+      ? losses.length > 0 && texts.lost(duration(Math.max(...losses) * 1000))
+      : texts.lostSince(shortTime(since, now)),
+    calls > 0 && texts.callsCut(calls),
+    missing > 0 && texts.phonesMissing(missing),
+    phones > 0 && phones === sum((outage) => outage.phones_back) && texts.phonesBack(phones),
   ]
     .filter(Boolean)
     .join(' ');

@@ -17,7 +17,7 @@
 
   /** Only a young cluster, by the length of its log, is asked whether somebody has set it up. */
   const YOUNG = 10_000;
-  const say = words.overview;
+  const texts = words.overview;
   const isNow = $derived(route.at === null);
   const hasAnswers = $derived(isNow && may('host.read'));
   const hasAlerts = $derived(isNow || reachesAll());
@@ -78,11 +78,11 @@
   title={words.titles.overview}
   about={value === null || hosts.cluster === null
     ? ''
-    : say.size(value.health.servers, value.customers, hosts.cluster.hosts.length)}
+    : texts.size(value.health.servers, value.customers, hosts.cluster.hosts.length)}
 >
-  {#if maySetUp && value?.health.servers === 0}<a href="/setup">{say.firstRun}</a>{/if}
+  {#if maySetUp && value?.health.servers === 0}<a href="/setup">{texts.firstRun}</a>{/if}
   {#if isNow && may('partition.edit') && value?.customers === 0}<a href="/customers">
-      {say.firstCustomer}
+      {texts.firstCustomer}
     </a>{/if}
 </Head>
 

@@ -31,13 +31,13 @@ const counted = (n: number, text: (n: number) => string, ...href: [string?]) => 
 
 /** `nothing`: what to say if there is nothing to judge. */
 function verdictOf(answer: Overview['answers']['phones'], nothing: string): Answer['verdict'] {
-  const say = words.overview;
+  const texts = words.overview;
   const verdicts: Record<typeof answer, Answer['verdict']> = {
-    yes: ['good', say.yes],
-    no: ['bad', say.no],
-    not_all: ['warn', say.notAll],
-    not_yet: ['warn', say.notYet],
-    unknown: ['plain', say.unknown],
+    yes: ['good', texts.yes],
+    no: ['bad', texts.no],
+    not_all: ['warn', texts.notAll],
+    not_yet: ['warn', texts.notYet],
+    unknown: ['plain', texts.unknown],
     nothing: ['plain', nothing],
   };
   return verdicts[answer];
@@ -48,7 +48,7 @@ function phones(
   systems: readonly Service[],
   open: readonly Alert[],
 ): Answer {
-  const say = words.overview;
+  const texts = words.overview;
   const on = health.servers - health.stopped;
   const checked = systems.filter(({ state }) => state !== 'unknown').length;
   const working = systems.filter(({ state }) => state === 'answering').length;
@@ -59,28 +59,28 @@ function phones(
   const calls = health.calls + sum(systems.map((one) => one.calls));
   const cutOff = new Set(open.filter(({ kind }) => CUT_OFF.test(kind)).map(({ subject }) => subject.id));
   const troubles = [
-    ...counted(health.down, say.down, '/servers?only=down'),
-    ...counted(customers, say.customersDown, '/customers?only=trouble'),
-    ...counted(health.failing, say.failing, '/servers?only=trouble'),
-    ...when(working < checked, say.systems(working, checked), SYSTEMS),
-    ...counted(cutOff.size, say.cutOff, '/alerts'),
-    ...counted(health.bad_calls, say.badCalls, '/calls?show=bad'),
+    ...counted(health.down, texts.down, '/servers?only=down'),
+    ...counted(customers, texts.customersDown, '/customers?only=trouble'),
+    ...counted(health.failing, texts.failing, '/servers?only=trouble'),
+    ...when(working < checked, texts.systems(working, checked), SYSTEMS),
+    ...counted(cutOff.size, texts.cutOff, '/alerts'),
+    ...counted(health.bad_calls, texts.badCalls, '/calls?show=bad'),
   ];
   const isEmpty = on + systems.length === 0;
-  const [tone, text] = verdictOf(answers.phones, health.servers === 0 ? say.noServer : say.noneRuns);
+  const [tone, text] = verdictOf(answers.phones, health.servers === 0 ? texts.noServer : texts.noneRuns);
   const next = (): Answer['next'] => {
-    if (broken + health.bad_calls > 0) return [say.seeTrouble, '/servers?only=trouble'];
+    if (broken + health.bad_calls > 0) return [texts.seeTrouble, '/servers?only=trouble'];
     return working < checked || (on === 0 && !isEmpty)
-      ? [say.seeSystems, SYSTEMS]
-      : [say.seeServers, '/servers'];
+      ? [texts.seeSystems, SYSTEMS]
+      : [texts.seeServers, '/servers'];
   };
   const facts = [
-    ...when(isEmpty, say.noPhones),
-    ...when(health.answering + broken > 0, say.answering(health.answering, health.answering + broken)),
-    ...when(checked > 0 && working === checked, say.systems(working, checked)),
-    ...counted(unchecked, say.unchecked),
-    ...when(registered > 0 || (unknown === 0 && !isEmpty), say.phones(registered, calls, unknown > 0)),
-    ...counted(health.failing_accounts, say.refused),
+    ...when(isEmpty, texts.noPhones),
+    ...when(health.answering + broken > 0, texts.answering(health.answering, health.answering + broken)),
+    ...when(checked > 0 && working === checked, texts.systems(working, checked)),
+    ...counted(unchecked, texts.unchecked),
+    ...when(registered > 0 || (unknown === 0 && !isEmpty), texts.phones(registered, calls, unknown > 0)),
+    ...counted(health.failing_accounts, texts.refused),
   ];
   return {
     question: 'phones',
@@ -92,51 +92,51 @@ function phones(
 }
 
 function hosts({ answers, hosts, health, survives }: Overview): Answer {
-  const say = words.overview;
+  const texts = words.overview;
   const all = (fate: 'no_copy' | 'need_a_person' | 'fail_over') => sum(hosts.map((host) => host[fate]));
   const loss = Math.max(0, ...hosts.map((host) => host.loss_seconds ?? 0));
   const isEmpty = health.servers === 0;
   const troubles = [
-    ...counted(all('no_copy'), say.noReplica, '/servers?only=no_copy'),
-    ...counted(all('need_a_person'), say.needPerson, '/recovery'),
-    ...when(!isEmpty && hosts.some((host) => !host.keeps_majority), say.noMajority, '/cluster'),
+    ...counted(all('no_copy'), texts.noReplica, '/servers?only=no_copy'),
+    ...counted(all('need_a_person'), texts.needPerson, '/recovery'),
+    ...when(!isEmpty && hosts.some((host) => !host.keeps_majority), texts.noMajority, '/cluster'),
   ];
   return {
     question: 'hosts',
-    verdict: verdictOf(answers.hosts, say.noServer),
+    verdict: verdictOf(answers.hosts, texts.noServer),
     troubles,
-    facts: [...counted(all('fail_over'), say.failOver), ...when(loss > 0, say.loss(duration(loss * 1000)))],
-    next: [survives || isEmpty ? say.seeFailover : say.seeGaps, '/recovery'],
+    facts: [...counted(all('fail_over'), texts.failOver), ...when(loss > 0, texts.loss(duration(loss * 1000)))],
+    next: [survives || isEmpty ? texts.seeFailover : texts.seeGaps, '/recovery'],
   };
 }
 
 function backups({ answers, backups, health, gaps }: Overview): Answer {
-  const say = words.overview;
+  const texts = words.overview;
   const troubles = [
-    ...counted(backups.no_backup, say.noBackup, '/servers?only=no_backup'),
-    ...counted(backups.late, say.late, '/servers?sort=-backup'),
-    ...counted(gaps.find(({ kind }) => kind === 'proof_failed')?.servers ?? 0, say.proofFailed, '/recovery'),
+    ...counted(backups.no_backup, texts.noBackup, '/servers?only=no_backup'),
+    ...counted(backups.late, texts.late, '/servers?sort=-backup'),
+    ...counted(gaps.find(({ kind }) => kind === 'proof_failed')?.servers ?? 0, texts.proofFailed, '/recovery'),
   ];
   return {
     question: 'backups',
-    verdict: verdictOf(answers.backups, health.servers === 0 ? say.noServer : say.noneNeeded),
+    verdict: verdictOf(answers.backups, health.servers === 0 ? texts.noServer : texts.noneNeeded),
     troubles,
     facts:
       backups.fresh === 0
         ? []
-        : [[say.fresh(backups.fresh)], [say.outside(backups.outside)], [say.proven(backups.proven)]],
-    next: backups.ok ? [say.seeBackups, '/backups'] : [say.seeGaps, '/recovery'],
+        : [[texts.fresh(backups.fresh)], [texts.outside(backups.outside)], [texts.proven(backups.proven)]],
+    next: backups.ok ? [texts.seeBackups, '/backups'] : [texts.seeGaps, '/recovery'],
   };
 }
 
 function alerts({ answers, alerts, gaps }: Overview): Answer {
-  const say = words.overview;
+  const texts = words.overview;
   const [tone, text] = verdictOf(answers.alerts, '');
   const answer = (facts: Line[], ...next: Answer['next']): Answer => ({
     question: 'alerts',
     // One test settles this, so it is worth a look.
     verdict: [tone === 'plain' ? 'warn' : tone, text],
-    troubles: counted(alerts.waiting, say.waiting, OUTBOX),
+    troubles: counted(alerts.waiting, texts.waiting, OUTBOX),
     facts,
     next,
   });
@@ -145,16 +145,16 @@ function alerts({ answers, alerts, gaps }: Overview): Answer {
     // Beside a webhook, the mail server may be missing or unproven.
     const [first, ...more] =
       alerts.has_mail_server && alerts.mail_accepted_at !== null ? alerts.addresses : [];
-    const mail = when(first !== undefined, say.mailTo(visible(first ?? ''), more.length));
-    return answer([...mail, ...when(alerts.webhook_accepted_at !== null, say.webhook)], say.seeMail, MAIL);
+    const mail = when(first !== undefined, texts.mailTo(visible(first ?? ''), more.length));
+    return answer([...mail, ...when(alerts.webhook_accepted_at !== null, texts.webhook)], texts.seeMail, MAIL);
   }
-  if (alerts.waiting > 0) return answer([], say.seeOutbox, OUTBOX);
+  if (alerts.waiting > 0) return answer([], texts.seeOutbox, OUTBOX);
   if (has('webhook_unproven'))
-    return answer([[say.webhookUnproven]], say.testWebhook, `${MAIL}?part=webhook`);
-  if (!alerts.has_mail_server) return answer([[say.noMailServer]], say.setMail, MAIL);
+    return answer([[texts.webhookUnproven]], texts.testWebhook, `${MAIL}?part=webhook`);
+  if (!alerts.has_mail_server) return answer([[texts.noMailServer]], texts.setMail, MAIL);
   return has('mail_unproven')
-    ? answer([[say.unproven]], say.testMail, MAIL)
-    : answer([[say.noRecipient]], say.setRecipients, `${MAIL}?part=reports`);
+    ? answer([[texts.unproven]], texts.testMail, MAIL)
+    : answer([[texts.noRecipient]], texts.setRecipients, `${MAIL}?part=reports`);
 }
 
 export const isTrouble = ({ verdict: [tone] }: Answer): boolean => tone === 'bad' || tone === 'warn';

@@ -22,7 +22,7 @@
 
   const { user, codesLeft }: { user: User; codesLeft: number } = $props();
 
-  const say = words.profile;
+  const texts = words.profile;
   const WRONG = { password: words.access.wrongPassword, code: words.access.wrongCode };
   const sending = new Sending();
   let step = $state.raw<Step>(null);
@@ -65,60 +65,60 @@
     name="password"
     type="password"
     autocomplete="current-password"
-    label={say.current}
+    label={texts.current}
     {sending}
     bind:value={password}
   />
 {/snippet}
 
 <Section title={words.access.secondFactor}>
-  <p class="dim state">{say.factor[user.second_factor]} {isOff ? '' : say.codesLeft(codesLeft)}</p>
-  {#if isOff}<Act kind="main" onclick={begin}>{say.setUp}</Act>{:else}<Act
+  <p class="dim state">{texts.factor[user.second_factor]} {isOff ? '' : texts.codesLeft(codesLeft)}</p>
+  {#if isOff}<Act kind="main" onclick={begin}>{texts.setUp}</Act>{:else}<Act
       onclick={() => go({ is: 'removing' })}
     >
-      {say.turnOffTitle}
+      {texts.turnOffTitle}
     </Act>{/if}
 </Section>
 
 {#if step?.is === 'scanning'}
   {@const { secret, uri } = step.offer}
   <DialogForm
-    title={say.setUp}
-    submit={say.turnOn}
+    title={texts.setUp}
+    submit={texts.turnOn}
     busy={sending.busy}
     problem={sending.message}
     onsubmit={() => turnOn(secret)}
     onclose={() => go(null)}
   >
-    <p>{say.scan(visible(user.email))}</p>
-    <QrCode text={uri} label={say.qr} />
+    <p>{texts.scan(visible(user.email))}</p>
+    <QrCode text={uri} label={texts.qr} />
     <p class="key">
-      <span class="dim small">{say.key}</span><code>{secret.replace(/.{4}(?=.)/g, '$& ')}</code>
+      <span class="dim small">{texts.key}</span><code>{secret.replace(/.{4}(?=.)/g, '$& ')}</code>
     </p>
     {@render current()}
     <Field
       name="code"
       inputmode="numeric"
       autocomplete="one-time-code"
-      label={say.code}
+      label={texts.code}
       {sending}
       bind:value={code}
     />
   </DialogForm>
 {:else if step?.is === 'saving'}
-  <ShownOnce title={say.codes} secret={step.codes.join('\n')} onclose={() => go(null)}>
-    <p>{say.codesMore}</p>
+  <ShownOnce title={texts.codes} secret={step.codes.join('\n')} onclose={() => go(null)}>
+    <p>{texts.codesHelp}</p>
   </ShownOnce>
 {:else if step?.is === 'removing'}
   <DialogForm
-    title={say.turnOffTitle}
-    submit={say.turnOff}
+    title={texts.turnOffTitle}
+    submit={texts.turnOff}
     busy={sending.busy}
     problem={sending.message}
     onsubmit={turnOff}
     onclose={() => go(null)}
   >
-    <p>{say.turnOffMore}</p>
+    <p>{texts.turnOffHelp}</p>
     {@render current()}
   </DialogForm>
 {/if}

@@ -19,7 +19,7 @@
 
   const { user }: { user: User } = $props();
 
-  const say = words.access.mails;
+  const texts = words.access.mails;
   const OF_ATTACKS = ['each_attack', 'daily_summary'] as const;
   const isCustomer = $derived(isOfCustomer(user.partitions));
   const isOwn = $derived(user.id === sessions.me?.user?.id);
@@ -45,7 +45,7 @@ return stored.follow();
     const body = { each_attack, daily_summary, ...(kind === 'alerts' && { alerts }) };
     wanted = choice;
     writes = writes.then(async () => {
-      if ((await attempt(to, () => api.write('PUT', to, body))) !== null) toasts.say(to, say.saved);
+      if ((await attempt(to, () => api.write('PUT', to, body))) !== null) toasts.show(to, texts.saved);
       await stored.load();
       if (wanted === choice) wanted = null;
     });
@@ -66,15 +66,15 @@ return stored.follow();
         {#each kinds as kind (kind)}
           <div>
             <Check
-              label={kind === 'alerts' && isCustomer ? say.ownAlerts : say.kinds[kind]}
+              label={kind === 'alerts' && isCustomer ? texts.ownAlerts : texts.kinds[kind]}
               bind:checked={() => choice[kind], (checked) => choose(choice, kind, checked)}
             />
-            {#if !cluster_sends[kind]}<span class="dim small">{say.notSent}</span>{/if}
+            {#if !cluster_sends[kind]}<span class="dim small">{texts.notSent}</span>{/if}
           </div>
         {/each}
       </fieldset>
     {/if}
-    <p class="dim">{may_choose ? '' : say.mayNot} {say.always}</p>
+    <p class="dim">{may_choose ? '' : texts.mayNot} {texts.always}</p>
   {/if}
 </Section>
 

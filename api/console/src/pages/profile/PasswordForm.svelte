@@ -11,7 +11,7 @@
 
   const { email, onclose }: { email: string; onclose: () => void } = $props();
 
-  const say = words.profile;
+  const texts = words.profile;
   const sending = new Sending();
   let current = $state('');
   let password = $state('');
@@ -24,13 +24,13 @@
       current: words.access.wrongPassword,
     });
     if (done === null) return;
-    toasts.say(email, say.changed);
+    toasts.show(email, texts.changed);
     onclose();
   }
 </script>
 
 <DialogForm
-  title={say.change}
+  title={texts.change}
   submit={words.access.save}
   busy={sending.busy}
   problem={sending.message}
@@ -43,7 +43,7 @@
     name="current"
     type="password"
     autocomplete="current-password"
-    label={say.current}
+    label={texts.current}
     {sending}
     bind:value={current}
   />

@@ -12,8 +12,8 @@
   import MailChoice from './MailChoice.svelte';
   import PasswordForm from './PasswordForm.svelte';
 
-  const say = words.profile;
-  const shared = words.access;
+  const texts = words.profile;
+  const accessTexts = words.access;
   let changing = $state(false);
 
   const me = $derived(sessions.me);
@@ -23,34 +23,34 @@
 
 {#if me !== null}
   {@const { user } = me}
-  {#if me.must_set_up_second_factor}<Notice tone="warn">{say.required}</Notice>{/if}
+  {#if me.must_set_up_second_factor}<Notice tone="warn">{texts.required}</Notice>{/if}
   {#if user === null}
-    <p>{shared.noAccount}</p>
+    <p>{accessTexts.noAccount}</p>
   {:else}
     <Facts
       facts={[
-        [shared.name, user.name],
-        [shared.email, user.email],
-        [shared.role, user.role],
-        [words.titles.customers, me.all_partitions ? shared.allCustomers : me.partitions.join(', ')],
+        [accessTexts.name, user.name],
+        [accessTexts.email, user.email],
+        [accessTexts.role, user.role],
+        [words.titles.customers, me.all_partitions ? accessTexts.allCustomers : me.partitions.join(', ')],
       ]}
     />
     <Factor {user} codesLeft={me.recovery_codes_left} />
-    <Section title={shared.password}>
-      <div class="dim">{say.changeMore}</div>
-      <p><Act onclick={() => (changing = true)}>{say.change}</Act></p>
+    <Section title={accessTexts.password}>
+      <div class="dim">{texts.changeHelp}</div>
+      <p><Act onclick={() => (changing = true)}>{texts.change}</Act></p>
     </Section>
     {#if changing}<PasswordForm email={user.email} onclose={() => (changing = false)} />{/if}
     {#if !me.must_set_up_second_factor}<MailChoice {user} />{/if}
   {/if}
   {#if !me.must_set_up_second_factor}
-    <Section title={say.rights}>
+    <Section title={texts.rights}>
       <ul>
         {#each new Set([...me.privileges, ...me.partition_privileges]) as privilege (privilege)}<li>
-            {shared.privileges[privilege]}
-          </li>{:else}<li>{say.noRights}</li>{/each}
+            {accessTexts.privileges[privilege]}
+          </li>{:else}<li>{texts.noRights}</li>{/each}
       </ul>
-      {#if !me.all_partitions && !me.partitions.includes('system')}<p class="dim">{say.outside}</p>{/if}
+      {#if !me.all_partitions && !me.partitions.includes('system')}<p class="dim">{texts.outside}</p>{/if}
       <p>
         <a class="button" href="/account/tokens">{words.titles.tokens}</a>
         <a class="button" href="/settings/sessions">{words.titles.sessions}</a>

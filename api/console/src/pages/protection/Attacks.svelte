@@ -15,7 +15,7 @@
 
   const { customer, per }: { customer: string; per: number } = $props();
 
-  const say = words.ownProtection;
+  const texts = words.ownProtection;
   const attacks = new Polled<Page<Attack>>(
     () => `/attacks${api.query({ partition: customer, per, page: pageIn('attacks') })}`,
     { idleMs: 10_000 },
@@ -23,22 +23,22 @@
   $effect(() => attacks.follow());
 </script>
 
-<Section title={say.attacks} about={attacks.value?.total ? String(attacks.value.total) : ''}>
+<Section title={texts.attacks} about={attacks.value?.total ? String(attacks.value.total) : ''}>
   {#snippet actions()}
     {#if attacks.value?.total}<a
         class="button small"
         download
         href={api.download('/attacks/export', { partition: customer, format: 'csv' })}
       >
-        {say.csv}
+        {texts.csv}
       </a>{/if}
   {/snippet}
   <Loading of={attacks} />
   {#if attacks.value?.total === 0}
-    <Nothing text={say.noAttacks} />
+    <Nothing text={texts.noAttacks} />
   {:else if attacks.value !== null}
-    <table class="rows" aria-label={say.attacks}>
-      <thead><tr><th>{say.from}</th><th>{say.kind}</th><th>{say.system}</th><th>{say.time}</th></tr></thead>
+    <table class="rows" aria-label={texts.attacks}>
+      <thead><tr><th>{texts.from}</th><th>{texts.kind}</th><th>{texts.system}</th><th>{texts.time}</th></tr></thead>
       <tbody>
         {#each attacks.value.items as attack (attack.id)}
           <tr>
@@ -47,7 +47,7 @@
               {#if attack.country !== null}<Country code={attack.country} />{/if}
             </th>
             <td>{words.rules[attack.rule]}</td>
-            <td data-label={say.system}>
+            <td data-label={texts.system}>
               <bdi>{visible(attack.victim_name ?? '')}</bdi>
               <span class="mono dim small">{attack.victim}</span>
             </td>

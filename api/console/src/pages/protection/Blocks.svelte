@@ -21,24 +21,24 @@
   const { customer, of }: { customer: string; of: 'offices' | 'attackers' } = $props();
 
   const PER = 10;
-  const say = words.ownProtection;
-  const own = $derived(say[of]);
+  const texts = words.ownProtection;
+  const listTexts = $derived(texts[of]);
   const blocks = new Polled<Page<CustomerBlock>>(
     () => `/partitions/${customer}/blocks?offices=${of === 'offices'}&per=${PER}&page=${pageIn(of)}`,
   );
   $effect(() => blocks.follow());
 </script>
 
-<Section title={own.title} about={blocks.value?.total ? String(blocks.value.total) : ''}>
+<Section title={listTexts.title} about={blocks.value?.total ? String(blocks.value.total) : ''}>
   <Loading of={blocks} />
   {#if blocks.value?.total === 0}
-    <Nothing text={own.none} />
+    <Nothing text={listTexts.none} />
   {:else if blocks.value !== null}
-    <p class="dim">{own.about}</p>
-    <table class="rows" aria-label={own.title}>
+    <p class="dim">{listTexts.about}</p>
+    <table class="rows" aria-label={listTexts.title}>
       <thead>
         <tr>
-          <th>{say.address}</th><th>{say.reason}</th><th>{words.compute.state}</th><th>
+          <th>{texts.address}</th><th>{texts.reason}</th><th>{words.compute.state}</th><th>
             <span class="unseen">{words.blocks.actions}</span>
           </th>
         </tr>
@@ -52,7 +52,7 @@
             </th>
             <td class="wide">{causeOf(cause, of)}</td>
             <td class="first">
-              {say.states[outcome] ?? say.blocked(port, until && shortTime(until, clock.now))}
+              {texts.states[outcome] ?? texts.blocked(port, until && shortTime(until, clock.now))}
               {#if system !== undefined}<div class="dim small">
                   {words.blocks.atSystem(system, port === null)}
                 </div>{/if}
@@ -69,7 +69,7 @@
                   </Act>
                 {:else}
                   <More label={words.compute.menu(address)}>
-                    <Act kind="item" onclick={() => unblockAttacker(customer, address)}>{say.anyway}</Act>
+                    <Act kind="item" onclick={() => unblockAttacker(customer, address)}>{texts.anyway}</Act>
                   </More>
                 {/if}
               {/if}

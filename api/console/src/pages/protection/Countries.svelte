@@ -12,7 +12,7 @@
 
   const { customer }: { customer: string } = $props();
 
-  const say = words.ownProtection;
+  const texts = words.ownProtection;
   const names = new Intl.DisplayNames(words.locale, { type: 'region' });
   const chosen = new Polled<CustomerCountries>(() => `/partitions/${customer}/countries`, {
     idleMs: 30_000,
@@ -26,21 +26,21 @@
   });
 </script>
 
-<Section title={say.countries}>
+<Section title={texts.countries}>
   {#snippet actions()}
     {#if mayInOwn('sip.lists') && chosen.value !== null}<Act kind="small" onclick={() => (editing = true)}>
-        {say.chooseCountries}
+        {texts.chooseCountries}
       </Act>{/if}
   {/snippet}
   <Loading of={chosen} />
   {#if chosen.value !== null}
     {@const { policy, countries, has_database } = chosen.value}
     <p>
-      {say.policies[policy]}{policy === 'off'
+      {texts.policies[policy]}{policy === 'off'
         ? ''
         : `: ${countries.map((code) => names.of(code)).join(', ')}`}.
     </p>
-    {#if !has_database && policy !== 'off'}<Remark>{say.noDatabase}</Remark>{/if}
+    {#if !has_database && policy !== 'off'}<Remark>{texts.noDatabase}</Remark>{/if}
     {#if editing && form.Component !== null}<form.Component
         {customer}
         original={chosen.value}

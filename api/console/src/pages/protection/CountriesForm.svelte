@@ -17,7 +17,7 @@
     $props();
 
   const FOUND = 6;
-  const say = words.ownProtection;
+  const labels = words.ownProtection;
   const sending = new Sending();
   const texts = Object.fromEntries(COUNTRIES.map(({ code, name }) => [code, name]));
   const draft = $state(untrack(() => ({ policy: original.policy, countries: [...original.countries] })));
@@ -29,25 +29,25 @@
   async function send(): Promise<void> {
     if ((await sending.run(() => api.write('PUT', `/partitions/${customer}/countries`, draft))) === null)
       return;
-    done(customer, say.countriesSaved);
+    done(customer, labels.countriesSaved);
     onclose();
   }
 </script>
 
 <DialogForm
-  title={say.chooseCountries}
+  title={labels.chooseCountries}
   submit={words.compute.save}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}
   {onclose}
 >
-  <Select label={say.policy} hint={say.countriesMore} bind:value={draft.policy}>
-    {#each Object.entries(say.policies) as [value, text] (value)}<option {value}>{text}</option>{/each}
+  <Select label={labels.policy} hint={labels.countriesHelp} bind:value={draft.policy}>
+    {#each Object.entries(labels.policies) as [value, text] (value)}<option {value}>{text}</option>{/each}
   </Select>
   {#if draft.policy !== 'off'}
-    <Field name="countries" type="search" label={say.findCountry} {sending} bind:value={search} />
-    {#if names.length > 0}<Checks legend={say.countries} {names} {texts} bind:chosen={draft.countries} />{/if}
-    {#if !original.has_database}<Remark>{say.noDatabase}</Remark>{/if}
+    <Field name="countries" type="search" label={labels.findCountry} {sending} bind:value={search} />
+    {#if names.length > 0}<Checks legend={labels.countries} {names} {texts} bind:chosen={draft.countries} />{/if}
+    {#if !original.has_database}<Remark>{labels.noDatabase}</Remark>{/if}
   {/if}
 </DialogForm>

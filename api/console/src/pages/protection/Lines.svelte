@@ -13,7 +13,7 @@
   const { customer }: { customer: string } = $props();
 
   const PER = 10;
-  const say = words.ownProtection.lines;
+  const texts = words.ownProtection.lines;
   const lines = new Polled<Page<ForgottenLine>>(
     () => `/partitions/${customer}/forgotten-lines?per=${PER}&page=${pageIn('lines')}`,
   );
@@ -21,12 +21,12 @@
 </script>
 
 {#if lines.value !== null && lines.value.total > 0}
-  <Section title={say.title} about={String(lines.value.total)}>
-    <p class="dim">{say.advice}</p>
-    <table class="rows" aria-label={say.title}>
+  <Section title={texts.title} about={String(lines.value.total)}>
+    <p class="dim">{texts.advice}</p>
+    <table class="rows" aria-label={texts.title}>
       <thead>
         <tr>
-          <th>{say.account}</th><th>{words.ownProtection.address}</th><th>{say.system}</th><th>{say.seen}</th>
+          <th>{texts.account}</th><th>{words.ownProtection.address}</th><th>{texts.system}</th><th>{texts.seen}</th>
         </tr>
       </thead>
       <tbody>

@@ -26,9 +26,9 @@
 
   const PER = 10;
   const DAYS = [1, 7, 30];
-  const shared = words.compute;
-  const say = words.ownProtection;
-  const own = $derived(say.lists[list]);
+  const computeTexts = words.compute;
+  const texts = words.ownProtection;
+  const listTexts = $derived(texts.lists[list]);
   const path = $derived(`/partitions/${customer}/lists/${list}`);
   const entries = new Polled<CustomerListEntry[]>(() => path, {
     fetch: (path, signal) => getAllBy(({ network }) => network, path, signal),
@@ -52,28 +52,28 @@
       seconds: draft.days * 86_400 || undefined,
     };
     if ((await sending.run(() => api.write('POST', path, body))) === null) return;
-    done(path, shared.saved(words.titles[list]));
+    done(path, computeTexts.saved(words.titles[list]));
     close();
   }
 
   const remove = (network: string) =>
-    act(network, shared.removed(network), () => api.write('POST', `${path}/remove`, { networks: [network] }));
+    act(network, computeTexts.removed(network), () => api.write('POST', `${path}/remove`, { networks: [network] }));
 </script>
 
 <Section title={words.titles[list]}>
   {#snippet actions()}
     {#if mayInOwn('sip.lists')}<Act kind="small" onclick={() => (draft = { networks: '', note: '', days: 0 })}>
-        {own.add}
+        {listTexts.add}
       </Act>{/if}
   {/snippet}
   <Loading of={entries} />
   {#if entries.value?.length === 0}
-    <Nothing text={say.empty} more={own.about} />
+    <Nothing text={texts.empty} help={listTexts.about} />
   {:else if entries.value !== null}
     <table class="rows" aria-label={words.titles[list]}>
       <thead>
         <tr>
-          <th>{say.address}</th><th>{say.note}</th><th>{say.until}</th><th>
+          <th>{texts.address}</th><th>{texts.note}</th><th>{texts.until}</th><th>
             <span class="unseen">{words.blocks.actions}</span>
           </th>
         </tr>
@@ -83,14 +83,14 @@
           <tr>
             <th scope="row" class="first"><Address address={network} /></th>
             <td><bdi>{visible(note)}</bdi></td>
-            <td data-label={say.until}>{until === null ? say.never : shortTime(until, clock.now)}</td>
+            <td data-label={texts.until}>{until === null ? texts.never : shortTime(until, clock.now)}</td>
             <td class="act">
               {#if mayInOwn('sip.lists')}<Act
                   kind="small"
-                  label={shared.named(shared.remove, network)}
+                  label={computeTexts.named(computeTexts.remove, network)}
                   onclick={() => remove(network)}
                 >
-                  {shared.remove}
+                  {computeTexts.remove}
                 </Act>{/if}
             </td>
           </tr>
@@ -103,25 +103,25 @@
 
 {#if draft !== null}
   <DialogForm
-    title={own.add}
-    submit={shared.add}
+    title={listTexts.add}
+    submit={computeTexts.add}
     busy={sending.busy}
     problem={sending.message}
     onsubmit={add}
     onclose={close}
   >
-    <p>{own.about}</p>
+    <p>{listTexts.about}</p>
     <Lines
       name="networks"
-      label={say.networks}
-      hint={say.networksHint}
+      label={texts.networks}
+      hint={texts.networksHint}
       {sending}
       bind:value={draft.networks}
     />
-    <Field name="note" label={say.note} {sending} bind:value={draft.note} />
-    <Select label={say.howLong} bind:value={draft.days}>
-      <option value={0}>{say.untilRemoved}</option>
-      {#each DAYS as days (days)}<option value={days}>{say.days(days)}</option>{/each}
+    <Field name="note" label={texts.note} {sending} bind:value={draft.note} />
+    <Select label={texts.howLong} bind:value={draft.days}>
+      <option value={0}>{texts.untilRemoved}</option>
+      {#each DAYS as days (days)}<option value={days}>{texts.days(days)}</option>{/each}
     </Select>
   </DialogForm>
 {/if}

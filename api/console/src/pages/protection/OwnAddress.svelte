@@ -12,7 +12,7 @@
 
   /** Each partition takes a request. The page Protection has the blocks of the others. */
   const MAX_CUSTOMERS = 5;
-  const say = words.ownProtection;
+  const texts = words.ownProtection;
   const names = $derived(ownCustomers().slice(0, MAX_CUSTOMERS));
   const rulings = new Polled<CustomerAddress[]>(() => names.join(), {
     fetch: (_, signal) =>
@@ -24,8 +24,8 @@
 
 {#each (rulings.value ?? []).filter(({ dropped }) => dropped) as ruling (ruling.partition)}
   <Notice tone="bad">
-    <strong>{say.youAreBlocked(ruling.address)}{names.length > 1 ? ` (${ruling.partition})` : ''}</strong>
-    <span>{reasonOf(ruling)} {say.phonesHere}</span>
+    <strong>{texts.youAreBlocked(ruling.address)}{names.length > 1 ? ` (${ruling.partition})` : ''}</strong>
+    <span>{reasonOf(ruling)} {texts.phonesHere}</span>
     {#if ruling.can_unblock && mayInOwn('sip.block')}
       <Act
         kind="main"
@@ -34,7 +34,7 @@
       >
         {words.blocks.unblock}
       </Act>
-    {:else if ruling.outcome.startsWith('provider')}<span>{say.askProvider}</span>
+    {:else if ruling.outcome.startsWith('provider')}<span>{texts.askProvider}</span>
     {:else}<a href="/protection?partition={ruling.partition}">{words.titles.protection}</a>{/if}
   </Notice>
 {/each}

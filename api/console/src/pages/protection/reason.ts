@@ -8,12 +8,12 @@ export function causeOf(
   { kind, rule, count, victim, sentence }: BlockCause,
   among: 'offices' | 'attackers',
 ): string {
-  const say = words.ownProtection;
-  if (rule === null || victim === null) return say.causes[kind] ?? sentence;
+  const texts = words.ownProtection;
+  if (rule === null || victim === null) return texts.causes[kind] ?? sentence;
   const name = (words.rules as Record<string, string>)[rule] ?? rule;
   return /^bad-registrations$|guessing$/.test(rule)
-    ? say[among].wrongPasswords(count ?? 0, victim)
-    : say.attack(name, victim);
+    ? texts[among].wrongPasswords(count ?? 0, victim)
+    : texts.attack(name, victim);
 }
 
 /** What the outcome says, or else the cause of the block. The user is signed in from this address. */

@@ -14,17 +14,17 @@ export async function unblock(customer: string, address: string): Promise<void> 
     )) === null
   )
     return;
-  toasts.say(address, words.ownProtection.unblocked(address));
+  toasts.show(address, words.ownProtection.unblocked(address));
   await refresh();
 }
 
 /** A new office whose phones have never worked counts as an attacker too, so the way stays open behind a warning. */
 export async function unblockAttacker(customer: string, address: string): Promise<void> {
-  const say = words.ownProtection;
+  const texts = words.ownProtection;
   const question = {
     title: words.blocks.unblockNamed(address),
-    text: say.anywayMore,
-    yes: say.anyway,
+    text: texts.anywayHelp,
+    yes: texts.anyway,
     typed: address,
   };
   if (await questions.ask(question)) await unblock(customer, address);

@@ -9,27 +9,27 @@
 
   let { sending, draft = $bindable() }: { sending: Sending; draft: Draft } = $props();
 
-  const say = words.jobs;
+  const texts = words.jobs;
   const options = (['automatic', 'manual'] as const).map((value) => ({
     value,
-    name: say.failovers[value],
-    about: say.failoversMore[value],
+    name: texts.failovers[value],
+    about: texts.failoversHelp[value],
   }));
   const shown = $derived(failoverOf(draft) === 'automatic' ? 'automatic' : 'manual');
 </script>
 
 <fieldset>
-  <legend>{say.failover}</legend>
+  <legend>{texts.failover}</legend>
   <Options {options} value={shown} onchange={(value) => (draft.failover = value)} />
-  <p>{say.canLose(draft.every)} <span class="dim">{say.canLoseMore}</span></p>
+  <p>{texts.canLose(draft.every)} <span class="dim">{texts.canLoseHelp}</span></p>
 </fieldset>
 {#if failoverOf(draft) === 'automatic'}
   <Field
     name="max_age_seconds"
     autocapitalize="off"
     placeholder={writeSpan(usualMaxAge(draft))}
-    label={say.maxAge}
-    hint={say.maxAgeHint}
+    label={texts.maxAge}
+    hint={texts.maxAgeHint}
     {sending}
     bind:value={draft.maxAge}
   />

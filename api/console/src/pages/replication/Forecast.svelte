@@ -10,7 +10,7 @@
   const { measured, draft }: { measured: Measured; draft: Draft } = $props();
 
   const LOW_MBPS = 25;
-  const say = words.jobs;
+  const texts = words.jobs;
   const mbps = $derived(measured.rate.link_mbps);
   const bytes = $derived(measured.first_copy_bytes);
   const limit = $derived(readWhole(draft.limit, 1, Infinity) ?? Infinity);
@@ -18,8 +18,8 @@
 </script>
 
 <Remark tone={mbps < LOW_MBPS ? 'warn' : 'plain'}>
-  <p>{say.carries(measured.from.name, measured.to.name, speed(mbps))}</p>
-  {#if mbps < LOW_MBPS}<p><strong>{say.underLow}</strong></p>{/if}
-  {#if bytes !== null}<p>{say.firstReplication(size(bytes), duration(seconds * 1000))}</p>{/if}
-  {#if seconds > draft.every * 60}<p>{say.longerThanCycle}</p>{/if}
+  <p>{texts.carries(measured.from.name, measured.to.name, speed(mbps))}</p>
+  {#if mbps < LOW_MBPS}<p><strong>{texts.underLow}</strong></p>{/if}
+  {#if bytes !== null}<p>{texts.firstReplication(size(bytes), duration(seconds * 1000))}</p>{/if}
+  {#if seconds > draft.every * 60}<p>{texts.longerThanCycle}</p>{/if}
 </Remark>

@@ -42,8 +42,8 @@
     onclose,
   }: { kind: Job['kind']; job: Job | null; site: string | null; onclose: () => void } = $props();
 
-  const say = words.jobs;
-  const shared = words.compute;
+  const texts = words.jobs;
+  const computeTexts = words.compute;
   const sending = new Sending();
   const before = untrack(() => draftOf(job, kind, site));
   let draft = $state({ ...before });
@@ -88,7 +88,7 @@
         ...(isSame ? {} : selection(draft)),
       };
     }
-    if (draft.name.trim() === '') refuse('name', say.nameMissing);
+    if (draft.name.trim() === '') refuse('name', texts.nameMissing);
     return {
       name: draft.name.trim(),
       ...destination(draft, kind),
@@ -118,7 +118,7 @@
       )) === null
     )
       return;
-    done(name, job === null ? shared.added(name) : shared.saved(name));
+    done(name, job === null ? computeTexts.added(name) : computeTexts.saved(name));
     route.filter({ job: name, runs: null });
     onclose();
   }
@@ -126,34 +126,34 @@
 
 <DialogForm
   title={job === null
-    ? say.add[kind] + (site === null ? '' : `: ${site}`)
-    : shared.named(shared.edit, job.name)}
-  submit={job !== null ? shared.save : !mustMeasure ? shared.add : sending.busy ? say.measuring : say.measure}
+    ? texts.add[kind] + (site === null ? '' : `: ${site}`)
+    : computeTexts.named(computeTexts.edit, job.name)}
+  submit={job !== null ? computeTexts.save : !mustMeasure ? computeTexts.add : sending.busy ? texts.measuring : texts.measure}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}
   {onclose}
 >
-  {#if job?.follows_defaults}<Remark tone="plain">{say.leavesDefaults[kind]}</Remark>{/if}
+  {#if job?.follows_defaults}<Remark tone="plain">{texts.leavesDefaults[kind]}</Remark>{/if}
   {#if job === null}
     <Field
       name="name"
       autocapitalize="off"
       placeholder={isBackup ? 'nightly' : 'offsite'}
-      label={shared.name}
+      label={computeTexts.name}
       {sending}
       bind:value={draft.name}
     />
   {/if}
   {#if !isToSite(before)}
     <Select
-      label={isBackup ? shared.dataset : sites.length > 0 ? say.toHostOrSite : shared.toHost}
+      label={isBackup ? computeTexts.dataset : sites.length > 0 ? texts.toHostOrSite : computeTexts.toHost}
       bind:value={draft.target}
     >
-      <option value="">{say.choose}</option>
-      {#if !isBackup}<option value={ANY_HOST}>{say.anyHost}</option>{/if}
+      <option value="">{texts.choose}</option>
+      {#if !isBackup}<option value={ANY_HOST}>{texts.anyHost}</option>{/if}
       {#each targets as name (name)}<option value={name} disabled={hasNoPool(name)}>
-          {hasNoPool(name) ? say.withoutPool(name) : name}
+          {hasNoPool(name) ? texts.withoutPool(name) : name}
         </option>{/each}
       {#if sites.length > 0}<optgroup label={words.titles.sites}>
           {#each sites as name (name)}<option value={siteTarget(name)}>{name}</option>{/each}
@@ -161,19 +161,19 @@
     </Select>
   {/if}
   <Select label={words.titles.servers} bind:value={draft.selection}>
-    <option value="all">{say.allServers}</option>
-    <option value="listed">{say.listed}</option>
+    <option value="all">{texts.allServers}</option>
+    <option value="listed">{texts.listed}</option>
     {#each sessions.me?.partitions ?? [] as name (name)}<option value="partition {name}">
-        {say.allOf(name)}
+        {texts.allOf(name)}
       </option>{/each}
   </Select>
   {#if draft.selection === 'listed'}<Checks
-      legend={say.listed}
+      legend={texts.listed}
       names={(servers.value?.items ?? []).map(({ name }) => name)}
       bind:chosen={draft.listed}
     />{/if}
-  <Select label={say.cycle} bind:value={draft.every}>
-    {#each CYCLES as minutes (minutes)}<option value={minutes}>{say.every(minutes)}</option>{/each}
+  <Select label={texts.cycle} bind:value={draft.every}>
+    {#each CYCLES as minutes (minutes)}<option value={minutes}>{texts.every(minutes)}</option>{/each}
   </Select>
   <div class="pair">
     <Field
@@ -181,38 +181,38 @@
       placeholder="HH:MM"
       maxlength={5}
       disabled={!hasStart}
-      label={say.initial[kind]}
-      hint={hasStart ? say.initialHint : say.initialRefused}
+      label={texts.initial[kind]}
+      hint={hasStart ? texts.initialHint : texts.initialRefused}
       {sending}
       bind:value={draft.at}
     />
-    <Field name="time_zone" disabled={!hasStart} label={say.zone} {sending} bind:value={draft.zone} />
+    <Field name="time_zone" disabled={!hasStart} label={texts.zone} {sending} bind:value={draft.zone} />
   </div>
   <div class="pair">
     {#if !isBackup}<Field
         name="keep"
         inputmode="numeric"
-        label={say.keep}
+        label={texts.keep}
         {sending}
         bind:value={draft.keep}
       />{/if}
     <Field
       name="limit"
       inputmode="numeric"
-      placeholder={say.noLimit}
-      label={say.limit}
+      placeholder={texts.noLimit}
+      label={texts.limit}
       {sending}
       bind:value={draft.limit}
     />
   </div>
-  {#if isToSite(draft)}<p class="dim">{say.atSiteMore}</p>{:else if !isBackup}<FailoverFields
+  {#if isToSite(draft)}<p class="dim">{texts.atSiteHelp}</p>{:else if !isBackup}<FailoverFields
       {sending}
       bind:draft
     />{/if}
-  <Check label={say.enabled} bind:checked={draft.enabled} />
+  <Check label={texts.enabled} bind:checked={draft.enabled} />
   <div role="status" class:unseen={measured?.link !== link}>
     {#if measured?.link === link}
-      {#if measured.answer === null}<Remark>{say.notMeasured}</Remark>{:else}<Forecast
+      {#if measured.answer === null}<Remark>{texts.notMeasured}</Remark>{:else}<Forecast
           measured={measured.answer}
           {draft}
         />{/if}

@@ -19,23 +19,23 @@
   const { job, onedit }: { job: Job; onedit: () => void } = $props();
 
   const MAX_NAMES = 3;
-  const say = words.jobs;
-  const shared = words.compute;
+  const texts = words.jobs;
+  const computeTexts = words.compute;
   const name = $derived(job.name);
   const path = $derived(`/schedules/${name}`);
   const servers = $derived(
     job.vps.length > 0 && job.vps.length <= MAX_NAMES
       ? job.vps.map((server) => server.name).join(', ')
-      : shared.servers(job.vps.length),
+      : computeTexts.servers(job.vps.length),
   );
   const target = $derived(
     job.to_site !== null
-      ? say.site(job.to_site)
+      ? texts.site(job.to_site)
       : job.to_auto
-        ? say.toAnyHost
+        ? texts.toAnyHost
         : (job.dataset ?? job.to?.name),
   );
-  const toggles = $derived(job.enabled ? say.pause : say.resume);
+  const toggles = $derived(job.enabled ? texts.pause : texts.resume);
 
   async function runNow(): Promise<void> {
     const started = await attempt(name, () => api.write<RunStarted>('POST', `${path}/runs`));
@@ -47,77 +47,77 @@
   async function remove(): Promise<void> {
     if (
       !(await questions.ask({
-        title: shared.named(shared.remove, name),
-        text: job.to_site === null ? say.removeMore[job.kind] : say.removeToSite,
-        yes: shared.remove,
+        title: computeTexts.named(computeTexts.remove, name),
+        text: job.to_site === null ? texts.removeHelp[job.kind] : texts.removeToSite,
+        yes: computeTexts.remove,
         typed: name,
       }))
     )
       return;
-    await act(name, shared.removed(name), () => api.write('DELETE', path));
+    await act(name, computeTexts.removed(name), () => api.write('DELETE', path));
   }
 </script>
 
 <tr>
   <th scope="row" class="wide">
     <a href={route.with({ job: name, runs: null })}><strong>{name}</strong></a>
-    {#if job.follows_defaults}<span class="mark small" title={job.of_cluster ? say.ofClusterMore : undefined}>
-        {job.of_cluster ? say.ofCluster : say.followsDefaults}
+    {#if job.follows_defaults}<span class="mark small" title={job.of_cluster ? texts.ofClusterHelp : undefined}>
+        {job.of_cluster ? texts.ofCluster : texts.followsDefaults}
       </span>{/if}
     <div class="dim small">
-      {servers} → {target}{job.keep === null ? '' : ` · ${say.keeps(job.keep)}`}
+      {servers} → {target}{job.keep === null ? '' : ` · ${texts.keeps(job.keep)}`}
     </div>
   </th>
   <td class="wide">
-    {say.every(job.every_minutes)}{#if job.at !== null}<div
+    {texts.every(job.every_minutes)}{#if job.at !== null}<div
         class="dim small"
         title="{job.at} {job.time_zone}"
       >
-        {say.from(inZone(job.at, job.time_zone, Date.now()))}
+        {texts.from(inZone(job.at, job.time_zone, Date.now()))}
       </div>{/if}
   </td>
   {#if job.failover !== null}
-    <td class="wide" data-label={say.failover} title={say.failoversMore[job.failover]}>
-      {say.failovers[job.failover]}
+    <td class="wide" data-label={texts.failover} title={texts.failoversHelp[job.failover]}>
+      {texts.failovers[job.failover]}
       {#if job.failover === 'automatic' && job.effective_max_age_seconds !== null}<div class="dim small">
-          {say.upToAge(duration(job.effective_max_age_seconds * 1000))}
+          {texts.upToAge(duration(job.effective_max_age_seconds * 1000))}
         </div>{/if}
     </td>
   {:else if job.to_site !== null}
-    <td class="wide" data-label={say.failover} title={say.atSiteMore}>{say.atSite}</td>
+    <td class="wide" data-label={texts.failover} title={texts.atSiteHelp}>{texts.atSite}</td>
   {/if}
-  <td class="tabular nowrap" data-label={say.next}>
+  <td class="tabular nowrap" data-label={texts.next}>
     {#if !job.enabled}<State state="paused" />{:else if job.next_run_at !== null}{shortTime(
         job.next_run_at,
         clock.now,
       )}{/if}
   </td>
-  <td data-label={say.last}>
-    {#if job.last_run === null}<span class="dim">{say.noRun}</span>{:else}<a
+  <td data-label={texts.last}>
+    {#if job.last_run === null}<span class="dim">{texts.noRun}</span>{:else}<a
         href={route.with({ job: name, run: job.last_run.id })}
       >
         <State state={job.last_run.state} isTask />
       </a>{/if}
-    {#if job.without_servers && !job.follows_defaults}<div class="small warn">{say.empty}</div>{/if}
-    {#if job.slow_link}<div class="small warn">{say.slowLink}</div>{/if}
-    {#if job.cycle_too_short}<div class="small warn">{say.tooShort}</div>{/if}
+    {#if job.without_servers && !job.follows_defaults}<div class="small warn">{texts.empty}</div>{/if}
+    {#if job.slow_link}<div class="small warn">{texts.slowLink}</div>{/if}
+    {#if job.cycle_too_short}<div class="small warn">{texts.tooShort}</div>{/if}
   </td>
   <td class="act wide">
     {#if mayAct('replication.edit')}
       <div class="buttons">
-        <Act kind="small" label="{say.runNow}: {name}" onclick={runNow}>{say.runNow}</Act>
-        <More label={shared.menu(name)}>
+        <Act kind="small" label="{texts.runNow}: {name}" onclick={runNow}>{texts.runNow}</Act>
+        <More label={computeTexts.menu(name)}>
           <Act
             kind="item"
-            label={shared.named(toggles, name)}
+            label={computeTexts.named(toggles, name)}
             onclick={() =>
-              act(name, shared.saved(name), () => api.write('PATCH', path, { enabled: !job.enabled }))}
+              act(name, computeTexts.saved(name), () => api.write('PATCH', path, { enabled: !job.enabled }))}
           >
             {toggles}
           </Act>
           {#if !job.of_cluster}
-            <Act kind="item" label={shared.named(shared.edit, name)} onclick={onedit}>{shared.edit}</Act>
-            <Act kind="item" label={shared.named(shared.remove, name)} onclick={remove}>{shared.remove}</Act>
+            <Act kind="item" label={computeTexts.named(computeTexts.edit, name)} onclick={onedit}>{computeTexts.edit}</Act>
+            <Act kind="item" label={computeTexts.named(computeTexts.remove, name)} onclick={remove}>{computeTexts.remove}</Act>
           {/if}
         </More>
       </div>

@@ -25,7 +25,7 @@
   }: { kind: Job['kind']; site?: string | null; adding: boolean } = $props();
 
   const PER = 10;
-  const say = words.jobs;
+  const texts = words.jobs;
   const all = new Polled<Page<Job>>(() => '/schedules', {
     isBusy: ({ items }) => items.some((job) => job.last_run?.state === 'running'),
   });
@@ -55,18 +55,18 @@
   }
 </script>
 
-<Section title={say.jobs}>
+<Section title={texts.jobs}>
   <Loading of={all} />
-  {#if jobs.length > 0}<search class="filters" aria-label={say.jobs}>
-      <Search hint={say.searchHint} />
+  {#if jobs.length > 0}<search class="filters" aria-label={texts.jobs}>
+      <Search hint={texts.searchHint} />
     </search>{/if}
   {#if found.length > 0}
-    <table class="rows" aria-label={say.jobs}>
+    <table class="rows" aria-label={texts.jobs}>
       <thead>
         <tr>
-          <th>{say.job}</th><th>{say.cycle}</th>{#if kind === 'replication'}<th>{say.failover}</th>{/if}<th>
-            {say.next}
-          </th><th>{say.last}</th><th><span class="unseen">{words.blocks.actions}</span></th>
+          <th>{texts.job}</th><th>{texts.cycle}</th>{#if kind === 'replication'}<th>{texts.failover}</th>{/if}<th>
+            {texts.next}
+          </th><th>{texts.last}</th><th><span class="unseen">{words.blocks.actions}</span></th>
         </tr>
       </thead>
       <tbody>
@@ -77,7 +77,7 @@
   {:else if jobs.length > 0}
     <Nothing text={words.blocks.nothing} />
   {:else if all.value !== null}
-    <Nothing text={say.none} more={site === null ? say.noneMore[kind] : say.noneToSite(site)} />
+    <Nothing text={texts.none} help={site === null ? texts.noneHelp[kind] : texts.noneToSite(site)} />
   {/if}
 </Section>
 

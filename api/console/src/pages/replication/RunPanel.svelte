@@ -23,8 +23,8 @@
 
   const { job, id }: { job: Job; id: string } = $props();
 
-  const say = words.jobs;
-  const shared = words.compute;
+  const texts = words.jobs;
+  const computeTexts = words.compute;
   const heading = $props.id();
   const details = new Polled<RunWithTasks>(() => `/schedules/${job.name}/runs/${encodeURIComponent(id)}`, {
     isBusy: ({ run }) => run.state === 'running',
@@ -35,7 +35,7 @@
   $effect(() => dialog?.showModal());
 
   const cancel = (task: Task) =>
-    act(task.id, `${task.vps?.name}: ${shared.states.cancelled.toLowerCase()}.`, () =>
+    act(task.id, `${task.vps?.name}: ${computeTexts.states.cancelled.toLowerCase()}.`, () =>
       api.write('POST', `/vps-tasks/${task.id}/cancel`),
     );
 </script>
@@ -45,45 +45,45 @@
   <li>
     <div class="line">
       <strong>{task.vps?.name}</strong>
-      {#if task.sync !== null}<span class="mono" title={say.syncs[task.sync]}>
+      {#if task.sync !== null}<span class="mono" title={texts.syncs[task.sync]}>
           {task.sync === 'full' ? 'FULL' : 'INCR'}
         </span>{/if}
       <span class="dim tabular">{shortTime(task.started_at, clock.now)}</span>
       <span class="end"><State state={task.state} isTask /></span>
       {#if task.can_cancel && mayAct('vps.operate')}<Act
           kind="small"
-          label={shared.named(shared.cancel, task.vps?.name ?? '')}
+          label={computeTexts.named(computeTexts.cancel, task.vps?.name ?? '')}
           onclick={() => cancel(task)}
         >
-          {shared.cancel}
+          {computeTexts.cancel}
         </Act>{/if}
     </div>
     {#if task.state === 'running'}<Progress {task} />{/if}
     <Facts
       facts={[
-        [shared.addresses(task.addresses.length), task.addresses.join(', ')],
-        [shared.memory, task.memory_bytes === null ? null : size(task.memory_bytes)],
-        [shared.template, task.template],
-        [say.data, rate && size(rate.bytes)],
-        [say.rate, rate && speed(rate.mbps)],
-        [shared.duration, took(task.duration_ms)],
-        [say.resumed, task.resumed_from > 0 ? size(task.resumed_from) : null],
+        [computeTexts.addresses(task.addresses.length), task.addresses.join(', ')],
+        [computeTexts.memory, task.memory_bytes === null ? null : size(task.memory_bytes)],
+        [computeTexts.template, task.template],
+        [texts.data, rate && size(rate.bytes)],
+        [texts.rate, rate && speed(rate.mbps)],
+        [computeTexts.duration, took(task.duration_ms)],
+        [texts.resumed, task.resumed_from > 0 ? size(task.resumed_from) : null],
       ]}
     />
     {#if task.problem !== null}<Remark tone="bad">
-        <strong>{say.error}:</strong>
+        <strong>{texts.error}:</strong>
         <Reason {...reasonOf(task.problem)} />
       </Remark>{/if}
     {#if task.fallback_reason !== null}<Remark tone="plain">
         <Reason {...fallbackOf(task)} />
       </Remark>{/if}
-    <LowRate {rate} text={say.lowTask} />
+    <LowRate {rate} text={texts.lowTask} />
   </li>
 {/snippet}
 
 <dialog aria-labelledby={heading} bind:this={dialog} onclose={() => route.filter({ run: null })}>
   <div class="line">
-    <h2 id={heading}>{say.details[job.kind]}</h2>
+    <h2 id={heading}>{texts.details[job.kind]}</h2>
     <span class="dim">{job.name}</span>
     <button type="button" class="button small end" onclick={() => dialog?.close()}>{words.nav.close}</button>
   </div>
@@ -92,23 +92,23 @@
     {@const { run, tasks } = details.value}
     {@const rate = rateOf(job, run)}
     <p class="state" role="status"><State state={run.state} isTask /></p>
-    {#if run.skipped_because !== null}<Remark tone="plain">{say.skips[run.skipped_because]}</Remark>{/if}
-    <LowRate {rate} text={say.low[job.kind]} />
+    {#if run.skipped_because !== null}<Remark tone="plain">{texts.skips[run.skipped_because]}</Remark>{/if}
+    <LowRate {rate} text={texts.low[job.kind]} />
     <Facts
       facts={[
-        [say.startTime, shortTime(run.started_at, clock.now)],
-        [shared.duration, took(run.duration_ms)],
-        [say.data, size(run.bytes)],
-        [say.rate, rate && speed(rate.mbps)],
-        [say.cycleId, run.id],
-        [say.missed, run.missed > 0 ? String(run.missed) : null],
+        [texts.startTime, shortTime(run.started_at, clock.now)],
+        [computeTexts.duration, took(run.duration_ms)],
+        [texts.data, size(run.bytes)],
+        [texts.rate, rate && speed(rate.mbps)],
+        [texts.cycleId, run.id],
+        [texts.missed, run.missed > 0 ? String(run.missed) : null],
       ]}
     />
-    <h3>{shared.tasks} <span class="dim">{say.tally(run.completed, run.failed, run.waiting)}</span></h3>
+    <h3>{computeTexts.tasks} <span class="dim">{texts.tally(run.completed, run.failed, run.waiting)}</span></h3>
     {#if job.follows_defaults && run.completed > tasks.filter(({ state }) => state === 'completed').length && job.kind === 'replication'}<p
         class="dim"
       >
-        {say.routine}
+        {texts.routine}
       </p>{/if}
     <ul>
       {#each tasks as task (task.id)}{@render one(task)}{/each}

@@ -17,8 +17,8 @@
 
   const { job }: { job: Job } = $props();
 
-  const say = words.jobs;
-  const shared = words.compute;
+  const texts = words.jobs;
+  const computeTexts = words.compute;
   /** Under the runs of a backup job stand the backups. */
   const per = $derived(job.kind === 'backup' ? 5 : 10);
   const runs = new Polled<Page<Run>>(
@@ -28,17 +28,17 @@
   $effect(() => runs.follow());
 </script>
 
-<Section title={say.runsOf(job.name)}>
+<Section title={texts.runsOf(job.name)}>
   <Loading of={runs} />
   {#if runs.value?.total === 0}
-    <Nothing text={say.noRuns} />
+    <Nothing text={texts.noRuns} />
   {:else if runs.value !== null}
-    <table class="rows" aria-label={say.runsOf(job.name)}>
+    <table class="rows" aria-label={texts.runsOf(job.name)}>
       <thead>
         <tr>
-          <th>{shared.started}</th><th>{shared.state}</th><th>{words.titles.servers}</th><th>
-            {shared.duration}
-          </th><th>{say.data}</th><th>{say.rate}</th>
+          <th>{computeTexts.started}</th><th>{computeTexts.state}</th><th>{words.titles.servers}</th><th>
+            {computeTexts.duration}
+          </th><th>{texts.data}</th><th>{texts.rate}</th>
         </tr>
       </thead>
       <tbody>
@@ -50,15 +50,15 @@
             </th>
             <td><State state={run.state} isTask /></td>
             {#if run.skipped_because !== null}
-              <td colspan="4" class="dim">{say.skips[run.skipped_because]}</td>
+              <td colspan="4" class="dim">{texts.skips[run.skipped_because]}</td>
             {:else}
-              <td>{say.tally(run.completed, run.failed, run.waiting)}</td>
-              <td class="tabular" data-label={shared.duration}>{took(run.duration_ms)}</td>
+              <td>{texts.tally(run.completed, run.failed, run.waiting)}</td>
+              <td class="tabular" data-label={computeTexts.duration}>{took(run.duration_ms)}</td>
               <td class="tabular">{size(run.bytes)}</td>
               <td class="tabular">
                 {rate === null ? '' : speed(rate.mbps)}
                 {#if rate?.warning}<span class="small" class:warn={rate.limiter === 'link'}>
-                    {say.limiters[rate.limiter]}
+                    {texts.limiters[rate.limiter]}
                   </span>{/if}
               </td>
             {/if}

@@ -11,7 +11,7 @@
 
   const { jobs, now }: { jobs: readonly Job[]; now: string } = $props();
 
-  const say = words.jobs;
+  const texts = words.jobs;
   const begin = $derived(instant(now));
   const time = (at: string) => minuteOfDay(instant(at));
   const overlapping = $derived(
@@ -24,13 +24,13 @@
   );
 </script>
 
-<Section title={say.nextDay} about={zone(begin)}>
+<Section title={texts.nextDay} about={zone(begin)}>
   <div class="strip">
     {#each jobs as job (job.name)}
       <a href={jobPage(job)}>{job.name}</a>
       {#if job.next_24_hours.length === 0}
         <div class="lane dim small" class:always={job.enabled}>
-          {job.enabled ? say.every(job.every_minutes) : words.compute.states.paused}
+          {job.enabled ? texts.every(job.every_minutes) : words.compute.states.paused}
         </div>
       {:else}
         <div class="lane" role="img" aria-label={job.next_24_hours.map(({ at }) => time(at)).join(', ')}>
@@ -60,7 +60,7 @@
     <Remark>
       {#each overlapping as { name, slots } (name)}
         <p>
-          {say.overlaps(
+          {texts.overlaps(
             name,
             [...new Set(slots.flatMap(({ overlaps }) => overlaps))].join(', '),
             slots.length,
@@ -68,7 +68,7 @@
           )}
         </p>
       {/each}
-      <p class="dim">{say.overlapsMore}</p>
+      <p class="dim">{texts.overlapsHelp}</p>
     </Remark>
   {/if}
 </Section>

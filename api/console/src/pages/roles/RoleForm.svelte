@@ -19,8 +19,8 @@
     onclose,
   }: { before: UserRole | null; onchange: () => void; onclose: () => void } = $props();
 
-  const say = words.roles;
-  const shared = words.access;
+  const texts = words.roles;
+  const accessTexts = words.access;
   const sending = new Sending();
   const customers = sessions.me?.partitions ?? [];
   const rights = $state(
@@ -30,7 +30,7 @@
     })),
   );
   /** A user grants only privileges of their own. */
-  const offered = (Object.keys(shared.privileges) as Privilege[]).filter(
+  const offered = (Object.keys(accessTexts.privileges) as Privilege[]).filter(
     (privilege) => may(privilege) || rights.privileges.includes(privilege),
   );
   let wanted = $state('');
@@ -44,15 +44,15 @@
         : api.write('PUT', `/roles/${name}`, rights),
     );
     if (done === null) return;
-    toasts.say(name, shared.saved(name));
+    toasts.show(name, accessTexts.saved(name));
     onchange();
     onclose();
   }
 </script>
 
 <DialogForm
-  title={before === null ? say.add : shared.editNamed(before.name)}
-  submit={before === null ? shared.add : shared.save}
+  title={before === null ? texts.add : accessTexts.editNamed(before.name)}
+  submit={before === null ? accessTexts.add : accessTexts.save}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={submit}
@@ -62,22 +62,22 @@
     <Field
       name="name"
       autocapitalize="off"
-      label={shared.name}
-      hint={shared.nameHint('helpdesk')}
+      label={accessTexts.name}
+      hint={accessTexts.nameHint('helpdesk')}
       {sending}
       bind:value={wanted}
     />
     {#if customers.length > 1}
-      <Select label={shared.customer} hint={say.ownerHint} bind:value={customer}>
+      <Select label={accessTexts.customer} hint={texts.ownerHint} bind:value={customer}>
         {#each customers as value (value)}<option {value}>{value}</option>{/each}
       </Select>
     {/if}
   {/if}
   <Checks
-    legend={shared.privilegesTitle}
+    legend={accessTexts.privilegesTitle}
     names={offered}
-    texts={shared.privileges}
+    texts={accessTexts.privileges}
     bind:chosen={rights.privileges}
   />
-  <Check label={say.needsFactor} bind:checked={rights.needs_second_factor} />
+  <Check label={texts.needsFactor} bind:checked={rights.needs_second_factor} />
 </DialogForm>

@@ -13,9 +13,9 @@
   import Loading from '../../components/Loading.svelte';
   import RoleForm from './RoleForm.svelte';
 
-  const say = words.roles;
-  const shared = words.access;
-  const PRIVILEGES = Object.keys(shared.privileges).length;
+  const texts = words.roles;
+  const accessTexts = words.access;
+  const PRIVILEGES = Object.keys(accessTexts.privileges).length;
   const list = new Resource<Page<UserRole>>(() => '/roles');
   let open = $state.raw<UserRole | 'new' | null>(null);
 
@@ -26,7 +26,7 @@
   async function remove({ name, partition: customer, privileges, needs_second_factor }: UserRole): Promise<void> {
     if ((await attempt(name, () => api.write('DELETE', `/roles/${name}`))) === null) return;
     const restore = () => api.write('POST', '/roles', { name, partition: customer, privileges, needs_second_factor });
-    toasts.say(name, shared.removed(name), {
+    toasts.show(name, accessTexts.removed(name), {
       label: words.addressMenu.undo,
       run: () => void attempt(name, restore).then(reload),
     });
@@ -34,19 +34,19 @@
   }
 </script>
 
-<Head title={words.titles.roles} about={list.value === null ? '' : say.results(list.value.total)}>
+<Head title={words.titles.roles} about={list.value === null ? '' : texts.results(list.value.total)}>
   {#if may('role.edit')}<Act kind="main" onclick={() => (open = 'new')}>
-      <Plus size={16} strokeWidth={1.75} />{say.add}
+      <Plus size={16} strokeWidth={1.75} />{texts.add}
     </Act>{/if}
 </Head>
 
-<p class="intro">{say.note}</p>
+<p class="intro">{texts.note}</p>
 <Loading of={list} />
 {#if list.value !== null}
   <table class="rows" aria-label={words.titles.roles}>
     <thead>
       <tr>
-        <th>{shared.role}</th><th>{shared.privilegesTitle}</th><th>{words.titles.users}</th><th>
+        <th>{accessTexts.role}</th><th>{accessTexts.privilegesTitle}</th><th>{words.titles.users}</th><th>
           <span class="unseen">{words.blocks.actions}</span>
         </th>
       </tr>
@@ -57,32 +57,32 @@
         <tr>
           <th scope="row" class="wide nowrap">
             <strong>{name}</strong>
-            <p class="dim small">{role.built_in ? say.builtIn : say.of(role.partition)}</p>
-            {#if role.needs_second_factor}<p class="dim small">{say.needsFactor}</p>{/if}
+            <p class="dim small">{role.built_in ? texts.builtIn : texts.of(role.partition)}</p>
+            {#if role.needs_second_factor}<p class="dim small">{texts.needsFactor}</p>{/if}
           </th>
           <td class="wide">
-            {#if privileges.length === PRIVILEGES}{say.every}
+            {#if privileges.length === PRIVILEGES}{texts.every}
             {:else}<ul>
                 {#each privileges as privilege (privilege)}<li class="small" title={privilege}>
-                    {shared.privileges[privilege]}
+                    {accessTexts.privileges[privilege]}
                   </li>{/each}
               </ul>{/if}
           </td>
           <td class="nowrap">
-            {#if may('user.read')}<a href="/users?role={name}">{shared.users(users)}</a>{:else}–{/if}
+            {#if may('user.read')}<a href="/users?role={name}">{accessTexts.users(users)}</a>{:else}–{/if}
           </td>
           <td class="act">
             {#if !role.built_in && may('role.edit') && sessions.me?.partitions.includes(role.partition)}
-              <Act kind="small" label={shared.editNamed(name)} onclick={() => (open = role)}>
-                {shared.edit}
+              <Act kind="small" label={accessTexts.editNamed(name)} onclick={() => (open = role)}>
+                {accessTexts.edit}
               </Act>
               <Act
                 kind="small"
-                label={shared.removeNamed(name)}
-                refused={users > 0 ? say.inUse : null}
+                label={accessTexts.removeNamed(name)}
+                refused={users > 0 ? texts.inUse : null}
                 onclick={() => remove(role)}
               >
-                {shared.remove}
+                {accessTexts.remove}
               </Act>
             {/if}
           </td>

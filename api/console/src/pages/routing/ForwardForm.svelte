@@ -15,7 +15,7 @@
 
   const { server, onclose }: { server: Server; onclose: () => void } = $props();
 
-  const say = words.routing;
+  const texts = words.routing;
   const sending = new Sending();
   const draft = $state({
     protocol: 'udp',
@@ -29,7 +29,7 @@
   function request() {
     return {
       protocol: draft.protocol,
-      ports: readPorts(draft.ports) ?? refuse('ports', say.notPorts),
+      ports: readPorts(draft.ports) ?? refuse('ports', texts.notPorts),
       to_port:
         isRange || given(draft.toPort) === undefined ? undefined : whole('to_port', draft.toPort, 1, MAX_PORT),
       at: given(draft.at),
@@ -44,23 +44,23 @@
 </script>
 
 <DialogForm
-  title={say.addTo(server.name)}
+  title={texts.addTo(server.name)}
   submit={words.compute.add}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}
   {onclose}
 >
-  <Select label={say.protocol} bind:value={draft.protocol}>
+  <Select label={texts.protocol} bind:value={draft.protocol}>
     <option value="udp">UDP</option><option value="tcp">TCP</option>
   </Select>
-  <Field name="ports" label={say.ports} hint={say.portsHint} {sending} bind:value={draft.ports} />
+  <Field name="ports" label={texts.ports} hint={texts.portsHint} {sending} bind:value={draft.ports} />
   {#if !isRange}
     <Field
       name="to_port"
       inputmode="numeric"
-      label={say.toPort}
-      hint={say.toPortHint}
+      label={texts.toPort}
+      hint={texts.toPortHint}
       {sending}
       bind:value={draft.toPort}
     />
@@ -68,11 +68,11 @@
   <Field
     name="at"
     autocapitalize="off"
-    label={say.at}
-    hint={server.forwards.length > 0 ? say.atShared : say.atHint}
+    label={texts.at}
+    hint={server.forwards.length > 0 ? texts.atShared : texts.atHint}
     readonly={server.forwards.length > 0}
     {sending}
     bind:value={draft.at}
   />
-  <Remark>{say.restarts}</Remark>
+  <Remark>{texts.restarts}</Remark>
 </DialogForm>

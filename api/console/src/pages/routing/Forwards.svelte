@@ -15,41 +15,41 @@
 
   const { server, refused }: { server: Server; refused: string | null } = $props();
 
-  const say = words.routing;
-  const shared = words.compute;
+  const texts = words.routing;
+  const computeTexts = words.compute;
   const mayChange = $derived(mayAct('storage.edit') && isProvider());
   let adding = $state(false);
   let moving = $state(false);
-  const move = $derived(server.forwards.length > 0 ? say.move : server.lost?.forwards ? say.giveBack : null);
+  const move = $derived(server.forwards.length > 0 ? texts.move : server.lost?.forwards ? texts.giveBack : null);
 
   async function remove(forward: Server['forwards'][number]): Promise<void> {
     const path = `/vps/${server.id}/forwards/${forward.protocol}:${forward.ports}`;
     const isAgreed = await questions.ask({
-      title: shared.named(shared.remove, nameOf(forward)),
-      text: `${say.removeMore(forward.at)} ${say.restarts}`,
-      yes: shared.remove,
+      title: computeTexts.named(computeTexts.remove, nameOf(forward)),
+      text: `${texts.removeHelp(forward.at)} ${texts.restarts}`,
+      yes: computeTexts.remove,
     });
-    if (isAgreed) await act(server.name, shared.removed(nameOf(forward)), () => api.write('DELETE', path));
+    if (isAgreed) await act(server.name, computeTexts.removed(nameOf(forward)), () => api.write('DELETE', path));
   }
 </script>
 
 {#if server.forwards.length > 0 || server.lost || (mayChange && server.nics.length > 0)}
-  <Section title={say.forwards}>
+  <Section title={texts.forwards}>
     {#snippet actions()}
-      {#if mayChange}<Act kind="small" {refused} onclick={() => (adding = true)}>{say.add}</Act>{/if}
+      {#if mayChange}<Act kind="small" {refused} onclick={() => (adding = true)}>{texts.add}</Act>{/if}
       {#if mayChange && move}<Act kind="small" {refused} onclick={() => (moving = true)}>{move}</Act>{/if}
     {/snippet}
-    {#if server.lost?.forwards}<p class="warn lost">{say.lost(server.lost.forwards)}</p>{/if}
-    {#if server.lost?.names.length}<p class="warn lost">{say.lostNames(server.lost.names.join(', '))}</p>{/if}
+    {#if server.lost?.forwards}<p class="warn lost">{texts.lost(server.lost.forwards)}</p>{/if}
+    {#if server.lost?.names.length}<p class="warn lost">{texts.lostNames(server.lost.names.join(', '))}</p>{/if}
     {#if server.forwards.length === 0}
-      <Nothing text={say.none} more={say.noneMore} />
+      <Nothing text={texts.none} help={texts.noneHelp} />
     {:else}
-      <table class="rows" aria-label={say.forwards}>
+      <table class="rows" aria-label={texts.forwards}>
         <thead>
           <tr>
-            <th>{say.ports}</th>
-            <th>{say.at}</th>
-            <th>{say.toPort}</th>
+            <th>{texts.ports}</th>
+            <th>{texts.at}</th>
+            <th>{texts.toPort}</th>
             <th><span class="unseen">{words.blocks.actions}</span></th>
           </tr>
         </thead>
@@ -62,25 +62,25 @@
                 <span class="mono">{at}</span>
                 {#if follows}
                   <div class="dim small">
-                    {say.follows}{host === null ? '' : `, ${say.heldBy(host.name)}`}
+                    {texts.follows}{host === null ? '' : `, ${texts.heldBy(host.name)}`}
                   </div>
                 {:else}
-                  <div class="warn small">{say.endsWith(host?.name)}</div>
+                  <div class="warn small">{texts.endsWith(host?.name)}</div>
                 {/if}
               </td>
-              <td class="inner" data-label={say.toPort}>
+              <td class="inner" data-label={texts.toPort}>
                 <span class="mono">{forward.to_ports}</span>
-                {#if forward.closed}<div class="warn small">{say.toClosed}</div>{/if}
+                {#if forward.closed}<div class="warn small">{texts.toClosed}</div>{/if}
               </td>
               <td class="act">
                 {#if mayChange}
                   <Act
                     kind="small"
-                    label={shared.named(shared.remove, nameOf(forward))}
+                    label={computeTexts.named(computeTexts.remove, nameOf(forward))}
                     {refused}
                     onclick={() => remove(forward)}
                   >
-                    {shared.remove}
+                    {computeTexts.remove}
                   </Act>
                 {/if}
               </td>
@@ -88,7 +88,7 @@
           {/each}
         </tbody>
       </table>
-      {#if !isProvider()}<p class="dim">{say.onlyProvider}</p>{/if}
+      {#if !isProvider()}<p class="dim">{texts.onlyProvider}</p>{/if}
     {/if}
   </Section>
 {/if}

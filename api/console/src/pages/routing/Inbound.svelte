@@ -16,8 +16,8 @@
 
   /** The most addresses in a cell. */
   const NAMED = 3;
-  const say = words.routing.inbound;
-  const shared = words.compute;
+  const texts = words.routing.inbound;
+  const computeTexts = words.compute;
   const path = $derived(`/vps/${server.id}/ports`);
   const seen = new Polled<Ports>(() => (showsPast() ? null : path), { idleMs: 15_000 });
   $effect(() => seen.follow());
@@ -27,23 +27,23 @@
   const mayChange = $derived(mayAct('vps.edit'));
   let editing = $state.raw<PortRule | string | null>(null);
 
-  const change = (body: object) => act(server.name, say.changed(server.name), () => api.write('PATCH', path, body));
+  const change = (body: object) => act(server.name, texts.changed(server.name), () => api.write('PATCH', path, body));
 
   function sourceInWords(source: string): string {
-    if (source === 'everybody') return say.everybody;
-    return source === 'phones' ? say.phones : source;
+    if (source === 'everybody') return texts.everybody;
+    return source === 'phones' ? texts.phones : source;
   }
 
   async function switchOthers(): Promise<void> {
-    const title = isClosed ? say.openOthers : say.closeOthers;
-    const text = isClosed ? say.opensToAll : `${say.closesOthers} ${say.always}`;
+    const title = isClosed ? texts.openOthers : texts.closeOthers;
+    const text = isClosed ? texts.opensToAll : `${texts.closesOthers} ${texts.always}`;
     const others = isClosed ? 'open' : 'closed';
     if (await questions.ask({ title, text, yes: title })) await change({ others });
   }
 
   async function forget({ ports }: PortRule): Promise<void> {
-    const text = isClosed ? say.closesPorts : say.opensToAll;
-    if (await questions.ask({ title: say.forget(ports), text, yes: shared.remove }))
+    const text = isClosed ? texts.closesPorts : texts.opensToAll;
+    if (await questions.ask({ title: texts.forget(ports), text, yes: computeTexts.remove }))
       await change({ forget: [ports] });
   }
 </script>
@@ -52,24 +52,24 @@
   {#each latest.slice(0, NAMED) as { address, seconds_ago } (address)}
     <div>
       <span class="mono">{address}</span>
-      <span class="dim small">{say.ago(duration(seconds_ago * 1000))}</span>
+      <span class="dim small">{texts.ago(duration(seconds_ago * 1000))}</span>
     </div>
   {/each}
-  {#if count > NAMED}<div class="dim small">{say.more(count - NAMED)}</div>{/if}
+  {#if count > NAMED}<div class="dim small">{texts.more(count - NAMED)}</div>{/if}
 {/snippet}
 
-<Section title={say.title}>
+<Section title={texts.title}>
   {#snippet actions()}
     {#if mayChange}
-      <Act kind="small" onclick={() => (editing = '')}>{say.add}</Act>
-      <Act kind="small" onclick={switchOthers}>{isClosed ? say.openOthers : say.closeOthers}</Act>
+      <Act kind="small" onclick={() => (editing = '')}>{texts.add}</Act>
+      <Act kind="small" onclick={switchOthers}>{isClosed ? texts.openOthers : texts.closeOthers}</Act>
     {/if}
   {/snippet}
-  <table class="rows" aria-label={say.title}>
+  <table class="rows" aria-label={texts.title}>
     <thead>
       <tr>
         <th>{words.routing.ports}</th>
-        <th>{say.openTo}</th>
+        <th>{texts.openTo}</th>
         <th><span class="unseen">{words.blocks.actions}</span></th>
       </tr>
     </thead>
@@ -77,42 +77,42 @@
       {#each server.ports.rules as rule (rule.ports)}
         <tr>
           <th scope="row" class="wide"><span class="mono">{rule.ports}</span></th>
-          <td class="wide" data-label={say.openTo}>
-            {rule.from.map(sourceInWords).join(', ') || say.closed}
+          <td class="wide" data-label={texts.openTo}>
+            {rule.from.map(sourceInWords).join(', ') || texts.closed}
           </td>
           <td class="act">
             {#if mayChange}
-              <Act kind="small" label={say.editRule(rule.ports)} onclick={() => (editing = rule)}>
-                {say.edit}
+              <Act kind="small" label={texts.editRule(rule.ports)} onclick={() => (editing = rule)}>
+                {texts.edit}
               </Act>
-              <Act kind="small" label={say.forget(rule.ports)} onclick={() => forget(rule)}>
-                {shared.remove}
+              <Act kind="small" label={texts.forget(rule.ports)} onclick={() => forget(rule)}>
+                {computeTexts.remove}
               </Act>
             {/if}
           </td>
         </tr>
       {/each}
       <tr>
-        <th scope="row" class="wide">{server.ports.rules.length > 0 ? say.others : say.all}</th>
-        <td class="wide" data-label={say.openTo}>{isClosed ? say.closed : say.everybody}</td>
+        <th scope="row" class="wide">{server.ports.rules.length > 0 ? texts.others : texts.all}</th>
+        <td class="wide" data-label={texts.openTo}>{isClosed ? texts.closed : texts.everybody}</td>
         <td class="act"></td>
       </tr>
     </tbody>
   </table>
-  <p class="dim">{say.always}</p>
+  <p class="dim">{texts.always}</p>
 
   {#if visits !== null}
     {@const period = duration(visits.watched_seconds * 1000)}
     {#if visits.ports.length === 0}
-      <p class="dim">{say.noVisits(period)}</p>
+      <p class="dim">{texts.noVisits(period)}</p>
     {:else}
-      <p>{say.visits(period)}</p>
-      <table class="rows" aria-label={say.visitors}>
+      <p>{texts.visits(period)}</p>
+      <table class="rows" aria-label={texts.visitors}>
         <thead>
           <tr>
-            <th>{say.port}</th>
-            <th>{say.answered}</th>
-            <th>{say.refused}</th>
+            <th>{texts.port}</th>
+            <th>{texts.answered}</th>
+            <th>{texts.refused}</th>
             <th><span class="unseen">{words.blocks.actions}</span></th>
           </tr>
         </thead>
@@ -121,14 +121,14 @@
             <tr>
               <th scope="row" class="wide">
                 <span class="mono">{port}</span>
-                {#if exposed}<div class="warn small">{say.exposed}</div>{/if}
+                {#if exposed}<div class="warn small">{texts.exposed}</div>{/if}
               </th>
-              <td class="wide" data-label={say.answered}>{@render visitors(answered)}</td>
-              <td class="wide" data-label={say.refused}>{@render visitors(refused)}</td>
+              <td class="wide" data-label={texts.answered}>{@render visitors(answered)}</td>
+              <td class="wide" data-label={texts.refused}>{@render visitors(refused)}</td>
               <td class="act">
                 {#if mayChange && exposed}
-                  <Act kind="small" label={shared.named(say.restrict, port)} onclick={() => (editing = port)}>
-                    {say.restrict}
+                  <Act kind="small" label={computeTexts.named(texts.restrict, port)} onclick={() => (editing = port)}>
+                    {texts.restrict}
                   </Act>
                 {/if}
               </td>
@@ -137,10 +137,10 @@
         </tbody>
       </table>
     {/if}
-    {#if visits.partial}<p class="dim">{say.partial}</p>{/if}
-    {#if visits.phones.length > 0}<p class="dim">{say.phonesAt(visits.phones.length)}</p>{/if}
+    {#if visits.partial}<p class="dim">{texts.partial}</p>{/if}
+    {#if visits.phones.length > 0}<p class="dim">{texts.phonesAt(visits.phones.length)}</p>{/if}
   {:else if seen.value !== null || seen.problem !== null}
-    <p class="dim">{say.unknown}</p>
+    <p class="dim">{texts.unknown}</p>
   {/if}
 </Section>
 {#if editing !== null}<InboundForm {server} begin={editing} onclose={() => (editing = null)} />{/if}

@@ -22,7 +22,7 @@
 
   const { server, begin, onclose }: Props = $props();
 
-  const say = words.routing.inbound;
+  const texts = words.routing.inbound;
   const sending = new Sending();
   const first = untrack(() => begin);
   const replaces = typeof first !== 'string';
@@ -31,20 +31,20 @@
   );
 
   function request(): object {
-    if (itemsOf(draft.ports).length === 0) refuse('open', say.noPorts);
-    if (draft.who === 'named' && sourcesOf(draft).length === 0) refuse('from', say.noSource);
+    if (itemsOf(draft.ports).length === 0) refuse('open', texts.noPorts);
+    if (draft.who === 'named' && sourcesOf(draft).length === 0) refuse('from', texts.noSource);
     return changeOf(draft, replaces);
   }
 
   async function send(): Promise<void> {
     if ((await sending.run(() => api.write('PATCH', `/vps/${server.id}/ports`, request()))) === null) return;
-    done(server.name, say.changed(server.name));
+    done(server.name, texts.changed(server.name));
     onclose();
   }
 </script>
 
 <DialogForm
-  title={say.ruleOf(server.name)}
+  title={texts.ruleOf(server.name)}
   submit={words.compute.save}
   busy={sending.busy}
   problem={sending.message}
@@ -55,25 +55,25 @@
     name="open"
     autocapitalize="off"
     label={words.routing.ports}
-    hint={say.portsHint}
+    hint={texts.portsHint}
     readonly={replaces}
     {sending}
     bind:value={draft.ports}
   />
-  <Select label={say.openTo} bind:value={draft.who}>
-    <option value="named">{say.named}</option>
-    <option value="everybody">{say.everybody}</option>
-    <option value="closed">{say.closed}</option>
+  <Select label={texts.openTo} bind:value={draft.who}>
+    <option value="named">{texts.named}</option>
+    <option value="everybody">{texts.everybody}</option>
+    <option value="closed">{texts.closed}</option>
   </Select>
   {#if draft.who === 'named'}
     <Field
       name="from"
       autocapitalize="off"
-      label={say.networks}
-      hint={say.networksHint}
+      label={texts.networks}
+      hint={texts.networksHint}
       {sending}
       bind:value={draft.networks}
     />
-    <Check label={say.alsoPhones} bind:checked={draft.phones} />
+    <Check label={texts.alsoPhones} bind:checked={draft.phones} />
   {/if}
 </DialogForm>

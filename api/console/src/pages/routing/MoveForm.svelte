@@ -12,13 +12,13 @@
 
   const { server, title, onclose }: { server: Server; title: string; onclose: () => void } = $props();
 
-  const say = words.routing;
+  const texts = words.routing;
   const sending = new Sending();
   let at = $state('');
 
   async function send(): Promise<void> {
     await api.write('POST', `/vps/${server.id}/move-forwards`, { at: given(at) });
-    done(server.name, say.moved(server.name));
+    done(server.name, texts.moved(server.name));
     onclose();
   }
 </script>
@@ -31,6 +31,6 @@
   onsubmit={() => sending.run(send)}
   {onclose}
 >
-  <Field name="at" autocapitalize="off" first label={say.at} hint={say.atHint} {sending} bind:value={at} />
-  <Remark>{say.moveMore} {say.restarts}</Remark>
+  <Field name="at" autocapitalize="off" first label={texts.at} hint={texts.atHint} {sending} bind:value={at} />
+  <Remark>{texts.moveHelp} {texts.restarts}</Remark>
 </DialogForm>

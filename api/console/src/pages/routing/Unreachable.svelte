@@ -11,13 +11,13 @@
   /** With `silence`, it is an item among the server's troubles. */
   const { server, silence }: { server: Server; silence?: Snippet<[kind: string, what: string]> } = $props();
 
-  const say = words.routing;
-  const causes: Record<string, string | undefined> = say.causes;
+  const texts = words.routing;
+  const causes: Record<string, string | undefined> = texts.causes;
 </script>
 
 {#if server.unreachable !== null}
   {@const { code, address, detail } = server.unreachable}
-  {@const what = say.unreachable(address)}
+  {@const what = texts.unreachable(address)}
   {@const advice = causes[code] ?? escapeInvisible(detail)}
   {#if silence === undefined}
     <Remark tone="bad"><strong>{what}</strong> {advice}</Remark>
@@ -25,10 +25,10 @@
     <Item severity="critical" {what} {advice}>
       {#snippet actions()}
         {#if server.forwards.some(({ at }) => at === address)}
-          <a class="button" href="/servers/{server.id}?part=network">{say.toForwards}</a>
+          <a class="button" href="/servers/{server.id}?part=network">{texts.toForwards}</a>
         {/if}
         {#if isProvider()}
-          <a class="button" href="/networks">{say.toNetworks}</a>
+          <a class="button" href="/networks">{texts.toNetworks}</a>
         {/if}
         {@render silence('address-unreachable', what)}
       {/snippet}

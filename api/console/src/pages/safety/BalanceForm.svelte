@@ -13,7 +13,7 @@
 
   const { onclose }: { onclose: () => void } = $props();
 
-  const say = words.safety;
+  const texts = words.safety;
   const sending = new Sending();
   const balance = new Polled<Balance>(() => '/balance');
   $effect(() => balance.follow());
@@ -24,22 +24,22 @@
 </script>
 
 <WholeHostForm
-  title={say.balance}
-  submit={say.move(moves.length)}
-  refused={moves.length > 0 ? null : balance.value === null ? '' : say.balanced}
+  title={texts.balance}
+  submit={texts.move(moves.length)}
+  refused={moves.length > 0 ? null : balance.value === null ? '' : texts.balanced}
   {sending}
   request={() => api.write<HostTasks>('POST', '/balance', { deadline_seconds: deadlineOf(deadline) })}
   {onclose}
 >
   <Loading of={balance} />
   {#if moves.length > 0}
-    <p>{say.balanceMore}</p>
-    <ul aria-label={say.moves}>
+    <p>{texts.balanceHelp}</p>
+    <ul aria-label={texts.moves}>
       {#each moves as { vps: server, name, from, to, reason } (server)}
         <li>
           <strong>{visible(name)}</strong>
           {visible(from.name)} → {visible(to.name)}
-          <div class="dim small">{say.moveReasons[reason]}</div>
+          <div class="dim small">{texts.moveReasons[reason]}</div>
         </li>
       {/each}
     </ul>
@@ -51,7 +51,7 @@
       {sending}
       bind:value={deadline}
     />
-  {:else if balance.value !== null}<p>{say.balanced}</p>{/if}
+  {:else if balance.value !== null}<p>{texts.balanced}</p>{/if}
 </WholeHostForm>
 
 <style>

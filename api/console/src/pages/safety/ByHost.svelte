@@ -11,19 +11,19 @@
 
   const FIRST = 6;
   const FATES = ['fail_over', 'need_a_person', 'no_copy'] as const;
-  const say = words.safety;
+  const texts = words.safety;
   let isOpen = $state(false);
   const isLong = $derived(hosts.length > FIRST);
   const shown = $derived(isLong ? worstFirst(hosts).slice(0, isOpen ? undefined : FIRST) : hosts);
 </script>
 
 <div>
-  <table aria-label={say.byHost}>
+  <table aria-label={texts.byHost}>
     <thead>
       <tr>
-        <th>{say.columns.host}</th>
-        {#each FATES as fate (fate)}<th>{say.columns[fate]}</th>{/each}
-        <th>{say.columns.loss}</th>
+        <th>{texts.columns.host}</th>
+        {#each FATES as fate (fate)}<th>{texts.columns[fate]}</th>{/each}
+        <th>{texts.columns.loss}</th>
       </tr>
     </thead>
     <tbody>
@@ -32,10 +32,10 @@
           <th scope="row">
             <a href="/servers?host={encodeURIComponent(host.id)}">{visible(host.name)}</a>
             {#if host.switched_off.length > 0}<span class="dim small">
-                {say.switchedOff(host.switched_off.length)}
+                {texts.switchedOff(host.switched_off.length)}
               </span>{/if}
             {#if !host.keeps_majority}<span class="small" data-fate="need_a_person">
-                {say.noMajority}
+                {texts.noMajority}
               </span>{/if}
           </th>
           {#each FATES as fate (fate)}
@@ -47,7 +47,7 @@
           <td class="tabular">
             {#if host.loss_seconds === null}<span class="dim">
                 –
-              </span>{:else if host.loss_seconds === 0}{say.noLoss}{:else}{say.upTo(
+              </span>{:else if host.loss_seconds === 0}{texts.noLoss}{:else}{texts.upTo(
                 duration(host.loss_seconds * 1000),
               )}{/if}
           </td>
@@ -56,7 +56,7 @@
     </tbody>
   </table>
   {#if isLong}<button type="button" class="link" aria-expanded={isOpen} onclick={() => (isOpen = !isOpen)}>
-      {isOpen ? say.fewer : say.allHosts(hosts.length)}
+      {isOpen ? texts.fewer : texts.allHosts(hosts.length)}
     </button>{/if}
 </div>
 

@@ -25,7 +25,7 @@
     'no_longer_backed_up',
     'no_longer_proven',
   ] as const;
-  const say = words.safety;
+  const texts = words.safety;
   const sending = new Sending();
   const stored = new Resource<DefaultsEffect>(() => '/readiness/defaults');
   $effect(() => stored.follow());
@@ -49,36 +49,36 @@
 
   async function send(): Promise<void> {
     if ((await sending.run(() => api.write('PUT', '/readiness/defaults', change))) === null) return;
-    done(say.defaults, say.defaultsSaved);
+    done(texts.defaults, texts.defaultsSaved);
     onclose();
   }
 </script>
 
 <DialogForm
-  title={say.defaultsTitle}
+  title={texts.defaultsTitle}
   submit={words.compute.save}
-  refused={isChanged ? null : say.unchanged}
+  refused={isChanged ? null : texts.unchanged}
   busy={sending.busy || preview.value === null}
   problem={sending.message}
   onsubmit={send}
   {onclose}
 >
-  <p class="dim">{say.defaultsMore}</p>
+  <p class="dim">{texts.defaultsHelp}</p>
   {#if draft === null}<Loading of={stored} />{:else}
     <Fields bind:draft />
     <div class="effect" role="status">
-      <h3>{say.effect}</h3>
-      {#if !isChanged}<p class="dim">{say.unchanged}</p>
+      <h3>{texts.effect}</h3>
+      {#if !isChanged}<p class="dim">{texts.unchanged}</p>
       {:else if preview.value === null}<Loading of={preview} />
       {:else}
         {@const effect = preview.value}
         {#each [...LOSSES, ...GAINS].filter((kind) => effect[kind].length > 0) as kind (kind)}
           <div>
-            <p class:warn={LOSSES.some((loss) => loss === kind)}>{say.effects[kind](effect[kind].length)}</p>
+            <p class:warn={LOSSES.some((loss) => loss === kind)}>{texts.effects[kind](effect[kind].length)}</p>
             <div class="dim"><Names names={effect[kind]} isPlain /></div>
           </div>
-        {:else}<p>{say.noEffect}</p>{/each}
-        {#if effect.mails_administrators}<p>{say.mailsAdministrators}</p>{/if}
+        {:else}<p>{texts.noEffect}</p>{/each}
+        {#if effect.mails_administrators}<p>{texts.mailsAdministrators}</p>{/if}
       {/if}
     </div>
     {#if draft.copy_every !== 'off'}<Lease />{/if}

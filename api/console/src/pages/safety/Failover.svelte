@@ -19,7 +19,7 @@
   import Names from './Names.svelte';
   import { capital, summary } from './settings';
 
-  const say = words.safety;
+  const texts = words.safety;
   const answer = new Polled<Readiness>(() => '/readiness', { idleMs: 10_000 });
   $effect(() => answer.follow());
 
@@ -40,44 +40,44 @@
   {#if isHosting && (value?.hosts.length ?? 0) > 1 && may('vps.takeover')}<Act
       onclick={() => (open = 'balance')}
     >
-      {say.balance}
+      {texts.balance}
     </Act>{/if}
   {#if value !== null && may('replication.edit')}<Act
       kind="main"
       refused={whyNoDefaults()}
       onclick={() => (open = 'defaults')}
     >
-      {say.changeDefaults}
+      {texts.changeDefaults}
     </Act>{/if}
 </Head>
 
 <Loading of={answer} />
 {#if value !== null}
-  <Section title={say.title}>
-    {#if !isHosting}<Nothing text={say.noServers} more={say.noServersMore} />
-    {:else if value.ok}<p><strong class="good">{say.yes}</strong> <span class="dim">{say.yesMore}</span></p>
-    {:else}<p><strong class="warn">{say.no(value.gaps.length)}</strong></p>{/if}
+  <Section title={texts.title}>
+    {#if !isHosting}<Nothing text={texts.noServers} help={texts.noServersHelp} />
+    {:else if value.ok}<p><strong class="good">{texts.yes}</strong> <span class="dim">{texts.yesHelp}</span></p>
+    {:else}<p><strong class="warn">{texts.no(value.gaps.length)}</strong></p>{/if}
     <Gaps gaps={value.gaps} />
     {#each value.left_to_majority as { reason, detail, servers } (detail)}
       <Remark tone="plain">
-        <p>{say.leftToMajority} {say.fenceReasons[reason]}</p>
+        <p>{texts.leftToMajority} {texts.fenceReasons[reason]}</p>
         <Names names={servers} />
       </Remark>
     {/each}
     {#if value.long_registrations.length > 0}
       <Remark tone="plain">
-        <p>{say.longRegistrations}</p>
+        <p>{texts.longRegistrations}</p>
         <Names names={value.long_registrations} />
       </Remark>
     {/if}
     <div class="parts">
       {#if isHosting}<ByHost hosts={value.hosts} />{/if}
       <dl>
-        <dt class="dim">{say.backups}</dt>
+        <dt class="dim">{texts.backups}</dt>
         <dd class:warn={!value.backups.ok}>{backupsInWords(value.backups)}</dd>
-        <dt class="dim">{say.alerts}</dt>
+        <dt class="dim">{texts.alerts}</dt>
         <dd class:warn={!value.alerts.ok}>{alertsInWords(value.alerts, value.gaps)}</dd>
-        <dt class="dim">{say.defaults}</dt>
+        <dt class="dim">{texts.defaults}</dt>
         <dd>{capital(summary(value.defaults))}</dd>
       </dl>
     </div>

@@ -12,7 +12,7 @@
   /** `isOfServer`: each choice can be left to the defaults. */
   let { draft = $bindable(), isOfServer = false }: { draft: Choice; isOfServer?: boolean } = $props();
 
-  const say = words.safety;
+  const texts = words.safety;
   const first = draft.backup;
   const proofCycles = [...new Set(['24h', '7d', '30d', draft.prove_every ?? 'off'])].filter(
     (cycle) => cycle !== 'off',
@@ -31,29 +31,29 @@
     ),
   );
   const defaults = $derived(cluster.value?.defaults);
-  const hint = $derived(defaults === undefined ? '' : say.defaultsAre(summary(defaults)));
+  const hint = $derived(defaults === undefined ? '' : texts.defaultsAre(summary(defaults)));
 </script>
 
-{#snippet usual()}{#if isOfServer}<option value="default">{say.asDefaults}</option>{/if}{/snippet}
+{#snippet usual()}{#if isOfServer}<option value="default">{texts.asDefaults}</option>{/if}{/snippet}
 
-<Select label={say.copies} {hint} bind:value={draft.copy_every}>
+<Select label={texts.copies} {hint} bind:value={draft.copy_every}>
   {@render usual()}
   {#each REPLICATION_CYCLES as cycle (cycle)}<option value={cycle}>{capital(every(cycle))}</option>{/each}
-  <option value="off">{say.off}</option>
+  <option value="off">{texts.off}</option>
 </Select>
-<Select label={say.failover} bind:value={draft.failover}>
+<Select label={texts.failover} bind:value={draft.failover}>
   {@render usual()}
-  <option value="automatic">{say.failovers.automatic}</option>
-  <option value="manual">{say.failovers.manual}</option>
+  <option value="automatic">{texts.failovers.automatic}</option>
+  <option value="manual">{texts.failovers.manual}</option>
 </Select>
-<Select label={say.backup} hint={datasets.value?.total === 0 ? say.noDataset : ''} bind:value={draft.backup}>
+<Select label={texts.backup} hint={datasets.value?.total === 0 ? texts.noDataset : ''} bind:value={draft.backup}>
   {@render usual()}
-  {#each names as name (name)}<option value={name}>{say.inDataset(visible(name))}</option>{/each}
-  <option value="off">{say.off}</option>
+  {#each names as name (name)}<option value={name}>{texts.inDataset(visible(name))}</option>{/each}
+  <option value="off">{texts.off}</option>
 </Select>
 {#if draft.prove_every !== undefined}
-  <Select label={say.proofs} hint={say.proofsHint} bind:value={draft.prove_every}>
+  <Select label={texts.proofs} hint={texts.proofsHint} bind:value={draft.prove_every}>
     {#each proofCycles as cycle (cycle)}<option value={cycle}>{capital(every(cycle))}</option>{/each}
-    <option value="off">{say.off}</option>
+    <option value="off">{texts.off}</option>
   </Select>
 {/if}

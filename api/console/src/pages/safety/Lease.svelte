@@ -4,4 +4,4 @@
   import Remark from '../compute/Remark.svelte';
 </script>
 
-<Remark tone="plain">{words.safety.lease} {words.safety.leaseMore}</Remark>
+<Remark tone="plain">{words.safety.lease} {words.safety.leaseHelp}</Remark>

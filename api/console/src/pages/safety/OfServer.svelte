@@ -16,13 +16,13 @@
 
   const { server }: { server: ServerWithUsage } = $props();
 
-  const say = words.safety;
+  const texts = words.safety;
   const form = new Later(() => import('./ServerForm.svelte'));
   const fence = $derived(
     server.fence &&
       (server.fence_reason
-        ? `${say.fences[server.fence]}. ${say.fenceReasons[server.fence_reason]}`
-        : say.fences[server.fence]),
+        ? `${texts.fences[server.fence]}. ${texts.fenceReasons[server.fence_reason]}`
+        : texts.fences[server.fence]),
   );
   let isAsked = $state(false);
   $effect(() => {
@@ -30,28 +30,28 @@
   });
 </script>
 
-<Section title={say.ofServer}>
+<Section title={texts.ofServer}>
   {#snippet actions()}
     {#if mayAct('replication.edit')}
       <Act
         kind="small"
-        refused={server.replication_jobs.length === 0 ? say.notCopied : null}
+        refused={server.replication_jobs.length === 0 ? texts.notCopied : null}
         onclick={() => runNowFor('replicate', [server.name])}
       >
-        {say.replicateNow}
+        {texts.replicateNow}
       </Act>
       <Act
         kind="small"
-        refused={server.backup_jobs.length === 0 ? say.notBackedUp : null}
+        refused={server.backup_jobs.length === 0 ? texts.notBackedUp : null}
         onclick={() => runNowFor('backup', [server.name])}
       >
-        {say.backUpNow}
+        {texts.backUpNow}
       </Act>
-      {#if mayAct('vps.edit')}<Act kind="small" onclick={() => (isAsked = true)}>{say.change}</Act>{/if}
+      {#if mayAct('vps.edit')}<Act kind="small" onclick={() => (isAsked = true)}>{texts.change}</Act>{/if}
     {/if}
   {/snippet}
   {#if mayAct('replication.edit') && mayAct('vps.edit')}<FailoverSwitch {server} />{/if}
   <Fate {server} withCause={isProvider()} />
-  <Facts facts={[...factsOf(server.safety, clock.now), [say.fence, fence]]} />
+  <Facts facts={[...factsOf(server.safety, clock.now), [texts.fence, fence]]} />
 </Section>
 {#if isAsked && form.Component !== null}<form.Component {server} onclose={() => (isAsked = false)} />{/if}

@@ -13,7 +13,7 @@
 
   const { server, onclose }: { server: Server; onclose: () => void } = $props();
 
-  const say = words.safety;
+  const texts = words.safety;
   const sending = new Sending();
   const { copy_every, failover, backup, apart_from, together_with } = untrack(() => server.safety);
   const before: Choice = { copy_every, failover, backup };
@@ -34,28 +34,28 @@
 </script>
 
 <DialogForm
-  title={say.settingsOf(server.name)}
+  title={texts.settingsOf(server.name)}
   submit={words.compute.save}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}
   {onclose}
 >
-  <p class="dim">{say.jobsFirst}</p>
+  <p class="dim">{texts.jobsFirst}</p>
   <Fields isOfServer bind:draft />
   <Field
     name="apart_from"
     autocapitalize="off"
-    label={say.apart}
-    hint={say.apartHint}
+    label={texts.apart}
+    hint={texts.apartHint}
     {sending}
     bind:value={apart}
   />
   <Field
     name="together_with"
     autocapitalize="off"
-    label={say.together}
-    hint={say.togetherHint}
+    label={texts.together}
+    hint={texts.togetherHint}
     {sending}
     bind:value={together}
   />

@@ -74,16 +74,16 @@ export async function setOwn(
   change: Partial<Choice>,
   names: readonly string[],
 ): Promise<void> {
-  const say = words.safety;
+  const texts = words.safety;
   const rest = names.length - MAX_NAMES_IN_QUESTION;
   const isAgreed = await questions.ask({
     title,
-    text: change.copy_every === undefined ? say.ownSettingMore : `${say.lease} ${say.ownSettingMore}`,
-    items: [...names.slice(0, MAX_NAMES_IN_QUESTION).map(visible), ...(rest > 0 ? [say.more(rest)] : [])],
+    text: change.copy_every === undefined ? texts.ownSettingHelp : `${texts.lease} ${texts.ownSettingHelp}`,
+    items: [...names.slice(0, MAX_NAMES_IN_QUESTION).map(visible), ...(rest > 0 ? [texts.more(rest)] : [])],
     yes: title,
   });
   if (isAgreed)
-    await forEach(title, say.changed(names.length), names, (name) =>
+    await forEach(title, texts.changed(names.length), names, (name) =>
       api.write('PATCH', `/vps/${name}`, change),
     );
 }
@@ -94,9 +94,9 @@ export const resume = (job: string): Promise<void> =>
   );
 
 export async function testMail(): Promise<void> {
-  const say = words.safety;
+  const texts = words.safety;
   const trial = await attempt('test mail', () => api.write<Trial>('POST', '/mail/test', {}));
   if (trial === null) return;
-  if (trial.accepted) done('test mail', say.mailAccepted(visible(trial.to)));
-  else toasts.complain('test mail', say.mailFailed(visible(trial.error ?? '')));
+  if (trial.accepted) done('test mail', texts.mailAccepted(visible(trial.to)));
+  else toasts.complain('test mail', texts.mailFailed(visible(trial.error ?? '')));
 }

@@ -49,31 +49,31 @@ export function told({ kind, servers, reason, command }: Gap): { what: string; a
 
 /** The settings that a command of the host names, and whether they are the defaults. */
 function changeIn(command: string): Remedy | null {
-  const say = words.safety.switchOn;
+  const texts = words.safety.switchOn;
   const options = [...command.matchAll(/ --(copy-every|failover|backup) (\S+)/g)];
   if (options.length === 0) return null;
   const change: Partial<Choice> = Object.fromEntries(
     options.map(([, name = '', value]) => [name.replace('-', '_'), value]),
   );
   const text = change.backup
-    ? say.backup(visible(change.backup))
+    ? texts.backup(visible(change.backup))
     : change.copy_every
-      ? say.copies
-      : say.failover;
+      ? texts.copies
+      : texts.failover;
   return { is: command.startsWith('palisade readiness defaults ') ? 'defaults' : 'settings', text, change };
 }
 
 /** Where a kind has several remedies, the host's command says which one fits. */
 export function remedyOf({ kind, servers, command }: Gap): Remedy | null {
-  const say = words.safety;
-  const link = (text: keyof typeof say.see, href: string): Remedy => ({
+  const texts = words.safety;
+  const link = (text: keyof typeof texts.see, href: string): Remedy => ({
     is: 'link',
-    text: say.see[text],
+    text: texts.see[text],
     href,
   });
   const [only, second] = servers;
   const job = /^palisade (?:replication|backup job) resume (\S+)$/.exec(command)?.[1];
-  if (job !== undefined) return { is: 'resume', text: say.resume(visible(job)), job };
+  if (job !== undefined) return { is: 'resume', text: texts.resume(visible(job)), job };
   switch (kind) {
     case 'no_other_host':
       return command.startsWith('palisade storage ') ? link('pools', '/storage') : link('hosts', '/hosts');
@@ -92,19 +92,19 @@ export function remedyOf({ kind, servers, command }: Gap): Remedy | null {
       return changeIn(command) ?? link('datasets', '/backups');
     case 'no_copy':
     case 'old_copy':
-      return { is: 'replicate', text: say.replicateNow };
+      return { is: 'replicate', text: texts.replicateNow };
     case 'not_proven':
-      return { is: 'defaults', text: say.switchOn.proofs, change: { prove_every: SAFE.prove_every } };
+      return { is: 'defaults', text: texts.switchOn.proofs, change: { prove_every: SAFE.prove_every } };
     case 'proof_late':
     case 'proof_failed':
       return link('backups', '/backups');
     case 'no_fresh_backup':
-      return { is: 'backup', text: say.backUpNow };
+      return { is: 'backup', text: texts.backUpNow };
     case 'no_room':
     case 'misplaced':
       return command.startsWith('palisade cluster token ')
         ? link('hosts', '/hosts')
-        : { is: 'balance', text: say.balance };
+        : { is: 'balance', text: texts.balance };
     case 'standby_unreached':
     case 'address_stays':
       return link('networks', '/networks');
@@ -126,41 +126,41 @@ export function remedyOf({ kind, servers, command }: Gap): Remedy | null {
     case 'webhook_unproven':
       return link('mail', '/settings/notifications?part=webhook');
     case 'mail_unproven':
-      return { is: 'test-mail', text: say.testMail };
+      return { is: 'test-mail', text: texts.testMail };
     default:
       return null;
   }
 }
 
 export function backupsInWords(backups: Readiness['backups']): string {
-  const say = words.safety;
+  const texts = words.safety;
   const counts = (['fresh', 'late', 'no_backup', 'outside'] as const)
     .filter((state) => backups[state].length > 0 || (state === 'outside' && backups.fresh.length > 0))
-    .map((state) => say.backupCounts[state](backups[state].length));
+    .map((state) => texts.backupCounts[state](backups[state].length));
   const proven = backups.proofs.filter(({ proven_at: at }) => at !== null);
-  if (backups.proofs.length > 0) counts.push(say.backupCounts.proven(proven.length));
-  return counts.join(', ') || say.noneToBackUp;
+  if (backups.proofs.length > 0) counts.push(texts.backupCounts.proven(proven.length));
+  return counts.join(', ') || texts.noneToBackUp;
 }
 
 export function alertsInWords(alerts: Readiness['alerts'], gaps: readonly Pick<Gap, 'kind'>[]): string {
-  const say = words.safety;
+  const texts = words.safety;
   if (!alerts.ok)
-    return gaps.some(({ kind }) => kind.endsWith('_unproven')) ? say.alertsUnproven : say.alertsLost;
+    return gaps.some(({ kind }) => kind.endsWith('_unproven')) ? texts.alertsUnproven : texts.alertsLost;
   // Beside a webhook, the mail server may be missing or unproven.
   const mailed = alerts.has_mail_server && alerts.mail_accepted_at !== null ? alerts.addresses : [];
   const places = [
-    ...(alerts.webhook_accepted_at === null ? [] : [say.webhook]),
+    ...(alerts.webhook_accepted_at === null ? [] : [texts.webhook]),
     ...mailed.slice(0, MAX_ADDRESSES).map(visible),
   ];
-  const rest = mailed.length > MAX_ADDRESSES ? ` ${say.more(mailed.length - MAX_ADDRESSES)}` : '';
-  return places.length === 0 ? say.alertsArrive : say.alertsGoTo(places.join(', ') + rest);
+  const rest = mailed.length > MAX_ADDRESSES ? ` ${texts.more(mailed.length - MAX_ADDRESSES)}` : '';
+  return places.length === 0 ? texts.alertsArrive : texts.alertsGoTo(places.join(', ') + rest);
 }
 
 /** What would become of a server if `host` died. */
 export function fateInWords({ fate, to, loss_seconds: loss }: Survival, host: string): string {
-  const say: typeof words.safety.fates = {
+  const texts: typeof words.safety.fates = {
     ...words.safety.fates,
     ...(loss === 0 && words.safety.sharedFates),
   };
-  return say[fate](visible(host), visible(to?.name ?? ''), duration((loss ?? 0) * 1000));
+  return texts[fate](visible(host), visible(to?.name ?? ''), duration((loss ?? 0) * 1000));
 }

@@ -36,12 +36,12 @@ export const every = (cycle: string): string =>
 
 /** What the defaults give a server, as part of a sentence. */
 export function summary({ copy_every: cycle, failover, backup }: Defaults): string {
-  const say = words.safety.summary;
+  const texts = words.safety.summary;
   const copies =
     cycle === 'off'
-      ? [say.noReplicas]
-      : [say.copies(every(cycle)), failover === 'automatic' ? say.automatic : say.manual];
-  return [...copies, backup === null ? say.noBackup : say.backup(visible(backup))].join(', ');
+      ? [texts.noReplicas]
+      : [texts.copies(every(cycle)), failover === 'automatic' ? texts.automatic : texts.manual];
+  return [...copies, backup === null ? texts.noBackup : texts.backup(visible(backup))].join(', ');
 }
 
 export const choiceOf = ({ copy_every, failover, backup, prove_every }: Defaults): Choice => ({
@@ -72,23 +72,23 @@ export const namesIn = (text: string): string[] =>
 
 /** What a server really gets, by its own settings, its jobs or the defaults. */
 export function factsOf(safety: Server['safety'], now: number): [string, string][] {
-  const say = words.safety;
+  const texts = words.safety;
   const { copied_every_minutes: minutes, taken_over: mode, backed_up_in: datasets } = safety;
   const marked = (setting: 'copy_every' | 'failover' | 'backup', value: string) =>
-    safety[setting] === 'default' ? value : say.own(value);
+    safety[setting] === 'default' ? value : texts.own(value);
   return [
-    [say.copies, marked('copy_every', minutes === null ? say.none : capital(say.every(minutes)))],
-    [say.failover, mode === null ? '' : marked('failover', say.failovers[mode])],
-    [say.backups, marked('backup', datasets.length === 0 ? say.none : say.inDataset(datasets.join(', ')))],
+    [texts.copies, marked('copy_every', minutes === null ? texts.none : capital(texts.every(minutes)))],
+    [texts.failover, mode === null ? '' : marked('failover', texts.failovers[mode])],
+    [texts.backups, marked('backup', datasets.length === 0 ? texts.none : texts.inDataset(datasets.join(', ')))],
     [
-      say.provenAt,
+      texts.provenAt,
       safety.backup_proven_at
         ? shortTime(safety.backup_proven_at, now)
         : datasets.length > 0
-          ? say.notYet
+          ? texts.notYet
           : '',
     ],
-    [say.apart, safety.apart_from.join(', ')],
-    [say.together, safety.together_with.join(', ')],
+    [texts.apart, safety.apart_from.join(', ')],
+    [texts.together, safety.together_with.join(', ')],
   ];
 }

@@ -8,19 +8,19 @@
 
   const { name, server, accounts, echo, onclose }: NewAccounts & { onclose: () => void } = $props();
 
-  const say = words.servers;
-  const form = words.serverForms;
+  const texts = words.servers;
+  const formTexts = words.serverForms;
   // The host may have chosen the address.
   const polledServer = new Resource<Server>(() => `/vps/${server ?? name}`);
   $effect(() => polledServer.follow());
 
   const lines = $derived([
-    say.sipServer(polledServer.value?.address ?? name),
-    ...accounts.map(({ number, password }) => say.account(number, password)),
-    ...(echo === null ? [] : [say.echoNumber(echo)]),
+    texts.sipServer(polledServer.value?.address ?? name),
+    ...accounts.map(({ number, password }) => texts.account(number, password)),
+    ...(echo === null ? [] : [texts.echoNumber(echo)]),
   ]);
 </script>
 
-<ShownOnce title={form.accountsOf(name)} secret={lines.join('\n')} {onclose}>
-  <p>{form.accountsMore}</p>
+<ShownOnce title={formTexts.accountsOf(name)} secret={lines.join('\n')} {onclose}>
+  <p>{formTexts.accountsHelp}</p>
 </ShownOnce>

@@ -18,51 +18,51 @@
 
   const { server, inRow = false }: { server: Server; inRow?: boolean } = $props();
 
-  const say = words.servers;
-  const refused = $derived(isHeld(server) ? say.busy : null);
+  const texts = words.servers;
+  const refused = $derived(isHeld(server) ? texts.busy : null);
   const ask = (form: 'clone' | 'rename' | 'move' | 'stop' | 'restart' | 'edit' | 'export') => () =>
     (forms.open = { form, server });
   const all = $derived<Action[]>([
     {
       key: 'takeOver',
-      text: say.takeOver,
+      text: texts.takeOver,
       isOffered: mayAct('vps.takeover') && mainVerb(server) === 'takeOver',
       run: () => (forms.open = { form: 'takeover', servers: [server] }),
     },
     {
       key: 'start',
-      text: say.start,
+      text: texts.start,
       isOffered: mayAct('vps.operate') && fits('start', server),
       run: () => start(server),
     },
-    { key: 'stop', text: say.stop, isOffered: mayAct('vps.operate') && fits('stop', server), run: ask('stop') },
+    { key: 'stop', text: texts.stop, isOffered: mayAct('vps.operate') && fits('stop', server), run: ask('stop') },
     {
       key: 'restart',
-      text: say.restart,
+      text: texts.restart,
       isOffered: mayAct('vps.operate') && fits('restart', server),
       run: ask('restart'),
     },
     {
       key: 'eject',
-      text: say.machine.eject,
+      text: texts.machine.eject,
       isOffered: mayAct('vps.edit') && Boolean(server.iso),
       run: () => eject(server),
     },
-    { key: 'clone', text: say.clone, isOffered: mayAct('vps.edit'), run: ask('clone') },
+    { key: 'clone', text: texts.clone, isOffered: mayAct('vps.edit'), run: ask('clone') },
     {
       key: 'edit',
-      text: inRow ? say.rename : words.compute.edit,
+      text: inRow ? texts.rename : words.compute.edit,
       isOffered: mayAct('vps.edit'),
       run: ask(inRow ? 'rename' : 'edit'),
     },
-    { key: 'move', text: say.move, isOffered: mayAct('vps.takeover'), run: ask('move') },
+    { key: 'move', text: texts.move, isOffered: mayAct('vps.takeover'), run: ask('move') },
     {
       key: 'export',
       text: words.compute.export,
       isOffered: mayAct('vps.enter') && server.state !== 'unknown',
       run: ask('export'),
     },
-    { key: 'delete', text: say.delete, isOffered: mayAct('vps.edit'), run: () => remove(server) },
+    { key: 'delete', text: texts.delete, isOffered: mayAct('vps.edit'), run: () => remove(server) },
   ]);
   const offered = $derived(all.filter(({ isOffered }) => isOffered));
   /** A restart ends calls and fixes neither a block nor a trunk, so a row offers it only for a silent server. */
@@ -80,7 +80,7 @@
     inRow ? 'small' : main.key === 'restart' || main.key === 'stop' ? undefined : 'main',
   )}
 {:else if inRow && (server.state === 'unknown' || mainVerb(server) === null || lampOf(server, []).tone === 'bad')}
-  <a class="button small" href="/servers/{server.id}" aria-label="{say.seeWhy}: {server.name}">{say.seeWhy}</a>
+  <a class="button small" href="/servers/{server.id}" aria-label="{texts.seeWhy}: {server.name}">{texts.seeWhy}</a>
 {/if}
 {#if others.length > 0}
   <More label={words.compute.menu(server.name)} inHead={!inRow}>

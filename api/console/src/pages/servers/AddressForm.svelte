@@ -18,9 +18,9 @@
 
   const { server, old, onclose }: { server: Server; old: ServerAddress | null; onclose: () => void } = $props();
 
-  const say = words.servers;
-  const form = words.serverForms;
-  const shared = words.compute;
+  const texts = words.servers;
+  const formTexts = words.serverForms;
+  const computeTexts = words.compute;
   const sending = new Sending();
   const draft = $state(untrack(() => ({ network: old?.network ?? server.network ?? '', address: '', mac: '' })));
   let link = $state.raw<Link | null>(null);
@@ -31,17 +31,17 @@
   const hasMac = $derived(isNewNic && !isFull && old === null);
   const hint = $derived(
     nic !== null
-      ? form.onNic(nic.name)
+      ? formTexts.onNic(nic.name)
       : isFull
-        ? form.nicsFull(MAX_NICS)
+        ? formTexts.nicsFull(MAX_NICS)
         : isNewNic
-          ? form.onNewNic
+          ? formTexts.onNewNic
           : '',
   );
 
   function mac(): string | null | undefined {
     if (!hasMac || given(draft.mac) === undefined) return undefined;
-    return flawOf(draft.mac) === null ? readMac(draft.mac) : refuse('mac', form.unusableMac(draft.mac));
+    return flawOf(draft.mac) === null ? readMac(draft.mac) : refuse('mac', formTexts.unusableMac(draft.mac));
   }
 
   function write(): Promise<unknown> {
@@ -57,14 +57,14 @@
       if (sending.problem?.code === 'mac_in_use') sending.refuse('mac', sending.message);
       return;
     }
-    done(server.name, old === null ? form.addressAdded(server.name) : form.addressChanged(server.name));
+    done(server.name, old === null ? formTexts.addressAdded(server.name) : formTexts.addressChanged(server.name));
     onclose();
   }
 </script>
 
 <DialogForm
-  title={old === null ? form.addAddressTo(server.name) : say.changeAddress(old.address)}
-  submit={old === null ? shared.add : say.change}
+  title={old === null ? formTexts.addAddressTo(server.name) : texts.changeAddress(old.address)}
+  submit={old === null ? computeTexts.add : texts.change}
   refused={isFull ? hint : null}
   busy={sending.busy}
   problem={sending.message}
@@ -75,7 +75,7 @@
     customer={server.partition}
     usual={networksOf(server)}
     {hint}
-    label={old === null ? shared.address : form.newAddress}
+    label={old === null ? computeTexts.address : formTexts.newAddress}
     {sending}
     bind:network={draft.network}
     bind:address={draft.address}
@@ -85,14 +85,14 @@
       name="mac"
       class="field mono"
       autocapitalize="off"
-      label={say.mac}
-      hint={form.anyMac}
+      label={texts.mac}
+      hint={formTexts.anyMac}
       {sending}
       bind:value={draft.mac}
     />{/if}
-  <p>{say.addressApplies[server.engine]}</p>
+  <p>{texts.addressApplies[server.engine]}</p>
   {#if old !== null}<Remark>
-      {say.phonesLose(old.address)}
-      {removed === null ? '' : say.nicRemoved(removed.name, removed.mac)}
+      {texts.phonesLose(old.address)}
+      {removed === null ? '' : texts.nicRemoved(removed.name, removed.mac)}
     </Remark>{/if}
 </DialogForm>

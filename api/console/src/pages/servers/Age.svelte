@@ -6,19 +6,19 @@
 
   const { recovery }: Pick<Server, 'recovery'> = $props();
 
-  const say = words.servers;
+  const texts = words.servers;
 </script>
 
 {#if recovery === null}
-  <span class="dim nowrap">{say.notReplicated}</span>
+  <span class="dim nowrap">{texts.notReplicated}</span>
 {:else}
   <span class="tabular nowrap" class:late={recovery.late}>
     {recovery.age_seconds === null
-      ? say.noPointYet
-      : say.old(duration(recovery.age_seconds * 1000))}{recovery.late ? `, ${say.late}` : ''}
+      ? texts.noPointYet
+      : texts.old(duration(recovery.age_seconds * 1000))}{recovery.late ? `, ${texts.late}` : ''}
   </span>
   {#if recovery.goal_seconds !== null}<span class="dim small nowrap">
-      {say.goal(duration(recovery.goal_seconds * 1000))}
+      {texts.goal(duration(recovery.goal_seconds * 1000))}
     </span>{/if}
 {/if}
 

@@ -19,7 +19,7 @@
 
   const { server }: { server: Server } = $props();
 
-  const say = words.servers;
+  const texts = words.servers;
   const addresses = $derived(addressesOf(server));
   // The search of the attack log has no "or", so the page shows one address at a time.
   const address = $derived(addresses.find((own) => own === route.params.get('to')) ?? server.address);
@@ -34,19 +34,19 @@
   const own = $derived(
     Object.entries(server.rules).map(([rule, mode]): [string, string] => [
       words.rules[rule as Rule],
-      say.modes[mode],
+      texts.modes[mode],
     ]),
   );
   let editing = $state(false);
 </script>
 
 {#if address === null}
-  <Nothing text={say.noNic} />
+  <Nothing text={texts.noNic} />
 {:else}
   {#if addresses.length > 1}<div>
       <Choice
         name="to"
-        label={say.attacksOn}
+        label={texts.attacksOn}
         shown
         choices={addresses.map((value) => ({ value, text: value }))}
       />
@@ -60,22 +60,22 @@
           ? `/attacks?q=${encodeURIComponent(`to:${address}`)}`
           : `/protection?partition=${server.partition}`}
       >
-        {say.allAttacks(attacks.value.total)}
+        {texts.allAttacks(attacks.value.total)}
       </a>
     </p>
   {/if}
 {/if}
 
-<Section title={say.ownRules}>
+<Section title={texts.ownRules}>
   {#snippet actions()}
     {#if mayAct('vps.edit') && may('settings.edit')}<Act kind="small" onclick={() => (editing = true)}>
-        {say.changeRules}
+        {texts.changeRules}
       </Act>{/if}
   {/snippet}
   {#if own.length === 0 && server.bad_registrations_per_minute === null}
-    <Nothing text={say.noRules} more={say.noRulesMore} />
+    <Nothing text={texts.noRules} help={texts.noRulesHelp} />
   {:else}
-    <Facts facts={[[say.badRegistrations, server.bad_registrations_per_minute?.toString()], ...own]} />
+    <Facts facts={[[texts.badRegistrations, server.bad_registrations_per_minute?.toString()], ...own]} />
   {/if}
 </Section>
 

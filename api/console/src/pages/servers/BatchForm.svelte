@@ -30,7 +30,7 @@
   const { action, servers, moved, onstarted, onclose }: Props = $props();
 
   const MAX_NAMES = 8;
-  const say = words.batches;
+  const texts = words.batches;
   const sending = new Sending();
   let to = $state('');
   const waits = untrack(() => action === 'move' || action === 'restart');
@@ -73,32 +73,32 @@
 </script>
 
 <DialogForm
-  title={say.titles[action](servers.length)}
-  submit={say.buttons[action]}
+  title={texts.titles[action](servers.length)}
+  submit={texts.buttons[action]}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}
   {onclose}
 >
-  <p><strong>{names} {servers.length > MAX_NAMES ? say.andMore(servers.length - MAX_NAMES) : ''}</strong></p>
-  <p>{say.effects[action]}</p>
+  <p><strong>{names} {servers.length > MAX_NAMES ? texts.andMore(servers.length - MAX_NAMES) : ''}</strong></p>
+  <p>{texts.effects[action]}</p>
   {#if action === 'move'}
     <Warnings servers={moved} />
     <Select label={words.compute.toHost} bind:value={to}>
-      <option value="">{say.anyHost}</option>
+      <option value="">{texts.anyHost}</option>
       {#each targets as { id, name } (id)}<option>{name}</option>{/each}
     </Select>
   {/if}
   {#if action === 'update'}
-    <Check label={say.packages} bind:checked={packages} />
+    <Check label={texts.packages} bind:checked={packages} />
     {#if packages}
-      <p class="dim small">{say.packagesHint}</p>
+      <p class="dim small">{texts.packagesHint}</p>
     {:else}
       <Field
         name="command"
         autocapitalize="off"
-        label={say.command}
-        hint={say.commandHint}
+        label={texts.command}
+        hint={texts.commandHint}
         required
         {sending}
         bind:value={line}
@@ -107,8 +107,8 @@
     <Field
       name="at_once"
       inputmode="numeric"
-      label={say.atOnce}
-      hint={say.atOnceHint}
+      label={texts.atOnce}
+      hint={texts.atOnceHint}
       required
       {sending}
       bind:value={atOnce}

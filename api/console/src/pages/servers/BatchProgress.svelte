@@ -26,7 +26,7 @@
     failed: 'failed',
     cancelled: 'cancelled',
   } as const;
-  const say = words.batches;
+  const texts = words.batches;
   const path = $derived(`/vps-batches/${encodeURIComponent(id)}`);
   const polled = new Polled<Batch>(() => `${path}?per=${PER}&page=${pageIn('rows')}`, {
     isBusy: ({ state }) => state === 'running',
@@ -39,11 +39,11 @@
   });
 
   function stepOf({ task_kind: kind, step }: NonNullable<Batch['rows'][number]['update']>): string {
-    if (kind === 'rollback') return say.steps.rollback;
-    if (step === 'await_rollback') return say.steps.failed;
-    if (step === 'run_command') return say.steps.command;
-    if (step === 'await_service') return say.steps.service;
-    return step === 'snapshot' ? say.steps.snapshot : say.steps.waiting;
+    if (kind === 'rollback') return texts.steps.rollback;
+    if (step === 'await_rollback') return texts.steps.failed;
+    if (step === 'run_command') return texts.steps.command;
+    if (step === 'await_service') return texts.steps.service;
+    return step === 'snapshot' ? texts.steps.snapshot : texts.steps.waiting;
   }
 
   /** In English, the host's own text says all. */
@@ -53,7 +53,7 @@
   });
 </script>
 
-<Dialog title={batch === null ? words.compute.progress : say.titles[batch.action](batch.total)} {onclose}>
+<Dialog title={batch === null ? words.compute.progress : texts.titles[batch.action](batch.total)} {onclose}>
   {#if batch === null || polled.problem !== null}<Loading of={polled} />{/if}
   {#if batch !== null}
     <progress
@@ -61,9 +61,9 @@
       value={batch.total - batch.waiting - batch.running}
       aria-label={words.compute.progress}
     ></progress>
-    <p role="status"><strong>{say.tally(batch.done, batch.total, batch.failed)}</strong></p>
+    <p role="status"><strong>{texts.tally(batch.done, batch.total, batch.failed)}</strong></p>
     <p class="dim small">
-      {batch.program && batch.failed > 0 && batch.cancelled > 0 ? say.stopped : say.endings[batch.state]}
+      {batch.program && batch.failed > 0 && batch.cancelled > 0 ? texts.stopped : texts.endings[batch.state]}
     </p>
     <ul>
       {#each batch.rows as { vps: server, state, refusal, problem, update } (server.id)}
@@ -71,14 +71,14 @@
           <a href="/servers/{server.id}?part=tasks">{server.name}</a>
           <State
             state={LAMPS[state]}
-            text={state === 'waiting' ? say.waiting : words.compute.states[LAMPS[state]]}
+            text={state === 'waiting' ? texts.waiting : words.compute.states[LAMPS[state]]}
           />
           {#if update?.step}<p class="dim small">{stepOf(update)}</p>
           {:else if problem}<p class="small">
-              <Reason {...reasonOf(problem)} {...update && { text: say.notUpdated }} />
+              <Reason {...reasonOf(problem)} {...update && { text: texts.notUpdated }} />
             </p>
           {:else if refusal}<p class="small"><Reason {...refusalOf(refusal)} /></p>{/if}
-          {#if update?.changed_nothing}<p class="dim small">{say.changedNothing}</p>{/if}
+          {#if update?.changed_nothing}<p class="dim small">{texts.changedNothing}</p>{/if}
           {#if update?.has_output && may('vps.enter')}<UpdateOutput path="{path}/outputs/{server.id}" />{/if}
         </li>
       {/each}
@@ -87,11 +87,11 @@
   {/if}
   <div class="buttons">
     {#if batch?.waiting}<Act
-        onclick={() => act(id, say.endings.cancelled, () => api.write('POST', `${path}/cancel`))}
+        onclick={() => act(id, texts.endings.cancelled, () => api.write('POST', `${path}/cancel`))}
       >
-        {say.cancel}
+        {texts.cancel}
       </Act>{/if}
-    <button type="button" class="button main" onclick={onclose}>{say.close}</button>
+    <button type="button" class="button main" onclick={onclose}>{texts.close}</button>
   </div>
 </Dialog>
 

@@ -16,7 +16,7 @@
   const FAILED_SHOWN_MS = 3_600_000;
   /** The updates of a night are looked at on the next day. */
   const UPDATES_SHOWN = { most: 3, ms: 86_400_000 };
-  const say = words.batches;
+  const texts = words.batches;
   const batches = new Polled<Page<Batch>>(() => (hasList ? '/vps-batches' : null), {
     isBusy: ({ items }) => items.some(({ state }) => state === 'running'),
     idleMs: 15_000,
@@ -41,9 +41,9 @@
 
 {#each shown as batch (batch.id)}
   <Remark tone={batch.failed > 0 ? 'warn' : 'plain'}>
-    <strong>{say.titles[batch.action](batch.total)}:</strong>
-    {say.tally(batch.done, batch.total, batch.failed)}
-    <a href={route.with({ page, batch: batch.id })}>{say.showProgress}</a>
+    <strong>{texts.titles[batch.action](batch.total)}:</strong>
+    {texts.tally(batch.done, batch.total, batch.failed)}
+    <a href={route.with({ page, batch: batch.id })}>{texts.showProgress}</a>
   </Remark>
 {/each}
 {#if id && progress.Component !== null}<progress.Component

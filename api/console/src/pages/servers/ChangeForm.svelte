@@ -22,9 +22,9 @@
 
   const { server, onlyName, onclose }: { server: Server; onlyName: boolean; onclose: () => void } = $props();
 
-  const say = words.servers;
-  const form = words.serverForms;
-  const shared = words.compute;
+  const texts = words.servers;
+  const formTexts = words.serverForms;
+  const computeTexts = words.compute;
   const sending = new Sending();
   const usage = new Resource<ServerWithUsage>(() => `/vps/${server.id}`);
   $effect(() => {
@@ -47,7 +47,7 @@
 
   /** Only what differs, so that another user's change of the rest stays. */
   function changes() {
-    const cpus = readCpus(draft.cpus, server.engine) ?? refuse('cpus', form.notCpus[server.engine](draft.cpus));
+    const cpus = readCpus(draft.cpus, server.engine) ?? refuse('cpus', formTexts.notCpus[server.engine](draft.cpus));
     const before = { ...server, cpus: server.cpus ?? 0, time_zone: server.time_zone ?? '' };
     const all = {
       name: draft.name.trim(),
@@ -66,14 +66,14 @@
 
   async function send(): Promise<void> {
     if ((await sending.run(() => api.write('PATCH', `/vps/${server.id}`, changes()))) === null) return;
-    done(server.name, shared.saved(draft.name.trim()));
+    done(server.name, computeTexts.saved(draft.name.trim()));
     onclose();
   }
 </script>
 
 <DialogForm
-  title={shared.named(onlyName ? say.rename : shared.edit, server.name)}
-  submit={shared.save}
+  title={computeTexts.named(onlyName ? texts.rename : computeTexts.edit, server.name)}
+  submit={computeTexts.save}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}
@@ -82,52 +82,52 @@
   <Field
     name="name"
     autocapitalize="off"
-    label={shared.name}
-    hint={shared.nameHint}
+    label={computeTexts.name}
+    hint={computeTexts.nameHint}
     {sending}
     bind:value={draft.name}
   />
   {#if !onlyName}
     <Field
       name="memory"
-      label={shared.memory}
-      hint="{shared.sizeHint} {server.engine === 'qemu' ? form.atNextStart : form.memoryAtOnce}"
+      label={computeTexts.memory}
+      hint="{computeTexts.sizeHint} {server.engine === 'qemu' ? formTexts.atNextStart : formTexts.memoryAtOnce}"
       {sending}
       bind:value={draft.memory}
     />
     <Field
       name="cpus"
       inputmode="decimal"
-      label={say.cpus}
-      hint="{form.cpusHint[server.engine]} {server.engine === 'qemu' ? form.atNextStart : form.atOnce}"
+      label={texts.cpus}
+      hint="{formTexts.cpusHint[server.engine]} {server.engine === 'qemu' ? formTexts.atNextStart : formTexts.atOnce}"
       {sending}
       bind:value={draft.cpus}
     />
     <Field
       name="grace"
       inputmode="numeric"
-      label={say.grace}
-      hint={form.graceHint}
+      label={texts.grace}
+      hint={formTexts.graceHint}
       {sending}
       bind:value={draft.grace}
     />
     <Field
       name="priority"
       inputmode="numeric"
-      label={say.priority}
-      hint="{form.priorityHint} {isProvider() ? '' : form.priorityOfProvider}"
+      label={texts.priority}
+      hint="{formTexts.priorityHint} {isProvider() ? '' : formTexts.priorityOfProvider}"
       {sending}
       bind:value={draft.priority}
     />
     {#if server.engine === 'lxc'}<ZoneField
-        hint="{form.timeZoneHint} {form.atOnce}"
+        hint="{formTexts.timeZoneHint} {formTexts.atOnce}"
         {sending}
         bind:value={draft.zone}
       />{/if}
     {#if customers.length > 1}
       <Select
-        label={shared.customer}
-        hint={draft.partition === server.partition ? '' : form.newOwner}
+        label={computeTexts.customer}
+        hint={draft.partition === server.partition ? '' : formTexts.newOwner}
         bind:value={draft.partition}
       >
         {#each customers as name (name)}<option>{name}</option>{/each}
@@ -135,7 +135,7 @@
     {/if}
     <Exclusion bind:value={draft.exclusion} />
     <div>
-      <h3>{say.storage}</h3>
+      <h3>{texts.storage}</h3>
       <Loading of={usage} />
       {#if usage.value !== null}<Facts facts={storageFacts(usage.value)} />{/if}
     </div>

@@ -21,9 +21,9 @@
 
   const { server, onclose }: { server: Server; onclose: () => void } = $props();
 
-  const say = words.servers;
-  const form = words.serverForms;
-  const shared = words.compute;
+  const texts = words.servers;
+  const formTexts = words.serverForms;
+  const computeTexts = words.compute;
   const sending = new Sending();
   const mayInclude = may('replication.edit') && may('host.read');
   const jobs = new Resource<Page<Job>>(() => '/schedules');
@@ -54,9 +54,9 @@
   );
   const hint = $derived(
     anyway.length > 0
-      ? form.includedAnyway(anyway.join(', '))
+      ? formTexts.includedAnyway(anyway.join(', '))
       : jobs.value !== null && replications.length === 0
-        ? form.noJob
+        ? formTexts.noJob
         : '',
   );
   const first = $derived(server.nics[0]);
@@ -82,19 +82,19 @@
 </script>
 
 <DialogForm
-  title={shared.named(say.clone, server.name)}
-  submit={say.clone}
+  title={computeTexts.named(texts.clone, server.name)}
+  submit={texts.clone}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}
   {onclose}
 >
-  <p>{form.basedOn} <strong>{server.name}</strong></p>
+  <p>{formTexts.basedOn} <strong>{server.name}</strong></p>
   <Field
     name="name"
     autocapitalize="off"
-    label={shared.name}
-    hint={shared.nameHint}
+    label={computeTexts.name}
+    hint={computeTexts.nameHint}
     {sending}
     bind:value={draft.name}
   />
@@ -106,18 +106,18 @@
     bind:address={draft.address}
     bind:link
   />
-  {#if addressesOf(server).length > 1}<p>{leavesLink ? form.cloneElsewhere : form.cloneAddresses}</p>{/if}
+  {#if addressesOf(server).length > 1}<p>{leavesLink ? formTexts.cloneElsewhere : formTexts.cloneAddresses}</p>{/if}
   {#if mayInclude}
-    <Select label={form.include} {hint} bind:value={draft.replicate}>
-      <option value="">{anyway.length > 0 ? form.noFurtherJob : form.notIncluded}</option>
+    <Select label={formTexts.include} {hint} bind:value={draft.replicate}>
+      <option value="">{anyway.length > 0 ? formTexts.noFurtherJob : formTexts.notIncluded}</option>
       {#each replications.filter(({ selection }) => selection === 'listed') as { name, to, to_auto: isAuto, to_site: site } (name)}<option
           value={name}
         >
-          {name} → {site ?? (isAuto ? form.anyHost : to?.name)}
+          {name} → {site ?? (isAuto ? formTexts.anyHost : to?.name)}
         </option>{/each}
     </Select>
   {/if}
   <Exclusion bind:value={exclusion} />
-  <Check label={shared.withTrunks} bind:checked={draft.withTrunks} />
-  <Check label={form.startNow} bind:checked={draft.start} />
+  <Check label={computeTexts.withTrunks} bind:checked={draft.withTrunks} />
+  <Check label={formTexts.startNow} bind:checked={draft.start} />
 </DialogForm>

@@ -32,11 +32,11 @@
   const BY_PATH = 'image';
   /** The same for the disk of a virtual machine. */
   const BY_DISK = 'image-of-machine';
-  const say = words.servers;
-  const form = words.serverForms;
-  const shared = words.compute;
-  const ready = words.readiness;
-  const machine = words.guest.machine;
+  const texts = words.servers;
+  const formTexts = words.serverForms;
+  const computeTexts = words.compute;
+  const readinessTexts = words.readiness;
+  const machineTexts = words.guest.machine;
   const sending = new Sending();
   const templates = new Polled<Templates>(() => '/templates');
   const storage = new Polled<Page<HostStorage>>(() => (may('host.read') ? '/storage' : null));
@@ -97,11 +97,11 @@
   );
   const refused = $derived(
     lack
-      ? say.notReady
+      ? texts.notReady
       : able?.length === 0
-        ? ready.noHostFor[kind]
+        ? readinessTexts.noHostFor[kind]
         : needsEmulation && !draft.emulate
-          ? ready.needsEmulation
+          ? readinessTexts.needsEmulation
           : null,
   );
 
@@ -129,7 +129,7 @@
             user_data: given(draft.userData) && `${draft.userData.trim()}\n`,
           }),
       memory_bytes: bytes('memory', draft.memory),
-      cpus: (readCpus(draft.cpus, kind) ?? refuse('cpus', form.notCpus[kind](draft.cpus))) || undefined,
+      cpus: (readCpus(draft.cpus, kind) ?? refuse('cpus', formTexts.notCpus[kind](draft.cpus))) || undefined,
       ...limits?.request(),
       ...(isIso && { disk_bytes: bytes('disk_bytes', draft.disk) }),
       partition: given(customer),
@@ -157,8 +157,8 @@
 </script>
 
 <DialogForm
-  title={say.add}
-  submit={form.create}
+  title={texts.add}
+  submit={formTexts.create}
   {refused}
   busy={sending.busy}
   problem={sending.message}
@@ -168,113 +168,113 @@
   <Field
     name="name"
     autocapitalize="off"
-    label={shared.name}
-    hint={shared.nameHint}
+    label={computeTexts.name}
+    hint={computeTexts.nameHint}
     {sending}
     bind:value={draft.name}
   />
-  <Select label={shared.template} hint={aboutTemplate(template)} bind:value={draft.source}>
+  <Select label={computeTexts.template} hint={aboutTemplate(template)} bind:value={draft.source}>
     {#each templates.value?.items ?? [] as { name, engine, missing } (`${engine} ${name}`)}
       <option value="{engine} {name}">
-        {missing === null ? `${name} (${shared.engines[engine]})` : ready.notReady(name)}
+        {missing === null ? `${name} (${computeTexts.engines[engine]})` : readinessTexts.notReady(name)}
       </option>
     {/each}
-    {#if offered.length > 0}<optgroup label={form.images}>
+    {#if offered.length > 0}<optgroup label={formTexts.images}>
         {#each offered as { id, name, iso } (id)}<option value="{iso ? 'iso' : 'image'} {name}">
             {name}{iso ? ' (ISO)' : ''}
           </option>{/each}
       </optgroup>{/if}
-    {#if may('storage.edit')}<option value={BY_PATH}>{form.ownImage}</option><option value={BY_DISK}>
-        {machine.ownDisk}
+    {#if may('storage.edit')}<option value={BY_PATH}>{formTexts.ownImage}</option><option value={BY_DISK}>
+        {machineTexts.ownDisk}
       </option>{/if}
   </Select>
-  {#if lack}<Missing {lack} about={say.notReady} />
+  {#if lack}<Missing {lack} about={texts.notReady} />
   {:else if refused !== null}<Remark>
       {refused}
-      {#if able?.length === 0}<a href="/storage">{say.seeStorage}</a>{/if}
+      {#if able?.length === 0}<a href="/storage">{texts.seeStorage}</a>{/if}
     </Remark>{/if}
   {#if draft.source === BY_PATH}<Field
       name="image"
-      label={form.image}
-      hint={form.imageHint}
+      label={formTexts.image}
+      hint={formTexts.imageHint}
       {sending}
       bind:value={draft.image}
     />{/if}
   {#if kind === 'qemu'}
     {#if draft.source === BY_DISK}<Field
         name="image"
-        label={machine.disk}
-        hint={machine.diskHint}
+        label={machineTexts.disk}
+        hint={machineTexts.diskHint}
         {sending}
         bind:value={draft.image}
       />{/if}
     {#if isIso}<Field
         name="disk_bytes"
-        label={machine.emptyDisk}
-        hint={machine.emptyDiskHint}
+        label={machineTexts.emptyDisk}
+        hint={machineTexts.emptyDiskHint}
         {sending}
         bind:value={draft.disk}
       />{/if}
-    <Select label={machine.firmware} bind:value={draft.firmware}>
+    <Select label={machineTexts.firmware} bind:value={draft.firmware}>
       <option value="bios">BIOS</option><option value="uefi">UEFI</option>
     </Select>
-    <Select label={machine.cpuModel} hint={machine.cpuModelHint} bind:value={draft.cpuModel}>
-      <option value="">{machine.hostModel}</option><option>x86-64-v2</option><option>x86-64-v3</option>
+    <Select label={machineTexts.cpuModel} hint={machineTexts.cpuModelHint} bind:value={draft.cpuModel}>
+      <option value="">{machineTexts.hostModel}</option><option>x86-64-v2</option><option>x86-64-v3</option>
     </Select>
-    <Check label={form.emulate} bind:checked={draft.emulate} />
+    <Check label={formTexts.emulate} bind:checked={draft.emulate} />
   {/if}
   {#if !isIso}
     <Field
       name="root_password"
       type="password"
       autocomplete="new-password"
-      label={say.password}
-      hint={kind === 'qemu' ? machine.needsCloudInit : isImage ? form.passwordNeeded : form.passwordHint}
+      label={texts.password}
+      hint={kind === 'qemu' ? machineTexts.needsCloudInit : isImage ? formTexts.passwordNeeded : formTexts.passwordHint}
       {sending}
       bind:value={draft.password}
     />
-    <Lines name="ssh_keys" label={form.sshKeys} hint={form.sshKeysHint} {sending} bind:value={draft.keys} />
+    <Lines name="ssh_keys" label={formTexts.sshKeys} hint={formTexts.sshKeysHint} {sending} bind:value={draft.keys} />
     {#if kind === 'qemu'}<Lines
         name="user_data"
-        label={machine.userData}
-        hint={machine.userDataHint}
+        label={machineTexts.userData}
+        hint={machineTexts.userDataHint}
         rows={4}
         {sending}
         bind:value={draft.userData}
       />{/if}
   {/if}
-  <Field name="memory" label={shared.memory} hint={shared.sizeHint} {sending} bind:value={draft.memory} />
+  <Field name="memory" label={computeTexts.memory} hint={computeTexts.sizeHint} {sending} bind:value={draft.memory} />
   <Field
     name="cpus"
     inputmode="decimal"
-    label={say.cpus}
-    hint={form.cpusHint[kind]}
+    label={texts.cpus}
+    hint={formTexts.cpusHint[kind]}
     {sending}
     bind:value={draft.cpus}
   />
   {#if customers.length > 1}
-    <Select label={shared.customer} bind:value={customer}>
+    <Select label={computeTexts.customer} bind:value={customer}>
       {#each customers as name (name)}<option>{name}</option>{/each}
     </Select>
   {/if}
   {#if may('host.read')}
-    <Select label={shared.host} hint={draft.host === '' ? form.anyHostHint : ''} bind:value={draft.host}>
-      <option value="">{form.anyHost}</option>
+    <Select label={computeTexts.host} hint={draft.host === '' ? formTexts.anyHostHint : ''} bind:value={draft.host}>
+      <option value="">{formTexts.anyHost}</option>
       {#each storage.value?.items ?? [] as row (row.host.id)}
         <option value={row.host.name} disabled={!canRun(row, kind)}>
-          {canRun(row, kind) ? row.host.name : ready.hostNotReady(row.host.name)}
+          {canRun(row, kind) ? row.host.name : readinessTexts.hostNotReady(row.host.name)}
         </option>
       {/each}
     </Select>
   {/if}
   <NicFields {customer} {sending} bind:network={draft.network} bind:address={draft.address} />
   {#if kind === 'lxc'}
-    <ZoneField hint={form.timeZoneHint} {sending} bind:value={draft.zone} />
-    <Lines name="env" label={form.variables} hint={form.variablesHint} {sending} bind:value={draft.env} />
+    <ZoneField hint={formTexts.timeZoneHint} {sending} bind:value={draft.zone} />
+    <Lines name="env" label={formTexts.variables} hint={formTexts.variablesHint} {sending} bind:value={draft.env} />
   {/if}
   {#if may('replication.edit')}<Fields isOfServer bind:draft={safety} />{/if}
   <details bind:open={isUnfolded}>
-    <summary>{say.parts.limits}</summary>
+    <summary>{texts.parts.limits}</summary>
     {#if later.Component !== null}<later.Component
         engine={kind}
         memory={draft.memory}
@@ -283,7 +283,7 @@
         bind:this={limits}
       />{/if}
   </details>
-  <Check label={form.startNow} bind:checked={draft.start} />
+  <Check label={formTexts.startNow} bind:checked={draft.start} />
 </DialogForm>
 
 <style>

@@ -8,9 +8,9 @@
 
   const { server }: { server: Server } = $props();
 
-  const say = words.servers;
+  const texts = words.servers;
   const mode = $derived(server.safety.taken_over);
-  const refused = $derived(hosts.writesRefused ?? (mode === null ? say.failoverNeedsReplica : null));
+  const refused = $derived(hosts.writesRefused ?? (mode === null ? texts.failoverNeedsReplica : null));
 
   async function flip(): Promise<void> {
     if (refused !== null) return;
@@ -29,7 +29,7 @@
     aria-disabled={refused !== null}
     onclick={flip}
   >
-    <span class="track"></span>{say.autoFailover}
+    <span class="track"></span>{texts.autoFailover}
   </button>
   <span class="dim">{refused}</span>
 </p>

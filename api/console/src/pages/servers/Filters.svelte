@@ -24,7 +24,7 @@
     ['no_backup', 'warn'],
     ['stopped'],
   ] as const;
-  const say = words.servers;
+  const texts = words.servers;
   const q = $derived(route.params.get('q')?.trim());
   const external = new Polled<Page<Endpoint>>(
     () => (may('sip.read') ? `/endpoints${query({ external: 'true', q, per: 1 })}` : null),
@@ -34,7 +34,7 @@
 
   const chips = $derived([
     ...CHIPS.map(([name, tone]) => ({
-      text: say.only[name],
+      text: texts.only[name],
       href: route.with({ only: name === 'all' ? null : name }),
       current: name === (route.params.get('only') ?? 'all'),
       count: counts?.[name],
@@ -43,7 +43,7 @@
     ...(external.value?.total
       ? [
           {
-            text: say.external,
+            text: texts.external,
             href: `/settings/endpoints${query({ q })}`,
             current: false,
             count: external.value.total,
@@ -65,24 +65,24 @@
 
 <Chips label={words.compute.show} {chips} />
 <div class="filters">
-  <Search hint={say.searchHint} />
+  <Search hint={texts.searchHint} />
   {#if customers.length > 1}<Choice
       name="customer"
-      label={say.customer}
-      choices={[{ value: '', text: say.allCustomers }, ...customers]}
+      label={texts.customer}
+      choices={[{ value: '', text: texts.allCustomers }, ...customers]}
     />{/if}
   {#if places.length > 1}<Choice
       name="host"
       label={words.compute.host}
-      choices={[{ value: '', text: say.allHosts }, ...places]}
+      choices={[{ value: '', text: texts.allHosts }, ...places]}
     />{/if}
   <PhoneSort
     orders={{
       name: words.compute.name,
-      '-phones': say.phones,
-      '-calls': say.calls,
-      '-copy': say.copy,
-      '-backup': say.backup,
+      '-phones': texts.phones,
+      '-calls': texts.calls,
+      '-copy': texts.copy,
+      '-backup': texts.backup,
     }}
   />
   <Reset />

@@ -14,8 +14,8 @@
 
   const { server, onclose }: { server: Server; onclose: () => void } = $props();
 
-  const say = words.servers;
-  const form = words.serverForms;
+  const texts = words.servers;
+  const formTexts = words.serverForms;
   const sending = new Sending();
   const canBeLive = $derived(server.state === 'running' && server.engine === 'lxc');
   let typed = $state(untrack(() => server.mac ?? ''));
@@ -25,7 +25,7 @@
   function check(): void {
     const flaw = flawOf(typed);
     if (flaw === null || flaw === 'form') sending.problem = null;
-    else sending.refuse('mac', form.flaws[flaw](typed));
+    else sending.refuse('mac', formTexts.flaws[flaw](typed));
   }
 
   function generate(): void {
@@ -35,7 +35,7 @@
 
   async function send(): Promise<void> {
     const flaw = flawOf(typed);
-    if (flaw !== null) return sending.refuse('mac', form.flaws[flaw](typed));
+    if (flaw !== null) return sending.refuse('mac', formTexts.flaws[flaw](typed));
     if (
       (await sending.run(() => api.write('PUT', `/vps/${server.id}/mac`, { mac: readMac(typed), live }))) ===
       null
@@ -43,13 +43,13 @@
       if (sending.problem?.code === 'mac_in_use') sending.refuse('mac', sending.message);
       return;
     }
-    done(server.name, live ? form.macLive : form.macSaved);
+    done(server.name, live ? formTexts.macLive : formTexts.macSaved);
     onclose();
   }
 </script>
 
 <DialogForm
-  title={form.macOf(server.name)}
+  title={formTexts.macOf(server.name)}
   submit={words.compute.save}
   busy={sending.busy}
   problem={sending.message}
@@ -60,15 +60,15 @@
     name="mac"
     class="field mono"
     autocapitalize="off"
-    label={say.mac}
-    hint={say.macKept}
+    label={texts.mac}
+    hint={texts.macKept}
     {sending}
     bind:value={() => typed, (text) => {
 typed = text;
 check();
 }}
   />
-  <p><button type="button" class="button small" onclick={generate}>{form.generate}</button></p>
-  {#if canBeLive}<Check label={form.live} bind:checked={live} />{:else}<p>{form.atNextStart}</p>{/if}
-  <Remark>{form.licence}</Remark>
+  <p><button type="button" class="button small" onclick={generate}>{formTexts.generate}</button></p>
+  {#if canBeLive}<Check label={formTexts.live} bind:checked={live} />{:else}<p>{formTexts.atNextStart}</p>{/if}
+  <Remark>{formTexts.licence}</Remark>
 </DialogForm>

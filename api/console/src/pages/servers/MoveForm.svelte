@@ -24,8 +24,8 @@
 
   const { server, verb, onclose }: { server: Server; verb: 'move' | 'failback'; onclose: () => void } = $props();
 
-  const say = words.servers;
-  const form = words.serverForms;
+  const texts = words.servers;
+  const formTexts = words.serverForms;
   const sending = new Sending();
   const storage = new Polled<Page<HostStorage>>(() =>
     may('host.read') && verb === 'move' ? '/storage' : null,
@@ -73,25 +73,25 @@
 </script>
 
 <DialogForm
-  title={isBack ? say.failBackTo(server.former_host?.name ?? '') : words.compute.named(say.move, server.name)}
-  submit={isBack ? form.failBack : say.move}
+  title={isBack ? texts.failBackTo(server.former_host?.name ?? '') : words.compute.named(texts.move, server.name)}
+  submit={isBack ? formTexts.failBack : texts.move}
   {refused}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}
   {onclose}
 >
-  <p>{!isLive ? form.moves[kind] : kind === 'shared' ? form.moves.sharedLive : words.guest.liveMore}</p>
+  <p>{!isLive ? formTexts.moves[kind] : kind === 'shared' ? formTexts.moves.sharedLive : words.guest.liveHelp}</p>
   <Warnings servers={[server]} />
   {#if !isBack && others.length > 0}
     <Select label={words.compute.toHost} bind:value={to}>
       {#each others as name (name)}<option>{name}</option>{/each}
     </Select>
     {#if staysOnHost || pools.length > 1}<Select
-        label={say.shared.toPool}
+        label={texts.shared.toPool}
         bind:value={() => pool, (name: string) => (chosen = name)}
       >
-        {#if !staysOnHost}<option value="">{say.shared.samePool}</option>{/if}
+        {#if !staysOnHost}<option value="">{texts.shared.samePool}</option>{/if}
         {#each pools as name (name)}<option>{name}</option>{/each}
       </Select>{/if}
   {:else if refused !== null}

@@ -17,23 +17,23 @@
 
   const { server }: { server: Server } = $props();
 
-  const say = words.servers;
-  const shared = words.compute;
+  const texts = words.servers;
+  const computeTexts = words.compute;
   const networks = ownNetworks();
   $effect(() => networks.follow());
   const inbound = new Later(() => import('../routing/Inbound.svelte'));
   $effect(() => void inbound.load());
 
   const count = $derived(addressesOf(server).length);
-  const refused = $derived(isHeld(server) ? say.busy : null);
+  const refused = $derived(isHeld(server) ? texts.busy : null);
   const ask = (old: ServerAddress | null) => () => (forms.open = { form: 'address', server, old });
 </script>
 
 {#snippet addresses(nic: Nic)}
-  <table class="rows" aria-label={say.addressesOn(nic.name)}>
+  <table class="rows" aria-label={texts.addressesOn(nic.name)}>
     <thead>
       <tr>
-        <th>{shared.address}</th><th>{shared.network}</th><th>
+        <th>{computeTexts.address}</th><th>{computeTexts.network}</th><th>
           <span class="unseen">{words.blocks.actions}</span>
         </th>
       </tr>
@@ -43,21 +43,21 @@
         <tr>
           <th scope="row" class="wide">
             <span class="mono">{own.address}</span>
-            {#if count > 1 && own.address === server.address}<span class="dim small">{say.primary}</span>{/if}
+            {#if count > 1 && own.address === server.address}<span class="dim small">{texts.primary}</span>{/if}
           </th>
-          <td class="network" data-label={shared.network}>{own.network}</td>
+          <td class="network" data-label={computeTexts.network}>{own.network}</td>
           <td class="act">
             {#if mayAct('vps.edit')}
-              <Act kind="small" label={say.changeAddress(own.address)} {refused} onclick={ask(own)}>
-                {say.change}
+              <Act kind="small" label={texts.changeAddress(own.address)} {refused} onclick={ask(own)}>
+                {texts.change}
               </Act>
               <Act
                 kind="small"
-                label={say.removeAddress(own.address)}
+                label={texts.removeAddress(own.address)}
                 {refused}
                 onclick={() => removeAddress(server, own.address)}
               >
-                {shared.remove}
+                {computeTexts.remove}
               </Act>
             {/if}
           </td>
@@ -71,39 +71,39 @@
   {#each server.nics as nic, place (nic.name)}
     <!-- The host reads back and changes the MAC address of the first card only. -->
     {@const running = place === 0 ? server.running_mac : null}
-    <Section title={say.nic(nic.name)}>
+    <Section title={texts.nic(nic.name)}>
       {#snippet actions()}
         {#if place === 0 && mayAct('vps.edit') && networks.owns(server.network)}<Act
             kind="small"
             onclick={() => (forms.open = { form: 'mac', server })}
           >
-            {say.changeMac}
+            {texts.changeMac}
           </Act>{/if}
       {/snippet}
       <div class="facts">
         <Facts
           facts={[
-            [say.mac, nic.mac],
-            [say.runningMac, running],
-            [say.bridge, nic.bridge],
+            [texts.mac, nic.mac],
+            [texts.runningMac, running],
+            [texts.bridge, nic.bridge],
           ]}
         />
       </div>
-      {#if running !== null && running !== nic.mac}<Remark>{say.macDiffers(running)}</Remark>{/if}
+      {#if running !== null && running !== nic.mac}<Remark>{texts.macDiffers(running)}</Remark>{/if}
       {@render addresses(nic)}
     </Section>
   {:else}
-    <Nothing text={say.noNic} />
+    <Nothing text={texts.noNic} />
   {/each}
   {#if mayAct('vps.edit')}<p>
       <Act
-        refused={refused ?? (count >= MAX_ADDRESSES ? say.addressesFull(MAX_ADDRESSES) : null)}
+        refused={refused ?? (count >= MAX_ADDRESSES ? texts.addressesFull(MAX_ADDRESSES) : null)}
         onclick={ask(null)}
       >
-        {say.addAddress}
+        {texts.addAddress}
       </Act>
     </p>{/if}
-  {#if count > 0}<p class="dim">{say.macKept}</p>{/if}
+  {#if count > 0}<p class="dim">{texts.macKept}</p>{/if}
   <Forwards {server} {refused} />
   {#if inbound.Component !== null}<inbound.Component {server} />{/if}
 </div>

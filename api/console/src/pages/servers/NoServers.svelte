@@ -9,14 +9,14 @@
   import Missing from '../compute/Missing.svelte';
   import Nothing from '../compute/Nothing.svelte';
 
-  const say = words.servers;
+  const texts = words.servers;
   const templates = new Polled<Templates>(() => (showsPast() ? null : '/templates'));
   $effect(() => templates.follow());
 </script>
 
-<Nothing text={say.none} more={say.noneMore} />
+<Nothing text={texts.none} help={texts.noneHelp} />
 {#if !showsPast()}<Loading of={templates} />{/if}
 {#if templates.value?.missing}
-  <Missing lack={templates.value.missing} about={say.notReady} />
-  {#if may('host.read')}<p><a href="/storage">{say.seeStorage}</a></p>{/if}
+  <Missing lack={templates.value.missing} about={texts.notReady} />
+  {#if may('host.read')}<p><a href="/storage">{texts.seeStorage}</a></p>{/if}
 {/if}

@@ -21,7 +21,7 @@
 
   const { server }: { server: Server } = $props();
 
-  const say = words.servers;
+  const texts = words.servers;
   const all = new Polled<Page<Point>>(() => `/vps/${server.id}/points${api.query({ per: 200 })}`, {
     isBusy: () => server.task !== null,
   });
@@ -38,28 +38,28 @@
   const sites = $derived(server.recovery?.copied_to_sites ?? []);
   const former = $derived(server.former_host?.name);
   const jobs = $derived<[string, string][]>([
-    [say.replicatedBy, server.replication_jobs.join(', ') || say.noJobs],
-    [say.replicatedTo, [...(server.recovery?.copied_to ?? []).map(({ name }) => name), ...sites].join(', ')],
-    [say.backedUpBy, server.backup_jobs.join(', ') || say.noJobs],
+    [texts.replicatedBy, server.replication_jobs.join(', ') || texts.noJobs],
+    [texts.replicatedTo, [...(server.recovery?.copied_to ?? []).map(({ name }) => name), ...sites].join(', ')],
+    [texts.backedUpBy, server.backup_jobs.join(', ') || texts.noJobs],
   ]);
 </script>
 
 <Facts
   facts={[
     ...(isProvider() ? jobs : []),
-    [say.exclude, say.exclusions[server.exclude_from_backup]],
-    [say.lastPassedRestoreTest, server.drilled_at === null ? say.notYet : shortTime(server.drilled_at, clock.now)],
+    [texts.exclude, texts.exclusions[server.exclude_from_backup]],
+    [texts.lastPassedRestoreTest, server.drilled_at === null ? texts.notYet : shortTime(server.drilled_at, clock.now)],
   ]}
 />
 
-<Section title={say.points}>
+<Section title={texts.points}>
   {#snippet actions()}
     {#if mayAct('vps.takeover')}
       {#if newest !== undefined}<Act kind="small" onclick={() => testRestore(server, newest.host.id)}>
-          {say.restoreTestOn(newest.host.name)}
+          {texts.restoreTestOn(newest.host.name)}
         </Act>{/if}
       {#if former !== undefined}<Act kind="small" onclick={() => (forms.open = { form: 'failback', server })}>
-          {say.failBackTo(former)}
+          {texts.failBackTo(former)}
         </Act>{/if}
     {/if}
   {/snippet}
@@ -67,29 +67,29 @@
   {#if points.length > 0 || sites.length > 0}<p><Age recovery={server.recovery} /></p>{/if}
   {#each sites as site (site)}
     <p>
-      {say.pointsAt(site)}
-      {#if may('host.read') && reachesAll()}<a href="/sites/{site}?part=points">{say.toSite(site)}</a>{/if}
+      {texts.pointsAt(site)}
+      {#if may('host.read') && reachesAll()}<a href="/sites/{site}?part=points">{texts.toSite(site)}</a>{/if}
     </p>
   {/each}
   {#if points.length > 0}
-    {#if mayAct('vps.takeover')}<p class="dim small about">{say.restoreTestMore}</p>{/if}
-    <Points {points} label={say.points}>
+    {#if mayAct('vps.takeover')}<p class="dim small about">{texts.restoreTestHelp}</p>{/if}
+    <Points {points} label={texts.points}>
       {#snippet more(point)}
         {#if mayAct('vps.takeover') && isElsewhere(point)}
           <Act
             kind="small"
-            label={words.compute.named(say.takeOver, fullTime(point.taken_at))}
+            label={words.compute.named(texts.takeOver, fullTime(point.taken_at))}
             onclick={() => (forms.open = { form: 'takeover', servers: [server], point })}
           >
-            {say.takeOver}
+            {texts.takeOver}
           </Act>
         {/if}
       {/snippet}
     </Points>
-  {:else if server.shared_with?.length}<p>{say.shared.canGoOn}</p>
+  {:else if server.shared_with?.length}<p>{texts.shared.canGoOn}</p>
   {:else if all.value !== null && sites.length === 0}
-    <Nothing text={say.noPoints} more={say.noPointsMore} />
-    {#if may('host.read')}<p><a href="/replication">{say.toReplication}</a></p>{/if}
+    <Nothing text={texts.noPoints} help={texts.noPointsHelp} />
+    {#if may('host.read')}<p><a href="/replication">{texts.toReplication}</a></p>{/if}
   {/if}
 </Section>
 

@@ -27,20 +27,20 @@
 
   const { server, alerts, hasCustomer, pick }: Props = $props();
 
-  const say = words.servers;
+  const texts = words.servers;
   const page = $derived(`/servers/${server.id}`);
   const { shown, more } = $derived(addressesInRow(server, route.params.get('q') ?? ''));
-  const marks = $derived(marksOf(server, alerts).map((mark) => say.marks[mark]));
+  const marks = $derived(marksOf(server, alerts).map((mark) => texts.marks[mark]));
   /** It says why a server that looks well comes first. */
   const hasOnlyAlert = $derived(server.troubles[0] === 'alert' && marks.length === 0 && filterMark(server) === '');
   const wrong = $derived(
-    [failoverMark(server), ...marks, hasOnlyAlert && say.hasAlert].filter(Boolean).join(', '),
+    [failoverMark(server), ...marks, hasOnlyAlert && texts.hasAlert].filter(Boolean).join(', '),
   );
   /** Seconds in each row would keep the whole table moving. */
-  const old = (ms: number) => say.old(duration(ms < 60_000 ? Math.max(ms, 0) : ms - (ms % 60_000)));
+  const old = (ms: number) => texts.old(duration(ms < 60_000 ? Math.max(ms, 0) : ms - (ms % 60_000)));
   const replicaAge = $derived(server.recovery?.age_seconds ?? null);
   const copied = $derived(
-    server.shared_with?.length ? say.shared.pool : replicaAge === null ? null : old(replicaAge * 1000),
+    server.shared_with?.length ? texts.shared.pool : replicaAge === null ? null : old(replicaAge * 1000),
   );
   const backedUp = $derived(server.backup && old(clock.now - instant(server.backup.taken_at)));
 </script>
@@ -48,7 +48,7 @@
 {#snippet count(label: string, value: number | null, least: number | null)}
   <td class="number" class:idle={server.state === 'stopped'} data-label={label}>
     {#if value !== null}{formatNumber(value)}{:else if least !== null}<span class="small nowrap">
-        {say.atLeast(formatNumber(least))}
+        {texts.atLeast(formatNumber(least))}
       </span>{:else}<span class="dim small">
         {server.state === 'stopped' ? '–' : words.compute.states.unknown.toLowerCase()}
       </span>{/if}
@@ -58,8 +58,8 @@
 {#snippet age(kind: 'copy' | 'backup', text: string | null)}
   {@const isMissing = server.troubles.includes(`no_${kind}`)}
   {@const isLate = server.troubles.includes(`late_${kind}`)}
-  <td class="tabular" class:warn={isMissing || isLate} data-label={say[kind]}>
-    <span class="nowrap">{isMissing ? say.missing : (text ?? '–')}</span>{isLate ? `, ${say.late}` : ''}
+  <td class="tabular" class:warn={isMissing || isLate} data-label={texts[kind]}>
+    <span class="nowrap">{isMissing ? texts.missing : (text ?? '–')}</span>{isLate ? `, ${texts.late}` : ''}
   </td>
 {/snippet}
 
@@ -68,9 +68,9 @@
   <th scope="row" class="wide">
     <a class="name" href={page} title={server.name}><strong>{server.name}</strong></a>
     <div class="dim small nowrap">
-      {#each shown as address (address)}<div class="tabular">{address}</div>{:else}{say.isolated}{/each}
+      {#each shown as address (address)}<div class="tabular">{address}</div>{:else}{texts.isolated}{/each}
       {#if server.service.pbx}<div class="short" title={server.service.pbx}>{server.service.pbx}</div>{/if}
-      {#if more > 0}<a class="line" href="{page}?part=network">{say.moreAddresses(more)}</a>{/if}
+      {#if more > 0}<a class="line" href="{page}?part=network">{texts.moreAddresses(more)}</a>{/if}
     </div>
   </th>
   <td class="state">
@@ -81,10 +81,10 @@
       </a>{/if}
   </td>
   {#if !showsPast()}
-    {@render count(say.phones, server.service.phones, server.service.at_least_phones)}
-    {@render count(say.calls, server.service.calls, null)}
+    {@render count(texts.phones, server.service.phones, server.service.at_least_phones)}
+    {@render count(texts.calls, server.service.calls, null)}
   {/if}
-  {#if hasCustomer}<td data-label={say.customer}><span class="short"><Owner {server} /></span></td>{/if}
+  {#if hasCustomer}<td data-label={texts.customer}><span class="short"><Owner {server} /></span></td>{/if}
   {#if may('host.read')}<td data-label={words.compute.host}>
       <span class="short" title={server.host.name}>{server.host.name}</span>
     </td>{/if}

@@ -13,7 +13,7 @@
 
   const { server, onclose }: { server: Server; onclose: () => void } = $props();
 
-  const say = words.servers;
+  const texts = words.servers;
   const sending = new Sending();
   const modes = $state<Record<string, string>>(
     untrack(() => Object.fromEntries(Object.keys(words.rules).map((rule) => [rule, server.rules[rule] ?? '']))),
@@ -36,7 +36,7 @@
 </script>
 
 <DialogForm
-  title={say.rulesOf(server.name)}
+  title={texts.rulesOf(server.name)}
   submit={words.compute.save}
   busy={sending.busy}
   problem={sending.message}
@@ -46,8 +46,8 @@
   <Field
     name="limit"
     inputmode="numeric"
-    label={say.badRegistrations}
-    placeholder={say.asCluster}
+    label={texts.badRegistrations}
+    placeholder={texts.asCluster}
     {sending}
     bind:value={limit}
   />
@@ -55,8 +55,8 @@
     {#each Object.entries(words.rules) as [rule, text] (rule)}
       <span>{text}</span>
       <select class="field" aria-label={text} bind:value={modes[rule]}>
-        <option value="">{say.asCluster}</option>
-        {#each modesOf(rule) as mode (mode)}<option value={mode}>{say.modes[mode]}</option>{/each}
+        <option value="">{texts.asCluster}</option>
+        {#each modesOf(rule) as mode (mode)}<option value={mode}>{texts.modes[mode]}</option>{/each}
       </select>
     {/each}
   </div>

@@ -25,7 +25,7 @@
   import { partIn, tabsOf } from './tabs';
   import TrunksOff from './TrunksOff.svelte';
 
-  const say = words.servers;
+  const texts = words.servers;
   const typed = $derived(/^\/servers\/([^/]+)$/.exec(route.path)?.[1]);
   const polledServer = new Polled<ServerWithUsage>(() => (typed === undefined ? null : `/vps/${typed}`), {
     isBusy: isAtWork,
@@ -53,14 +53,14 @@
   const part = $derived(partIn(route.params, offered));
   const tabs = $derived(
     offered.map(({ name, parts }) => ({
-      text: say.tabs[name],
+      text: texts.tabs[name],
       href: `${route.path}?part=${parts[0]}`,
       current: parts.includes(part),
     })),
   );
   const chips = $derived(
     (offered.find(({ parts }) => parts.includes(part))?.parts ?? []).map((name) => ({
-      text: name === 'snapshots' && mayEnter ? say.filesAndSnapshots : say.parts[name],
+      text: name === 'snapshots' && mayEnter ? texts.filesAndSnapshots : texts.parts[name],
       href: `${route.path}?part=${name}`,
       current: name === part,
     })),
@@ -125,12 +125,12 @@
 
 {#if shown === null || polledServer.problem !== null}<Loading of={polledServer} />{/if}
 {#if shown !== null}<Tabs label={shown.name} {tabs} />
-  {#if chips.length > 1}<Chips label={say.ofTab} {chips} />{/if}{/if}
+  {#if chips.length > 1}<Chips label={texts.ofTab} {chips} />{/if}{/if}
 {#if open.problem !== null && polledServer.problem === null}<Loading of={open} />{/if}
 {#if site}
   <Remark tone={shown?.taken_over_by ? 'warn' : 'plain'}>
-    {(shown?.taken_over_by ? say.takenOverBy : say.takenFrom)(site)}
-    {#if may('host.read') && reachesAll()}<a href="/sites/{site}">{say.toSite(site)}</a>{/if}
+    {(shown?.taken_over_by ? texts.takenOverBy : texts.takenFrom)(site)}
+    {#if may('host.read') && reachesAll()}<a href="/sites/{site}">{texts.toSite(site)}</a>{/if}
   </Remark>
 {/if}
 {#if shown?.trunks === 'off' || shown?.trunks === 'home'}<TrunksOff server={shown} />{/if}
@@ -148,7 +148,7 @@
       <Remark><strong>{what(server.name)}</strong> {why}</Remark>
     {/if}
     {#if server.state === 'unknown'}<Remark>
-        {say.unknown(server.host.name)} <strong>{failoverMark(server)}</strong>
+        {texts.unknown(server.host.name)} <strong>{failoverMark(server)}</strong>
       </Remark>{/if}
   {/if}
   {#if part === 'output'}{#if output.Component !== null && server.id === typed}<output.Component {server} />{/if}
@@ -161,7 +161,7 @@
   {:else if part === 'snapshots'}{#if snapshots.Component !== null}<snapshots.Component
         {server}
         hasFiles={mayEnter}
-        refused={isHeld(server) ? say.busy : null}
+        refused={isHeld(server) ? texts.busy : null}
       />{/if}
   {:else if part === 'timeline'}{#if timeline.Component !== null}<timeline.Component server={server.id} />{/if}
   {:else if part === 'network'}{#if network.Component !== null}<network.Component {server} />{/if}
@@ -184,6 +184,6 @@
       />{:else if server.task !== null}<tasks.Component server={server.id} per={3} />{/if}
   {/if}
 {:else if polledServer.problem !== null}
-  <p><a href="/servers">{say.toList}</a></p>
+  <p><a href="/servers">{texts.toList}</a></p>
 {/if}
 <OpenForm />

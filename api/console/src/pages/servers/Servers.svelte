@@ -29,7 +29,7 @@
 
   /** A customer takes so many in at a glance, without search, chips or ticks. */
   const FEW = 3;
-  const say = words.servers;
+  const texts = words.servers;
   const filter = $derived(filterOf(route.params, customer));
   const filterQuery = $derived(query(filter));
   const servers = new Searched<ServerList>(
@@ -82,13 +82,13 @@
     {#if mayAct('vps.edit') && !isProvider() && !isEmpty}
       <!-- A customer seldom needs a further server. -->
       <More label={words.compute.menu(words.titles.servers)} inHead>
-        <Act kind="item" onclick={() => (forms.open = { form: 'create' })}>{say.add}</Act>
-        <Act kind="item" onclick={() => (forms.open = { form: 'import' })}>{say.import}</Act>
+        <Act kind="item" onclick={() => (forms.open = { form: 'create' })}>{texts.add}</Act>
+        <Act kind="item" onclick={() => (forms.open = { form: 'import' })}>{texts.import}</Act>
       </More>
     {:else if mayAct('vps.edit')}
-      <Act onclick={() => (forms.open = { form: 'import' })}>{say.import}</Act>
+      <Act onclick={() => (forms.open = { form: 'import' })}>{texts.import}</Act>
       <Act {...list?.counts.down ? {} : { kind: 'main' }} onclick={() => (forms.open = { form: 'create' })}>
-        <Plus size={16} strokeWidth={1.75} />{say.add}
+        <Plus size={16} strokeWidth={1.75} />{texts.add}
       </Act>
     {/if}
   </Head>

@@ -27,7 +27,7 @@
     ['update', 'vps.enter'],
     ['takeOver', 'vps.takeover'],
   ];
-  const say = words.batches;
+  const texts = words.batches;
   const form = laterWithTexts(() => import('./BatchForm.svelte'), 'failover');
   let asked = $state.raw<{
     action: Batch['action'];
@@ -55,20 +55,20 @@
     const able = fitting('takeOver', moved);
     if (action !== 'takeOver') asked = { action, servers: serversFor(action), moved };
     else if (able.length > 0) forms.open = { form: 'takeover', servers: able };
-    else toasts.complain(action, say.fitsNone);
+    else toasts.complain(action, texts.fitsNone);
   }
 </script>
 
 <Selected {selection} {count}>
   {#if count < total}
     <Act kind="small" onclick={() => attempt('selection', () => selection.allThatMatch())}>
-      <strong>{say.selectAll(total)}</strong>
+      <strong>{texts.selectAll(total)}</strong>
     </Act>
   {/if}
   {#each ACTIONS.filter(([, privilege]) => may(privilege)) as [action] (action)}
     {@const fit = serversFor(action).length}
-    <Act kind="small" refused={fit === 0 ? say.fitsNone : null} onclick={() => ask(action)}>
-      {say.buttons[action]}{fit === count ? '' : ` (${fit})`}
+    <Act kind="small" refused={fit === 0 ? texts.fitsNone : null} onclick={() => ask(action)}>
+      {texts.buttons[action]}{fit === count ? '' : ` (${fit})`}
     </Act>
   {/each}
 </Selected>

@@ -17,8 +17,8 @@
 
   const { server, verb, onclose }: { server: Server; verb: 'stop' | 'restart'; onclose: () => void } = $props();
 
-  const say = words.servers;
-  const form = words.serverForms;
+  const texts = words.servers;
+  const formTexts = words.serverForms;
   const sending = new Sending();
   let grace = $state(untrack(() => String(server.grace_seconds)));
   let deadline = $state<string | null>(untrack(() => (verb === 'restart' ? DEFAULT_DEADLINE : null)));
@@ -32,7 +32,7 @@
     // A stop is a task only while it waits.
     if (answer.task) return began(server.name, verb, answer);
     forms.deadlines[server.id] = clock.now + Number(grace) * 1000;
-    done(server.name, form.stops(server.name));
+    done(server.name, formTexts.stops(server.name));
   }
 
   async function send(): Promise<void> {
@@ -41,19 +41,19 @@
 </script>
 
 <DialogForm
-  title={words.compute.named(say[verb], server.name)}
-  submit={say[verb]}
+  title={words.compute.named(texts[verb], server.name)}
+  submit={texts[verb]}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}
   {onclose}
 >
-  <p>{deadline === null ? form.stopMore : form.stopIdleMore}</p>
+  <p>{deadline === null ? formTexts.stopHelp : formTexts.stopIdleHelp}</p>
   {#if verb === 'stop'}<Field
       name="grace"
       inputmode="numeric"
-      label={say.grace}
-      hint={form.graceHint}
+      label={texts.grace}
+      hint={formTexts.graceHint}
       {sending}
       bind:value={grace}
     />{/if}

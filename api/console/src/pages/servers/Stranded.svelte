@@ -15,7 +15,7 @@
 
   /** More servers would take too long to fetch, and their hosts would fill the page. */
   const MAX_DOWN = 400;
-  const say = words.servers;
+  const texts = words.servers;
   const lost = new Polled<Server[]>(
     () => (down > MAX_DOWN ? null : `/vps${query({ ...filter, state: 'unknown', only: 'down' })}`),
     { fetch: getAll },
@@ -23,7 +23,7 @@
   $effect(() => lost.follow());
 </script>
 
-{#if down > MAX_DOWN}<Remark tone="bad"><a href="/">{say.manyDown(down)}</a></Remark>{/if}
+{#if down > MAX_DOWN}<Remark tone="bad"><a href="/">{texts.manyDown(down)}</a></Remark>{/if}
 {#each stranded(lost.value ?? []) as { host, servers } (host.id)}
   {@const able = fitting('takeOver', servers)}
   {@const without = servers.filter((server) => !fits('takeOver', server)).length}
@@ -31,15 +31,15 @@
     <div>
       <p>
         <strong>
-          {say.hostDown(host.name, servers.length, new Set(servers.map(({ partition: customer }) => customer)).size)}
+          {texts.hostDown(host.name, servers.length, new Set(servers.map(({ partition: customer }) => customer)).size)}
         </strong>
-        {without > 0 ? say.withoutPoint(without) : ''}
+        {without > 0 ? texts.withoutPoint(without) : ''}
       </p>
       {#if able.length > 0 && mayAct('vps.takeover')}<Act
           kind="main"
           onclick={() => (forms.open = { form: 'takeover', servers: able })}
         >
-          {say.several.takeOver(able.length)}
+          {texts.several.takeOver(able.length)}
         </Act>{/if}
     </div>
   </Remark>

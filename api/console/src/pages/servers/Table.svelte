@@ -23,8 +23,8 @@
 
   const { list, filterQuery, alerts, isPlain, isOfCustomer }: Props = $props();
 
-  const say = words.servers;
-  const shared = words.compute;
+  const texts = words.servers;
+  const computeTexts = words.compute;
   const several = laterWithTexts(() => import('./Several.svelte'), 'batches');
 
   /** Another filter begins without ticks, since the ticked servers may be out of its sight. */
@@ -57,16 +57,16 @@
             onclick={({ currentTarget }) => selection.all(keys, currentTarget.checked)}
           />
         </td>{/if}
-      <SortHead by="name">{shared.server}</SortHead>
-      <SortHead by="trouble" usual="trouble">{shared.state}</SortHead>
+      <SortHead by="name">{computeTexts.server}</SortHead>
+      <SortHead by="trouble" usual="trouble">{computeTexts.state}</SortHead>
       {#if !showsPast()}
-        <SortHead by="phones" first="desc" class="number">{say.phones}</SortHead>
-        <SortHead by="calls" first="desc" class="number">{say.calls}</SortHead>
+        <SortHead by="phones" first="desc" class="number">{texts.phones}</SortHead>
+        <SortHead by="calls" first="desc" class="number">{texts.calls}</SortHead>
       {/if}
-      {#if hasCustomer}<SortHead by="partition">{say.customer}</SortHead>{/if}
-      {#if may('host.read')}<SortHead by="host">{shared.host}</SortHead>{/if}
-      <SortHead by="copy" first="desc">{say.copy}</SortHead>
-      <SortHead by="backup" first="desc">{say.backup}</SortHead>
+      {#if hasCustomer}<SortHead by="partition">{texts.customer}</SortHead>{/if}
+      {#if may('host.read')}<SortHead by="host">{computeTexts.host}</SortHead>{/if}
+      <SortHead by="copy" first="desc">{texts.copy}</SortHead>
+      <SortHead by="backup" first="desc">{texts.backup}</SortHead>
       <th><span class="unseen">{words.blocks.actions}</span></th>
     </tr>
   </thead>

@@ -10,11 +10,11 @@
 
   const { server }: { server: Server } = $props();
 
-  const say = $derived(server.trunks === 'home' ? words.servers.homeOnly : words.servers);
+  const texts = $derived(server.trunks === 'home' ? words.servers.homeOnly : words.servers);
 
   async function switchOn(): Promise<void> {
-    const title = words.compute.named(say.trunksOn, server.name);
-    if (!(await questions.ask({ title, text: say.trunksOnText, yes: say.trunksOn }))) return;
+    const title = words.compute.named(texts.trunksOn, server.name);
+    if (!(await questions.ask({ title, text: texts.trunksOnText, yes: texts.trunksOn }))) return;
     await act(server.name, words.compute.saved(server.name), () =>
       api.write('PATCH', `/vps/${server.id}`, { trunks: 'on' }),
     );
@@ -22,6 +22,6 @@
 </script>
 
 <Remark>
-  {say.trunksOff}
-  {#if mayAct('vps.edit')}<Act kind="small" onclick={switchOn}>{say.trunksOn}</Act>{/if}
+  {texts.trunksOff}
+  {#if mayAct('vps.edit')}<Act kind="small" onclick={switchOn}>{texts.trunksOn}</Act>{/if}
 </Remark>

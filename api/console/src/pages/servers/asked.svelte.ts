@@ -56,12 +56,12 @@ export const eject = ({ id, name }: Server): Promise<void> =>
   act(name, words.servers.machine.ejected, () => api.write('POST', `/vps/${id}/eject`));
 
 export async function remove({ id, name }: Server): Promise<void> {
-  const say = words.servers;
+  const texts = words.servers;
   if (
     !(await questions.ask({
-      title: words.compute.named(say.delete, name),
-      text: say.deleteMore,
-      yes: say.delete,
+      title: words.compute.named(texts.delete, name),
+      text: texts.deleteHelp,
+      yes: texts.delete,
       typed: name,
     }))
   )
@@ -76,17 +76,17 @@ export const pathOf = ({ id }: Server, address: string): string =>
   `/vps/${id}/addresses/${encodeURIComponent(address)}`;
 
 export async function removeAddress(server: Server, address: string): Promise<void> {
-  const say = words.servers;
+  const texts = words.servers;
   const nic = nicWithOnly(server.nics, address);
   const effects = [
-    say.phonesLose(address),
-    nic && say.nicRemoved(nic.name, nic.mac),
-    addressesOf(server).length === 1 && say.lastAddress,
-    say.addressApplies[server.engine],
+    texts.phonesLose(address),
+    nic && texts.nicRemoved(nic.name, nic.mac),
+    addressesOf(server).length === 1 && texts.lastAddress,
+    texts.addressApplies[server.engine],
   ];
   if (
     !(await questions.ask({
-      title: say.removeAddress(address),
+      title: texts.removeAddress(address),
       text: effects.filter(Boolean).join(' '),
       yes: words.compute.remove,
     }))

@@ -5,7 +5,7 @@ import type { ServerWithUsage } from '../compute/dto';
 import { size } from '../compute/units';
 
 export function storageFacts({ storage }: ServerWithUsage): [string, string][] {
-  const say = words.servers;
+  const texts = words.servers;
   const shown = (bytes: number | null) => (bytes === null ? words.compute.states.unknown : size(bytes));
   return [
     [
@@ -14,8 +14,8 @@ export function storageFacts({ storage }: ServerWithUsage): [string, string][] {
         ? storage.pool
         : `${storage.pool} (${storage.kind})`,
     ],
-    [say.provisioned, shown(storage.provisioned_bytes)],
-    [say.referenced, shown(storage.referenced_bytes)],
-    [say.exclusive, shown(storage.exclusive_bytes)],
+    [texts.provisioned, shown(storage.provisioned_bytes)],
+    [texts.referenced, shown(storage.referenced_bytes)],
+    [texts.exclusive, shown(storage.exclusive_bytes)],
   ];
 }

@@ -23,7 +23,7 @@ export async function forEach(
     }
   }
   const accepted = servers.length - refusals.size;
-  if (accepted > 0) toasts.say(verb, words.compute.began(words.servers.several[verb](accepted)));
+  if (accepted > 0) toasts.show(verb, words.compute.began(words.servers.several[verb](accepted)));
   void refresh();
   return refusals;
 }

@@ -17,7 +17,7 @@
     hasPhones = $bindable(),
   }: { address: string; isSystem: boolean; hasPhones: boolean } = $props();
 
-  const say = words.service;
+  const texts = words.service;
   // The page is made again for each address.
   const own = untrack(() => address);
   const from = polledPhones(() => '/phones', { q: own });
@@ -33,19 +33,19 @@
 
 <Failing accounts={[...failingHere, ...(served.value?.failing ?? [])]} namesSystem={failingHere.length > 0} />
 {#if here.length > 0 || from.problem !== null}
-  <Section title={say.phonesHere}>
+  <Section title={texts.phonesHere}>
     <Loading of={from} />
-    {#if here.length > 0}<Phones phones={here} label={say.phonesHere} isOfAddress />{/if}
+    {#if here.length > 0}<Phones phones={here} label={texts.phonesHere} isOfAddress />{/if}
   </Section>
 {/if}
 {#if isSystem}
-  <Section title={say.phonesOfSystem}>
+  <Section title={texts.phonesOfSystem}>
     {#snippet actions()}
       {#if may('calls.read')}<a class="button small" href={callsPage({ system: own })}>
           {words.titles.calls}
         </a>{/if}
     {/snippet}
     <Loading of={served} />
-    <Served list={served.value} label={say.phonesOfSystem} />
+    <Served list={served.value} label={texts.phonesOfSystem} />
   </Section>
 {/if}

@@ -9,7 +9,7 @@
 
   const { service, network }: { service: Service; network: string } = $props();
 
-  const say = words.service;
+  const texts = words.service;
   const trunks = $derived(trunkTroubles(service.trunks).map(({ what }) => what));
   const recent = $derived(service.recent_calls);
   const isImpaired = $derived(
@@ -26,7 +26,7 @@
 </script>
 
 {#if service.state !== 'unknown'}<strong data-state={isImpaired ? 'impaired' : service.state}>
-    {say.states[service.state]}.
+    {texts.states[service.state]}.
   </strong>{/if}
 {#if (service.phones ?? service.at_least_phones) !== null && isAddress(network)}<a href="/ip/{network}">
     {counts(service)}

@@ -16,7 +16,7 @@
 
   const { server, onclose }: { server: Server; onclose: () => void } = $props();
 
-  const say = words.service;
+  const texts = words.service;
   const sending = new Sending();
   const before = untrack(() => server);
   const { kind, value } = readCheck(before.check);
@@ -27,12 +27,12 @@
     restarts: before.restart_when_silent,
   });
   const hasCommand = kind === 'command' || (before.engine === 'lxc' && may('vps.enter'));
-  const kinds = Object.entries(say.checks).filter(([name]) => name !== 'command' || hasCommand);
+  const kinds = Object.entries(texts.checks).filter(([name]) => name !== 'command' || hasCommand);
 
   function draftCheck(): string {
     if (draft.kind === 'sip') return `sip:${whole('check', draft.port, 1, 65_535)}`;
     return draft.kind === 'command'
-      ? `command:${draft.command.trim() || refuse('check', say.noCommand)}`
+      ? `command:${draft.command.trim() || refuse('check', texts.noCommand)}`
       : draft.kind;
   }
 
@@ -53,30 +53,30 @@
 </script>
 
 <DialogForm
-  title={say.checkOf(server.name)}
+  title={texts.checkOf(server.name)}
   submit={words.compute.save}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}
   {onclose}
 >
-  <Select label={say.check} hint={say.checkHint} bind:value={draft.kind}>
+  <Select label={texts.check} hint={texts.checkHint} bind:value={draft.kind}>
     {#each kinds as [name, text] (name)}<option value={name}>{text}</option>{/each}
   </Select>
   {#if draft.kind === 'sip'}<Field
       name="check"
       inputmode="numeric"
-      label={say.port}
+      label={texts.port}
       {sending}
       bind:value={draft.port}
     />{/if}
   {#if draft.kind === 'command'}<Field
       name="check"
       autocapitalize="off"
-      label={say.command}
-      hint={say.commandHint}
+      label={texts.command}
+      hint={texts.commandHint}
       {sending}
       bind:value={draft.command}
     />{/if}
-  {#if draft.kind !== 'off'}<Check label={say.restartWhenSilent} bind:checked={draft.restarts} />{/if}
+  {#if draft.kind !== 'off'}<Check label={texts.restartWhenSilent} bind:checked={draft.restarts} />{/if}
 </DialogForm>

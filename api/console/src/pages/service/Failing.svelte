@@ -23,7 +23,7 @@
   const { accounts, isOfAccount = false, namesSystem = false }: Props = $props();
 
   const PER = 5;
-  const say = words.service;
+  const texts = words.service;
   const wanted = $derived(route.params.get('phone')?.trim().toLowerCase() ?? '');
   const rank = ({ account, stranger }: FailingAccount) =>
     account.toLowerCase() === wanted ? 0 : stranger ? 2 : 1;
@@ -34,11 +34,11 @@
 </script>
 
 {#if accounts.length > 0}
-  <Section title={say.failingTitle}>
-    <table class="rows" aria-label={say.failingTitle}>
+  <Section title={texts.failingTitle}>
+    <table class="rows" aria-label={texts.failingTitle}>
       <thead>
         <tr>
-          <th>{say.account}</th><th>{say.likelyCause}</th><th>{say.address}</th>
+          <th>{texts.account}</th><th>{texts.likelyCause}</th><th>{texts.address}</th>
           <th><span class="unseen">{words.blocks.actions}</span></th>
         </tr>
       </thead>
@@ -50,13 +50,13 @@
               {#if namesSystem}<div class="dim small">{one.server?.name ?? one.system}</div>{/if}
             </th>
             <td class="wide">
-              <div class:own={!one.stranger}>{say.failures[one.cause]}</div>
-              {#if one.blocked && !one.stranger}<div>{say.blockedByNow}</div>{/if}
+              <div class:own={!one.stranger}>{texts.failures[one.cause]}</div>
+              {#if one.blocked && !one.stranger}<div>{texts.blockedByNow}</div>{/if}
               <div class="dim small">
                 {one.status === null ? '' : `SIP ${one.status}.`}
-                {say.attempts(one.count, shortTime(one.since, clock.now), shortTime(one.last, clock.now))}
-                {one.stranger ? say.stranger : ''}
-                {one.stranger && one.blocked ? say.strangerBlocked : ''}
+                {texts.attempts(one.count, shortTime(one.since, clock.now), shortTime(one.last, clock.now))}
+                {one.stranger ? texts.stranger : ''}
+                {one.stranger && one.blocked ? texts.strangerBlocked : ''}
               </div>
             </td>
             <td class="cut">
@@ -68,7 +68,7 @@
                   class="button small"
                   href={callsPage(scopeOf(one), { trace: one.account })}
                 >
-                  {say.messages}<span class="unseen">: {visible(one.account)}</span>
+                  {texts.messages}<span class="unseen">: {visible(one.account)}</span>
                 </a>{/if}
             </td>
           </tr>

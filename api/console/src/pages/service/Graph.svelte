@@ -29,7 +29,7 @@
   const HALF_LABEL = 28;
   /** The newest point counts as the present for so many steps. */
   const RECENT_STEPS = 3;
-  const say = words.service;
+  const texts = words.service;
   const day = new Intl.DateTimeFormat(undefined, { month: 'short', day: 'numeric' });
   let width = $state(320);
 
@@ -49,7 +49,7 @@
         ? points.findLast(({ at }) => to - at < RECENT_STEPS * stepMs)
         : points.find(({ at }) => Math.abs(at - time) <= stepMs / 2)
       )?.value ?? null;
-    return value === null ? say.unknown : shown(value);
+    return value === null ? texts.unknown : shown(value);
   }
 
   function point({ offsetX }: PointerEvent): void {
@@ -67,7 +67,7 @@
   </figcaption>
   <svg
     role="img"
-    aria-label={values.length === 0 ? `${title}: ${say.unknown}` : say.graphAbout(title, shown(most))}
+    aria-label={values.length === 0 ? `${title}: ${texts.unknown}` : texts.graphAbout(title, shown(most))}
     width="100%"
     height="108"
     onpointermove={point}

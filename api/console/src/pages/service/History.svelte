@@ -18,7 +18,7 @@
 
   /** A short history is drawn over so many steps at least. */
   const LEAST_STEPS = 60;
-  const say = words.service;
+  const texts = words.service;
   const step = $derived(route.params.get('step') === 'hour' ? 'hour' : 'minute');
   const history = new Polled<History>(() => `/${kind}/${id}/history?step=${step}`, { idleMs: 60_000 });
   $effect(() => history.follow());
@@ -32,36 +32,36 @@
     points: items.map(({ at, [metric]: value }) => ({ at, value: value === null ? null : value / unit })),
   });
   const graphs = $derived([
-    { title: say.graphs.phones, lines: [of('phones')], shown: decimal, base: 10 },
-    { title: say.graphs.calls, lines: [of('calls')], shown: decimal, base: 10 },
+    { title: texts.graphs.phones, lines: [of('phones')], shown: decimal, base: 10 },
+    { title: texts.graphs.calls, lines: [of('calls')], shown: decimal, base: 10 },
     {
-      title: say.graphs.traffic,
+      title: texts.graphs.traffic,
       lines: [
-        { name: say.received, ...of('received_bits_per_second', 1000) },
-        { name: say.sent, ...of('sent_bits_per_second', 1000) },
+        { name: texts.received, ...of('received_bits_per_second', 1000) },
+        { name: texts.sent, ...of('sent_bits_per_second', 1000) },
       ],
       shown: (kbps: number) => speed(kbps / 1000),
       base: 10,
     },
     {
-      title: say.graphs.processor,
+      title: texts.graphs.processor,
       lines: [of('cpu_percent')],
       shown: (percent: number) => `${decimal(percent)}\u00a0%`,
       base: 10,
     },
-    { title: say.graphs.memory, lines: [of('memory_bytes')], shown: size, base: 2 },
-    { title: say.graphs.disk, lines: [of('disk_bytes')], shown: size, base: 2 },
+    { title: texts.graphs.memory, lines: [of('memory_bytes')], shown: size, base: 2 },
+    { title: texts.graphs.disk, lines: [of('disk_bytes')], shown: size, base: 2 },
   ] as const);
 </script>
 
 <Section
-  title={say.history}
+  title={texts.history}
   about={pointed === null ? '' : shortTime(new Date(pointed).toISOString(), clock.now)}
 >
   {#snippet actions()}<Choice
       name="step"
-      label={say.history}
-      choices={Object.entries(say.steps).map(([value, text]) => ({ value, text }))}
+      label={texts.history}
+      choices={Object.entries(texts.steps).map(([value, text]) => ({ value, text }))}
     />{/snippet}
   <Loading of={history} />
   {#if items.length > 0}
@@ -69,9 +69,9 @@
       {#each graphs as graph (graph.title)}<Graph {...graph} {from} {to} {stepMs} bind:pointed />{/each}
     </div>
   {:else if history.value?.complete === false}
-    <p class="dim">{say.historyUnknown}</p>
+    <p class="dim">{texts.historyUnknown}</p>
   {:else if history.value !== null}
-    <Nothing text={say.noHistory} more={kind === 'vps' ? say.noHistoryMore[step] : ''} />
+    <Nothing text={texts.noHistory} help={kind === 'vps' ? texts.noHistoryHelp[step] : ''} />
   {/if}
 </Section>
 

@@ -10,7 +10,7 @@
 
   const { id }: { id: string } = $props();
 
-  const say = words.service;
+  const texts = words.service;
   const load = new Polled<HostLoad>(() => `/hosts/${id}/load`);
   $effect(() => load.follow());
 </script>
@@ -29,16 +29,16 @@
   <Facts
     facts={[
       [
-        say.graphs.processor,
+        texts.graphs.processor,
         cpu === null || processors === null
-          ? say.unknown
-          : say.ofProcessors(`${decimal(cpu)}\u00a0%`, processors),
+          ? texts.unknown
+          : texts.ofProcessors(`${decimal(cpu)}\u00a0%`, processors),
       ],
-      [say.loadAverage, averages?.map(decimal).join(' · ') ?? say.unknown],
-      [say.graphs.memory, used === null || all === null ? say.unknown : say.of(size(used), size(all))],
+      [texts.loadAverage, averages?.map(decimal).join(' · ') ?? texts.unknown],
+      [texts.graphs.memory, used === null || all === null ? texts.unknown : texts.of(size(used), size(all))],
     ]}
   />
-  <div><Processes {processes} {staleSince} none={say.noProcesses} /></div>
+  <div><Processes {processes} {staleSince} none={texts.noProcesses} /></div>
 {/if}
 
 <style>

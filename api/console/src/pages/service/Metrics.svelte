@@ -14,7 +14,7 @@
     load,
   }: { server: Server; failing: readonly FailingAccount[]; load: ServerWithUsage['load'] | undefined } = $props();
 
-  const say = words.service;
+  const texts = words.service;
   const own = $derived(failing.filter(({ stranger }) => !stranger));
   const table = new Later(() => import('./Failing.svelte'));
   $effect(() => {
@@ -25,11 +25,11 @@
 {#if table.Component !== null}<table.Component accounts={own} />{/if}
 <History id={server.id} />
 {#if load !== undefined && server.state !== 'unknown'}
-  <Section title={say.processes}>
+  <Section title={texts.processes}>
     <Processes
       processes={load?.processes ?? []}
       staleSince={load?.stale_since ?? null}
-      none={server.state === 'stopped' ? words.servers.notRunning : say.noProcesses}
+      none={server.state === 'stopped' ? words.servers.notRunning : texts.noProcesses}
     />
   </Section>
 {/if}

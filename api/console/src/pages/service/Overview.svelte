@@ -27,7 +27,7 @@
     children: Snippet;
   } = $props();
 
-  const say = words.service;
+  const texts = words.service;
   const phones = polledPhones(() => (showsPast() ? null : `/vps/${reported.id}/phones`));
   const troubles = new Later(() => import('./Troubles.svelte'));
   const metrics = new Later(() => import('./Metrics.svelte'));
@@ -52,18 +52,18 @@
   const back = $derived(server.service.phones_back);
 </script>
 
-<section class="verdict" aria-label={say.title}>
+<section class="verdict" aria-label={texts.title}>
   <div class="first">
     <strong><Power {server} {alerts} />{server.state === 'stopping' ? '' : '.'}</strong>
     {#if server.wanted === 'running' && !showsPast()}{counts(server.service)}
       <span class="warn">{flaws(server.service)}</span>{/if}
   </div>
-  {#if showsPast()}<p class="dim">{say.noPast}</p>{:else if whyUnknown(server) !== ''}<p class="dim">
+  {#if showsPast()}<p class="dim">{texts.noPast}</p>{:else if whyUnknown(server) !== ''}<p class="dim">
       {whyUnknown(server)}
     </p>{/if}
   {#if !showsPast()}<Recent recent={server.service.recent_calls} scope={{ vps: server.id }} />{/if}
   {#if back !== null && !showsPast()}<p class={missingOf(back) > 0 ? 'warn' : 'dim'}>
-      {say.sinceStart}
+      {texts.sinceStart}
       {phonesBack(back)}
     </p>{/if}
   <p class={copied.isBad ? 'warn' : 'dim'}>{copied.text}</p>

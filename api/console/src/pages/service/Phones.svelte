@@ -24,7 +24,7 @@
   const { phones, label, isOfAddress = false }: Props = $props();
 
   const PER = 10;
-  const say = words.service;
+  const texts = words.service;
   const turns = $derived(isOfAddress ? 'here' : 'phones');
   const wanted = $derived(route.params.get('phone')?.trim().toLowerCase() ?? '');
   const found = $derived(
@@ -35,7 +35,7 @@
 </script>
 
 {#if phones.length > PER || wanted !== ''}<div class="filters">
-    <Search name="phone" hint={say.findPhone} />
+    <Search name="phone" hint={texts.findPhone} />
   </div>{/if}
 {#if found.length === 0}
   <p>{words.blocks.nothing}</p>
@@ -43,9 +43,9 @@
   <table class="rows" aria-label={label}>
     <thead>
       <tr>
-        <th>{say.account}</th>
-        {#if isOfAddress}<th>{say.system}</th><th>{say.customer}</th>{:else}<th>{say.address}</th>{/if}
-        <th>{words.blocks.userAgent}</th><th>{say.registration}</th>
+        <th>{texts.account}</th>
+        {#if isOfAddress}<th>{texts.system}</th><th>{texts.customer}</th>{:else}<th>{texts.address}</th>{/if}
+        <th>{words.blocks.userAgent}</th><th>{texts.registration}</th>
       </tr>
     </thead>
     <tbody>
@@ -62,22 +62,22 @@
           {#if !isOfAddress}
             <td>
               <Address address={phone.address} />
-              {#if phone.blocked}<strong>{say.isBlocked}</strong>{/if}
+              {#if phone.blocked}<strong>{texts.isBlocked}</strong>{/if}
             </td>
           {:else if phone.server === null}
             <td><Address address={phone.system} /></td><td></td>
           {:else}
             <td><a href="/servers/{phone.server.id}">{phone.server.name}</a></td>
-            <td data-label={say.customer}>
+            <td data-label={texts.customer}>
               <a href="/servers?customer={encodeURIComponent(phone.partition)}">{phone.partition}</a>
             </td>
           {/if}
           <td class="cut"><UserAgent text={phone.user_agent} known={false} /></td>
           <td class="tabular nowrap">
             <span class:lapsed={!phone.registered}>
-              {(phone.registered ? say.until : say.lapsed)(shortTime(phone.until, clock.now))}
+              {(phone.registered ? texts.until : texts.lapsed)(shortTime(phone.until, clock.now))}
             </span>
-            {#if phone.unreachable}<div class="lapsed small">{say.isUnreachable}</div>{/if}
+            {#if phone.unreachable}<div class="lapsed small">{texts.isUnreachable}</div>{/if}
           </td>
         </tr>
       {/each}

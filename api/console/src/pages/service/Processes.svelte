@@ -23,16 +23,16 @@
     none,
   }: { processes: readonly Process[]; staleSince: string | null; none: string } = $props();
 
-  const say = words.service;
+  const texts = words.service;
 </script>
 
-{#if staleSince !== null}<Remark>{say.stale(shortTime(staleSince, clock.now))}</Remark>{/if}
+{#if staleSince !== null}<Remark>{texts.stale(shortTime(staleSince, clock.now))}</Remark>{/if}
 {#if processes.length > 0}
-  <table class="rows" aria-label={say.processes}>
+  <table class="rows" aria-label={texts.processes}>
     <thead>
       <tr>
-        <th>{say.process}</th><th class="number">PID</th><th class="number">CPU</th><th class="number">
-          {say.graphs.memory}
+        <th>{texts.process}</th><th class="number">PID</th><th class="number">CPU</th><th class="number">
+          {texts.graphs.memory}
         </th>
       </tr>
     </thead>
@@ -45,7 +45,7 @@
           </th>
           <td class="number" data-label="PID">{id}</td>
           <td class="number" data-label="CPU">{decimal(cpu)} %</td>
-          <td class="number" data-label={say.graphs.memory}>{size(memory)}</td>
+          <td class="number" data-label={texts.graphs.memory}>{size(memory)}</td>
         </tr>
       {/each}
     </tbody>

@@ -13,7 +13,7 @@
 
   const { server }: { server: Server } = $props();
 
-  const say = words.service;
+  const texts = words.service;
   const phones = polledPhones(() => `/vps/${server.id}/phones`);
   $effect(() => phones.follow());
 
@@ -26,9 +26,9 @@
 
 <div><Recent recent={server.service.recent_calls} scope={{ vps: server.id }} /></div>
 {#if isUrgent}<Failing accounts={failing} />{/if}
-<Section title={say.phones}>
+<Section title={texts.phones}>
   <Loading of={phones} />
-  <Served list={phones.value} label={say.phones} />
+  <Served list={phones.value} label={texts.phones} />
 </Section>
 {#if !isUrgent}<Failing accounts={failing} />{/if}
 {#if server.service.trunks.length > 0}<Trunks trunks={server.service.trunks} />{/if}

@@ -6,12 +6,12 @@
 
   const { list, label }: { list: PhoneList | null; label: string } = $props();
 
-  const say = words.service;
+  const texts = words.service;
 </script>
 
 {#if list?.items.length}
   <Phones phones={list.items} {label} />
-  {#if !list.complete}<p class="dim small">{say.incomplete}</p>{/if}
+  {#if !list.complete}<p class="dim small">{texts.incomplete}</p>{/if}
 {:else if list !== null}
-  <p class="dim">{list.complete ? say.noPhones : say.unseenPhones}</p>
+  <p class="dim">{list.complete ? texts.noPhones : texts.unseenPhones}</p>
 {/if}

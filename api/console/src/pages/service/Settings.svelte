@@ -23,9 +23,9 @@
 
   const { server }: { server: ServerWithUsage } = $props();
 
-  const say = words.service;
-  const own = words.servers;
-  const shared = words.compute;
+  const texts = words.service;
+  const serverTexts = words.servers;
+  const computeTexts = words.compute;
   const form = new Later(() => import('./CheckForm.svelte'));
   let isAsked = $state(false);
   $effect(() => {
@@ -34,50 +34,50 @@
 
   const addresses = $derived(addressesOf(server));
   const { last_stop: stop, load } = $derived(server);
-  const refused = $derived(isHeld(server) ? own.busy : null);
+  const refused = $derived(isHeld(server) ? serverTexts.busy : null);
   const dialling = laterWithTexts(() => import('../calls/Dialling.svelte'), 'calls');
   $effect(() => void dialling.load());
 </script>
 
-<Section title={say.details}>
+<Section title={texts.details}>
   {#snippet actions()}
     {#if mayAct('vps.edit')}
-      <Act kind="small" {refused} onclick={() => (forms.open = { form: 'edit', server })}>{shared.edit}</Act>
-      <Act kind="small" {refused} onclick={() => (isAsked = true)}>{say.changeCheck}</Act>
+      <Act kind="small" {refused} onclick={() => (forms.open = { form: 'edit', server })}>{computeTexts.edit}</Act>
+      <Act kind="small" {refused} onclick={() => (isAsked = true)}>{texts.changeCheck}</Act>
     {/if}
   {/snippet}
   <Facts
     facts={[
-      [own.customer, server.partition_display_name ?? server.partition],
-      [shared.host, server.host.name],
-      [shared.addresses(addresses.length), addresses.join(', ')],
-      [say.away, timeAway(server.service)],
+      [serverTexts.customer, server.partition_display_name ?? server.partition],
+      [computeTexts.host, server.host.name],
+      [computeTexts.addresses(addresses.length), addresses.join(', ')],
+      [texts.away, timeAway(server.service)],
       ['PBX', server.service.pbx],
-      [say.check, shownCheck(server.check)],
+      [texts.check, shownCheck(server.check)],
       [
-        say.whenSilent,
-        server.check === 'off' ? null : server.restart_when_silent ? say.alertAndRestart : say.alertOnly,
+        texts.whenSilent,
+        server.check === 'off' ? null : server.restart_when_silent ? texts.alertAndRestart : texts.alertOnly,
       ],
       [
-        own.since,
+        serverTexts.since,
         ['running', 'stopped', 'failed'].includes(server.state) ? shortTime(server.since, clock.now) : null,
       ],
       [
-        shared.memory,
+        computeTexts.memory,
         load?.memory_bytes
-          ? shared.of(size(load.memory_bytes), size(server.memory_bytes))
+          ? computeTexts.of(size(load.memory_bytes), size(server.memory_bytes))
           : size(server.memory_bytes),
       ],
-      [own.cpus, shownCpus(server)],
-      [shared.template, `${server.template} (${shared.engines[server.engine]})`],
-      [own.timeZone, server.time_zone],
-      [own.grace, String(server.grace_seconds)],
-      [own.priority, String(server.priority)],
+      [serverTexts.cpus, shownCpus(server)],
+      [computeTexts.template, `${server.template} (${computeTexts.engines[server.engine]})`],
+      [serverTexts.timeZone, server.time_zone],
+      [serverTexts.grace, String(server.grace_seconds)],
+      [serverTexts.priority, String(server.priority)],
       [
-        own.lastStop,
-        stop && (stop.graceful ? own.graceful(took(stop.took_ms)) : shared.killed(stop.grace_seconds)),
+        serverTexts.lastStop,
+        stop && (stop.graceful ? serverTexts.graceful(took(stop.took_ms)) : computeTexts.killed(stop.grace_seconds)),
       ],
-      [own.created, shortTime(server.created_at, clock.now)],
+      [serverTexts.created, shortTime(server.created_at, clock.now)],
     ]}
   />
 </Section>
@@ -86,8 +86,8 @@
 {#if !showsPast()}
   {#if server.nics.length > 0}<TestCall {server} />{/if}
   {#if server.nics.length > 0 && dialling.Component !== null}<dialling.Component {server} />{/if}
-  <Section title={own.storage}>
-    <p class="dim">{own.storageMore}</p>
+  <Section title={serverTexts.storage}>
+    <p class="dim">{serverTexts.storageHelp}</p>
     <Facts facts={storageFacts(server)} />
   </Section>
 {/if}

@@ -14,7 +14,7 @@
 
   const { server }: { server: Server } = $props();
 
-  const say = words.service.testCall;
+  const texts = words.service.testCall;
   const path = $derived(`/vps/${server.id}/test-call`);
   const calls = new Polled<TestCalls>(() => path, { idleMs: 15_000 });
   $effect(() => calls.follow());
@@ -24,14 +24,14 @@
 
   async function call(): Promise<void> {
     isCalling = true;
-    await act(server.name, say.made(server.name), () => api.write('POST', path));
+    await act(server.name, texts.made(server.name), () => api.write('POST', path));
     isCalling = false;
   }
 
   function verdict(made: TestCall): string {
-    const when = `${shortTime(made.at, clock.now)}, ${say.occasions[made.occasion]}`;
-    if (made.fault === null) return say.worked(when);
-    return [say.failed(when), say.faults[made.fault], made.status && `(SIP ${made.status})`]
+    const when = `${shortTime(made.at, clock.now)}, ${texts.occasions[made.occasion]}`;
+    if (made.fault === null) return texts.worked(when);
+    return [texts.failed(when), texts.faults[made.fault], made.status && `(SIP ${made.status})`]
       .filter(Boolean)
       .join(' ');
   }
@@ -39,29 +39,29 @@
   function metrics(made: TestCall): [string, string | null][] {
     if (made.setup_ms === null) return [];
     return [
-      [say.setup, `${made.setup_ms}\u00a0ms`],
-      [say.toServer, say.cameBack(made.packets_echoed, made.packets_sent)],
-      [say.fromServer, say.packets(made.packets_received)],
-      ['MOS', made.mos === null ? words.service.unknown : say.score(made.mos)],
+      [texts.setup, `${made.setup_ms}\u00a0ms`],
+      [texts.toServer, texts.cameBack(made.packets_echoed, made.packets_sent)],
+      [texts.fromServer, texts.packets(made.packets_received)],
+      ['MOS', made.mos === null ? words.service.unknown : texts.score(made.mos)],
     ];
   }
 </script>
 
 {#if calls.value !== null}
   {@const { mode, account, echo_number: echo, last, last_of_copy: ofCopy } = calls.value}
-  <Section title={say.title}>
+  <Section title={texts.title}>
     {#snippet actions()}
       {#if mayAct('vps.edit')}
         {#if mode !== 'off' && server.state === 'running'}
-          <Act kind="small" refused={isCalling ? say.calling : null} onclick={call}>{say.call}</Act>
+          <Act kind="small" refused={isCalling ? texts.calling : null} onclick={call}>{texts.call}</Act>
         {/if}
-        <Act kind="small" onclick={() => (isAsked = true)}>{say.change}</Act>
+        <Act kind="small" onclick={() => (isAsked = true)}>{texts.change}</Act>
       {/if}
     {/snippet}
-    <p class="dim">{mode === 'off' ? say.isOff : say.about}</p>
+    <p class="dim">{mode === 'off' ? texts.isOff : texts.about}</p>
     {#if last !== null}<p class:warn={!last.works}>{verdict(last)}</p>{/if}
     {#if ofCopy !== null}<p class:warn={!ofCopy.works}>{verdict(ofCopy)}</p>{/if}
-    <Facts facts={[...(last === null ? [] : metrics(last)), [say.account, account], [say.echo, echo]]} />
+    <Facts facts={[...(last === null ? [] : metrics(last)), [texts.account, account], [texts.echo, echo]]} />
   </Section>
   {#if isAsked}<TestCallForm {server} before={calls.value} onclose={() => (isAsked = false)} />{/if}
 {/if}

@@ -12,7 +12,7 @@
 
   const { server, before, onclose }: { server: Server; before: TestCalls; onclose: () => void } = $props();
 
-  const say = words.service.testCall;
+  const texts = words.service.testCall;
   const sending = new Sending();
   const { mode, account, echo_number: echo } = untrack(() => before);
   const draft = $state({ mode, account: account ?? '', password: '', echo_number: echo ?? '' });
@@ -26,22 +26,22 @@
 </script>
 
 <DialogForm
-  title={say.accountOf(server.name)}
+  title={texts.accountOf(server.name)}
   submit={words.compute.save}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}
   {onclose}
 >
-  <Select label={say.mode} bind:value={draft.mode}>
-    {#each Object.entries(say.modes) as [name, text] (name)}<option value={name}>{text}</option>{/each}
+  <Select label={texts.mode} bind:value={draft.mode}>
+    {#each Object.entries(texts.modes) as [name, text] (name)}<option value={name}>{text}</option>{/each}
   </Select>
   {#if draft.mode === 'account'}
     <Field
       name="account"
       autocapitalize="off"
-      label={say.account}
-      hint={say.accountHint}
+      label={texts.account}
+      hint={texts.accountHint}
       {sending}
       bind:value={draft.account}
     />
@@ -49,10 +49,10 @@
       name="password"
       type="password"
       autocomplete="new-password"
-      label={say.password}
+      label={texts.password}
       {sending}
       bind:value={draft.password}
     />
-    <Field name="echo_number" label={say.echo} hint={say.echoHint} {sending} bind:value={draft.echo_number} />
+    <Field name="echo_number" label={texts.echo} hint={texts.echoHint} {sending} bind:value={draft.echo_number} />
   {/if}
 </DialogForm>

@@ -30,7 +30,7 @@
 
   /** The list of phones has the others. */
   const MAX_BLOCKED = 5;
-  const say = words.service;
+  const texts = words.service;
   const refused = $derived(isHeld(server) ? words.servers.busy : null);
   const blocked = $derived(blockedAddresses(phones).slice(0, MAX_BLOCKED));
   const trunks = $derived(trunkTroubles(server.service.trunks));
@@ -83,7 +83,7 @@
 {#if Object.values(told).includes(true)}
   <ul>
     {#if told['host-inactive']}
-      {@const what = (isHostDown ? say.hostDown : say.hostSilent)(server.host.name)}
+      {@const what = (isHostDown ? texts.hostDown : texts.hostSilent)(server.host.name)}
       {@const { host, site, taken_at: at } = server.recovery ?? { host: null, site: null, taken_at: null }}
       <Item
         severity="critical"
@@ -91,19 +91,19 @@
         advice={server.shared_with?.length
           ? words.servers.shared.canGoOn
           : host && at
-            ? say.canGoOn(host.name, shortTime(at, clock.now))
+            ? texts.canGoOn(host.name, shortTime(at, clock.now))
             : site
-              ? say.siteCanGoOn(site)
-              : say.cannotGoOn}
+              ? texts.siteCanGoOn(site)
+              : texts.cannotGoOn}
       >
-        {#if server.failover?.reason}<p><strong>{say.failoverHeld}</strong> {say.holds[server.failover.reason]}</p>
-        {:else if server.failover && server.fence === 'gateway'}<p>{say.failsOverIfSilent}</p>
+        {#if server.failover?.reason}<p><strong>{texts.failoverHeld}</strong> {texts.holds[server.failover.reason]}</p>
+        {:else if server.failover && server.fence === 'gateway'}<p>{texts.failsOverIfSilent}</p>
         {:else if server.failover}<p>
-            {say.failsOver(server.failover.not_before && shortTime(server.failover.not_before, clock.now))}
+            {texts.failsOver(server.failover.not_before && shortTime(server.failover.not_before, clock.now))}
           </p>{/if}
         {#snippet actions()}
           {#if !canBeTakenOver(server)}<a class="button" href="/servers/{server.id}?part=recovery">
-              {say.toBackups}
+              {texts.toBackups}
             </a>
           {:else if mayAct('vps.takeover')}<Act
               kind="main"
@@ -120,8 +120,8 @@
     {#if told['server-silent']}
       <Item
         severity="critical"
-        what={say.silent}
-        advice="{say.silentMore} {server.restart_when_silent ? say.restartsItself : ''}"
+        what={texts.silent}
+        advice="{texts.silentHelp} {server.restart_when_silent ? texts.restartsItself : ''}"
       >
         {#snippet actions()}
           {#if mayAct('vps.operate')}<Act
@@ -131,17 +131,17 @@
             >
               {words.servers.restart}
             </Act>{/if}
-          {@render silence('server-silent', say.silent)}
+          {@render silence('server-silent', texts.silent)}
         {/snippet}
       </Item>
     {/if}
     {#if told['server-off-network'] && offNetwork !== null}
-      {@const { what, advice } = say.offNetwork[offNetwork]}
+      {@const { what, advice } = texts.offNetwork[offNetwork]}
       {@const isOfHost = server.off_network === 'lease_ended' || server.off_network === 'uplink_down'}
       <Item severity="critical" {what} {advice}>
         {#if server.failover?.reason}<p>
-            <strong>{say.failoverHeld}</strong>
-            {say.holds[server.failover.reason]}
+            <strong>{texts.failoverHeld}</strong>
+            {texts.holds[server.failover.reason]}
           </p>{/if}
         {#snippet actions()}
           {#if server.off_network === 'uplink_down' && mayAct('vps.takeover')}<Act
@@ -170,22 +170,22 @@
       </Item>
     {/if}
     {#if told['server-paused']}
-      <Item severity="critical" what={say.paused} advice={say.pausedMore(server.pool)}>
+      <Item severity="critical" what={texts.paused} advice={texts.pausedHelp(server.pool)}>
         {#if server.problem !== null}<p class="dim small"><Reason {...reasonOf(server.problem)} /></p>{/if}
         {#snippet actions()}
           {#if may('host.read')}<a class="button main" href="/storage?host={server.host.id}">
-              {say.toPool}
+              {texts.toPool}
             </a>{/if}
-          {@render silence('server-paused', say.paused)}
+          {@render silence('server-paused', texts.paused)}
         {/snippet}
       </Item>
     {/if}
     {#if told['server-keeps-ending'] && server.endings !== null}
       {@const { count, cause_code: code, at, last_output: lines } = server.endings}
-      {@const what = say.keepsEnding(count, shortTime(at, clock.now))}
-      <Item severity="critical" {what} advice={say.cause(causeOf(server.endings))}>
+      {@const what = texts.keepsEnding(count, shortTime(at, clock.now))}
+      <Item severity="critical" {what} advice={texts.cause(causeOf(server.endings))}>
         {#if lines.length > 0}<figure>
-            <figcaption class="dim small">{say.lastOutput}</figcaption>
+            <figcaption class="dim small">{texts.lastOutput}</figcaption>
             <pre class="mono">{lines.map(escapeInvisible).join('\n')}</pre>
           </figure>{/if}
         {#snippet actions()}
@@ -194,10 +194,10 @@
               {refused}
               onclick={() => (forms.open = { form: 'edit', server })}
             >
-              {say.moreMemory}
+              {texts.moreMemory}
             </Act>{/if}
           {#if mayAct('vps.enter')}<a class="button" href="/servers/{server.id}?part=output">
-              {say.allOutput}
+              {texts.allOutput}
             </a>{/if}
           {@render silence('server-keeps-ending', what)}
         {/snippet}
@@ -213,15 +213,15 @@
     {#each blocked as [address, n] (address)}
       <Item
         severity="critical"
-        what={say.blockedAt(address, n)}
-        advice="{say.blockedMore} {may('sip.read') || mayInOwn('sip.block') ? '' : say.askProvider}"
+        what={texts.blockedAt(address, n)}
+        advice="{texts.blockedHelp} {may('sip.read') || mayInOwn('sip.block') ? '' : texts.askProvider}"
       >
         {#snippet actions()}
           {#if mayInOwn('sip.read')}<a
               class="button"
               href={may('sip.read') ? `/ip/${address}` : `/protection?partition=${server.partition}`}
             >
-              {say.why}
+              {texts.why}
             </a>{/if}
           {#if mayInOwn('sip.block')}<Act
               kind="main"
@@ -230,7 +230,7 @@
             >
               {words.blocks.unblock}
             </Act>{/if}
-          {@render silence('phones-blocked', say.blockedAt(address, n))}
+          {@render silence('phones-blocked', texts.blockedAt(address, n))}
         {/snippet}
       </Item>
     {/each}

@@ -8,13 +8,13 @@
 
   const { trunks }: { trunks: readonly Trunk[] } = $props();
 
-  const say = words.service;
+  const texts = words.service;
 </script>
 
-<Section title={say.trunks}>
-  <table class="rows" aria-label={say.trunks}>
+<Section title={texts.trunks}>
+  <table class="rows" aria-label={texts.trunks}>
     <thead>
-      <tr><th>{say.registrar}</th><th>{say.account}</th><th>{say.state}</th><th>{say.since}</th></tr>
+      <tr><th>{texts.registrar}</th><th>{texts.account}</th><th>{texts.state}</th><th>{texts.since}</th></tr>
     </thead>
     <tbody>
       {#each trunks as { registrar, account, state, status, since }, place (place)}
@@ -22,8 +22,8 @@
           <th scope="row" class="mono wide"><bdi>{visible(registrar)}</bdi></th>
           <td class="mono"><bdi>{visible(account)}</bdi></td>
           <td>
-            {#if state === 'registered'}{say.trunkStates[state]}{:else}<strong>
-                {say.trunkStates[state]}{status === null ? '' : ` (SIP ${status})`}
+            {#if state === 'registered'}{texts.trunkStates[state]}{:else}<strong>
+                {texts.trunkStates[state]}{status === null ? '' : ` (SIP ${status})`}
               </strong>{/if}
           </td>
           <td><When at={since} /></td>

@@ -8,9 +8,9 @@ export function readCheck(check: string): { kind: string; value: string } {
 }
 
 export function shownCheck(check: string): string {
-  const say = words.service;
+  const texts = words.service;
   const { kind, value } = readCheck(check);
-  if (kind === 'sip') return say.sipOn(value);
-  if (kind === 'command') return `${say.command}: ${value}`;
-  return kind === 'auto' || kind === 'off' ? say.checks[kind] : check;
+  if (kind === 'sip') return texts.sipOn(value);
+  if (kind === 'command') return `${texts.command}: ${value}`;
+  return kind === 'auto' || kind === 'off' ? texts.checks[kind] : check;
 }

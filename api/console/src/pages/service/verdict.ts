@@ -12,15 +12,15 @@ const SHORT_REGISTRATION_SECONDS = 150;
 
 /** `42 phones at 3 addresses, 5 calls.` */
 export function counts({ phones, at_least_phones: least, addresses, calls }: Service): string {
-  const say = words.service;
-  if (phones === null && least === null && calls === null) return `${say.bothUnknown}.`;
+  const texts = words.service;
+  if (phones === null && least === null && calls === null) return `${texts.bothUnknown}.`;
   const many =
     phones !== null
-      ? say.phoneCount(phones)
+      ? texts.phoneCount(phones)
       : least !== null && least > 0
-        ? say.atLeast(say.phoneCount(least))
-        : say.phonesUnknown;
-  return `${phones && addresses ? say.phonesAt(many, addresses) : many}, ${calls === null ? say.callsUnknown : say.callCount(calls)}.`;
+        ? texts.atLeast(texts.phoneCount(least))
+        : texts.phonesUnknown;
+  return `${phones && addresses ? texts.phonesAt(many, addresses) : many}, ${calls === null ? texts.callsUnknown : texts.callCount(calls)}.`;
 }
 
 /** What is wrong although the system may answer. */
@@ -31,13 +31,13 @@ export function flaws({
   unreachable_phones: unreachable,
   failing_accounts: accounts,
 }: Service): string {
-  const say = words.service;
+  const texts = words.service;
   return [
-    ...failing.map((side) => !(side === 'block' && blocked) && say.sides[side]),
-    blocked && say.blocked(blocked),
-    unreachable && say.unreachable(unreachable),
-    accounts && say.failingAccounts(accounts),
-    failed && say.failing(failed),
+    ...failing.map((side) => !(side === 'block' && blocked) && texts.sides[side]),
+    blocked && texts.blocked(blocked),
+    unreachable && texts.unreachable(unreachable),
+    accounts && texts.failingAccounts(accounts),
+    failed && texts.failing(failed),
   ]
     .filter(Boolean)
     .join(' ');
@@ -45,34 +45,34 @@ export function flaws({
 
 /** How long its phones could be away after a move, and how to shorten that. */
 export function timeAway({ longest_registration_seconds: seconds }: Service): string | null {
-  const say = words.service;
+  const texts = words.service;
   if (seconds === null) return null;
-  const time = say.awayFor(duration(seconds * 1000));
-  return seconds <= SHORT_REGISTRATION_SECONDS ? time : `${time} ${say.shorten}`;
+  const time = texts.awayFor(duration(seconds * 1000));
+  return seconds <= SHORT_REGISTRATION_SECONDS ? time : `${time} ${texts.shorten}`;
 }
 
 /** What is wrong with each trunk that is not registered. */
 export function trunkTroubles(trunks: readonly Trunk[]): { what: string; advice: string }[] {
-  const say = words.service;
+  const texts = words.service;
   return trunks.flatMap(({ registrar, account, state, status }) => {
     const carrier = visible(registrar);
-    const trunk = say.trunk(visible(account)).trimEnd();
+    const trunk = texts.trunk(visible(account)).trimEnd();
     if (state === 'registered') return [];
     if (state === 'refused')
-      return { what: say.trunkRefused(carrier, trunk, status), advice: say.trunkRefusedMore };
-    if (state === 'expired') return { what: say.trunkExpired(carrier, trunk), advice: say.trunkExpiredMore };
-    return { what: say.trunkUnanswered(carrier, trunk), advice: say.trunkUnansweredMore };
+      return { what: texts.trunkRefused(carrier, trunk, status), advice: texts.trunkRefusedHelp };
+    if (state === 'expired') return { what: texts.trunkExpired(carrier, trunk), advice: texts.trunkExpiredHelp };
+    return { what: texts.trunkUnanswered(carrier, trunk), advice: texts.trunkUnansweredHelp };
   });
 }
 
 /** The likely reason for what is unknown of a running server; empty if all is known. */
 export function whyUnknown({ state, service, check, nics }: Server): string {
-  const say = words.service.whyUnknown;
+  const texts = words.service.whyUnknown;
   const lacksCounts = service.phones === null || service.calls === null;
   if (state !== 'running' || (service.state !== 'unknown' && !lacksCounts)) return '';
-  if (nics.length === 0) return say.isolated;
-  if (service.state !== 'unknown') return say.unseen;
-  return check === 'auto' ? say.unasked : check === 'off' ? say.off : say.noReply;
+  if (nics.length === 0) return texts.isolated;
+  if (service.state !== 'unknown') return texts.unseen;
+  return check === 'auto' ? texts.unasked : check === 'off' ? texts.off : texts.noReply;
 }
 
 /** `Copy 40 s old, backup checked at 02:41.` */
@@ -80,10 +80,10 @@ export function copies(
   { recovery, backup, shared_with }: Server,
   now: number,
 ): { text: string; isBad: boolean } {
-  const say = words.service;
+  const texts = words.service;
   const age = recovery?.age_seconds ?? null;
-  const none = shared_with ? words.servers.shared.pool : say.noReplica;
-  const copy = age === null ? none : (recovery?.late ? say.lateReplica : say.copy)(duration(age * 1000));
+  const none = shared_with ? words.servers.shared.pool : texts.noReplica;
+  const copy = age === null ? none : (recovery?.late ? texts.lateReplica : texts.copy)(duration(age * 1000));
   return {
     text: `${copy}, ${backedUp(backup, now)}.`,
     isBad: recovery?.late === true || backup?.passed === false,
@@ -91,11 +91,11 @@ export function copies(
 }
 
 function backedUp(backup: Server['backup'], now: number): string {
-  const say = words.service;
-  if (backup === null) return say.noBackup;
+  const texts = words.service;
+  if (backup === null) return texts.noBackup;
   if (backup.checked_at === null || backup.passed === null)
-    return say.backupUnchecked(shortTime(backup.taken_at, now));
-  return (backup.passed ? say.backupPassed : say.backupFailed)(shortTime(backup.checked_at, now));
+    return texts.backupUnchecked(shortTime(backup.taken_at, now));
+  return (backup.passed ? texts.backupPassed : texts.backupFailed)(shortTime(backup.checked_at, now));
 }
 
 /** The number of phones at each blocked address. */

@@ -7,32 +7,32 @@
 
   const { devices }: { devices: SetupFacts['devices'] } = $props();
 
-  const text = words.setup.devices;
+  const texts = words.setup.devices;
   const line = $derived(deviceLine(devices));
   const unwatched = $derived(devices.filter((device) => !device.watched));
 
   let copied = $state(false);
 </script>
 
-<p>{unwatched.length === 0 ? text.all : text.some(unwatched.length)}</p>
+<p>{unwatched.length === 0 ? texts.all : texts.some(unwatched.length)}</p>
 <ul>
   {#each devices as { name, addresses, watched } (name)}
     <li>
       <span class="mono name">{name}</span>
       <span class="mono dim addresses">{addresses.join(', ')}</span>
-      <span class={watched ? 'good' : 'warn'}>{watched ? text.watched : text.unwatched}</span>
+      <span class={watched ? 'good' : 'warn'}>{watched ? texts.watched : texts.unwatched}</span>
     </li>
   {/each}
 </ul>
 {#if unwatched.length > 0}
-  <p>{text.how}</p>
+  <p>{texts.how}</p>
   <div class="line">
     <code>{line}</code>
     <button type="button" class="button small" onclick={async () => (copied = await copyText(line))}>
       {copied ? words.copied : words.copy}
     </button>
   </div>
-  <p class="dim">{text.leaveOut}</p>
+  <p class="dim">{texts.leaveOut}</p>
 {/if}
 
 <style>

@@ -14,7 +14,7 @@
 
   const { facts, answers, onchange }: Props = $props();
 
-  const text = words.setup.own;
+  const texts = words.setup.own;
   const id = $props.id();
 
   const caller = $derived(facts?.caller ?? null);
@@ -22,14 +22,14 @@
 </script>
 
 {#if caller !== null}
-  {#if facts?.caller_spared}<p>{text.spared(caller)}</p>
+  {#if facts?.caller_spared}<p>{texts.spared(caller)}</p>
   {:else}
     <fieldset>
-      <legend>{text.self(caller)}</legend>
+      <legend>{texts.self(caller)}</legend>
       <Options
         options={[
-          { value: 'yes', ...text.yes },
-          { value: 'no', ...text.no },
+          { value: 'yes', ...texts.yes },
+          { value: 'no', ...texts.no },
         ]}
         value={answers.self ? 'yes' : 'no'}
         onchange={(value) => onchange({ self: value === 'yes' })}
@@ -38,8 +38,8 @@
   {/if}
 {/if}
 
-<label for={id}>{text.networks}</label>
-<p id="{id}-about" class="dim">{text.about}</p>
+<label for={id}>{texts.networks}</label>
+<p id="{id}-about" class="dim">{texts.about}</p>
 <textarea
   {id}
   class="field mono"
@@ -51,7 +51,7 @@
   aria-invalid={strange !== null}
   value={answers.networks}
   oninput={({ currentTarget }) => onchange({ networks: currentTarget.value })}></textarea>
-<p id="{id}-wrong" class="wrong" role="alert">{strange === null ? '' : text.wrong(strange)}</p>
+<p id="{id}-wrong" class="wrong" role="alert">{strange === null ? '' : texts.wrong(strange)}</p>
 
 <style>
   fieldset {

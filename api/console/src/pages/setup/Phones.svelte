@@ -15,16 +15,16 @@
 
   const { listeners, ports, onchange }: Props = $props();
 
-  const text = words.setup.phones;
+  const texts = words.setup.phones;
 </script>
 
-<p>{listeners.length > 0 ? text.found : text.none}</p>
+<p>{listeners.length > 0 ? texts.found : texts.none}</p>
 {#if listeners.length > 0}
   <ul>
     {#each listeners as { port, protocol, program } (`${protocol}${port}${program}`)}
       <li>
-        <strong>{program === null ? text.unknown : visible(program)}</strong>
-        <span class="dim">{text.port(port, protocol.toUpperCase())}</span>
+        <strong>{program === null ? texts.unknown : visible(program)}</strong>
+        <span class="dim">{texts.port(port, protocol.toUpperCase())}</span>
       </li>
     {/each}
   </ul>
@@ -32,7 +32,7 @@
 
 <TextSetting
   name={words.firewall.fields.sipPorts}
-  about={text.ports}
+  about={texts.ports}
   right={words.firewall.right.sipPorts}
   value={ports}
   read={readPorts}

@@ -24,7 +24,7 @@
 
   const { settings, wanted, facts, answers, hrefOf, ondone, onstale }: Props = $props();
 
-  const text = words.setup.summary;
+  const texts = words.setup.summary;
   /** The API takes so many networks at once. */
   const AT_ONCE = 64;
 
@@ -35,7 +35,7 @@
   const refused = $derived(hosts.writesRefused);
   const rows = $derived<{ step: Step; name: string; value: string }[]>([
     { step: 'phones', name: words.firewall.fields.sipPorts, value: formatPorts(wanted.sip_ports) },
-    { step: 'own', name: text.allowed, value: networks.join(', ') || text.noNetworks },
+    { step: 'own', name: texts.allowed, value: networks.join(', ') || texts.noNetworks },
     { step: 'mode', name: words.firewall.fields.mode, value: words.setup.modes[wanted.mode].name },
   ]);
 
@@ -46,7 +46,7 @@
     try {
       // First the own addresses, so that no block can get between.
       for (let from = 0; from < networks.length; from += AT_ONCE) {
-        const items = networks.slice(from, from + AT_ONCE).map((network) => ({ network, note: text.note }));
+        const items = networks.slice(from, from + AT_ONCE).map((network) => ({ network, note: texts.note }));
         await api.write('POST', '/lists/allow', { items });
       }
       if (!same(valuesOf(settings), valuesOf(wanted))) {
@@ -60,7 +60,7 @@
       ondone();
     } catch (cause) {
       if (!(cause instanceof Problem)) throw cause;
-      problem = cause.status === 412 ? text.stale : sentence(cause.message);
+      problem = cause.status === 412 ? texts.stale : sentence(cause.message);
       if (cause.status === 412) onstale();
     } finally {
       busy = false;
@@ -73,11 +73,11 @@
     <div>
       <dt>{name}</dt>
       <dd>{value}</dd>
-      <dd><a href={hrefOf(step)} aria-label={text.changeNamed(name)}>{text.change}</a></dd>
+      <dd><a href={hrefOf(step)} aria-label={texts.changeNamed(name)}>{texts.change}</a></dd>
     </div>
   {/each}
 </dl>
-<p class="dim">{text.rest} <a href="/settings/firewall">{words.firewall.title}</a></p>
+<p class="dim">{texts.rest} <a href="/settings/firewall">{words.firewall.title}</a></p>
 <p class="problem" role="alert"><Message text={problem ?? ''} /></p>
 <div class="buttons">
   <a class="button" href={hrefOf('mode')}>{words.setup.back}</a>
@@ -88,7 +88,7 @@
     title={refused}
     onclick={apply}
   >
-    {busy ? text.applying : text.apply}
+    {busy ? texts.applying : texts.apply}
   </button>
 </div>
 

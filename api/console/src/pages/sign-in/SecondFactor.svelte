@@ -9,17 +9,17 @@
 
   const { email, password, onback }: { email: string; password: string; onback: () => void } = $props();
 
-  const say = words.signIn;
+  const texts = words.signIn;
   const sending = new Attempts();
   let code = $state('');
   let recovers = $state(false);
 
   async function submit(): Promise<void> {
-    if (code.trim() === '') return sending.refuse('code', say.codeEmpty);
+    if (code.trim() === '') return sending.refuse('code', texts.codeEmpty);
     await sending.run(() => sessions.signIn({ email, password, code: code.replace(/\s/g, '') }));
     if (sending.problem?.status !== 401 && sending.problem?.code !== 'wrong_code') return;
     code = '';
-    sending.refuse('code', recovers ? say.wrongRecovery : `${words.access.wrongCode} ${say.locks}`);
+    sending.refuse('code', recovers ? texts.wrongRecovery : `${words.access.wrongCode} ${texts.locks}`);
   }
 
   function sendWhenComplete({ currentTarget }: { currentTarget: HTMLInputElement }): void {
@@ -34,14 +34,14 @@
   }
 </script>
 
-<Form {sending} submit={say.submit} onsubmit={submit}>
-  <p>{say.codeFor} <strong>{visible(email)}</strong></p>
+<Form {sending} submit={texts.submit} onsubmit={submit}>
+  <p>{texts.codeFor} <strong>{visible(email)}</strong></p>
   {#if recovers}
     <Field
       name="code"
       autocapitalize="off"
-      label={say.recovery}
-      hint={say.recoveryHint}
+      label={texts.recovery}
+      hint={texts.recoveryHint}
       first
       {sending}
       bind:value={code}
@@ -51,8 +51,8 @@
       name="code"
       inputmode="numeric"
       autocomplete="one-time-code"
-      label={say.code}
-      hint={say.codeHint}
+      label={texts.code}
+      hint={texts.codeHint}
       first
       {sending}
       oninput={sendWhenComplete}
@@ -62,9 +62,9 @@
 </Form>
 <div>
   <button type="button" class="button small" onclick={toggle}>
-    {recovers ? say.useApp : say.useRecovery}
+    {recovers ? texts.useApp : texts.useRecovery}
   </button>
-  <button type="button" class="button small" onclick={onback}>{say.back}</button>
+  <button type="button" class="button small" onclick={onback}>{texts.back}</button>
 </div>
 
 <style>

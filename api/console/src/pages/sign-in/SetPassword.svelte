@@ -14,7 +14,7 @@
   import Sheet from './Sheet.svelte';
   import { Attempts } from './attempts.svelte';
 
-  const say = words.signIn.set;
+  const texts = words.signIn.set;
   const sending = new Attempts();
   let link = $state(location.hash.slice(1));
   let password = $state('');
@@ -41,24 +41,24 @@
   /** A code works once, so a user with a second factor signs in with the next. */
   async function enter(email: string): Promise<void> {
     await sending.run(() => (needsCode ? sessions.refresh() : sessions.signIn({ email, password })));
-    toasts.say(email, say.done(visible(email)));
+    toasts.show(email, texts.done(visible(email)));
     route.replace('/');
   }
 </script>
 
 <svelte:window onhashchange={() => (link = location.hash.slice(1))} />
 
-<Sheet title={say.title}>
+<Sheet title={texts.title}>
   {#if link === ''}
-    <p role="alert">{say.void} <a href="/">{words.signIn.title}</a></p>
+    <p role="alert">{texts.void} <a href="/">{words.signIn.title}</a></p>
   {:else}
-    <Form {sending} submit={say.submit} onsubmit={submit}>
+    <Form {sending} submit={texts.submit} onsubmit={submit}>
       <NewPassword first {sending} bind:password bind:repeated />
       {#if needsCode}<Field
           name="code"
           autocomplete="one-time-code"
           label={words.signIn.code}
-          hint={say.codeHint}
+          hint={texts.codeHint}
           first
           {sending}
           bind:value={code}

@@ -9,7 +9,7 @@
   import Sheet from './Sheet.svelte';
   import { Attempts } from './attempts.svelte';
 
-  const say = words.signIn;
+  const texts = words.signIn;
   const sending = new Attempts();
   let email = $state('');
   let password = $state('');
@@ -20,17 +20,17 @@
   async function submit(): Promise<void> {
     // The one-time password wins: a password manager may have filled the other fields.
     if (oneTime.trim() !== '') return signInOnce('one-time', oneTime);
-    if (password === '') return sending.refuse('password', say.empty);
+    if (password === '') return sending.refuse('password', texts.empty);
     if (email.trim() === '') return signInOnce('password', password);
     await sending.run(() => sessions.signIn({ email: email.trim(), password }));
     needsCode = sending.problem?.code === 'second_factor_required';
     if (needsCode) sending.problem = null;
-    else clearIfWrong('password', say.wrong);
+    else clearIfWrong('password', texts.wrong);
   }
 
   async function signInOnce(field: string, text: string): Promise<void> {
     await sending.run(() => sessions.signIn({ password: text.trim() }));
-    clearIfWrong(field, say.wrongOneTime);
+    clearIfWrong(field, texts.wrongOneTime);
   }
 
   function clearIfWrong(field: string, text: string): void {
@@ -46,13 +46,13 @@
   }
 </script>
 
-<Sheet title={needsCode ? words.access.secondFactor : say.title}>
+<Sheet title={needsCode ? words.access.secondFactor : texts.title}>
   {#if needsCode}
     <SecondFactor email={email.trim()} {password} onback={back} />
   {:else}
-    <Form {sending} submit={say.submit} onsubmit={submit}>
+    <Form {sending} submit={texts.submit} onsubmit={submit}>
       {#if sessions.state.is === 'out' && sessions.state.ended}<p class="ended" role="status">
-          {say.ended}
+          {texts.ended}
         </p>{/if}
       <Field
         name="email"
@@ -72,22 +72,22 @@
         {sending}
         bind:value={password}
       />
-      <p class="or dim small">{say.or}</p>
+      <p class="or dim small">{texts.or}</p>
       <Field
         name="one-time"
         type="password"
         autocomplete="one-time-code"
-        label={say.oneTime}
-        hint={say.hint}
+        label={texts.oneTime}
+        hint={texts.hint}
         {sending}
         bind:value={oneTime}
       />
       <p class="command">
-        <code>{say.command}</code>
+        <code>{texts.command}</code>
         <button
           type="button"
           class="button small"
-          onclick={async () => (copied = await copyText(say.command))}
+          onclick={async () => (copied = await copyText(texts.command))}
         >
           {copied ? words.copied : words.copy}
         </button>

@@ -18,52 +18,52 @@
     onclose,
   }: { site?: Site; names?: readonly string[]; onclose: () => void } = $props();
 
-  const say = words.sites;
-  const shared = words.compute;
+  const texts = words.sites;
+  const computeTexts = words.compute;
   const sending = new Sending();
   const draft = $state({ name: '', invitation: '' });
   const name = $derived(site?.name ?? draft.name.trim());
 
   function request() {
-    if (names.includes(name)) refuse('name', say.known(name));
+    if (names.includes(name)) refuse('name', texts.known(name));
     // A mail program may have broken the text into lines.
     return {
       name,
-      invitation: given(draft.invitation.replace(/\s/g, '')) ?? refuse('invitation', say.invitationMissing),
+      invitation: given(draft.invitation.replace(/\s/g, '')) ?? refuse('invitation', texts.invitationMissing),
     };
   }
 
   async function send(): Promise<void> {
     if ((await sending.run(() => api.write('POST', '/sites', request()))) === null) return;
-    done(name, site === undefined ? say.paired(name) : shared.saved(name));
+    done(name, site === undefined ? texts.paired(name) : computeTexts.saved(name));
     if (site === undefined) route.go(`/sites/${name}?part=replication`);
     onclose();
   }
 </script>
 
 <DialogForm
-  title={site === undefined ? say.add : `${say.pairAgain}: ${name}`}
-  submit={sending.busy ? say.pairing : site === undefined ? shared.add : say.pairAgain}
+  title={site === undefined ? texts.add : `${texts.pairAgain}: ${name}`}
+  submit={sending.busy ? texts.pairing : site === undefined ? computeTexts.add : texts.pairAgain}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}
   {onclose}
 >
-  <p>{say.addMore}</p>
+  <p>{texts.addHelp}</p>
   {#if site === undefined}<Field
       name="name"
       autocapitalize="off"
       placeholder="offsite"
-      label={shared.name}
-      hint={say.targetName}
+      label={computeTexts.name}
+      hint={texts.targetName}
       {sending}
       bind:value={draft.name}
     />{/if}
   <Lines
     name="invitation"
     rows={5}
-    label={say.invitation}
-    hint={say.invitationHint}
+    label={texts.invitation}
+    hint={texts.invitationHint}
     {sending}
     bind:value={draft.invitation}
   />

@@ -11,10 +11,10 @@
 
   const { site, servers, ask }: { site: Site; servers: Site['servers']; ask: Ask } = $props();
 
-  const say = words.sites;
+  const texts = words.sites;
   const sending = new Sending();
   let to = $state('');
-  const title = $derived(say.failBackFrom(site.name));
+  const title = $derived(texts.failBackFrom(site.name));
 
   async function send(): Promise<void> {
     const answer = await sending.run(() => startTasks('failback', site, servers, to === '' ? {} : { to }));
@@ -24,17 +24,17 @@
 
 <DialogForm
   {title}
-  submit={say.failBack}
+  submit={texts.failBack}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}
   onclose={() => ask(null)}
 >
   <p><strong>{servers.map(({ name }) => name).join(', ')}</strong></p>
-  <p>{say.failBackMore(site.name)}</p>
-  <Select label={say.failBackTo} bind:value={to}>
-    <option value="">{say.ownHost}</option>
+  <p>{texts.failBackHelp(site.name)}</p>
+  <Select label={texts.failBackTo} bind:value={to}>
+    <option value="">{texts.ownHost}</option>
     {#each hosts.cluster?.hosts ?? [] as { id, name } (id)}<option>{name}</option>{/each}
   </Select>
-  <p class="dim">{say.leftBehind}</p>
+  <p class="dim">{texts.leftBehind}</p>
 </DialogForm>

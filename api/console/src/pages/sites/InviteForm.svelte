@@ -24,8 +24,8 @@
     onclose,
   }: { site?: Site; names?: readonly string[]; onclose: () => void } = $props();
 
-  const say = words.sites;
-  const shared = words.compute;
+  const texts = words.sites;
+  const computeTexts = words.compute;
   const sending = new Sending();
   const customers = sessions.me?.partitions ?? [];
   const members = $derived(hosts.cluster?.hosts ?? []);
@@ -35,7 +35,7 @@
   let made = $state.raw<SiteInvitation | null>(null);
 
   function request() {
-    if (names.includes(name)) refuse('name', say.known(name));
+    if (names.includes(name)) refuse('name', texts.known(name));
     const settings = site === undefined && {
       ...changedTerms(terms, termsOf(null)),
       host: given(draft.host),
@@ -51,49 +51,49 @@
 </script>
 
 {#if made !== null}
-  <ShownOnce title={say.invitationFor(name)} secret={made.invitation} {onclose}>
-    {#if made.valid_until !== null}<p>{say.invitationMore(fullTime(made.valid_until))}</p>{/if}
+  <ShownOnce title={texts.invitationFor(name)} secret={made.invitation} {onclose}>
+    {#if made.valid_until !== null}<p>{texts.invitationHelp(fullTime(made.valid_until))}</p>{/if}
   </ShownOnce>
 {:else}
   <DialogForm
-    title={site === undefined ? say.invite : `${say.inviteAgain}: ${name}`}
-    submit={say.makeInvitation}
+    title={site === undefined ? texts.invite : `${texts.inviteAgain}: ${name}`}
+    submit={texts.makeInvitation}
     busy={sending.busy}
     problem={sending.message}
     onsubmit={send}
     {onclose}
   >
     {#if site === undefined}
-      <p>{say.inviteMore}</p>
+      <p>{texts.inviteHelp}</p>
       <Field
         name="name"
         autocapitalize="off"
         placeholder="main"
-        label={shared.name}
-        hint={say.sourceName}
+        label={computeTexts.name}
+        hint={texts.sourceName}
         {sending}
         bind:value={draft.name}
       />
       <TermsFields {sending} bind:terms />
       {#if members.length > 1}
-        <Select label={say.receiver} bind:value={draft.host}>
-          <option value="">{say.usualHost}</option>
+        <Select label={texts.receiver} bind:value={draft.host}>
+          <option value="">{texts.usualHost}</option>
           {#each members as host (host.id)}<option>{host.name}</option>{/each}
         </Select>
       {/if}
       {#if customers.length > 1}
-        <Select label={shared.customer} bind:value={draft.partition}>
+        <Select label={computeTexts.customer} bind:value={draft.partition}>
           {#each customers as customer (customer)}<option>{customer}</option>{/each}
         </Select>
       {/if}
     {:else if site.state === 'paired'}
-      <Remark>{say.inviteAgainMore(name)}</Remark>
+      <Remark>{texts.inviteAgainHelp(name)}</Remark>
     {/if}
     <Field
       name="address"
       autocapitalize="off"
-      label={say.reachedAt}
-      hint={say.reachedAtHint}
+      label={texts.reachedAt}
+      hint={texts.reachedAtHint}
       {sending}
       bind:value={draft.address}
     />

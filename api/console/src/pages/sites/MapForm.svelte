@@ -23,7 +23,7 @@
     onclose,
   }: { site: Site; mapping?: Site['networks'][number] | undefined; onclose: () => void } = $props();
 
-  const say = words.sites;
+  const texts = words.sites;
   const sending = new Sending();
   const all = new Polled<Network[]>(() => '/networks', { fetch: getAll });
   $effect(() => all.follow());
@@ -40,17 +40,17 @@
 
   async function send(): Promise<void> {
     const path = () =>
-      `/sites/${site.name}/networks/${encodeURIComponent(given(draft.network) ?? refuse('network', say.networkMissing))}`;
+      `/sites/${site.name}/networks/${encodeURIComponent(given(draft.network) ?? refuse('network', texts.networkMissing))}`;
     if ((await sending.run(() => api.write('PUT', path(), { to: draft.to }))) === null) return;
-    done(site.name, say.mapped(visible(draft.network.trim()), draft.to));
+    done(site.name, texts.mapped(visible(draft.network.trim()), draft.to));
     onclose();
   }
 </script>
 
 <DialogForm
-  title={say.mapNetwork}
-  submit={say.map}
-  refused={offered.length === 0 ? say.noOwnNetwork : null}
+  title={texts.mapNetwork}
+  submit={texts.map}
+  refused={offered.length === 0 ? texts.noOwnNetwork : null}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}
@@ -61,16 +61,16 @@
     autocapitalize="off"
     placeholder="LAN"
     disabled={mapping !== undefined}
-    label={say.theirNetwork}
+    label={texts.theirNetwork}
     {sending}
     bind:value={draft.network}
   />
   <Loading of={all} />
   {#if offered.length > 0}
-    <Select label={say.ownNetwork} hint={say.networksMore} bind:value={draft.to}>
+    <Select label={texts.ownNetwork} hint={texts.networksHelp} bind:value={draft.to}>
       {#each offered as { name, range } (name)}<option value={name}>{name} - {range}</option>{/each}
     </Select>
   {:else if all.value !== null}
-    <Remark>{say.noOwnNetwork} <a href="/networks">{words.titles.networks}</a></Remark>
+    <Remark>{texts.noOwnNetwork} <a href="/networks">{words.titles.networks}</a></Remark>
   {/if}
 </DialogForm>

@@ -14,26 +14,26 @@
 
   const { site, ask }: { site: Site; ask: Ask } = $props();
 
-  const say = words.sites;
+  const texts = words.sites;
   const { named } = words.compute;
   const unmap = (network: string) =>
-    act(site.name, say.unmappedNow(visible(network)), () =>
+    act(site.name, texts.unmappedNow(visible(network)), () =>
       api.write('DELETE', `/sites/${site.name}/networks/${encodeURIComponent(network)}`),
     );
 </script>
 
-<Section title={say.networks}>
+<Section title={texts.networks}>
   {#snippet actions()}{#if mayAct('replication.edit')}<Act kind="small" onclick={() => ask({ form: 'map' })}>
-        {say.mapNetwork}
+        {texts.mapNetwork}
       </Act>{/if}{/snippet}
-  {#if unmapped(site).length > 0}<Remark>{say.mapFirst(visible(unmapped(site).join(', ')))}</Remark>{/if}
+  {#if unmapped(site).length > 0}<Remark>{texts.mapFirst(visible(unmapped(site).join(', ')))}</Remark>{/if}
   {#if site.networks.length === 0}
-    <Nothing text={say.noNetworks} more={say.networksMore} />
+    <Nothing text={texts.noNetworks} help={texts.networksHelp} />
   {:else}
-    <table class="rows" aria-label={say.networks}>
+    <table class="rows" aria-label={texts.networks}>
       <thead>
         <tr>
-          <th>{say.atSource}</th><th>{say.here}</th><th>
+          <th>{texts.atSource}</th><th>{texts.here}</th><th>
             <span class="unseen">{words.blocks.actions}</span>
           </th>
         </tr>
@@ -43,20 +43,20 @@
           {@const name = visible(mapping.network)}
           <tr>
             <th scope="row"><strong><bdi>{name}</bdi></strong></th>
-            <td data-label={say.here}>
-              {#if mapping.to === null}<span class="warn">{say.unmapped}</span>{:else}{mapping.to}{/if}
+            <td data-label={texts.here}>
+              {#if mapping.to === null}<span class="warn">{texts.unmapped}</span>{:else}{mapping.to}{/if}
             </td>
             <td class="act wide">
               {#if mayAct('replication.edit')}
-                <Act kind="small" label={named(say.map, name)} onclick={() => ask({ form: 'map', mapping })}>
-                  {say.map}
+                <Act kind="small" label={named(texts.map, name)} onclick={() => ask({ form: 'map', mapping })}>
+                  {texts.map}
                 </Act>
                 {#if mapping.to !== null}<Act
                     kind="small"
-                    label={named(say.unmap, name)}
+                    label={named(texts.unmap, name)}
                     onclick={() => unmap(mapping.network)}
                   >
-                    {say.unmap}
+                    {texts.unmap}
                   </Act>{/if}
               {/if}
             </td>

@@ -11,7 +11,7 @@
 
   const { title, answer, onclose }: { title: string; answer: SiteTasks; onclose: () => void } = $props();
 
-  const say = words.sites;
+  const texts = words.sites;
 
   function differences({
     former_name: name,
@@ -19,9 +19,9 @@
     former_addresses: addresses,
   }: SiteTasks['changes'][number]): string {
     return [
-      name && say.formerName(visible(name)),
-      addresses.length > 0 && say.formerAddresses(addresses.join(', ')),
-      mac && say.formerMac(mac),
+      name && texts.formerName(visible(name)),
+      addresses.length > 0 && texts.formerAddresses(addresses.join(', ')),
+      mac && texts.formerMac(mac),
     ]
       .filter(Boolean)
       .join(' ');
@@ -30,9 +30,9 @@
 
 <Dialog {title} {onclose}>
   <div class="parts">
-    <p>{say.begun(answer.tasks.length)} {answer.allowed > 0 ? say.allowed(answer.allowed) : ''}</p>
+    <p>{texts.begun(answer.tasks.length)} {answer.allowed > 0 ? texts.allowed(answer.allowed) : ''}</p>
     {#if answer.skipped.length > 0}
-      <p>{say.skipped}</p>
+      <p>{texts.skipped}</p>
       <ul>
         {#each answer.skipped as { vps: server, name, ...failure } (server)}<li>
             <strong><bdi>{visible(name)}</bdi></strong>
@@ -41,7 +41,7 @@
       </ul>
     {/if}
     {#if answer.changes.length > 0}
-      <p>{say.changed}</p>
+      <p>{texts.changed}</p>
       <ul>
         {#each answer.changes as change (change.vps.id)}<li>
             <a href="/servers/{change.vps.id}?part=network"><strong>{change.vps.name}</strong></a>
@@ -50,7 +50,7 @@
       </ul>
     {/if}
     {#if answer.allowlist_problem !== null}<Remark>
-        {say.notAllowed}
+        {texts.notAllowed}
         <HostText text={visible(answer.allowlist_problem)} />
       </Remark>{/if}
     <button type="button" class="button main" onclick={onclose}>{words.nav.close}</button>

@@ -22,8 +22,8 @@
   const { site, ask }: { site: Site; ask: Ask } = $props();
 
   const PER = 25;
-  const say = words.sites;
-  const shared = words.compute;
+  const texts = words.sites;
+  const computeTexts = words.compute;
   const points = new Polled<SitePoints>(
     () => `/sites/${site.name}/points${api.query({ per: PER, page: pageIn('page') })}`,
   );
@@ -33,20 +33,20 @@
 </script>
 
 <Section
-  title={say.parts.points}
+  title={texts.parts.points}
   about={points.value === null
     ? ''
-    : `${say.points(points.value.total)} · ${space(points.value.used_bytes, points.value.quota_bytes)}`}
+    : `${texts.points(points.value.total)} · ${space(points.value.used_bytes, points.value.quota_bytes)}`}
 >
   <Loading of={points} />
   {#if points.value?.total === 0}
-    <Nothing text={say.noPoints} />
+    <Nothing text={texts.noPoints} />
   {:else if points.value !== null}
-    <table class="rows" aria-label={say.parts.points}>
+    <table class="rows" aria-label={texts.parts.points}>
       <thead>
         <tr>
-          <th>{shared.server}</th><th>{shared.taken}</th><th>{say.heldUntil}</th><th>
-            {say.lastRestoreTest}
+          <th>{computeTexts.server}</th><th>{computeTexts.taken}</th><th>{texts.heldUntil}</th><th>
+            {texts.lastRestoreTest}
           </th>{#if offersTakeover}<th><span class="unseen">{words.blocks.actions}</span></th>{/if}
         </tr>
       </thead>
@@ -59,11 +59,11 @@
           <tr>
             <th scope="row"><strong><bdi>{name}</bdi></strong></th>
             <td><When at={point.taken_at} /></td>
-            <td class="wide tabular" data-label={say.heldUntil} title={fullTime(point.held_until)}>
+            <td class="wide tabular" data-label={texts.heldUntil} title={fullTime(point.held_until)}>
               {instant(point.held_until) > clock.now ? shortTime(point.held_until, clock.now) : '–'}
             </td>
-            <td class="wide" data-label={say.lastRestoreTest}>
-              {#if point.check === null}<span class="dim">{shared.noRestoreTest}</span>{:else}<State
+            <td class="wide" data-label={texts.lastRestoreTest}>
+              {#if point.check === null}<span class="dim">{computeTexts.noRestoreTest}</span>{:else}<State
                   state={point.check}
                   isTask
                 />{/if}
@@ -73,10 +73,10 @@
                 {#if servers.length > 0}
                   <Act
                     kind="small"
-                    label={shared.named(say.takeOver, `${name}, ${fullTime(point.taken_at)}`)}
+                    label={computeTexts.named(texts.takeOver, `${name}, ${fullTime(point.taken_at)}`)}
                     onclick={() => ask({ form: 'takeover', servers, point })}
                   >
-                    {say.takeOver}
+                    {texts.takeOver}
                   </Act>
                 {/if}
               </td>
@@ -86,7 +86,7 @@
       </tbody>
     </table>
     <Turn name="page" total={points.value.total} per={PER} />
-    <p class="dim small">{say.heldMore}</p>
+    <p class="dim small">{texts.heldHelp}</p>
   {/if}
 </Section>
 

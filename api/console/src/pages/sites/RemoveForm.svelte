@@ -13,8 +13,8 @@
 
   const { site, onclose }: { site: Site; onclose: () => void } = $props();
 
-  const say = words.sites;
-  const shared = words.compute;
+  const texts = words.sites;
+  const computeTexts = words.compute;
   const sending = new Sending();
   const points = $derived(site.servers.reduce((sum, server) => sum + (server.points ?? 0), 0));
   let withPoints = $state(false);
@@ -27,23 +27,23 @@
       return api.write<SiteRemoval>('DELETE', `/sites/${name}?with_points=${withPoints}`);
     });
     if (removal === null) return;
-    toasts.say(
+    toasts.show(
       name,
-      removal.points_kept > 0 ? say.pointsKept(name, removal.points_kept) : shared.removed(name),
+      removal.points_kept > 0 ? texts.pointsKept(name, removal.points_kept) : computeTexts.removed(name),
     );
     route.go('/sites');
   }
 </script>
 
 <DialogForm
-  title={shared.named(shared.remove, site.name)}
-  submit={shared.remove}
+  title={computeTexts.named(computeTexts.remove, site.name)}
+  submit={computeTexts.remove}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}
   {onclose}
 >
-  <p>{site.role === 'target' ? say.removeTarget : say.removeSource}</p>
-  {#if points > 0}<Check label={say.withPoints(points)} bind:checked={withPoints} />{/if}
+  <p>{site.role === 'target' ? texts.removeTarget : texts.removeSource}</p>
+  {#if points > 0}<Check label={texts.withPoints(points)} bind:checked={withPoints} />{/if}
   <Field name="typed" autocapitalize="off" label={words.ask.type(site.name)} {sending} bind:value={typed} />
 </DialogForm>

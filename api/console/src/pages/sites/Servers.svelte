@@ -20,8 +20,8 @@
 
   const { site, ask }: { site: Site; ask: Ask } = $props();
 
-  const say = words.sites;
-  const shared = words.compute;
+  const texts = words.sites;
+  const computeTexts = words.compute;
   const isSource = $derived(site.role === 'source');
   const away = $derived(takenOver(site));
   const standingBy = $derived(site.servers.filter((server) => !server.taken_over));
@@ -31,36 +31,36 @@
 
   async function testRestore(servers: Site['servers']): Promise<void> {
     const answer = await attempt(site.name, () => startTasks('drill', site, servers));
-    if (answer !== null) report('drill', say.restoreTest, answer, ask);
+    if (answer !== null) report('drill', texts.restoreTest, answer, ask);
   }
 </script>
 
 <Section title={words.titles.servers}>
   {#snippet actions()}
     {#if isSource && standingBy.length > 1}
-      {#if mayAct('vps.edit')}<Act kind="small" onclick={() => testRestore(standingBy)}>{say.testAll}</Act>{/if}
+      {#if mayAct('vps.edit')}<Act kind="small" onclick={() => testRestore(standingBy)}>{texts.testAll}</Act>{/if}
       {#if mayTakeOver() && meantToRun.length > 0}<Act
           kind="small"
           onclick={() => ask({ form: 'takeover', servers: meantToRun })}
         >
-          {say.takeOverAll}
+          {texts.takeOverAll}
         </Act>{/if}
     {:else if !isSource && away.length > 1 && mayAct('vps.takeover')}
-      <Act kind="small" onclick={() => ask({ form: 'failback', servers: away })}>{say.failBackAll}</Act>
+      <Act kind="small" onclick={() => ask({ form: 'failback', servers: away })}>{texts.failBackAll}</Act>
     {/if}
   {/snippet}
   {#if !isSource && away.length > 0}<Remark>
-      <strong>{say.runsServers(site.name, away.length)}</strong>
-      {say.runsServersMore}
+      <strong>{texts.runsServers(site.name, away.length)}</strong>
+      {texts.runsServersHelp}
     </Remark>{/if}
   {#if site.servers.length === 0}
-    <Nothing text={say.noServers[site.role]} more={say.noServersMore[site.role]} />
+    <Nothing text={texts.noServers[site.role]} help={texts.noServersHelp[site.role]} />
   {:else}
     <table class="rows" aria-label={words.titles.servers}>
       <thead>
         <tr>
-          <th>{shared.server}</th><th>{say.runs}</th><th>{say.newest}</th>{#if isSource}<th>
-              {say.lastRestoreTest}
+          <th>{computeTexts.server}</th><th>{texts.runs}</th><th>{texts.newest}</th>{#if isSource}<th>
+              {texts.lastRestoreTest}
             </th>{/if}<th><span class="unseen">{words.blocks.actions}</span></th>
         </tr>
       </thead>
@@ -73,29 +73,29 @@
                   <strong>{name}</strong>
                 </a>{/if}
               {#if server.customer}<div class="dim small"><bdi>{visible(server.customer)}</bdi></div>{/if}
-              {#if server.points !== null}<div class="dim small">{say.points(server.points)}</div>{/if}
+              {#if server.points !== null}<div class="dim small">{texts.points(server.points)}</div>{/if}
             </th>
-            <td class="wide" data-label={say.runs}>
+            <td class="wide" data-label={texts.runs}>
               {#if server.running_as !== null}<a href="/servers/{server.id}">
-                  {say.runsHereAs(server.running_as)}
+                  {texts.runsHereAs(server.running_as)}
                 </a>
-              {:else if server.taken_over}<span class="warn">{say.runsAt(site.name)}</span>
-              {:else}{isSource ? say.standsBy : say.runsHere}{/if}
+              {:else if server.taken_over}<span class="warn">{texts.runsAt(site.name)}</span>
+              {:else}{isSource ? texts.standsBy : texts.runsHere}{/if}
               {#if server.at_source && server.at_source !== 'running'}<div class="warn small">
-                  {say.sourceStates[server.at_source]}
+                  {texts.sourceStates[server.at_source]}
                 </div>{/if}
               {#if server.would_lose && !server.taken_over}<div class="warn small">
-                  {say.wouldLose(server.would_lose)}
+                  {texts.wouldLose(server.would_lose)}
                 </div>{/if}
             </td>
-            <td class="wide" data-label={say.newest}>
-              {#if server.newest_point_at === null}<span class="dim">{say.noneYet}</span>{:else}<When
+            <td class="wide" data-label={texts.newest}>
+              {#if server.newest_point_at === null}<span class="dim">{texts.noneYet}</span>{:else}<When
                   at={server.newest_point_at}
                 />{/if}
             </td>
             {#if isSource}
-              <td class="wide" data-label={say.lastRestoreTest}>
-                {#if server.check === null}<span class="dim">{shared.noRestoreTest}</span>{:else}<State
+              <td class="wide" data-label={texts.lastRestoreTest}>
+                {#if server.check === null}<span class="dim">{computeTexts.noRestoreTest}</span>{:else}<State
                     state={server.check.state}
                     isTask
                   />{/if}
@@ -108,25 +108,25 @@
               {#if isSource && !server.taken_over}
                 {#if mayAct('vps.edit')}<Act
                     kind="small"
-                    label={shared.named(say.restoreTest, name)}
+                    label={computeTexts.named(texts.restoreTest, name)}
                     onclick={() => testRestore([server])}
                   >
-                    {say.restoreTest}
+                    {texts.restoreTest}
                   </Act>{/if}
                 {#if mayTakeOver()}<Act
                     kind="small"
-                    label={shared.named(say.takeOver, name)}
+                    label={computeTexts.named(texts.takeOver, name)}
                     onclick={() => ask({ form: 'takeover', servers: [server] })}
                   >
-                    {say.takeOver}
+                    {texts.takeOver}
                   </Act>{/if}
               {:else if !isSource && server.taken_over && mayAct('vps.takeover')}
                 <Act
                   kind="small"
-                  label={shared.named(say.failBack, name)}
+                  label={computeTexts.named(texts.failBack, name)}
                   onclick={() => ask({ form: 'failback', servers: [server] })}
                 >
-                  {say.failBack}
+                  {texts.failBack}
                 </Act>
               {/if}
             </td>
@@ -135,7 +135,7 @@
       </tbody>
     </table>
     <p class="dim small">
-      {!isSource ? say.takeOverThere : away.length > 0 ? say.failBackThere : say.restoreTestMore}
+      {!isSource ? texts.takeOverThere : away.length > 0 ? texts.failBackThere : texts.restoreTestHelp}
     </p>
   {/if}
 </Section>

@@ -26,8 +26,8 @@
   import Servers from './Servers.svelte';
   import { space } from './sites';
 
-  const say = words.sites;
-  const shared = words.compute;
+  const texts = words.sites;
+  const computeTexts = words.compute;
   const typed = $derived(/^\/sites\/([^/]+)$/.exec(route.path)?.[1]);
   const polled = new Polled<Site>(() => (typed === undefined ? null : `/sites/${typed}`), {
     isBusy: ({ servers }) => servers.some(({ check }) => check?.state === 'running'),
@@ -43,7 +43,7 @@
   const part = $derived(parts.find((name) => name === route.params.get('part')) ?? 'overview');
   const tabs = $derived(
     parts.map((name) => ({
-      text: say.parts[name],
+      text: texts.parts[name],
       href: `${route.path}?part=${name}`,
       current: name === part,
     })),
@@ -66,17 +66,17 @@
   });
 </script>
 
-<nav class="dim small" aria-label={say.trail}>
+<nav class="dim small" aria-label={texts.trail}>
   {words.nav.recovery} / <a href="/sites">{words.titles.sites}</a>
 </nav>
-<Head title={site?.name ?? say.site} about={site === null ? '' : say.roles[site.role]}>
+<Head title={site?.name ?? texts.site} about={site === null ? '' : texts.roles[site.role]}>
   {#if site !== null && mayPair()}
-    {#if site.role === 'source'}<Act onclick={() => ask({ form: 'terms' })}>{shared.edit}</Act>{/if}
+    {#if site.role === 'source'}<Act onclick={() => ask({ form: 'terms' })}>{computeTexts.edit}</Act>{/if}
     <Act onclick={() => ask({ form: 'pair' })}>
-      {site.role === 'source' ? say.inviteAgain : say.pairAgain}
+      {site.role === 'source' ? texts.inviteAgain : texts.pairAgain}
     </Act>
-    <Act label={shared.named(shared.remove, site.name)} onclick={() => ask({ form: 'remove' })}>
-      {shared.remove}
+    <Act label={computeTexts.named(computeTexts.remove, site.name)} onclick={() => ask({ form: 'remove' })}>
+      {computeTexts.remove}
     </Act>
   {/if}
   {#if part === 'replication' && mayAct('replication.edit')}<Act kind="main" onclick={() => (addsJob = true)}>
@@ -89,25 +89,25 @@
   <Tabs label={site.name} {tabs} />
   {#if site.problem !== null && site.problem_since !== null}
     <Remark tone="bad">
-      <strong>{say.silentSince(site.name, shortTime(site.problem_since, clock.now))}</strong>
+      <strong>{texts.silentSince(site.name, shortTime(site.problem_since, clock.now))}</strong>
       <Reason {...reasonOf(site.problem)} />
     </Remark>
   {/if}
   {#if site.invited_until !== null}<Remark tone="plain">
-      {say.waitsUntil(fullTime(site.invited_until))}
+      {texts.waitsUntil(fullTime(site.invited_until))}
     </Remark>{/if}
-  {#if site.state === 'unpaired'}<Remark>{say.unpaired}</Remark>{/if}
+  {#if site.state === 'unpaired'}<Remark>{texts.unpaired}</Remark>{/if}
 
   {#if part === 'overview'}
     <Facts
       facts={[
-        [shared.state, say.states[site.state]],
-        [say.address, site.address],
-        [say.parts.replication, site.jobs.join(', ')],
-        [say.receiver, site.host?.name],
-        [shared.customer, site.partition],
-        [say.space, site.used_bytes === null ? null : space(site.used_bytes, site.quota_bytes)],
-        [say.keepDays, site.keep_days?.toString()],
+        [computeTexts.state, texts.states[site.state]],
+        [texts.address, site.address],
+        [texts.parts.replication, site.jobs.join(', ')],
+        [texts.receiver, site.host?.name],
+        [computeTexts.customer, site.partition],
+        [texts.space, site.used_bytes === null ? null : space(site.used_bytes, site.quota_bytes)],
+        [texts.keepDays, site.keep_days?.toString()],
       ]}
     />
     <Servers {site} {ask} />

@@ -16,7 +16,7 @@
   import { mayPair } from './rights';
   import Table from './Table.svelte';
 
-  const say = words.sites;
+  const texts = words.sites;
   const all = new Polled<Page<Site>>(() => (reachesAll() ? '/sites' : null));
   $effect(() => all.follow());
 
@@ -31,21 +31,21 @@
 
 <Head title={words.titles.sites}>
   {#if mayPair()}
-    <Act onclick={() => (form = 'invite')}>{say.invite}</Act>
-    <Act kind="main" onclick={() => (form = 'add')}><Plus size={16} strokeWidth={1.75} />{say.add}</Act>
+    <Act onclick={() => (form = 'invite')}>{texts.invite}</Act>
+    <Act kind="main" onclick={() => (form = 'add')}><Plus size={16} strokeWidth={1.75} />{texts.add}</Act>
   {/if}
 </Head>
 
-{#if reachesAll()}<Loading of={all} />{:else}<Nothing text={say.onlyAllCustomers} />{/if}
+{#if reachesAll()}<Loading of={all} />{:else}<Nothing text={texts.onlyAllCustomers} />{/if}
 {#if all.value !== null}
-  <Section title={say.targets}>
-    {#if targets.length === 0}<Nothing text={say.noTarget} more={say.noTargetMore} />{:else}<Table
+  <Section title={texts.targets}>
+    {#if targets.length === 0}<Nothing text={texts.noTarget} help={texts.noTargetHelp} />{:else}<Table
         role="target"
         sites={targets}
       />{/if}
   </Section>
-  <Section title={say.sources}>
-    {#if sources.length === 0}<Nothing text={say.noSource} more={say.noSourceMore} />{:else}<Table
+  <Section title={texts.sources}>
+    {#if sources.length === 0}<Nothing text={texts.noSource} help={texts.noSourceHelp} />{:else}<Table
         role="source"
         sites={sources}
       />{/if}

@@ -8,17 +8,17 @@
 
   const { role, sites }: { role: Site['role']; sites: readonly Site[] } = $props();
 
-  const say = words.sites;
+  const texts = words.sites;
   const isTarget = $derived(role === 'target');
-  const last = $derived(isTarget ? say.parts.replication : say.space);
+  const last = $derived(isTarget ? texts.parts.replication : texts.space);
 </script>
 
-<table class="rows" aria-label={isTarget ? say.targets : say.sources}>
+<table class="rows" aria-label={isTarget ? texts.targets : texts.sources}>
   <thead>
     <tr>
-      <th>{isTarget ? say.site : say.source}</th><th>{words.compute.state}</th><th>
+      <th>{isTarget ? texts.site : texts.source}</th><th>{words.compute.state}</th><th>
         {words.titles.servers}
-      </th><th>{say.newest}</th><th>{last}</th>
+      </th><th>{texts.newest}</th><th>{last}</th>
     </tr>
   </thead>
   <tbody>
@@ -32,11 +32,11 @@
         <td><SiteState state={site.state} /></td>
         <td>
           {words.compute.servers(site.servers.length)}{#if away > 0}<div class="small warn">
-              {say.takenOver(away)}
+              {texts.takenOver(away)}
             </div>{/if}
         </td>
-        <td class="wide" data-label={say.newest}>
-          {#if site.newest_point_at === null}<span class="dim">{say.noneYet}</span>{:else}<When
+        <td class="wide" data-label={texts.newest}>
+          {#if site.newest_point_at === null}<span class="dim">{texts.noneYet}</span>{:else}<When
               at={site.newest_point_at}
             />{/if}
         </td>

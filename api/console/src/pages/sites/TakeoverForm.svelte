@@ -23,15 +23,15 @@
     ask,
   }: { site: Site; servers: Site['servers']; point: SitePoint | undefined; ask: Ask } = $props();
 
-  const say = words.sites;
+  const texts = words.sites;
   const sending = new Sending();
-  const title = $derived(say.takeOverFrom(site.name));
+  const title = $derived(texts.takeOverFrom(site.name));
   let isOff = $state(false);
   let typed = $state('');
 
   async function send(): Promise<void> {
     const answer = await sending.run(async () => {
-      if (!isOff) refuse('source_is_off', say.confirmOff);
+      if (!isOff) refuse('source_is_off', texts.confirmOff);
       if (typed.trim() !== site.name) refuse('typed', words.ask.type(site.name));
       return startTasks('takeover', site, servers, { source_is_off: true, point: point?.id });
     });
@@ -41,25 +41,25 @@
 
 <DialogForm
   {title}
-  submit={say.takeOver}
+  submit={texts.takeOver}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}
   onclose={() => ask(null)}
 >
-  <Remark tone="bad"><strong>{say.mustBeOff(site.name)}</strong> {say.mustBeOffMore}</Remark>
+  <Remark tone="bad"><strong>{texts.mustBeOff(site.name)}</strong> {texts.mustBeOffHelp}</Remark>
   <ul>
     {#each servers as { id, name, newest_point_at: newest } (id)}
       {@const at = point?.taken_at ?? newest}
       <li>
         <strong><bdi>{visible(name)}</bdi></strong>
-        {at === null ? '' : say.startsFrom(shortTime(at, clock.now))}
+        {at === null ? '' : texts.startsFrom(shortTime(at, clock.now))}
       </li>
     {/each}
   </ul>
-  <p class="dim">{say.loses}</p>
-  {#if unmapped(site).length > 0}<Remark>{say.mapFirst(visible(unmapped(site).join(', ')))}</Remark>{/if}
-  <Check label={say.isOff(site.name)} bind:checked={isOff} />
+  <p class="dim">{texts.loses}</p>
+  {#if unmapped(site).length > 0}<Remark>{texts.mapFirst(visible(unmapped(site).join(', ')))}</Remark>{/if}
+  <Check label={texts.isOff(site.name)} bind:checked={isOff} />
   <Field name="typed" autocapitalize="off" label={words.ask.type(site.name)} {sending} bind:value={typed} />
 </DialogForm>
 

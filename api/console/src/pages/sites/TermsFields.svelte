@@ -7,15 +7,15 @@
 
   let { sending, terms = $bindable() }: { sending: Sending; terms: Terms } = $props();
 
-  const say = words.sites;
+  const texts = words.sites;
 </script>
 
-<Field name="quota_bytes" label={say.quota} hint={say.quotaHint} {sending} bind:value={terms.quota} />
+<Field name="quota_bytes" label={texts.quota} hint={texts.quotaHint} {sending} bind:value={terms.quota} />
 <Field
   name="keep_days"
   inputmode="numeric"
-  label={say.keepDays}
-  hint={say.keepDaysHint}
+  label={texts.keepDays}
+  hint={texts.keepDaysHint}
   {sending}
   bind:value={terms.days}
 />

@@ -12,7 +12,7 @@
 
   const { site, onclose }: { site: Site; onclose: () => void } = $props();
 
-  const shared = words.compute;
+  const computeTexts = words.compute;
   const sending = new Sending();
   const before = untrack(() => termsOf(site));
   let terms = $state({ ...before });
@@ -23,14 +23,14 @@
       null
     )
       return;
-    done(site.name, shared.saved(site.name));
+    done(site.name, computeTexts.saved(site.name));
     onclose();
   }
 </script>
 
 <DialogForm
-  title={shared.named(shared.edit, site.name)}
-  submit={shared.save}
+  title={computeTexts.named(computeTexts.edit, site.name)}
+  submit={computeTexts.save}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}

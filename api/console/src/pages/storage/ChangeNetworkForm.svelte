@@ -17,8 +17,8 @@
 
   const { network, onclose }: { network: Network; onclose: () => void } = $props();
 
-  const say = words.storage;
-  const shared = words.compute;
+  const texts = words.storage;
+  const computeTexts = words.compute;
   const sending = new Sending();
   const {
     name,
@@ -48,30 +48,30 @@
     };
     if ((await sending.run(() => api.write('PATCH', `/networks/${encodeURIComponent(name)}`, body))) === null)
       return;
-    done(name, shared.saved(name));
+    done(name, computeTexts.saved(name));
     onclose();
   }
 </script>
 
 <DialogForm
-  title={shared.named(shared.edit, name)}
-  submit={shared.save}
+  title={computeTexts.named(computeTexts.edit, name)}
+  submit={computeTexts.save}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}
   {onclose}
 >
   {#if !routed && isProvider()}
-    <Check label={own === false ? say.switchOn : say.tunnelsOn} bind:checked={draft.span} />
+    <Check label={own === false ? texts.switchOn : texts.tunnelsOn} bind:checked={draft.span} />
     {#if span && !draft.span}
-      <Remark>{say.spanOffMore} {own === false ? '' : say.tunnelsOffMore}</Remark>
+      <Remark>{texts.spanOffHelp} {own === false ? '' : texts.tunnelsOffHelp}</Remark>
     {:else if draft.span && own !== false}
-      <Remark tone="plain">{say.tunnelsMore}</Remark>
+      <Remark tone="plain">{texts.tunnelsHelp}</Remark>
     {/if}
   {/if}
   {#if original.single_gateway && isProvider()}
-    <Check label={say.fenceOn} bind:checked={draft.byGateway} />
-    <Remark tone="plain">{say.fenceMore[draftFence]}</Remark>
+    <Check label={texts.fenceOn} bind:checked={draft.byGateway} />
+    <Remark tone="plain">{texts.fenceHelp[draftFence]}</Remark>
   {/if}
   {#if (routed || own !== true || hook !== null) && isProvider()}
     <HookField isRouted={routed} {sending} bind:value={draft.hook} />

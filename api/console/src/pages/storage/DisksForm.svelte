@@ -16,7 +16,7 @@
     onclose,
   }: { pool: Pool; host: HostStorage['host']; hasDisks: boolean; onclose: () => void } = $props();
 
-  const say = words.storage;
+  const texts = words.storage;
   const sending = new Sending();
   const draft = $state({ work: 'scrub' as 'scrub' | 'replace', old: 'missing', fresh: '' });
 
@@ -33,31 +33,31 @@
 </script>
 
 <DialogForm
-  title={say.poolOn(words.compute.named(say.disks, pool.name), host.name)}
-  submit={say[draft.work]}
+  title={texts.poolOn(words.compute.named(texts.disks, pool.name), host.name)}
+  submit={texts[draft.work]}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}
   {onclose}
 >
-  <Select label={say.diskWork} hint={say.disksMore} bind:value={draft.work}>
-    <option value="scrub">{say.scrubChoice}</option>
-    {#if hasDisks}<option value="replace">{say.replaceChoice}</option>{/if}
+  <Select label={texts.diskWork} hint={texts.disksHelp} bind:value={draft.work}>
+    <option value="scrub">{texts.scrubChoice}</option>
+    {#if hasDisks}<option value="replace">{texts.replaceChoice}</option>{/if}
   </Select>
   {#if draft.work === 'replace'}
     <Field
       name="old_disk"
       autocapitalize="off"
-      label={say.oldDisk}
-      hint={say.oldDiskHint}
+      label={texts.oldDisk}
+      hint={texts.oldDiskHint}
       {sending}
       bind:value={draft.old}
     />
     <Field
       name="new_disk"
       autocapitalize="off"
-      label={say.newDisk}
-      hint={say.newDiskHint}
+      label={texts.newDisk}
+      hint={texts.newDiskHint}
       {sending}
       bind:value={draft.fresh}
     />

@@ -13,7 +13,7 @@
 
   const { pool, host, onclose }: { pool: Pool; host: HostStorage['host']; onclose: () => void } = $props();
 
-  const say = words.storage;
+  const texts = words.storage;
   const sending = new Sending();
   const task = new Awaited();
   $effect(() => () => task.leave());
@@ -22,7 +22,7 @@
   function request() {
     const wanted = bytes('to', typed);
     const total = pool.total_bytes;
-    if (total !== null && wanted <= total) refuse('to', say.notLarger(typed, size(total)));
+    if (total !== null && wanted <= total) refuse('to', texts.notLarger(typed, size(total)));
     return { host: host.id, loop_bytes: wanted };
   }
 
@@ -34,19 +34,19 @@
         await api.write<Started>('PATCH', `/storage/pools/${pool.name}`, request()),
       );
     if ((await sending.run(grow)) === null) return;
-    done(pool.name, say.grown(pool.name));
+    done(pool.name, texts.grown(pool.name));
     onclose();
   }
 </script>
 
 <DialogForm
-  title={say.poolOn(words.compute.named(say.grow, pool.name), host.name)}
-  submit={say.grow}
+  title={texts.poolOn(words.compute.named(texts.grow, pool.name), host.name)}
+  submit={texts.grow}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}
   {onclose}
 >
-  <p>{pool.total_bytes === null ? '' : say.holds(size(pool.total_bytes))} {say.growMore}</p>
-  <Field name="to" label={say.newSize} hint={say.newSizeHint} {sending} bind:value={typed} />
+  <p>{pool.total_bytes === null ? '' : texts.holds(size(pool.total_bytes))} {texts.growHelp}</p>
+  <Field name="to" label={texts.newSize} hint={texts.newSizeHint} {sending} bind:value={typed} />
 </DialogForm>

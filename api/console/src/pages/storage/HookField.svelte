@@ -10,14 +10,14 @@
     sending,
   }: { value: string; isRouted: boolean; sending: Sending } = $props();
 
-  const say = words.storage;
+  const texts = words.storage;
 </script>
 
 <Field
   name="on_move"
   autocapitalize="off"
-  label={say.hook}
-  hint="{say.hookHint} {isRouted ? say.noHookButBgp : say.noHook}"
+  label={texts.hook}
+  hint="{texts.hookHint} {isRouted ? texts.noHookButBgp : texts.noHook}"
   {sending}
   bind:value
 />

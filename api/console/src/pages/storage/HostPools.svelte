@@ -21,8 +21,8 @@
 
   const { row }: { row: HostStorage } = $props();
 
-  const say = words.storage;
-  const shared = words.compute;
+  const texts = words.storage;
+  const computeTexts = words.compute;
   const abilities = $derived([...row.engines, ...row.stores]);
   const ready = $derived(abilities.filter(({ missing }) => missing === null).map(({ name }) => name));
   const lacking = $derived(abilities.filter(({ missing }) => missing !== null));
@@ -42,15 +42,15 @@
 
   /** Only a pool in a loop file can be grown here, and the engine service gives each such file this name. */
   const isInFile = ({ location }: Pool) => location.endsWith('/pool.img');
-  const named = (verb: string, { name }: Pool) => say.poolOn(shared.named(verb, name), row.host.name);
+  const named = (verb: string, { name }: Pool) => texts.poolOn(computeTexts.named(verb, name), row.host.name);
 
   async function remove(pool: Pool): Promise<void> {
     const { name } = pool;
     if (
       !(await questions.ask({
-        title: named(shared.remove, pool),
-        text: say.removePoolMore,
-        yes: shared.remove,
+        title: named(computeTexts.remove, pool),
+        text: texts.removePoolHelp,
+        yes: computeTexts.remove,
       }))
     )
       return;
@@ -71,32 +71,32 @@
 </script>
 
 <Section
-  title={say.poolsOf(row.host.name)}
-  about={[shared.servers(row.servers), ...(ready.length > 0 ? [say.has(ready.join(', '))] : [])].join(' · ')}
+  title={texts.poolsOf(row.host.name)}
+  about={[computeTexts.servers(row.servers), ...(ready.length > 0 ? [texts.has(ready.join(', '))] : [])].join(' · ')}
 >
   {#snippet actions()}
     {#if mayAct('storage.edit')}
       {#if reachesAll()}<Act
           kind="small"
-          label="{say.adoptPool}: {row.host.name}"
+          label="{texts.adoptPool}: {row.host.name}"
           {refused}
           onclick={() => (adopting = true)}
         >
-          {say.adoptPool}
+          {texts.adoptPool}
         </Act>{/if}
-      <Act kind="small" label="{say.addPool}: {row.host.name}" {refused} onclick={() => (adding = true)}>
-        {say.addPool}
+      <Act kind="small" label="{texts.addPool}: {row.host.name}" {refused} onclick={() => (adding = true)}>
+        {texts.addPool}
       </Act>
     {/if}
   {/snippet}
   {#if !row.active}<Remark tone="bad">{words.cluster.silent(row.host.name, 1)}</Remark>{/if}
-  {#if row.missing !== null}<Missing lack={row.missing} about={say.cannotRun} />{/if}
+  {#if row.missing !== null}<Missing lack={row.missing} about={texts.cannotRun} />{/if}
   {#if row.pools.length > 0}
-    <table class="rows" aria-label={say.poolsOf(row.host.name)}>
+    <table class="rows" aria-label={texts.poolsOf(row.host.name)}>
       <thead>
         <tr>
-          <th>{shared.pool}</th><th>{say.kind}</th><th>{say.location}</th>{#if !showsPast()}<th>
-              {say.space}
+          <th>{computeTexts.pool}</th><th>{texts.kind}</th><th>{texts.location}</th>{#if !showsPast()}<th>
+              {texts.space}
             </th>{/if}{#if mayAct('storage.edit')}<th>
               <span class="unseen">{words.blocks.actions}</span>
             </th>{/if}
@@ -112,10 +112,10 @@
             {#if !showsPast()}
               <td class="tabular wide space">
                 {#if total !== null && free !== null}
-                  <Meter used={total - free} most={total} isTight={pool.nearly_full} label={say.used} />
-                  {say.free(size(free), size(total))}
-                {:else}<span class="dim">{shared.states.unknown}</span>{/if}
-                {#if pool.nearly_full}· <strong class="nowrap warn">{say.nearlyFull}</strong>{/if}
+                  <Meter used={total - free} most={total} isTight={pool.nearly_full} label={texts.used} />
+                  {texts.free(size(free), size(total))}
+                {:else}<span class="dim">{computeTexts.states.unknown}</span>{/if}
+                {#if pool.nearly_full}· <strong class="nowrap warn">{texts.nearlyFull}</strong>{/if}
               </td>
             {/if}
             {#if mayAct('storage.edit')}
@@ -123,26 +123,26 @@
                 {#if reachesAll() && pool.kind !== 'rbd'}<a
                     class="button small"
                     href="/storage{api.query({ host: row.host.id, pool: name })}"
-                    aria-label={named(say.contents, pool)}
+                    aria-label={named(texts.contents, pool)}
                   >
-                    {say.contents}
+                    {texts.contents}
                   </a>{/if}
                 {#if isInFile(pool) && pool.kind !== 'qcow2'}<Act
                     kind="small"
-                    label={named(say.grow, pool)}
+                    label={named(texts.grow, pool)}
                     onclick={() => (growing = pool)}
                   >
-                    {say.grow}
+                    {texts.grow}
                   </Act>{/if}
                 {#if pool.kind !== 'rbd' && !(isInFile(pool) && pool.kind === 'qcow2')}<Act
                     kind="small"
-                    label={named(say.disks, pool)}
+                    label={named(texts.disks, pool)}
                     onclick={() => (repairing = pool)}
                   >
-                    {say.disks}
+                    {texts.disks}
                   </Act>{/if}
-                <Act kind="small" label={named(shared.remove, pool)} onclick={() => remove(pool)}>
-                  {shared.remove}
+                <Act kind="small" label={named(computeTexts.remove, pool)} onclick={() => remove(pool)}>
+                  {computeTexts.remove}
                 </Act>
               </td>
             {/if}
@@ -158,7 +158,7 @@
   {#if virtualizationWarning(row) !== ''}<Remark>{virtualizationWarning(row)}</Remark>{/if}
   {#if lacking.length > 0}
     <details>
-      <summary>{say.lacks(lacking.map(({ name }) => name).join(', '))}</summary>
+      <summary>{texts.lacks(lacking.map(({ name }) => name).join(', '))}</summary>
       {#each lacking as { name, missing } (name)}{#if missing !== null}<Missing
             lack={missing}
             about={name}
@@ -170,7 +170,7 @@
 
 {#if adding && poolForm.Component !== null}<poolForm.Component {row} onclose={() => (adding = false)} />{/if}
 {#if adopting && adoptForm.Component !== null}<adoptForm.Component
-    title="{say.adoptPool}: {row.host.name}"
+    title="{texts.adoptPool}: {row.host.name}"
     host={row.host}
     onclose={() => (adopting = false)}
   />{/if}

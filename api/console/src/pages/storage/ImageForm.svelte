@@ -22,8 +22,8 @@
     onclose,
   }: { image: Image | null; hosts: readonly HostStorage[]; onclose: () => void } = $props();
 
-  const say = words.storage;
-  const shared = words.compute;
+  const texts = words.storage;
+  const computeTexts = words.compute;
   const sending = new Sending();
   const draft = $state(
     untrack(() => ({
@@ -53,7 +53,7 @@
     if (image !== null) {
       const { name } = image;
       await api.write('PATCH', `/images/${name}`, offer);
-      return done(name, shared.saved(name));
+      return done(name, computeTexts.saved(name));
     }
     const body = {
       name: draft.name.trim(),
@@ -75,8 +75,8 @@
 </script>
 
 <DialogForm
-  title={image === null ? say.addImage : say.offerOf(image.name)}
-  submit={image === null ? shared.add : shared.save}
+  title={image === null ? texts.addImage : texts.offerOf(image.name)}
+  submit={image === null ? computeTexts.add : computeTexts.save}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}
@@ -86,14 +86,14 @@
     <Field
       name="name"
       autocapitalize="off"
-      label={shared.name}
-      hint={shared.nameHint}
+      label={computeTexts.name}
+      hint={computeTexts.nameHint}
       {sending}
       bind:value={draft.name}
     />
     {#if servers.value?.items.length}
-      <Select label={say.madeFrom} hint={draft.server && say.fromServerHint} bind:value={draft.server}>
-        <option value="">{say.fromFile}</option>
+      <Select label={texts.madeFrom} hint={draft.server && texts.fromServerHint} bind:value={draft.server}>
+        <option value="">{texts.fromFile}</option>
         {#each servers.value.items as { name } (name)}<option>{name}</option>{/each}
       </Select>
     {/if}
@@ -102,30 +102,30 @@
     <Field
       name="source"
       autocapitalize="off"
-      label={say.source}
-      hint={say.sourceHint}
+      label={texts.source}
+      hint={texts.sourceHint}
       {sending}
       bind:value={draft.source}
     />
     {#if hosts.length > 1}
-      <Select label={shared.host} hint={say.sourceHost} bind:value={draft.host}>
-        <option value="">{say.thisHost}</option>
+      <Select label={computeTexts.host} hint={texts.sourceHost} bind:value={draft.host}>
+        <option value="">{texts.thisHost}</option>
         {#each hosts.filter((row) => poolsOf(row).length > 0) as { host } (host.id)}
           <option>{host.name}</option>
         {/each}
       </Select>
     {/if}
     {#if pools.length > 1}
-      <Select label={shared.pool} bind:value={draft.pool}>
-        <option value="">{say.automatic}</option>
+      <Select label={computeTexts.pool} bind:value={draft.pool}>
+        <option value="">{texts.automatic}</option>
         {#each pools as { name } (name)}<option>{name}</option>{/each}
       </Select>
     {/if}
   {/if}
-  <Check label={say.offerToAll} bind:checked={draft.toAll} />
+  <Check label={texts.offerToAll} bind:checked={draft.toAll} />
   {#if !draft.toAll && customers.length > 0}<Checks
-      legend={say.offeredTo}
-      hint={say.offerHint}
+      legend={texts.offeredTo}
+      hint={texts.offerHint}
       names={customers}
       bind:chosen={draft.to}
     />{/if}

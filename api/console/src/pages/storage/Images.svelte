@@ -18,8 +18,8 @@
   import { act, mayAct } from '../compute/writes';
   import { Later } from '../dashboard/later.svelte';
 
-  const say = words.storage;
-  const shared = words.compute;
+  const texts = words.storage;
+  const computeTexts = words.compute;
   const images = new Polled<Image[]>(() => '/images', { fetch: getAll });
   const storage = new Polled<Page<HostStorage>>(() => (may('host.read') ? '/storage' : null));
   $effect(() => storage.follow());
@@ -31,13 +31,13 @@
   async function remove({ name }: Image): Promise<void> {
     if (
       !(await questions.ask({
-        title: shared.named(shared.remove, name),
-        text: say.removeImageMore,
-        yes: shared.remove,
+        title: computeTexts.named(computeTexts.remove, name),
+        text: texts.removeImageHelp,
+        yes: computeTexts.remove,
       }))
     )
       return;
-    await act(name, shared.removed(name), () => api.write('DELETE', `/images/${name}`));
+    await act(name, computeTexts.removed(name), () => api.write('DELETE', `/images/${name}`));
   }
 
   const form = new Later(() => import('./ImageForm.svelte'));
@@ -48,22 +48,22 @@
 
 <Head title={words.titles.images}>
   {#if mayAct('storage.edit')}<Act kind="main" onclick={() => (open = 'new')}>
-      <Plus size={16} strokeWidth={1.75} />{say.addImage}
+      <Plus size={16} strokeWidth={1.75} />{texts.addImage}
     </Act>{/if}
 </Head>
 
 <div class="list">
   <Loading of={images} />
   {#if images.value?.length === 0}
-    <Nothing text={say.noImages} more={mayEdit ? say.noImagesMore : ''} />
+    <Nothing text={texts.noImages} help={mayEdit ? texts.noImagesHelp : ''} />
   {:else if images.value !== null}
     {@const hasPlaces = images.value.some(({ places }) => places.length > 0)}
-    <table class="rows" aria-label={say.images}>
+    <table class="rows" aria-label={texts.images}>
       <thead>
         <tr>
-          <th>{say.image}</th><th>{say.size}</th>{#if hasPlaces}<th>
-              {say.unpackedOn}
-            </th>{/if}{#if mayEdit}<th>{say.offeredTo}</th><th>
+          <th>{texts.image}</th><th>{texts.size}</th>{#if hasPlaces}<th>
+              {texts.unpackedOn}
+            </th>{/if}{#if mayEdit}<th>{texts.offeredTo}</th><th>
               <span class="unseen">{words.blocks.actions}</span>
             </th>{/if}
         </tr>
@@ -75,25 +75,25 @@
               <strong>{image.name}</strong>
               <div class="dim small"><bdi>{visible(image.source ?? '')}</bdi></div>
             </th>
-            <td class="tabular nowrap" data-label={say.size}>{size(image.size_bytes)}</td>
-            {#if hasPlaces}<td data-label={say.unpackedOn}>
+            <td class="tabular nowrap" data-label={texts.size}>{size(image.size_bytes)}</td>
+            {#if hasPlaces}<td data-label={texts.unpackedOn}>
                 {image.places.map(({ host, pool }) => `${host.name} (${pool})`).join(', ')}
               </td>{/if}
             {#if mayEdit}
-              <td data-label={say.offeredTo}>
-                {image.offered_to_all ? say.allCustomers : image.offered_to.join(', ') || say.onlySystem}
+              <td data-label={texts.offeredTo}>
+                {image.offered_to_all ? texts.allCustomers : image.offered_to.join(', ') || texts.onlySystem}
               </td>
               <td class="act wide">
                 {#if mayAct('storage.edit')}
-                  <Act kind="small" label={say.offerOf(image.name)} onclick={() => (open = image)}>
-                    {say.offer}
+                  <Act kind="small" label={texts.offerOf(image.name)} onclick={() => (open = image)}>
+                    {texts.offer}
                   </Act>
                   <Act
                     kind="small"
-                    label={shared.named(shared.remove, image.name)}
+                    label={computeTexts.named(computeTexts.remove, image.name)}
                     onclick={() => remove(image)}
                   >
-                    {shared.remove}
+                    {computeTexts.remove}
                   </Act>
                 {/if}
               </td>

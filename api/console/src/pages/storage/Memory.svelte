@@ -12,29 +12,29 @@
   import { size } from '../compute/units';
   import OverbookingForm from './OverbookingForm.svelte';
 
-  const say = words.storage;
-  const shared = words.compute;
+  const texts = words.storage;
+  const computeTexts = words.compute;
   const capacity = new Polled<Capacity>(() => '/capacity');
   $effect(() => capacity.follow());
   let editing = $state(false);
 </script>
 
-{#snippet unknown()}<span class="dim">{shared.states.unknown}</span>{/snippet}
+{#snippet unknown()}<span class="dim">{computeTexts.states.unknown}</span>{/snippet}
 
 <Section
-  title={say.memory}
-  about={capacity.value === null ? '' : say.bookable(formatNumber(capacity.value.memory_percent))}
+  title={texts.memory}
+  about={capacity.value === null ? '' : texts.bookable(formatNumber(capacity.value.memory_percent))}
 >
   {#snippet actions()}
     {#if mayAct('storage.edit') && capacity.value !== null}<Act kind="small" onclick={() => (editing = true)}>
-        {say.changeOverbooking}
+        {texts.changeOverbooking}
       </Act>{/if}
   {/snippet}
   <Loading of={capacity} />
   {#if capacity.value !== null}
-    <table class="rows tabular" aria-label={say.memory}>
+    <table class="rows tabular" aria-label={texts.memory}>
       <thead>
-        <tr><th>{shared.host}</th><th>{shared.memory}</th><th>{say.booked}</th><th>{say.left}</th></tr>
+        <tr><th>{computeTexts.host}</th><th>{computeTexts.memory}</th><th>{texts.booked}</th><th>{texts.left}</th></tr>
       </thead>
       <tbody>
         {#each capacity.value.hosts as { host, memory_bytes: own, booked_memory_bytes: booked, bookable_memory_bytes: bookable } (host.id)}
@@ -43,18 +43,18 @@
             <td>
               {#if own === null}{@render unknown()}{:else}{size(own)}{/if}
             </td>
-            <td class="wide" data-label={say.booked}>
+            <td class="wide" data-label={texts.booked}>
               {#if bookable === null}{size(booked)}{:else}<Meter
                   used={booked}
                   most={bookable}
                   isTight={booked >= bookable}
-                  label={say.booked}
+                  label={texts.booked}
                 />
-                {shared.of(size(booked), size(bookable))}{/if}
+                {computeTexts.of(size(booked), size(bookable))}{/if}
             </td>
-            <td class="wide" data-label={say.left}>
+            <td class="wide" data-label={texts.left}>
               {#if bookable === null}{@render unknown()}{:else if booked > bookable}<span class="warn">
-                  {say.over(size(booked - bookable))}
+                  {texts.over(size(booked - bookable))}
                 </span>{:else}{size(bookable - booked)}{/if}
             </td>
           </tr>

@@ -23,8 +23,8 @@
     onclose,
   }: { proposal?: { name: string; range: string; gateway: string | null }; onclose: () => void } = $props();
 
-  const say = words.storage;
-  const shared = words.compute;
+  const texts = words.storage;
+  const computeTexts = words.compute;
   const sending = new Sending();
   const customers = sessions.me?.partitions ?? [];
   const draft = $state(
@@ -70,51 +70,51 @@
   async function send(): Promise<void> {
     const name = draft.name.trim();
     if ((await sending.run(() => api.write('POST', '/networks', request()))) === null) return;
-    done(name, shared.added(name));
+    done(name, computeTexts.added(name));
     onclose();
   }
 </script>
 
 <DialogForm
-  title={say.addNetwork}
-  submit={shared.add}
+  title={texts.addNetwork}
+  submit={computeTexts.add}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}
   {onclose}
 >
-  <Field name="name" placeholder="LAN" label={shared.name} {sending} bind:value={draft.name} />
+  <Field name="name" placeholder="LAN" label={computeTexts.name} {sending} bind:value={draft.name} />
   <Field
     name="range"
     placeholder="10.1.0.0/24"
-    label={say.range}
-    hint={say.rangeHint}
+    label={texts.range}
+    hint={texts.rangeHint}
     {sending}
     bind:value={draft.range}
   />
-  {#if isProvider()}<Check label={say.routedOn} bind:checked={draft.routed} />{/if}
+  {#if isProvider()}<Check label={texts.routedOn} bind:checked={draft.routed} />{/if}
   {#if !draft.routed}
     <Field
       name="bridge"
       autocapitalize="off"
-      label={say.bridge}
-      hint={say.bridgeHint}
+      label={texts.bridge}
+      hint={texts.bridgeHint}
       {sending}
       bind:value={draft.bridge}
     />
-    {#if isTunnelled}<Remark tone="plain">{say.tunnelsMore}</Remark>{/if}
+    {#if isTunnelled}<Remark tone="plain">{texts.tunnelsHelp}</Remark>{/if}
     {#if !hasNoBridge}<Field
         name="vlan"
         inputmode="numeric"
         label="VLAN"
-        hint={say.vlanHint}
+        hint={texts.vlanHint}
         {sending}
         bind:value={draft.vlan}
       />{/if}
     <Field
       name="gateway"
-      label={say.gateway}
-      hint={hasNoBridge ? say.gatewayHint : `${say.outerGatewayHint} ${say.gatewayHint}`}
+      label={texts.gateway}
+      hint={hasNoBridge ? texts.gatewayHint : `${texts.outerGatewayHint} ${texts.gatewayHint}`}
       {sending}
       bind:value={draft.gateway}
     />
@@ -126,11 +126,11 @@
     />{/if}
   <Services canHaveNat={isTunnelled} {sending} bind:dns={draft.dns} bind:nat={draft.nat} />
   {#if customers.length > 1}
-    <Select label={shared.customer} bind:value={draft.partition}>
+    <Select label={computeTexts.customer} bind:value={draft.partition}>
       {#each customers as name (name)}<option>{name}</option>{/each}
     </Select>
   {/if}
   <PolicyFields {strangers} isShared={draft.partition === 'system'} {sending} bind:policy />
-  <Check label={say.decoysOn} bind:checked={draft.decoys} />
-  {#if draft.decoys}<Remark>{say.decoysMore}</Remark>{/if}
+  <Check label={texts.decoysOn} bind:checked={draft.decoys} />
+  {#if draft.decoys}<Remark>{texts.decoysHelp}</Remark>{/if}
 </DialogForm>

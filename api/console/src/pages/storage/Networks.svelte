@@ -26,8 +26,8 @@
   import { hostsWith, troublesOf } from './paths';
 
   const PER = 25;
-  const say = words.storage;
-  const shared = words.compute;
+  const texts = words.storage;
+  const computeTexts = words.compute;
   const networks = new Polled<Network[]>(() => '/networks', { fetch: getAll });
   $effect(() => networks.follow());
   let adding = $state(false);
@@ -46,22 +46,22 @@
   async function toggle({ name, range, decoys }: Network): Promise<void> {
     if (
       !decoys &&
-      !(await questions.ask({ title: `${say.decoysOn}: ${range}`, text: say.decoysMore, yes: say.decoysOn }))
+      !(await questions.ask({ title: `${texts.decoysOn}: ${range}`, text: texts.decoysHelp, yes: texts.decoysOn }))
     )
       return;
-    await act(name, shared.saved(name), () => api.write('PATCH', pathOf(name), { decoys: !decoys }));
+    await act(name, computeTexts.saved(name), () => api.write('PATCH', pathOf(name), { decoys: !decoys }));
   }
 
   async function remove({ name, range }: Network): Promise<void> {
     if (
       !(await questions.ask({
-        title: shared.named(shared.remove, name),
-        text: say.removeMore(range),
-        yes: shared.remove,
+        title: computeTexts.named(computeTexts.remove, name),
+        text: texts.removeHelp(range),
+        yes: computeTexts.remove,
       }))
     )
       return;
-    await act(name, shared.removed(name), () => api.write('DELETE', pathOf(name)));
+    await act(name, computeTexts.removed(name), () => api.write('DELETE', pathOf(name)));
   }
 
   const addForm = new Later(() => import('./NetworkForm.svelte'));
@@ -80,23 +80,23 @@
 
 <Head title={words.titles.networks}>
   {#if mayAct('storage.edit')}<Act kind="main" onclick={() => (adding = true)}>
-      <Plus size={16} strokeWidth={1.75} />{say.addNetwork}
+      <Plus size={16} strokeWidth={1.75} />{texts.addNetwork}
     </Act>{/if}
 </Head>
 
-<search class="filters"><Search hint={say.networkSearch} /><Reset /></search>
+<search class="filters"><Search hint={texts.networkSearch} /><Reset /></search>
 <Loading of={networks} />
 {#if networks.value?.length === 0}
-  <Nothing text={say.noNetworks} more={say.noNetworksMore} />
+  <Nothing text={texts.noNetworks} help={texts.noNetworksHelp} />
 {:else if networks.value !== null && found.length === 0}
   <Nothing text={words.blocks.nothing} />
 {:else if networks.value !== null}
-  <table class="rows" aria-label={say.networks}>
+  <table class="rows" aria-label={texts.networks}>
     <thead>
       <tr>
-        <th>{shared.network}</th><th>{say.range}</th><th>{say.bridge}</th><th>{say.addressFollows}</th><th>
+        <th>{computeTexts.network}</th><th>{texts.range}</th><th>{texts.bridge}</th><th>{texts.addressFollows}</th><th>
           {words.titles.servers}
-        </th><th>{say.nextFree}</th><th>{say.decoys}</th><th>
+        </th><th>{texts.nextFree}</th><th>{texts.decoys}</th><th>
           <span class="unseen">{words.blocks.actions}</span>
         </th>
       </tr>
@@ -104,7 +104,7 @@
     <tbody>
       {#each found.slice((pageIn('page') - 1) * PER, pageIn('page') * PER) as network (network.name)}
         {@const { name, decoys, servers } = network}
-        {@const toggles = decoys ? say.decoysOff : say.decoysOn}
+        {@const toggles = decoys ? texts.decoysOff : texts.decoysOn}
         {@const reached = hostsWith(network, true)}
         {@const unknown = hostsWith(network, null)}
         <tr>
@@ -112,69 +112,69 @@
             <strong>{name}</strong>
             <div class="dim small">{network.partition}</div>
             {#if network.open_to.length > 0}<div class="dim small">
-                {say.isOpenTo(network.open_to.join(', '))}
+                {texts.isOpenTo(network.open_to.join(', '))}
               </div>{/if}
             {#if network.offered_to.length > 0}<div class="dim small">
                 {network.offered_to.includes('all')
-                  ? say.isOfferedToAll
-                  : say.isOfferedTo(network.offered_to.join(', '))}
+                  ? texts.isOfferedToAll
+                  : texts.isOfferedTo(network.offered_to.join(', '))}
               </div>{/if}
-            {#if network.reaches_console}<div class="dim small">{say.reachesConsole}</div>{/if}
+            {#if network.reaches_console}<div class="dim small">{texts.reachesConsole}</div>{/if}
             {#if network.reaches.length > 0}<div class="dim small">
-                {say.reaches(network.reaches.join(', '))}
+                {texts.reaches(network.reaches.join(', '))}
               </div>{/if}
           </th>
           <td>
             <span class="mono">{network.range}</span>
             <div class="dim small">
-              {network.routed ? say.routed : `${say.gateway} ${network.gateway}`}{network.nat ? ' · NAT' : ''}
+              {network.routed ? texts.routed : `${texts.gateway} ${network.gateway}`}{network.nat ? ' · NAT' : ''}
             </div>
-            {#if reached !== ''}<div class="dim small">{say.reachedOn(reached)}</div>{/if}
-            {#if unknown !== ''}<div class="dim small">{say.unknownOn(unknown)}</div>{/if}
-            {#if network.give !== null}<div class="dim small">{say.gives(network.give)}</div>{/if}
+            {#if reached !== ''}<div class="dim small">{texts.reachedOn(reached)}</div>{/if}
+            {#if unknown !== ''}<div class="dim small">{texts.unknownOn(unknown)}</div>{/if}
+            {#if network.give !== null}<div class="dim small">{texts.gives(network.give)}</div>{/if}
             {#if network.dns.length > 0}<div class="dim small">DNS {network.dns.join(', ')}</div>{/if}
           </td>
-          <td data-label={say.bridge}>
+          <td data-label={texts.bridge}>
             {network.bridge}
             {#if network.vlan !== null}<div class="dim small">VLAN {network.vlan}</div>{/if}
-            {#if network.own}<div class="dim small">{say.madeByHosts}</div>{/if}
+            {#if network.own}<div class="dim small">{texts.madeByHosts}</div>{/if}
             {#if network.bridge_missing.length > 0}<div class="small warn">
-                {say.missingOn(network.bridge_missing.map(({ host }) => host.name).join(', '))}
+                {texts.missingOn(network.bridge_missing.map(({ host }) => host.name).join(', '))}
               </div>{/if}
             {#if network.without_uplink.length > 0}<div class="small bad">
-                {say.noUplinkOn(network.without_uplink.map((host) => host.name).join(', '))}
+                {texts.noUplinkOn(network.without_uplink.map((host) => host.name).join(', '))}
               </div>{/if}
           </td>
-          <td data-label={say.addressFollows}>
-            <span class:warn={network.follows === 'no'}>{say.follows[network.follows]}</span>
+          <td data-label={texts.addressFollows}>
+            <span class:warn={network.follows === 'no'}>{texts.follows[network.follows]}</span>
             {#if network.on_move !== null}<div class="dim small">{network.on_move}</div>{/if}
-            <div class="dim small">{say.fence}: {say.fences[network.fence]}</div>
+            <div class="dim small">{texts.fence}: {texts.fences[network.fence]}</div>
             {#if network.not_routing.length > 0}
               {@const names = network.not_routing.map((host) => host.name).join(', ')}
-              <div class="small bad">{(network.on_move === null ? say.noBgpOn : say.noHookOn)(names)}</div>
+              <div class="small bad">{(network.on_move === null ? texts.noBgpOn : texts.noHookOn)(names)}</div>
             {/if}
           </td>
           <td class="nowrap">
-            <a href="/servers?q={encodeURIComponent(name)}">{shared.servers(servers)}</a>
+            <a href="/servers?q={encodeURIComponent(name)}">{computeTexts.servers(servers)}</a>
           </td>
-          <td data-label={say.nextFree}>
-            <span class="mono">{network.next_free_address ?? say.full}</span>
+          <td data-label={texts.nextFree}>
+            <span class="mono">{network.next_free_address ?? texts.full}</span>
           </td>
-          <td data-label={say.decoys}>{decoys ? shared.on : shared.off}</td>
+          <td data-label={texts.decoys}>{decoys ? computeTexts.on : computeTexts.off}</td>
           <td class="act wide">
             {#if mayAct('storage.edit')}
-              <Act kind="small" label={shared.named(shared.edit, name)} onclick={() => (editing = network)}>
-                {shared.edit}
+              <Act kind="small" label={computeTexts.named(computeTexts.edit, name)} onclick={() => (editing = network)}>
+                {computeTexts.edit}
               </Act>
-              <More label={shared.menu(name)}>
+              <More label={computeTexts.menu(name)}>
                 <Act kind="item" label="{toggles}: {name}" onclick={() => toggle(network)}>{toggles}</Act>
                 <Act
                   kind="item"
-                  label={shared.named(shared.remove, name)}
-                  refused={servers > 0 ? say.inUse : null}
+                  label={computeTexts.named(computeTexts.remove, name)}
+                  refused={servers > 0 ? texts.inUse : null}
                   onclick={() => remove(network)}
                 >
-                  {shared.remove}
+                  {computeTexts.remove}
                 </Act>
               </More>
             {/if}
@@ -191,7 +191,7 @@
     {/each}
     {#each errors as error (error)}
       <Remark tone="bad">
-        <strong>{say.hookFails(name)}</strong>
+        <strong>{texts.hookFails(name)}</strong>
         <HostText text={escapeInvisible(error)} />
       </Remark>
     {/each}

@@ -11,7 +11,7 @@
 
   const { percent, onclose }: { percent: number; onclose: () => void } = $props();
 
-  const say = words.storage;
+  const texts = words.storage;
   const sending = new Sending();
   let typed = $state(untrack(() => String(percent)));
 
@@ -22,13 +22,13 @@
       )) === null
     )
       return;
-    done(say.changeOverbooking, say.overbookingSaved);
+    done(texts.changeOverbooking, texts.overbookingSaved);
     onclose();
   }
 </script>
 
 <DialogForm
-  title={say.changeOverbooking}
+  title={texts.changeOverbooking}
   submit={words.compute.save}
   busy={sending.busy}
   problem={sending.message}
@@ -38,10 +38,10 @@
   <Field
     name="memory_percent"
     inputmode="numeric"
-    label={say.percent}
-    hint={say.percentHint}
+    label={texts.percent}
+    hint={texts.percentHint}
     {sending}
     bind:value={typed}
   />
-  <p>{say.overbookingMore}</p>
+  <p>{texts.overbookingHelp}</p>
 </DialogForm>

@@ -15,42 +15,42 @@
     sending,
   }: { policy: Policy; isShared: boolean; strangers: readonly string[]; sending: Sending } = $props();
 
-  const say = words.storage;
+  const texts = words.storage;
 </script>
 
 <Field
   name="give"
   autocapitalize="off"
-  label={say.give}
-  hint={say.giveHint}
+  label={texts.give}
+  hint={texts.giveHint}
   {sending}
   bind:value={policy.give}
 />
 {#if strangers.length > 0}<Checks
-    legend={say.openTo}
-    hint={say.openToHint}
+    legend={texts.openTo}
+    hint={texts.openToHint}
     names={strangers}
     bind:chosen={policy.open_to}
   />{/if}
 {#if isShared}
   <Check
-    label={say.offerToEveryone}
+    label={texts.offerToEveryone}
     bind:checked={() => policy.offered_to.includes('all'), (all) => (policy.offered_to = all ? ['all'] : [])}
   />
   {#if !policy.offered_to.includes('all') && ownCustomers().length > 0}<Checks
-      legend={say.offerTo}
-      hint={say.offerToHint}
+      legend={texts.offerTo}
+      hint={texts.offerToHint}
       names={ownCustomers()}
       bind:chosen={policy.offered_to}
     />{/if}
 {/if}
-<Check label={say.reachConsole} bind:checked={policy.reaches_console} />
+<Check label={texts.reachConsole} bind:checked={policy.reaches_console} />
 {#if isProvider()}
   <Field
     name="reaches"
     autocapitalize="off"
-    label={say.reach}
-    hint={say.reachHint}
+    label={texts.reach}
+    hint={texts.reachHint}
     {sending}
     bind:value={policy.reaches}
   />

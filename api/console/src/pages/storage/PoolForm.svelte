@@ -16,8 +16,8 @@
 
   const { row, onclose }: { row: HostStorage; onclose: () => void } = $props();
 
-  const say = words.storage;
-  const shared = words.compute;
+  const texts = words.storage;
+  const computeTexts = words.compute;
   const sending = new Sending();
   const task = new Awaited();
   $effect(() => () => task.leave());
@@ -36,7 +36,7 @@
 
   function fileBytes(): number {
     const wanted = bytes('loop', draft.size);
-    return FILE_BYTES[0] <= wanted && wanted <= FILE_BYTES[1] ? wanted : refuse('loop', say.refusals.notSize);
+    return FILE_BYTES[0] <= wanted && wanted <= FILE_BYTES[1] ? wanted : refuse('loop', texts.refusals.notSize);
   }
 
   async function make(name: string): Promise<void> {
@@ -44,7 +44,7 @@
       place === 'loop'
         ? { loop_bytes: fileBytes() }
         : place === 'existing'
-          ? { path: given(draft.path) ?? refuse('path', say.refusals.noPath) }
+          ? { path: given(draft.path) ?? refuse('path', texts.refusals.noPath) }
           : {};
     await task.finish(
       name,
@@ -66,27 +66,27 @@
       if (refusal !== null) sending.refuse(refusal.field, refusal.text);
       return;
     }
-    done(name, shared.added(name));
+    done(name, computeTexts.added(name));
     onclose();
   }
 </script>
 
 <DialogForm
-  title="{say.addPool}: {row.host.name}"
-  submit={sending.busy ? say.making : shared.add}
+  title="{texts.addPool}: {row.host.name}"
+  submit={sending.busy ? texts.making : computeTexts.add}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}
   {onclose}
 >
-  <Select label={say.kind} bind:value={draft.kind}>
-    {#each kinds as kind (kind)}<option value={kind}>{say.kindFor(kind)}</option>{/each}
+  <Select label={texts.kind} bind:value={draft.kind}>
+    {#each kinds as kind (kind)}<option value={kind}>{texts.kindFor(kind)}</option>{/each}
   </Select>
   <Field
     name="name"
     autocapitalize="off"
     placeholder={proposed}
-    label={shared.name}
+    label={computeTexts.name}
     {sending}
     bind:value={draft.name}
   />
@@ -94,46 +94,46 @@
     <Field
       name="path"
       autocapitalize="off"
-      label={say.ceph.pool}
-      hint={say.ceph.poolHint}
+      label={texts.ceph.pool}
+      hint={texts.ceph.poolHint}
       {sending}
       bind:value={draft.path}
     />
     <Lines
       name="ceph_config"
       rows={3}
-      label={say.ceph.config}
-      hint={say.ceph.configHint}
+      label={texts.ceph.config}
+      hint={texts.ceph.configHint}
       {sending}
       bind:value={ceph.ceph_config}
     />
     <Lines
       name="ceph_keyring"
-      label={say.ceph.keyring}
-      hint={say.ceph.keyringHint}
+      label={texts.ceph.keyring}
+      hint={texts.ceph.keyringHint}
       {sending}
       bind:value={ceph.ceph_keyring}
     />
   {:else}
     <Select
-      label={say.location}
-      hint={place === 'usual' && draft.kind === 'btrfs' ? say.usualOnBtrfs : ''}
+      label={texts.location}
+      hint={place === 'usual' && draft.kind === 'btrfs' ? texts.usualOnBtrfs : ''}
       bind:value={place}
     >
-      {#each places as name (name)}<option value={name}>{say.sites[name]}</option>{/each}
+      {#each places as name (name)}<option value={name}>{texts.sites[name]}</option>{/each}
     </Select>
     {#if place === 'loop'}<Field
         name="loop"
-        label={say.size}
-        hint={draft.kind === 'qcow2' ? say.newSizeHint : `${say.newSizeHint} ${say.canGrow}`}
+        label={texts.size}
+        hint={draft.kind === 'qcow2' ? texts.newSizeHint : `${texts.newSizeHint} ${texts.canGrow}`}
         {sending}
         bind:value={draft.size}
       />{/if}
     {#if place === 'existing'}<Field
         name="path"
         autocapitalize="off"
-        label={draft.kind === 'zfs' ? say.zfsDataset : say.path}
-        hint={say.pathHints[draft.kind] ?? ''}
+        label={draft.kind === 'zfs' ? texts.zfsDataset : texts.path}
+        hint={texts.pathHints[draft.kind] ?? ''}
         {sending}
         bind:value={draft.path}
       />{/if}

@@ -17,8 +17,8 @@
     sending,
   }: { dns: string; nat: boolean; canHaveNat: boolean; sending: Sending } = $props();
 
-  const say = words.storage;
+  const texts = words.storage;
 </script>
 
-<Field name="dns" label={say.dns} hint={say.dnsHint} {sending} bind:value={dns} />
-{#if canHaveNat}<Check label={say.natOn} bind:checked={nat} />{/if}
+<Field name="dns" label={texts.dns} hint={texts.dnsHint} {sending} bind:value={dns} />
+{#if canHaveNat}<Check label={texts.natOn} bind:checked={nat} />{/if}

@@ -14,7 +14,7 @@
   import type { Tunnels } from '../compute/dto';
   import { done, mayAct } from '../compute/writes';
 
-  const say = words.storage;
+  const texts = words.storage;
   const tunnels = new Polled<Tunnels>(() => '/tunnels');
   $effect(() => tunnels.follow());
   const sending = new Sending();
@@ -30,29 +30,29 @@
 
   async function send(): Promise<void> {
     if ((await sending.run(() => api.write('PATCH', '/tunnels', { encrypt, rotate }))) === null) return;
-    done(say.changeEncryption, say.encryptionSaved);
+    done(texts.changeEncryption, texts.encryptionSaved);
     editing = false;
   }
 </script>
 
-<Section title={say.tunnels} about={tunnels.value === null ? '' : say.encrypts[tunnels.value.encrypt]}>
+<Section title={texts.tunnels} about={tunnels.value === null ? '' : texts.encrypts[tunnels.value.encrypt]}>
   {#snippet actions()}
     {#if mayAct('storage.edit') && tunnels.value !== null}
-      <Act kind="small" onclick={edit}>{say.changeEncryption}</Act>
+      <Act kind="small" onclick={edit}>{texts.changeEncryption}</Act>
     {/if}
   {/snippet}
   <Loading of={tunnels} />
   {#if tunnels.value?.tunnels.length === 0}
-    <p class="dim">{say.noTunnels}</p>
+    <p class="dim">{texts.noTunnels}</p>
   {:else if tunnels.value !== null}
-    <table class="rows" aria-label={say.tunnels}>
-      <thead><tr><th>{say.between}</th><th>{say.encryption}</th></tr></thead>
+    <table class="rows" aria-label={texts.tunnels}>
+      <thead><tr><th>{texts.between}</th><th>{texts.encryption}</th></tr></thead>
       <tbody>
         {#each tunnels.value.tunnels as { hosts, state: seen, detail } (hosts.map(({ id }) => id).join())}
           <tr>
             <th scope="row" class="first">{hosts.map(({ name }) => name).join(', ')}</th>
-            <td class="wide" data-label={say.encryption}>
-              <span class:warn={seen === 'exposed' || seen === 'down'}>{say.tunnelStates[seen]}</span>
+            <td class="wide" data-label={texts.encryption}>
+              <span class:warn={seen === 'exposed' || seen === 'down'}>{texts.tunnelStates[seen]}</span>
               {#if detail !== null}<div class="dim small"><HostText text={detail} /></div>{/if}
             </td>
           </tr>
@@ -64,17 +64,17 @@
 
 {#if editing}
   <DialogForm
-    title={say.changeEncryption}
+    title={texts.changeEncryption}
     submit={words.compute.save}
     busy={sending.busy}
     problem={sending.message}
     onsubmit={send}
     onclose={() => (editing = false)}
   >
-    <Select label={say.encryption} bind:value={encrypt}>
-      {#each Object.entries(say.encrypts) as [value, name] (value)}<option {value}>{name}</option>{/each}
+    <Select label={texts.encryption} bind:value={encrypt}>
+      {#each Object.entries(texts.encrypts) as [value, name] (value)}<option {value}>{name}</option>{/each}
     </Select>
-    <Check label={say.rotateKeys} bind:checked={rotate} />
+    <Check label={texts.rotateKeys} bind:checked={rotate} />
   </DialogForm>
 {/if}
 

@@ -19,16 +19,16 @@ export const hostsWith = ({ paths }: Probed, reached: boolean | null): string =>
 
 /** A host that phones do not reach is not heard either, which is not said again. */
 export function troublesOf({ name, bridge, paths }: Probed): Trouble[] {
-  const say = words.storage;
+  const texts = words.storage;
   const lost = new Set(paths.filter(({ reached }) => reached === false).map(({ host }) => host.id));
   return paths.flatMap(({ host, cause, unheard }): Trouble[] => {
     if (lost.has(host.id)) {
-      const advice = cause === null ? say.noCarrier : say.causes[cause](bridge);
-      return [{ what: say.unreached(name, named([host])), advice, tone: 'bad' }];
+      const advice = cause === null ? texts.noCarrier : texts.causes[cause](bridge);
+      return [{ what: texts.unreached(name, named([host])), advice, tone: 'bad' }];
     }
     const peers = named(unheard.filter(({ id }) => !lost.has(id)));
     return peers === ''
       ? []
-      : [{ what: say.unheard(name, named([host]), peers), advice: say.unheardMore, tone: 'warn' }];
+      : [{ what: texts.unheard(name, named([host]), peers), advice: texts.unheardHelp, tone: 'warn' }];
   });
 }

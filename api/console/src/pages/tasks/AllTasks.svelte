@@ -8,13 +8,13 @@
   import Search from '../../components/Search.svelte';
   import Tasks from '../compute/Tasks.svelte';
 
-  const say = words.tasks;
-  const states = Object.entries(say.filters).map(([value, text]) => ({ value, text }));
+  const texts = words.tasks;
+  const states = Object.entries(texts.filters).map(([value, text]) => ({ value, text }));
 </script>
 
 <Head title={words.titles.tasks} />
 <search class="filters">
-  <Search hint={say.searchHint} />
+  <Search hint={texts.searchHint} />
   <Choice name="state" label={words.compute.state} choices={states} />
   <Reset />
 </search>

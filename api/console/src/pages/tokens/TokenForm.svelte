@@ -19,7 +19,7 @@
 
   const { user, onchange, onclose }: { user: User; onchange: () => void; onclose: () => void } = $props();
 
-  const say = words.tokens;
+  const texts = words.tokens;
   const DAYS = [1, 7, 30, 90, 365];
   const DAY_SECONDS = 86_400;
   const EXAMPLE = `curl${location.protocol === 'https:' ? ' --cacert ca.pem' : ''} -H "Authorization: Bearer $PALISADE_TOKEN" ${location.origin}/api/v1/me`;
@@ -48,7 +48,7 @@
   }
 
   async function submit(): Promise<void> {
-    if (draft.name.trim() === '') return sending.refuse('name', say.nameEmpty);
+    if (draft.name.trim() === '') return sending.refuse('name', texts.nameEmpty);
     created = await sending.run(create);
     onchange();
     const { problem } = sending;
@@ -56,36 +56,36 @@
     key = api.newIdempotencyKey();
     lost =
       problem.code === 'already_created_secret_not_recoverable' ? String(problem.members['token']) : null;
-    if (lost !== null) sending.refuse('token', say.lost);
+    if (lost !== null) sending.refuse('token', texts.lost);
   }
 </script>
 
 {#if created !== null}
-  <ShownOnce title={say.ready(visible(created.name))} secret={created.token} {onclose}>
-    <p>{say.example}</p>
+  <ShownOnce title={texts.ready(visible(created.name))} secret={created.token} {onclose}>
+    <p>{texts.example}</p>
     <p class="mono dim">{EXAMPLE}</p>
   </ShownOnce>
 {:else}
   <DialogForm
-    title={say.create}
-    submit={lost === null ? say.submit : say.recreate}
+    title={texts.create}
+    submit={lost === null ? texts.submit : texts.recreate}
     busy={sending.busy}
     problem={sending.message}
     onsubmit={submit}
     {onclose}
   >
-    <Field name="name" label={words.access.name} hint={say.nameHint} {sending} bind:value={draft.name} />
-    <Check label={say.readOnly} bind:checked={draft.read_only} />
-    <Select label={say.expires} bind:value={days}>
+    <Field name="name" label={words.access.name} hint={texts.nameHint} {sending} bind:value={draft.name} />
+    <Check label={texts.readOnly} bind:checked={draft.read_only} />
+    <Select label={texts.expires} bind:value={days}>
       <option value={0}>{words.access.never}</option>
-      {#each DAYS as value (value)}<option {value}>{say.after(value)}</option>{/each}
+      {#each DAYS as value (value)}<option {value}>{texts.after(value)}</option>{/each}
     </Select>
     {#if customers.length > 1}<Checks
-        legend={say.customers}
-        hint={say.customersHint}
+        legend={texts.customers}
+        hint={texts.customersHint}
         names={customers}
         bind:chosen={draft.partitions}
       />{/if}
-    <Field name="networks" label={say.networks} hint={say.networksHint} {sending} bind:value={networks} />
+    <Field name="networks" label={texts.networks} hint={texts.networksHint} {sending} bind:value={networks} />
   </DialogForm>
 {/if}

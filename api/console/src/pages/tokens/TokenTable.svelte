@@ -20,16 +20,16 @@
     onchange,
   }: { tokens: ApiToken[]; label: string; withOwner?: boolean; onchange: () => void } = $props();
 
-  const say = words.tokens;
+  const texts = words.tokens;
   const day = new Intl.DateTimeFormat(words.locale, { dateStyle: 'medium' });
 
   async function revoke({ id, name, user }: ApiToken): Promise<void> {
     if (
-      !(await questions.ask({ title: say.revokeNamed(visible(name)), text: say.revokeMore, yes: say.revoke }))
+      !(await questions.ask({ title: texts.revokeNamed(visible(name)), text: texts.revokeHelp, yes: texts.revoke }))
     )
       return;
     if ((await attempt(id, () => api.write('DELETE', tokenPath(user, id)))) !== null)
-      toasts.say(id, say.revoked(visible(name)));
+      toasts.show(id, texts.revoked(visible(name)));
     onchange();
   }
 </script>
@@ -39,9 +39,9 @@
     <thead>
       <tr>
         <th>{words.access.name}</th>
-        {#if withOwner}<th>{say.owner}</th>{/if}
-        <th>{say.rights}</th><th>{say.created}</th><th title={say.lastUsedTitle}>{say.lastUsed}</th><th>
-          {say.expires}
+        {#if withOwner}<th>{texts.owner}</th>{/if}
+        <th>{texts.rights}</th><th>{texts.created}</th><th title={texts.lastUsedTitle}>{texts.lastUsed}</th><th>
+          {texts.expires}
         </th>
         <th><span class="unseen">{words.blocks.actions}</span></th>
       </tr>
@@ -56,27 +56,27 @@
           </th>
           {#if withOwner}<td class="wide">{visible(token.user)}</td>{/if}
           <td class="wide">
-            {token.read_only ? say.readOnly : say.allRights}
+            {token.read_only ? texts.readOnly : texts.allRights}
             {#if token.partitions.length > 0}<p class="dim small">
-                {say.onlyIn(token.partitions.join(', '))}
+                {texts.onlyIn(token.partitions.join(', '))}
               </p>{/if}
             {#if token.networks.length > 0}<p class="dim small">
-                {say.onlyFrom(token.networks.join(', '))}
+                {texts.onlyFrom(token.networks.join(', '))}
               </p>{/if}
           </td>
-          <td data-label={say.created}><When at={token.created_at} /></td>
-          <td data-label={say.lastUsed}>
+          <td data-label={texts.created}><When at={token.created_at} /></td>
+          <td data-label={texts.lastUsed}>
             {#if used === null}{words.access.never}{:else}<When at={used.at} />
               <p class="dim small">{used.address} {visible(used.client)}</p>{/if}
           </td>
-          <td class="first" data-label={say.expires}>
+          <td class="first" data-label={texts.expires}>
             {#if until === null}{words.access.never}{:else}<time datetime={until} title={fullTime(until)}>
                 {day.format(instant(until))}
               </time>{/if}
           </td>
           <td class="act">
-            <Act kind="small" label={say.revokeNamed(visible(token.name))} onclick={() => revoke(token)}>
-              {say.revoke}
+            <Act kind="small" label={texts.revokeNamed(visible(token.name))} onclick={() => revoke(token)}>
+              {texts.revoke}
             </Act>
           </td>
         </tr>

@@ -11,7 +11,7 @@
   import TokenTable from './TokenTable.svelte';
   import UserTokens from './UserTokens.svelte';
 
-  const say = words.tokens;
+  const texts = words.tokens;
   const all = new Listing<ApiToken>(() => '/tokens', { params: ['q'] });
   let own = $state<UserTokens>();
 
@@ -23,23 +23,23 @@
   });
 </script>
 
-<Head title={words.titles.tokens} about={say.about} />
+<Head title={words.titles.tokens} about={texts.about} />
 
 {#if user === null}
-  <p>{words.access.noAccount} <a href="/users">{say.chooseUser}</a></p>
+  <p>{words.access.noAccount} <a href="/users">{texts.chooseUser}</a></p>
 {:else}
-  <UserTokens {user} title={say.yours} onchange={() => seesAll && all.reload()} bind:this={own} />
+  <UserTokens {user} title={texts.yours} onchange={() => seesAll && all.reload()} bind:this={own} />
 {/if}
 {#if seesAll}
-  <Section title={say.all}>
-    <search class="filters"><Search hint={say.searchHint} /></search>
+  <Section title={texts.all}>
+    <search class="filters"><Search hint={texts.searchHint} /></search>
     <TokenTable
       tokens={all.answer?.items ?? []}
-      label={say.all}
+      label={texts.all}
       withOwner
       onchange={() => Promise.all([all.reload(), own?.reload()])}
     />
-    <ListEnd list={all}><span class="dim">{say.none}</span></ListEnd>
+    <ListEnd list={all}><span class="dim">{texts.none}</span></ListEnd>
   </Section>
 {/if}
 

@@ -19,7 +19,7 @@
 
   const { user, title, onchange }: { user: User; title: string; onchange?: () => void } = $props();
 
-  const say = words.tokens;
+  const texts = words.tokens;
   /** Hosts report the use of tokens once a minute. */
   const EVERY_MS = 30_000;
   const list = new Resource<components['schemas']['ApiTokenList']>(() => tokensPath(user), {
@@ -30,7 +30,7 @@
   $effect(() => list.follow());
 
   const known = $derived(list.value);
-  const full = $derived(known !== null && known.total >= known.limit ? say.full(known.limit) : null);
+  const full = $derived(known !== null && known.total >= known.limit ? texts.full(known.limit) : null);
 
   export const reload = () => list.load();
 
@@ -42,33 +42,33 @@
   async function revokeAll(): Promise<void> {
     if (
       !(await questions.ask({
-        title: say.revokeAll,
-        text: say.revokeAllMore(visible(user.email)),
-        yes: say.revokeAll,
+        title: texts.revokeAll,
+        text: texts.revokeAllHelp(visible(user.email)),
+        yes: texts.revokeAll,
         typed: user.email,
       }))
     )
       return;
     if ((await attempt(user.id, () => api.write('DELETE', tokensPath(user)))) !== null)
-      toasts.say(user.id, say.revokedAll);
+      toasts.show(user.id, texts.revokedAll);
     changed();
   }
 </script>
 
-<Section {title} about={known === null ? '' : (full ?? say.used(known.total, known.limit))}>
+<Section {title} about={known === null ? '' : (full ?? texts.used(known.total, known.limit))}>
   {#snippet actions()}
-    <Act refused={known?.total ? null : say.none} onclick={revokeAll}>{say.revokeAll}</Act>
+    <Act refused={known?.total ? null : texts.none} onclick={revokeAll}>{texts.revokeAll}</Act>
     <Act
       kind="main"
-      refused={user.status === 'suspended' ? say.suspended : full}
+      refused={user.status === 'suspended' ? texts.suspended : full}
       onclick={() => (creating = true)}
     >
-      <Plus size={16} strokeWidth={1.75} />{say.create}
+      <Plus size={16} strokeWidth={1.75} />{texts.create}
     </Act>
   {/snippet}
   <Loading of={list} />
   <TokenTable tokens={known?.items ?? []} label={title} onchange={changed} />
-  {#if known?.total === 0}<p class="dim">{say.none}</p>{/if}
+  {#if known?.total === 0}<p class="dim">{texts.none}</p>{/if}
 </Section>
 
 {#if creating}<TokenForm {user} onchange={changed} onclose={() => (creating = false)} />{/if}

@@ -13,7 +13,7 @@
 
   const { user }: { user: User } = $props();
 
-  const say = words.users;
+  const texts = words.users;
   const ACTIONS = Object.entries(words.access.privileges).map(([value, text]) => ({ value, text }));
 
   /** `system` comes first: most privileges work only there. */
@@ -34,9 +34,9 @@
   });
 </script>
 
-<Section title={say.explain}>
+<Section title={texts.explain}>
   <div class="filters">
-    <Choice name="action" label={say.action} choices={ACTIONS} />
+    <Choice name="action" label={texts.action} choices={ACTIONS} />
     <Choice
       name="target"
       label={words.access.customer}
@@ -47,12 +47,12 @@
   <Loading of={decision} />
   {#if decision.value !== null && decision.problem === null}
     {@const { allowed, steps } = decision.value}
-    <p role="status"><strong class:passed={allowed}>{allowed ? say.allowed : say.denied}</strong></p>
+    <p role="status"><strong class:passed={allowed}>{allowed ? texts.allowed : texts.denied}</strong></p>
     <ol>
       {#each steps as { passed, sentence, code, values }, place (place)}
-        {@const own = say.steps[code]?.(values)}
+        {@const own = texts.steps[code]?.(values)}
         <li>
-          <strong class:passed>{passed ? say.yes : say.no}</strong>
+          <strong class:passed>{passed ? texts.yes : texts.no}</strong>
           <span lang={own === undefined ? 'en' : undefined}>{visible(own ?? sentence)}</span>
         </li>
       {/each}

@@ -22,7 +22,7 @@
     secret={location.origin + written.link.path}
     {onclose}
   >
-    <p>{words.users.linkMore(shortTime(written.link.expires_at, clock.now))}</p>
+    <p>{words.users.linkHelp(shortTime(written.link.expires_at, clock.now))}</p>
     {#if mail.isPossible && written.user.status === 'active'}
       <div class="mail">
         <Act

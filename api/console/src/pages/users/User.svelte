@@ -24,8 +24,8 @@
   import { LoginMail } from './login-mail.svelte';
   import { customersOf, stateOf, draftOf } from './users';
 
-  const say = words.users;
-  const shared = words.access;
+  const texts = words.users;
+  const accessTexts = words.access;
   const time = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'short' });
   // The page has the same path as its document, and outlives a change of the path for a moment.
   const found = new Resource<User>(() => route.path);
@@ -45,21 +45,21 @@
 
   async function saved(): Promise<void> {
     editing = false;
-    toasts.say(path, shared.saved(email));
+    toasts.show(path, accessTexts.saved(email));
     await Promise.all([found.load(), sessions.refresh()]);
   }
 
   async function setStatus(status: User['status']): Promise<void> {
     if (
       status === 'suspended' &&
-      !(await questions.ask({ title: say.suspend, text: say.suspendMore(email), yes: say.suspend }))
+      !(await questions.ask({ title: texts.suspend, text: texts.suspendHelp(email), yes: texts.suspend }))
     )
       return;
     if ((await attempt(path, () => api.write('PUT', path, { status }))) !== null) await saved();
   }
 
   async function resetFactor(): Promise<void> {
-    if (!(await questions.ask({ title: say.reset, text: say.resetMore(email), yes: say.reset }))) return;
+    if (!(await questions.ask({ title: texts.reset, text: texts.resetHelp(email), yes: texts.reset }))) return;
     if ((await attempt(path, () => api.write('DELETE', `${path}/totp`))) !== null) await saved();
   }
 
@@ -70,30 +70,30 @@
   async function remove(): Promise<void> {
     if (
       !(await questions.ask({
-        title: shared.removeNamed(email),
-        text: say.removeMore,
-        yes: shared.remove,
+        title: accessTexts.removeNamed(email),
+        text: texts.removeHelp,
+        yes: accessTexts.remove,
         typed: email,
       }))
     )
       return;
     if ((await attempt(path, () => api.write('DELETE', path))) === null) return;
-    toasts.say(path, shared.removed(email));
+    toasts.show(path, accessTexts.removed(email));
     route.go('/users');
   }
 </script>
 
-<Head title={email || say.user} about={visible(user?.name ?? '')}>
+<Head title={email || texts.user} about={visible(user?.name ?? '')}>
   {#if user !== null && may('user.edit')}
-    <Act onclick={() => (editing = true)}>{shared.edit}</Act>
+    <Act onclick={() => (editing = true)}>{accessTexts.edit}</Act>
     {#if !isOwn}
       {@const isActive = user.status === 'active'}
-      {#if isActive}<Act onclick={makeLink}>{say.newLink}</Act>{/if}
-      {#if user.second_factor !== 'off'}<Act onclick={resetFactor}>{say.reset}</Act>{/if}
+      {#if isActive}<Act onclick={makeLink}>{texts.newLink}</Act>{/if}
+      {#if user.second_factor !== 'off'}<Act onclick={resetFactor}>{texts.reset}</Act>{/if}
       <Act onclick={() => setStatus(isActive ? 'suspended' : 'active')}>
-        {isActive ? say.suspend : say.activate}
+        {isActive ? texts.suspend : texts.activate}
       </Act>
-      <Act onclick={remove}>{shared.remove}</Act>
+      <Act onclick={remove}>{accessTexts.remove}</Act>
     {/if}
   {/if}
 </Head>
@@ -102,17 +102,17 @@
 {#if user !== null}
   <Facts
     facts={[
-      [say.status, say.states[stateOf(user)]],
-      [shared.role, user.role],
+      [texts.status, texts.states[stateOf(user)]],
+      [accessTexts.role, user.role],
       [words.titles.customers, customersOf(user)],
-      [shared.secondFactor, shared.factor[user.second_factor]],
-      [say.phone, user.phone],
-      [say.fax, user.fax],
-      [say.created, time.format(instant(user.created_at))],
-      [say.signedIn, user.signed_in_at === null ? shared.never : time.format(instant(user.signed_in_at))],
+      [accessTexts.secondFactor, accessTexts.factor[user.second_factor]],
+      [texts.phone, user.phone],
+      [texts.fax, user.fax],
+      [texts.created, time.format(instant(user.created_at))],
+      [texts.signedIn, user.signed_in_at === null ? accessTexts.never : time.format(instant(user.signed_in_at))],
     ]}
   />
-  {#if may('audit.read')}<p><a href="/audit?user={encodeURIComponent(user.email)}">{say.audit}</a></p>{/if}
+  {#if may('audit.read')}<p><a href="/audit?user={encodeURIComponent(user.email)}">{texts.audit}</a></p>{/if}
   {#if isOwn || may('token.admin')}<UserTokens {user} title={words.titles.tokens} />{/if}
   {#if !showsPast()}
     <MailChoice {user} />

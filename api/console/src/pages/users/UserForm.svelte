@@ -32,9 +32,9 @@
 
   const { id, start, mail, ondone, onclose }: Props = $props();
 
-  const say = words.users;
+  const texts = words.users;
   const TABS = ['general', 'notifications'] as const;
-  const shared = words.access;
+  const accessTexts = words.access;
   const sending = new Sending();
   const roles = new Resource<Page<UserRole>>(() => '/roles');
   const before = untrack(() => start);
@@ -68,9 +68,9 @@
   );
 
   function mistake(): [string, string] | null {
-    if (draft.email.trim() === '') return ['email', say.emailEmpty];
-    if (role === undefined) return ['role', say.roleEmpty];
-    if (draft.partitions.length === 0 && !mayHaveAll) return ['partitions', say.customerEmpty];
+    if (draft.email.trim() === '') return ['email', texts.emailEmpty];
+    if (role === undefined) return ['role', texts.roleEmpty];
+    if (draft.partitions.length === 0 && !mayHaveAll) return ['partitions', texts.customerEmpty];
     return id !== null || byLink ? null : passwordProblem(password, repeated);
   }
 
@@ -100,8 +100,8 @@
 </script>
 
 <DialogForm
-  title={id === null ? say.add : shared.editNamed(visible(before.email))}
-  submit={id === null ? shared.add : shared.save}
+  title={id === null ? texts.add : accessTexts.editNamed(visible(before.email))}
+  submit={id === null ? accessTexts.add : accessTexts.save}
   busy={sending.busy || roles.value === null || (id === null && !mail.isKnown)}
   problem={roles.problem?.message ?? sending.message}
   onsubmit={submit}
@@ -114,70 +114,70 @@
           aria-pressed={tab === name}
           onclick={() => (tab = name)}
         >
-          {say.tabs[name]}
+          {texts.tabs[name]}
         </button>{/each}
     </div>
   {/if}
   {#if tab === 'notifications'}
     {#if mayChooseAlerts}<Check
-        label={isOfCustomer(reach) ? shared.mails.ownAlerts : shared.mails.kinds.alerts}
+        label={isOfCustomer(reach) ? accessTexts.mails.ownAlerts : accessTexts.mails.kinds.alerts}
         bind:checked={
           () => alerts ?? cluster.value?.defaults.chosen ?? false, (checked) => (alerts = checked)
         }
       />{/if}
     {#if mayChoose}
-      <Check label={shared.mails.kinds.each_attack} bind:checked={mails.each_attack} />
-      <Check label={shared.mails.kinds.daily_summary} bind:checked={mails.daily_summary} />
+      <Check label={accessTexts.mails.kinds.each_attack} bind:checked={mails.each_attack} />
+      <Check label={accessTexts.mails.kinds.daily_summary} bind:checked={mails.daily_summary} />
     {/if}
     <p class="dim">
-      {role === undefined ? say.roleEmpty : mayChoose ? shared.mails.ofOwn : shared.mails.mayNot}
-      {shared.mails.always}
+      {role === undefined ? texts.roleEmpty : mayChoose ? accessTexts.mails.ofOwn : accessTexts.mails.mayNot}
+      {accessTexts.mails.always}
     </p>
-    {#if !mail.isPossible}<p class="dim">{shared.mails.noServer}</p>{/if}
+    {#if !mail.isPossible}<p class="dim">{accessTexts.mails.noServer}</p>{/if}
   {:else}
     <Field
       name="email"
       inputmode="email"
       autocapitalize="off"
-      label={shared.email}
+      label={accessTexts.email}
       {sending}
       bind:value={draft.email}
     />
     <div class="pairs">
-      <Field name="first_name" label={say.firstName} {sending} bind:value={draft.first_name} />
-      <Field name="last_name" label={say.lastName} {sending} bind:value={draft.last_name} />
-      <Field name="phone" type="tel" label={say.phone} {sending} bind:value={draft.phone} />
-      <Field name="fax" type="tel" label={say.fax} {sending} bind:value={draft.fax} />
-      <Select label={shared.role} bind:value={draft.role}>
-        <option value="" disabled>{say.choose}</option>
+      <Field name="first_name" label={texts.firstName} {sending} bind:value={draft.first_name} />
+      <Field name="last_name" label={texts.lastName} {sending} bind:value={draft.last_name} />
+      <Field name="phone" type="tel" label={texts.phone} {sending} bind:value={draft.phone} />
+      <Field name="fax" type="tel" label={texts.fax} {sending} bind:value={draft.fax} />
+      <Select label={accessTexts.role} bind:value={draft.role}>
+        <option value="" disabled>{texts.choose}</option>
         {#each offered as { name } (name)}<option value={name}>{name}</option>{/each}
       </Select>
-      <Select label={say.status} bind:value={draft.status}>
-        <option value="active">{say.states.active}</option>
-        <option value="suspended">{say.states.suspended}</option>
+      <Select label={texts.status} bind:value={draft.status}>
+        <option value="active">{texts.states.active}</option>
+        <option value="suspended">{texts.states.suspended}</option>
       </Select>
     </div>
     {#if isAdministrator}
-      <p class="dim small">{say.administratorHint}</p>
+      <p class="dim small">{texts.administratorHint}</p>
     {:else}
       <Checks
         legend={words.titles.customers}
-        hint="{say.systemHint} {mayHaveAll ? say.globalHint : ''}"
+        hint="{texts.systemHint} {mayHaveAll ? texts.globalHint : ''}"
         names={sessions.me?.partitions ?? []}
         bind:chosen={draft.partitions}
       />
     {/if}
     {#if id === null}
-      <Select label={say.firstSignIn} bind:value={byLink}>
-        <option value={true}>{say.byLink}</option>
-        <option value={false}>{say.byPassword}</option>
+      <Select label={texts.firstSignIn} bind:value={byLink}>
+        <option value={true}>{texts.byLink}</option>
+        <option value={false}>{texts.byPassword}</option>
       </Select>
       {#if !byLink}<NewPassword {sending} bind:password bind:repeated />{/if}
     {/if}
     {#if mayMail}
       <div>
-        <Check label={say.mail.wanted} bind:checked={byMail} />
-        {#if byMail && !byLink}<p class="dim small">{say.mail.noPassword}</p>{/if}
+        <Check label={texts.mail.wanted} bind:checked={byMail} />
+        {#if byMail && !byLink}<p class="dim small">{texts.mail.noPassword}</p>{/if}
       </div>
     {/if}
   {/if}

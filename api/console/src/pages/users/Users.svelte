@@ -20,8 +20,8 @@
   import { LoginMail } from './login-mail.svelte';
   import { customersOf, stateOf, draftOf } from './users';
 
-  const say = words.users;
-  const shared = words.access;
+  const texts = words.users;
+  const accessTexts = words.access;
   /** The value of `add` that chooses no role: no role can have this name. */
   const ANY = '*';
   const list = new Listing<User>(() => '/users', { params: ['q', 'role', 'partition'] });
@@ -42,37 +42,37 @@
   async function added(done: UserWritten, byMail: boolean): Promise<void> {
     route.filter({ add: null });
     invited = done;
-    toasts.say(done.user.id, shared.added(visible(done.user.email)));
+    toasts.show(done.user.id, accessTexts.added(visible(done.user.email)));
     void sessions.refresh();
     if (!byMail) return;
     const { state, text } = await mail.send(done);
     // The dialog of the link shows the result, while it is open.
     if (done.link && invited === done) return;
     if (state === 'failed') toasts.complain('login-mail', text);
-    else toasts.say('login-mail', text);
+    else toasts.show('login-mail', text);
   }
 </script>
 
-<Head title={words.titles.users} about={list.answer === null ? '' : shared.users(list.answer.total)}>
+<Head title={words.titles.users} about={list.answer === null ? '' : accessTexts.users(list.answer.total)}>
   {#if may('user.edit')}<Act kind="main" onclick={() => route.filter({ add: ANY })}>
-      <Plus size={16} strokeWidth={1.75} />{say.add}
+      <Plus size={16} strokeWidth={1.75} />{texts.add}
     </Act>{/if}
 </Head>
 
 <search class="filters">
-  <Search hint={say.searchHint} />
+  <Search hint={texts.searchHint} />
   <Choice
     name="role"
-    label={shared.role}
+    label={accessTexts.role}
     choices={choices(
-      say.allRoles,
+      texts.allRoles,
       roles.value?.items.map(({ name }) => name),
     )}
   />
   <Choice
     name="partition"
-    label={shared.customer}
-    choices={choices(shared.allCustomers, sessions.me?.partitions)}
+    label={accessTexts.customer}
+    choices={choices(accessTexts.allCustomers, sessions.me?.partitions)}
   />
 </search>
 
@@ -80,8 +80,8 @@
   <table class="rows" aria-label={words.titles.users}>
     <thead>
       <tr>
-        <th>{say.user}</th><th>{say.status}</th><th>{shared.role}</th><th>{words.titles.customers}</th>
-        <th>{shared.secondFactor}</th><th>{words.titles.tokens}</th><th>{say.signedIn}</th>
+        <th>{texts.user}</th><th>{texts.status}</th><th>{accessTexts.role}</th><th>{words.titles.customers}</th>
+        <th>{accessTexts.secondFactor}</th><th>{words.titles.tokens}</th><th>{texts.signedIn}</th>
       </tr>
     </thead>
     <tbody>
@@ -91,24 +91,24 @@
             <a href="/users/{user.id}">{visible(user.email)}</a>
             <p class="dim small"><bdi>{visible(user.name)}</bdi></p>
           </th>
-          <td data-state={stateOf(user)}>{say.states[stateOf(user)]}</td>
-          <td data-label={shared.role}>{user.role}</td>
+          <td data-state={stateOf(user)}>{texts.states[stateOf(user)]}</td>
+          <td data-label={accessTexts.role}>{user.role}</td>
           <td data-label={user.partitions.length > 0 ? words.titles.customers : undefined}>
             {customersOf(user)}
           </td>
-          <td data-label={shared.secondFactor} data-state={user.second_factor}>
-            {shared.factor[user.second_factor]}
+          <td data-label={accessTexts.secondFactor} data-state={user.second_factor}>
+            {accessTexts.factor[user.second_factor]}
           </td>
           <td data-label={words.titles.tokens} class="tabular">{user.tokens}</td>
-          <td data-label={say.signedIn}>
-            {#if user.signed_in_at === null}{shared.never}{:else}<When at={user.signed_in_at} />{/if}
+          <td data-label={texts.signedIn}>
+            {#if user.signed_in_at === null}{accessTexts.never}{:else}<When at={user.signed_in_at} />{/if}
           </td>
         </tr>
       {/each}
     </tbody>
   </table>
 {/if}
-<ListEnd {list}><p class="dim">{say.none}</p></ListEnd>
+<ListEnd {list}><p class="dim">{texts.none}</p></ListEnd>
 
 {#if adding !== null}
   <UserForm

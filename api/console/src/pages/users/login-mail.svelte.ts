@@ -36,14 +36,14 @@ export class LoginMail {
   }
 
   async send(of: UserWritten): Promise<Order> {
-    const say = words.users.mail;
-    let order: Order = { of, state: 'queued', text: say.queued(visible(of.user.email)) };
+    const texts = words.users.mail;
+    let order: Order = { of, state: 'queued', text: texts.queued(visible(of.user.email)) };
     this.order = { of, state: 'sending', text: '' };
     try {
       await api.write('POST', `/users/${of.user.id}/login-mail`, { link: of.link?.path ?? null });
     } catch (problem) {
       if (!(problem instanceof Problem)) throw problem;
-      order = { of, state: 'failed', text: say.failed(sentence(problem.message)) };
+      order = { of, state: 'failed', text: texts.failed(sentence(problem.message)) };
     }
     if (this.order?.of === of) this.order = order;
     return order;

@@ -7,7 +7,7 @@ const verb = (n: number, one: string, several: string): string => (n === 1 ? one
 export const alerts: Words['alerts'] = {
   title: 'Zu erledigen',
   none: 'Nichts zu tun',
-  noneMore: 'Kein Alarm ist offen.',
+  noneHelp: 'Kein Alarm ist offen.',
   noOther: 'Sonst ist nichts zu tun',
   all: (n) => (n === 0 ? 'Alle Alarme' : `Alle Alarme (${count.format(n)} offen)`),
   open: (n) => `${count.format(n)} offen`,
@@ -520,12 +520,12 @@ export const alerts: Words['alerts'] = {
   },
   dismiss: 'Verwerfen',
   dismissTitle: (n) => (n === 1 ? 'Diesen Alarm verwerfen?' : `${count.format(n)} Alarme verwerfen?`),
-  dismissMore:
+  dismissHelp:
     'Der Host vergisst die Störung. Tun Sie das, wenn etwas für immer weg ist, etwa ein entfernter Trunk oder ein geschlossenes Büro. Zeigt sich die Störung erneut, kommt der Alarm wieder.',
 
   silence: 'Stummschalten',
   silenceNamed: (what) => `Stummschalten: ${what}`,
-  silenceMore: 'Er bleibt auf dieser Liste und löst keine Nachricht aus.',
+  silenceHelp: 'Er bleibt auf dieser Liste und löst keine Nachricht aus.',
   spans: {
     3600: 'Für eine Stunde',
     28_800: 'Für 8 Stunden',

@@ -6,7 +6,7 @@ export const archives: Words['archives'] = {
     `Speichert ${name} mit Daten und Einstellungen als eine .tar.zst-Datei. Der Server läuft weiter.`,
   exportsPoint: (name, time) =>
     `Speichert den Stand von ${name} vom ${time} mit seinen Einstellungen als eine .tar.zst-Datei.`,
-  exportMore: 'Jeder Palisade-Cluster kann die Datei importieren, und tar entpackt sie.',
+  exportHelp: 'Jeder Palisade-Cluster kann die Datei importieren, und tar entpackt sie.',
   notEncrypted: 'Die Datei ist nicht verschlüsselt und enthält alle Passwörter und Schlüssel des Servers.',
   download: 'Herunterladen',
   downloads: (name) =>

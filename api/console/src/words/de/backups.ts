@@ -7,11 +7,11 @@ export const backups: Words['backups'] = {
   add: 'Dataset anlegen',
   datasetFirst: 'Legen Sie zuerst ein Dataset an',
   none: 'Es gibt noch kein Dataset.',
-  noneMore: 'Ein Dataset bestimmt, in welchem Pool oder restic-Repository Sicherungen liegen und wie lange.',
+  noneHelp: 'Ein Dataset bestimmt, in welchem Pool oder restic-Repository Sicherungen liegen und wie lange.',
   poolHint: 'Am besten auf einem anderen Host als die Server.',
   poolMissing: 'Wählen Sie den Pool, der die Sicherungen bekommt.',
   retention: 'Behält',
-  retentionMore: 'So viele Sicherungen jedes Servers bleiben:',
+  retentionHelp: 'So viele Sicherungen jedes Servers bleiben:',
   keepRecent: 'Alle Sicherungen von zwei Tagen behalten',
   keepsRecent: 'Alle von 2 Tagen',
   periods: { last: 'Neueste', daily: 'Tägliche', weekly: 'Wöchentliche', monthly: 'Monatliche' },
@@ -33,6 +33,6 @@ export const backups: Words['backups'] = {
   refusesRemoval: 'Alle: der Server löscht nichts',
   stateAt: (time) =>
     `Mit dem Zustand des Clusters: ${time === null ? 'noch nicht gesichert' : `zuletzt gesichert ${time}`}`,
-  removeMore: (n) =>
+  removeHelp: (n) =>
     n === 0 ? 'Es hat keine Sicherungen.' : `Das entfernt ${many(n, 'Sicherung', 'Sicherungen')} endgültig.`,
 };

@@ -35,7 +35,7 @@ export const calls: Words['calls'] = {
   csv: 'Als CSV herunterladen',
   none: 'Kein Anruf ist erfasst.',
   noneFound: 'Kein Anruf passt.',
-  noneFoundMore: 'Ein Anruf, der die Anlage nie erreicht hat, steht nicht in der Liste.',
+  noneFoundHelp: 'Ein Anruf, der die Anlage nie erreicht hat, steht nicht in der Liste.',
   unknownCall: 'Dieser Anruf ist nicht erfasst. Er wurde vielleicht gelöscht.',
   gaps: {
     off: () => 'Anrufe werden nicht aufbewahrt.',
@@ -146,7 +146,7 @@ export const calls: Words['calls'] = {
   estimatedMos: 'Geschätzter MOS',
   legs: 'Teilstrecken',
   guessed: 'Zuordnung vermutet.',
-  guessedMore: 'Nur Zeiten und Rufnummern sprechen dafür, dass sie zusammengehören.',
+  guessedHelp: 'Nur Zeiten und Rufnummern sprechen dafür, dass sie zusammengehören.',
   peer: 'Gegenstelle',
   address: 'Adresse',
   sides: {

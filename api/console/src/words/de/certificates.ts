@@ -16,7 +16,7 @@ export const certificates: Words['certificates'] = {
   expires: 'Läuft ab',
   nextOrder: 'Nächste Bestellung',
   renew: 'Erneuern',
-  removeMore:
+  removeHelp:
     'Der Name wird nicht mehr erneuert. Die Konsole antwortet nicht mehr darauf. Ein Server behält sein Zertifikat, und kein Alarm meldet dessen Ablauf.',
   authority: 'Zertifizierungsstelle (CA)',
   chooseAuthority: 'CA wählen',

@@ -48,7 +48,7 @@ export const common: typeof english = {
     staleNever: 'Dieser Host hat noch nicht geantwortet. Es wird weiter versucht.',
     silent: 'Keine Antwort',
     silentSince: (host, time) => `${host} antwortet seit ${time} nicht.`,
-    silentMore: 'Diese Seite zeigt den Stand von damals und versucht es weiter.',
+    silentHelp: 'Diese Seite zeigt den Stand von damals und versucht es weiter.',
     consoleOf: (host) => `Konsole von ${host}`,
     pausedNote:
       'Die Live-Anzeige ist angehalten. Die Seite ändert sich erst wieder, wenn sie fortgesetzt wird.',
@@ -74,23 +74,23 @@ export const common: typeof english = {
 
   cluster: {
     noLeader: 'Die Hosts können sich gerade auf keine Änderung einigen; diese Seite kann veraltet sein.',
-    noLeaderMore:
+    noLeaderHelp:
       'Jeder Host sperrt weiter, was er selbst sieht. Ändern lässt sich erst wieder etwas, wenn die Mehrheit der Hosts antwortet.',
     noLeaderShort: 'Die Hosts können sich gerade auf keine Änderung einigen',
     removed: 'Dieser Host wurde aus dem Cluster entfernt.',
-    removedMore:
+    removedHelp:
       'Diese Seite ist veraltet. Öffnen Sie die Konsole eines anderen Hosts und stoppen Sie diesen, oder lassen Sie ihn mit leerem Datenverzeichnis neu beitreten.',
     removedShort: 'Dieser Host wurde aus dem Cluster entfernt',
     diverged: (names) => `Der Zustand dieses Hosts wich vom Log ab (${names}).`,
-    divergedMore:
+    divergedHelp:
       'Er wurde neu aufgebaut und stimmt wieder. Heben Sie Datenverzeichnis und Log des Hosts für einen Fehlerbericht auf. Der Hinweis bleibt bis zum Neustart des Hosts.',
     lostShort: 'Dieser Host antwortet nicht',
     silent: (names, n) => `${names} ${n === 1 ? 'antwortet' : 'antworten'} nicht.`,
-    silentMore:
+    silentHelp:
       'Ein abgeschnittener Host behält seine Sperren und schützt sich selbst, bekommt aber keine neuen von den anderen.',
     itsServers: (host) => `Server von ${host}`,
     watching: (names, n) => `${names} ${n === 1 ? 'beobachtet' : 'beobachten'} nur:`,
-    watchingMore: 'Angriffe werden dort aufgezeichnet, aber niemand wird gesperrt.',
+    watchingHelp: 'Angriffe werden dort aufgezeichnet, aber niemand wird gesperrt.',
     watchingNoReason: 'Die Firewall ist nicht in Gebrauch.',
     hosts: 'Hosts',
     catchingUp: 'holt auf',
@@ -100,7 +100,7 @@ export const common: typeof english = {
     failing: 'Firewall gestört',
     unknownFirewall: 'Firewall unbekannt',
     failingNow: (name) => `Die Firewall von ${name} lehnt Änderungen ab:`,
-    failingMore: 'Sperren erreichen den Kernel dort nicht.',
+    failingHelp: 'Sperren erreichen den Kernel dort nicht.',
     failingNoReason: 'ohne Begründung.',
     thisHost: 'dieser Host',
     witness: 'Zeuge',

@@ -157,7 +157,7 @@ export const compute: Words['compute'] = {
   backups: (n) => many(n, 'Sicherung', 'Sicherungen'),
   noBackups: 'Es gibt noch keine Sicherung.',
   noBackupsIn: (dataset) => `Keine Sicherung in ${dataset}.`,
-  noBackupsMore: 'Jeder Lauf eines Sicherungsauftrags legt eine für jeden seiner Server an.',
+  noBackupsHelp: 'Jeder Lauf eines Sicherungsauftrags legt eine für jeden seiner Server an.',
   taken: 'Stand',
   keptBy: 'Aufbewahrt als',
   deleted: '(gelöscht)',
@@ -182,7 +182,7 @@ export const compute: Words['compute'] = {
   export: 'Exportieren',
   downloadFile: 'Datei herunterladen',
   removePoint: (name) => `Diesen Stand von ${name} entfernen`,
-  removePointMore: (time) => `Der Stand von ${time} lässt sich danach nicht mehr wiederherstellen.`,
+  removePointHelp: (time) => `Der Stand von ${time} lässt sich danach nicht mehr wiederherstellen.`,
   pointRemoved: 'Der Stand ist entfernt.',
 
   filterMarks: { filtered: 'Pakete gefiltert', observed: 'Filter beobachtet nur' },

@@ -80,13 +80,13 @@ export const customers: Words['customers'] = {
 
   states: { suspended: 'Ausgesetzt', removing: 'Wird entfernt' },
   suspend: 'Aussetzen',
-  suspendMore:
+  suspendHelp:
     'Die Server des Kunden stoppen; das beendet alle Gespräche. Benutzer und API-Tokens funktionieren nicht mehr. Keine Daten werden gelöscht.',
   reason: 'Grund',
   reasonHint: 'Der Kunde sieht ihn nicht.',
   suspended: (name) => `${name} ist ausgesetzt.`,
   suspendedSince: (time) => `Ausgesetzt seit ${time}.`,
-  suspendedMore: 'Das Fortsetzen startet die Server, die liefen.',
+  suspendedHelp: 'Das Fortsetzen startet die Server, die liefen.',
   resume: 'Fortsetzen',
   resumed: (name) => `${name} ist fortgesetzt.`,
   onlyListsGo: 'Der Kunde wird mit Kontingenten und Listen entfernt.',
@@ -123,12 +123,12 @@ export const customers: Words['customers'] = {
   ],
   notCounted: 'unbekannt',
   sum: 'Summe',
-  usageMore: (zone) =>
+  usageHelp: (zone) =>
     `Die Monate sind die von ${zone}. Eine GiB-Stunde ist ein GiB, das eine Stunde lang belegt ist.`,
 
   quotas: 'Kontingente',
   quotasOf: (name) => `Kontingente von ${name}`,
-  quotasMore:
+  quotasHelp:
     'Ein leeres Feld bedeutet den Standard. Schreiben Sie Größen wie 16G. Ein Kontingent unter der jetzigen Nutzung entfernt nichts; es verhindert nur Wachstum.',
   amounts: {
     servers: 'Server',
@@ -142,7 +142,7 @@ export const customers: Words['customers'] = {
   default: 'Standard',
   uses: (amount) => `Genutzt: ${amount}`,
   notCpus: (text) => `„${text}“ ist keine Zahl von Prozessoren wie 8 oder 1,5.`,
-  limitsMore: 'Grenzen jedes Servers, auch derer, die der Kunde später anlegt. Leer: keine.',
+  limitsHelp: 'Grenzen jedes Servers, auch derer, die der Kunde später anlegt. Leer: keine.',
   nominal: 'Ein Server ohne eigene Grenze zählt als ein Prozessor und 10\u00a0GiB Plattenplatz.',
-  nominalMore: 'Sobald Sie dieses Kontingent setzen, erhält ein neuer Container diese Grenze.',
+  nominalHelp: 'Sobald Sie dieses Kontingent setzen, erhält ein neuer Container diese Grenze.',
 };

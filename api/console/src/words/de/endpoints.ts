@@ -29,10 +29,10 @@ export const endpoints: Words['endpoints'] = {
   caption: 'Telefonanlagen mit Namen',
   already: 'Benannt',
   unnamed: 'Am meisten angegriffen, und ohne Namen',
-  unnamedMore:
+  unnamedHelp:
     'Angriffe der letzten 30 Tage. Ein Name steht neben der Adresse, wo immer sie angegriffen wurde.',
   attacks: (n) => many(n, 'Angriff', 'Angriffe'),
   none: 'Noch hat keine Telefonanlage einen Namen.',
-  noneMore:
+  noneHelp:
     'Mit Namen sagen Angriffsprotokoll und Dashboard, welcher Kunde angegriffen wird, nicht nur welche Adresse.',
 };

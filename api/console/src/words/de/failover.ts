@@ -5,7 +5,7 @@ import { count, many } from './counts';
 export const failover: Words['failover'] = {
   takeOver: 'Übernehmen',
   takeOverOn: (name, host) => `${name} auf ${host} übernehmen`,
-  takeOverMore: (host, time) =>
+  takeOverHelp: (host, time) =>
     `Der Server verlässt ${host}. Antwortet jener Host und ist kein Stand gewählt, sendet er zuerst die letzten Änderungen. Sonst macht der Server mit dem Stand von ${time} weiter, und spätere Änderungen kommen nicht mit.`,
   warnings: {
     parts_servers: (network) =>
@@ -18,7 +18,7 @@ export const failover: Words['failover'] = {
       `Aus dem Netz ${network} erreicht ein Server andere Netze dann unter der Adresse seines neuen Hosts.`,
   },
   andMore: (names, n) => `${names} und ${n} ${n === 1 ? 'weiterer' : 'weitere'}`,
-  takeOverSeveralMore:
+  takeOverSeveralHelp:
     'Jeder Server verlässt seinen Host und macht mit seinem neuesten Wiederherstellungspunkt weiter. Spätere Änderungen kommen nicht mit.',
   goesOn: (host, time) => `auf ${host}, mit dem Stand von ${time}`,
   noPoint: 'bleibt: Kein anderer Host hat einen Wiederherstellungspunkt',
@@ -29,7 +29,7 @@ export const failover: Words['failover'] = {
   reason: 'Grund',
   reasonHint: 'Für das Audit-Protokoll. Darf leer bleiben.',
   sourceIsOff: (host) => `Ich weiß, dass ${host} aus ist: nicht warten`,
-  sourceIsOffMore:
+  sourceIsOffHelp:
     'Betreibt jener Host einen Server noch, ist dieser zweimal mit denselben Adressen im Netz.',
   waits: {
     answers: (host) =>
@@ -77,7 +77,7 @@ export const failover: Words['failover'] = {
   failBack: 'Zurückschalten',
   failBackAll: 'Seine Server zurückschalten',
   failBackAllTo: (host) => `Die Server auf ${host} zurückschalten`,
-  failBackMore: (n) =>
+  failBackHelp: (n) =>
     `${n === 1 ? 'Der Server, der zuvor hier war, zieht' : `Die ${count.format(n)} Server, die zuvor hier waren, ziehen`} zurück. Ein Server wird im Betrieb kopiert und stoppt für die letzten Änderungen. Nichts geht verloren.`,
   begun: (n) => `${many(n, 'Aufgabe hat', 'Aufgaben haben')} begonnen.`,
   skipped: (n) => `${many(n, 'Server wurde', 'Server wurden')} ausgelassen:`,
@@ -86,11 +86,11 @@ export const failover: Words['failover'] = {
   drain: 'Räumen',
   drainAgain: 'Erneut räumen',
   undrain: 'Räumung aufheben',
-  drainMore:
+  drainHelp:
     'Jeder Server zieht in einem Moment ohne Gespräch auf einen anderen Host um. Der Host nimmt keine neuen Server an, bis die Räumung aufgehoben ist.',
-  drainAgainMore:
+  drainAgainHelp:
     'Für die Server, die noch hier sind, gilt die neue Frist; fehlgeschlagene Umzüge werden wiederholt.',
-  undrainMore:
+  undrainHelp:
     'Der Host nimmt wieder Server an. Die durch die Räumung umgezogenen kommen zurück, jeder in einem Moment ohne Gespräch.',
   drains: (host) => `${host} wird geräumt.`,
   undrains: (host) => `${host} nimmt wieder Server an.`,

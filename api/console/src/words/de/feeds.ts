@@ -38,7 +38,7 @@ export const feeds: Words['feeds'] = {
   subscribed: (name) => `${name} ist abonniert und wird geholt.`,
 
   none: 'Der Cluster folgt keiner Sperrliste anderer.',
-  noneMore:
+  noneHelp:
     'Ein Feed ist eine Liste von Angreifern, die jemand veröffentlicht. Feeds entscheiden zuletzt: Sie betreffen nie, was Sie erlauben, Ihre Hosts oder angemeldete Personen.',
 
   form: {

@@ -39,7 +39,7 @@ export const guest: Words['guest'] = {
   notLiveCuts: 'Sie wartet nicht, und laufende Gespräche brechen ab.',
   nowhereToMove:
     'Kein anderer Host kann diesen Server jetzt aufnehmen. Nötig ist einer, der antwortet, nicht geräumt wird, den Server betreiben kann und einen Pool derselben Art hat.',
-  liveMore:
+  liveHelp:
     'Platte und Arbeitsspeicher werden kopiert, während die VM läuft. Sie steht einen Augenblick still und macht auf dem anderen Host weiter.',
   machine: {
     ownDisk: 'Eine virtuelle Maschine von einer Platte',
@@ -61,10 +61,10 @@ export const guest: Words['guest'] = {
   outputEnded: 'Es kommen keine neuen Ausgaben an.',
   downloadOutput: 'Alles herunterladen',
   noOutput: 'Bisher keine Ausgabe.',
-  noOutputMore: 'Hier steht, was der Server auf seine Konsole schreibt, auch vor seinen letzten Neustarts.',
+  noOutputHelp: 'Hier steht, was der Server auf seine Konsole schreibt, auch vor seinen letzten Neustarts.',
 
   files: 'Dateien',
-  filesMore:
+  filesHelp:
     'Kopieren Sie Dateien aus dem Server oder hinein. Eine frühere Fassung einer Datei liefert die Schaltfläche neben einem Snapshot, einem Wiederherstellungspunkt oder einer Sicherung.',
   path: 'Pfad im Server',
   pathHint: 'Etwa /etc/asterisk/pjsip.conf.',
@@ -86,7 +86,7 @@ export const guest: Words['guest'] = {
 
   snapshots: 'Snapshots',
   noSnapshots: 'Dieser Server hat keinen Snapshot.',
-  noSnapshotsMore:
+  noSnapshotsHelp:
     'Erstellen Sie vor einem Upgrade einen, dann können Sie den Server darauf zurücksetzen. Ein Snapshot bleibt im Pool des Servers und ist daher keine Sicherung.',
   take: 'Snapshot erstellen',
   snapshotOf: (name) => `Snapshot von ${name}`,

@@ -26,7 +26,7 @@ export const health: Words['health'] = {
   loading: 'Der Host wird gefragt…',
 
   alone: 'Ein Host, und keiner zum Einspringen.',
-  aloneMore:
+  aloneHelp:
     'Fällt er aus, schützt nichts seine Telefonanlagen. Mit zwei weiteren Hosts übersteht der Cluster den Ausfall von einem.',
   inStep: (n) => `${hosts(n)}, alle auf demselben Stand.`,
   silent: (n, names, silent) => `${hosts(n)}; ${names} ${silent === 1 ? 'antwortet' : 'antworten'} nicht.`,
@@ -36,9 +36,9 @@ export const health: Words['health'] = {
   survivesNone:
     'Fällt noch einer aus, lässt sich nichts ändern, bis er zurück ist. Sperren bleiben in Kraft.',
   electing: 'Die Hosts wählen einen Leader.',
-  electingMore: 'Das dauert meist einige Sekunden.',
+  electingHelp: 'Das dauert meist einige Sekunden.',
   halted: (names) => `Kein Leader: ${names} nicht erreichbar.`,
-  haltedMore:
+  haltedHelp:
     'Mehr als die Hälfte der Hosts muss antworten, bevor sich etwas ändern lässt. Starten Sie die fehlenden, oder prüfen Sie das Netz zwischen ihnen.',
   stillWorks: 'Was weiter funktioniert',
   works: [
@@ -82,7 +82,7 @@ export const health: Words['health'] = {
   termTitle: 'Mit jeder Wahl beginnt eine neue Amtszeit',
 
   authorities: 'Zertifizierungsstelle (CA)',
-  authoritiesMore:
+  authoritiesHelp:
     'Sie signiert die Zertifikate, an denen die Hosts einander erkennen. Ersetzen Sie sie alle paar Jahre, und wenn jemand anders ihren Schlüssel haben könnte.',
   authority: 'Schlüssel',
   part: 'Aufgabe',
@@ -105,7 +105,7 @@ export const health: Words['health'] = {
   retired: 'Die alte CA ist abgelöst.',
 
   projections: 'Was dieser Host aus dem Log ableitet',
-  projectionsMore:
+  projectionsHelp:
     'Ein Neuaufbau liest das ganze Log im Hintergrund noch einmal. Das Ergebnis ersetzt den jetzigen Stand, wenn sie sich unterscheiden.',
   projection: 'Stand',
   projectionNames: { decisions: 'Wonach die Regeln entscheiden', views: 'Was diese Konsole zeigt' },

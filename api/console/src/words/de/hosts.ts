@@ -70,7 +70,7 @@ export const hosts: Words['hosts'] = {
   attacks: 'Angriffe',
   attacksOf: (name) => `Angriffe, die ${name} gesehen hat`,
   events: 'Seine Ereignisse',
-  silentMore:
+  silentHelp:
     'Was er jetzt tut, ist unbekannt. Falls er noch läuft, behält er seine Sperren und schützt sich selbst.',
 
   exclude: 'Ausnehmen',
@@ -102,7 +102,7 @@ export const hosts: Words['hosts'] = {
   removed: (name) => `${name} ist aus dem Cluster entfernt.`,
 
   tests: 'Sind seine Telefonanlagen geschützt?',
-  testsMore:
+  testsHelp:
     'Ein anderer Host sendet jeder SIP OPTIONS, während dieser Host die Anfrage sperrt. Eine geschützte Anlage antwortet nicht.',
   testNow: 'Jetzt testen',
   testing: 'Wird getestet…',

@@ -59,7 +59,7 @@ function reason(told: Explanation): string | null {
 
 export const ip: Words['ip'] = {
   wrong: (text) => `„${text}“ ist keine IP-Adresse`,
-  wrongMore:
+  wrongHelp:
     'Eine sieht aus wie 203.0.113.9 oder 2001:db8::1. Ein Netz hat keine eigene Seite; das Angriffsprotokoll findet seine Angriffe.',
   searchInstead: (text) => `„${text}“ im Angriffsprotokoll suchen`,
   port: (port) => `Port ${port}`,
@@ -166,7 +166,7 @@ export const ip: Words['ip'] = {
   storyAll: 'Alles',
   storyDecisions: 'Ohne Angriffe',
   storyNone: 'Noch nichts.',
-  storyMore: 'Alle ihre Ereignisse',
+  allEvents: 'Alle ihre Ereignisse',
   attacksInRow: (n, isCut) =>
     isCut ? `${count.format(n)} Angriffe und mehr` : many(n, 'Angriff', 'Angriffe'),
   then: 'Die Konsole damals',

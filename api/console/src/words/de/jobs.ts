@@ -7,7 +7,7 @@ export const jobs: Words['jobs'] = {
   jobs: 'Aufträge',
   add: { replication: 'Replikationsauftrag anlegen', backup: 'Sicherungsauftrag anlegen' },
   none: 'Es gibt noch keinen Auftrag.',
-  noneMore: {
+  noneHelp: {
     replication:
       'Ein Auftrag repliziert Server zu festen Zeiten auf einen anderen Host oder zu einem Standort, der bei einem Ausfall übernehmen kann.',
     backup: 'Ein Auftrag sichert Server zu festen Zeiten in ein Dataset.',
@@ -34,7 +34,7 @@ export const jobs: Words['jobs'] = {
   pause: 'Pausieren',
   resume: 'Fortsetzen',
   removeToSite: 'Der Standort behält die Wiederherstellungspunkte, die er hat.',
-  removeMore: {
+  removeHelp: {
     replication:
       'Seine Wiederherstellungspunkte werden mit entfernt. Um sie zu behalten, pausieren Sie den Auftrag.',
     backup: 'Seine Sicherungen bleiben in ihrem Dataset.',
@@ -45,7 +45,7 @@ export const jobs: Words['jobs'] = {
   toAnyHost: 'vom Cluster gewählter Host',
   followsDefaults: 'folgt den Vorgaben',
   ofCluster: 'Auftrag des Clusters',
-  ofClusterMore:
+  ofClusterHelp:
     'Er folgt den Vorgaben und den Einstellungen der Server, und lässt sich nur starten und pausieren.',
   leavesDefaults: {
     replication:
@@ -59,7 +59,7 @@ export const jobs: Words['jobs'] = {
   toHostOrSite: 'Ziel-Host oder Standort',
   site: (name) => `Standort ${name}`,
   atSite: 'Am Standort',
-  atSiteMore: 'Ein Standort übernimmt nur, wenn Sie die Übernahme in seiner eigenen Konsole starten.',
+  atSiteHelp: 'Ein Standort übernimmt nur, wenn Sie die Übernahme in seiner eigenen Konsole starten.',
   withoutPool: (host) => `${host} (hat keinen Pool)`,
   choose: 'Auswählen…',
   allServers: 'Alle, auch künftige',
@@ -79,7 +79,7 @@ export const jobs: Words['jobs'] = {
     manual: 'Wie je Server eingestellt',
     forced: 'Wie je Server eingestellt',
   },
-  failoversMore: {
+  failoversHelp: {
     automatic: 'Fällt ein Host aus, übernimmt der Cluster seine Server von selbst.',
     manual:
       'Der Auftrag ändert nichts: Für seine Server gelten die Vorgaben oder ihre eigenen Einstellungen.',
@@ -88,7 +88,7 @@ export const jobs: Words['jobs'] = {
   },
   canLose: (minutes) =>
     `Ein Failover kann die Änderungen von bis zu ${minutes < 60 ? many(minutes, 'Minute', 'Minuten') : many(minutes / 60, 'Stunde', 'Stunden')} verlieren (RPO), und die laufenden Gespräche.`,
-  canLoseMore: 'Sind Läufe langsam oder schlagen sie fehl, ist es mehr.',
+  canLoseHelp: 'Sind Läufe langsam oder schlagen sie fehl, ist es mehr.',
   maxAge: 'Höchstalter des Wiederherstellungspunkts',
   maxAgeHint:
     'Bei einem älteren wartet der Failover auf Sie. Etwa 30m oder 2h. Leer: zwei Intervalle und eine Stunde.',
@@ -112,7 +112,7 @@ export const jobs: Words['jobs'] = {
   nextDay: 'Die nächsten 24 Stunden',
   overlaps: (job, others, n, first) =>
     `${job} überschneidet sich mit ${others}: ${many(n, 'Lauf', 'Läufe')}, zuerst um ${first}.`,
-  overlapsMore: 'Verschiedene Startzeiten verteilen die Last auf Hosts und Leitungen.',
+  overlapsHelp: 'Verschiedene Startzeiten verteilen die Last auf Hosts und Leitungen.',
 
   runsOf: (job) => `Läufe von ${job}`,
   noRuns: 'Dieser Auftrag lief noch nicht.',

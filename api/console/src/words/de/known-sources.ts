@@ -31,11 +31,11 @@ export const knownSources: Words['knownSources'] = {
   remove: 'Entfernen',
   removeNamed: (address) => `${address} aus den bekannten Quellen entfernen`,
   question: (address) => `${address} aus den bekannten Quellen entfernen?`,
-  questionMore:
+  questionHelp:
     'Die Adresse wird bei allen Telefonanlagen zur unbekannten Quelle und kann 30 Tage lang kein Geschäftspartner werden. Das lässt sich nicht rückgängig machen. Funktionierende Konten oder ein Trunk machen sie wieder bekannt.',
   removed: (address) => `${address} ist keine bekannte Quelle mehr.`,
   showList: 'In der Liste der bekannten Quellen zeigen',
   none: 'Es gibt noch keine bekannte Quelle.',
-  noneMore:
+  noneHelp:
     'Eine Quelle erscheint hier, sobald von ihr aus ein Telefon funktioniert oder eine Telefonanlage mit ihr zusammenarbeitet.',
 };

@@ -33,7 +33,7 @@ export const limits: Words['limits'] = {
   filterOf: (name) => `Anti-Spoofing-Filter von ${name}`,
   changeFilter: 'Filter ändern',
   modes: { on: 'An', observe: 'Beobachtet nur', off: 'Aus' },
-  modesMore: {
+  modesHelp: {
     on: 'Der Server sendet nur mit seinen eigenen und den erlaubten Adressen. Andere Pakete werden verworfen.',
     observe: 'Pakete mit fremder Adresse werden aufgelistet, kommen aber durch.',
     off: 'Der Server kann mit jeder Adresse senden, auch mit der eines Nachbarn.',

@@ -48,7 +48,7 @@ export const lists: Words['lists'] = {
     deny: 'Niemand ist von Hand gesperrt.',
     allow: 'Niemand ist von Hand erlaubt.',
   },
-  emptyMore: {
+  emptyHelp: {
     deny: 'Jeder Host verwirft alle Pakete aus den Netzen dieser Liste, für immer oder bis zu einer Zeit, die Sie wählen.',
     allow:
       'Kein Host sperrt die Netze dieser Liste, was immer sie tun: Ihre Leitungen, Büros und Ihre Überwachung.',
@@ -126,7 +126,7 @@ export const lists: Words['lists'] = {
     countryChoice: (name, n) => `${name} (${count.format(n)})`,
     networkRefused: 'Die Regeln haben dieses Netz gesperrt: freigeben lassen sich nur einzelne Adressen',
     none: 'Zurzeit ist keine Adresse gesperrt.',
-    noneMore:
+    noneHelp:
       'Ein Angreifer erscheint hier eine Sekunde nach seiner Sperre und verschwindet, wenn sie abläuft.',
     strikesOf: (n, threshold) => `${count.format(n)} von ${count.format(threshold)}`,
     strikesTitle: (n, threshold) =>

@@ -19,7 +19,7 @@ export const notifications: Words['notifications'] = {
   needs: (privilege) => `Zum Ändern ist das Recht ${privilege} nötig.`,
 
   server: 'SMTP-Server',
-  serverMore:
+  serverHelp:
     'Jeder Host muss ihn erreichen. Eine private Adresse muss in der Konfigurationsdatei jedes Hosts unter outside.allow stehen.',
   encryption: 'Verschlüsselung',
   encryptions: { tls: 'TLS', starttls: 'STARTTLS', none: 'Keine' },
@@ -28,7 +28,7 @@ export const notifications: Words['notifications'] = {
   host: 'Host',
   port: 'Port',
   account: 'Konto',
-  accountMore: {
+  accountHelp: {
     password: 'Das Passwort wird nie wieder angezeigt.',
     microsoft:
       'Registrieren Sie in Microsoft Entra eine Anwendung, geben Sie ihr die Berechtigung SMTP.SendAsApp und Zugriff auf das Postfach. Ihr Geheimnis wird nie wieder angezeigt.',
@@ -56,7 +56,7 @@ export const notifications: Words['notifications'] = {
   password: 'Passwort',
   passwordStored: 'Ein Passwort ist gespeichert. Leer lassen, um es zu behalten.',
   sender: 'Absender',
-  senderMore: 'Die meisten Server nehmen nur eine Adresse an, die zum Konto gehört.',
+  senderHelp: 'Die meisten Server nehmen nur eine Adresse an, die zum Konto gehört.',
   from: 'Absenderadresse',
   mistakes: {
     host: 'Geben Sie einen Namen oder eine Adresse ein, etwa mail.example.net.',
@@ -81,11 +81,11 @@ export const notifications: Words['notifications'] = {
     },
   },
   remove: 'Server entfernen',
-  removeMore:
+  removeHelp:
     'Es wird keine E-Mail mehr gesendet, auch nicht zu neuen Tokens oder geänderten Passwörtern. Das gespeicherte Passwort oder der Schlüssel wird gelöscht.',
 
   test: 'Test',
-  testMore:
+  testHelp:
     'Dieser Host sendet sofort eine E-Mail und zeigt die Antworten des Servers. Ohne Adresse geht sie an Sie, sonst an den ersten Empfänger oder den Absender.',
   sendTo: 'Senden an',
   sendTest: 'Test-E-Mail senden',
@@ -94,44 +94,44 @@ export const notifications: Words['notifications'] = {
   mailAccepted: (host, to) => `Der Server hat die E-Mail von ${host} an ${to} angenommen.`,
   testFailed: (host) => `Der Test auf ${host} ist fehlgeschlagen:`,
   dialogue: 'SMTP-Dialog',
-  dialogueMore: '> gesendet, < empfangen, * Anmerkung',
+  dialogueHelp: '> gesendet, < empfangen, * Anmerkung',
 
   enabled: 'Mitteilungen senden',
-  enabledMore:
+  enabledHelp:
     'E-Mails zum eigenen Konto, etwa zu einem neuen API-Token, werden auch gesendet, wenn das aus ist.',
   recipients: 'Empfänger',
-  recipientsMore:
+  recipientsHelp:
     'Sie erhalten Alarme und jeden eingeschalteten Bericht. Benutzer können beides auch in ihrem Konto wählen.',
   addresses: 'E-Mail-Adressen',
   addressesHint: 'Durch Kommas getrennt, höchstens 32.',
   attacks: 'Angriffe',
-  attacksMore: 'Eine E-Mail pro Stunde und Angreifer; insgesamt höchstens 10 in zehn Minuten und 100 am Tag.',
+  attacksHelp: 'Eine E-Mail pro Stunde und Angreifer; insgesamt höchstens 10 in zehn Minuten und 100 am Tag.',
   eachAttack: 'Zu jedem Angriff eine E-Mail senden',
   summary: 'Tagesbericht',
-  dailyMore:
+  dailyHelp:
     'Die Angriffe des Vortags, oder die Nachricht, dass es keine gab. Die Zeitzone gilt für alle E-Mails.',
   daily: 'Tagesbericht senden',
   dailyAt: 'Senden um',
   timeZone: 'Zeitzone',
   use: (value) => `${value} verwenden`,
   links: 'Links in E-Mails',
-  linksMore:
+  linksHelp:
     'Die Adresse, unter der Empfänger die Konsole öffnen. Leer: die des Hosts, der die E-Mail sendet.',
   consoleUrl: 'Adresse der Konsole',
 
   url: 'URL',
-  urlMore:
+  urlHelp:
     'An sie werden Alarme und Vorfälle sofort gesendet. Leer lassen für keine. Nach dem Speichern ist nur ihr Host zu sehen.',
   notUrl: (text) => `„${text}“ ist keine URL wie https://example.net/incidents.`,
   noUrl: 'Es ist keine URL gesetzt.',
   form: 'Format',
-  formMore: 'Der Inhalt, den der Webhook erhält.',
+  formHelp: 'Der Inhalt, den der Webhook erhält.',
   forms: {
     json: { name: 'JSON', about: 'Alle Felder des Vorfalls, für eigene Skripte.' },
     slack: { name: 'Slack', about: 'Ein Satz, für Slack und kompatible Chats.' },
     discord: { name: 'Discord', about: 'Ein Satz, für einen Discord-Kanal.' },
   },
-  webhookTestMore: 'Dieser Host sendet sofort eine Testnachricht.',
+  webhookTestHelp: 'Dieser Host sendet sofort eine Testnachricht.',
   sendWebhookTest: 'Test senden',
   saveFormFirst: 'Speichern Sie zuerst das Format.',
   webhookAccepted: (host) => `Der Webhook hat die Nachricht von ${host} angenommen.`,
@@ -155,8 +155,8 @@ export const notifications: Words['notifications'] = {
     test: 'Test-E-Mail',
   },
   summaries: { today: 'Echter Bericht von heute, bisher', yesterday: 'Echter Bericht von gestern' },
-  exampleMore: 'Ein Beispiel mit erfundenen Daten.',
-  summaryMore: 'Die Angriffe auf diesen Cluster.',
+  exampleHelp: 'Ein Beispiel mit erfundenen Daten.',
+  summaryHelp: 'Die Angriffe auf diesen Cluster.',
   textOnly: 'Das ist die Textfassung; die E-Mail hat auch eine in HTML. E-Mails sind auf Englisch.',
   sendExample: 'Als Test senden',
 

@@ -51,7 +51,7 @@ export const ownProtection: Words['ownProtection'] = {
       `Sie hat an ${system} ${many(n, 'falsches Passwort', 'falsche Passwörter')} versucht.`,
   },
   anyway: 'Trotzdem freigeben',
-  anywayMore:
+  anywayHelp:
     'Von dieser Adresse hat keines Ihrer Telefone gearbeitet. Ein Angreifer, der ein Passwort errät, kann auf Ihre Kosten telefonieren. Fahren Sie nur fort, wenn Sie wissen, dass die Adresse Ihnen gehört, etwa einem neuen Büro.',
   address: 'Adresse',
   reason: 'Grund',
@@ -94,7 +94,7 @@ export const ownProtection: Words['ownProtection'] = {
   chooseCountries: 'Länder wählen',
   policy: 'Wer Ihre Anlagen erreicht',
   policies: { off: 'Alle Länder', allow: 'Nur diese Länder', deny: 'Alle Länder außer diesen' },
-  countriesMore: 'Das gilt für SIP. Setzen Sie einen Carrier aus einem anderen Land auf Ihre Erlaubnisliste.',
+  countriesHelp: 'Das gilt für SIP. Setzen Sie einen Carrier aus einem anderen Land auf Ihre Erlaubnisliste.',
   findCountry: 'Land suchen',
   noDatabase: 'Ihr Anbieter hat keine Länderdatenbank; noch wird keine Adresse ausgeschlossen.',
   countriesSaved: 'Die Länder sind gespeichert.',

@@ -5,7 +5,7 @@ import { many } from './counts';
 export const profile: Words['profile'] = {
   current: 'Jetziges Passwort',
   change: 'Passwort ändern',
-  changeMore: 'Ein neues Passwort beendet Ihre anderen Sitzungen.',
+  changeHelp: 'Ein neues Passwort beendet Ihre anderen Sitzungen.',
   changed: 'Ihr Passwort ist geändert.',
   required: 'Ihre Rolle verlangt einen zweiten Faktor. Richten Sie ihn ein, um die Konsole zu nutzen.',
   factor: {
@@ -22,9 +22,9 @@ export const profile: Words['profile'] = {
   turnOn: 'Einschalten',
   turnOff: 'Ausschalten',
   turnOffTitle: 'Zweiten Faktor ausschalten',
-  turnOffMore: 'Auch Ihre Wiederherstellungscodes werden ungültig.',
+  turnOffHelp: 'Auch Ihre Wiederherstellungscodes werden ungültig.',
   codes: 'Ihre Wiederherstellungscodes',
-  codesMore: 'Jeder meldet Sie einmal ohne die App an. Bewahren Sie sie getrennt vom Telefon auf.',
+  codesHelp: 'Jeder meldet Sie einmal ohne die App an. Bewahren Sie sie getrennt vom Telefon auf.',
   rights: 'Was Sie dürfen',
   noRights: 'Sie dürfen Ihr eigenes Konto und Ihre API-Tokens verwalten.',
   outside: 'All dies gilt nur für Ihre eigenen Telefonanlagen.',

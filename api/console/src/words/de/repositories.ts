@@ -48,6 +48,6 @@ export const repositories: Words['repositories'] = {
   opened: (name, n) => `Das Repository von ${name} ist geöffnet, mit ${many(n, 'Sicherung', 'Sicherungen')}.`,
   passwordOf: (name) => `Passwort des Repositorys von ${name}`,
   keepElsewhere: 'Bewahren Sie dieses Passwort außerhalb des Clusters auf, etwa in einem Passwort-Manager.',
-  keepElsewhereMore:
+  keepElsewhereHelp:
     'Geht der Cluster verloren, lassen sich seine Sicherungen ohne das Passwort nicht lesen.',
 };

@@ -20,11 +20,11 @@ export const routing: Words['routing'] = {
   move: 'Weiterleitungen verlegen',
   giveBack: 'Weiterleitungen wiederherstellen',
   moved: (name) => `${name} hat seine Weiterleitungen an dieser Adresse.`,
-  moveMore: 'Seine Telefone und seine Namen im DNS brauchen dann diese Adresse.',
+  moveHelp: 'Seine Telefone und seine Namen im DNS brauchen dann diese Adresse.',
   lost: (forwards) => `Dieser Server hat seine Weiterleitungen ${forwards} verloren.`,
   lostNames: (names) => `Sein Zertifikat wird für ${names} nicht erneuert.`,
   none: 'Zu diesem Server wird kein Port weitergeleitet.',
-  noneMore: 'Mit Weiterleitungen teilen sich mehrere Server eine öffentliche Adresse.',
+  noneHelp: 'Mit Weiterleitungen teilen sich mehrere Server eine öffentliche Adresse.',
   onlyProvider: 'Nur Ihr Anbieter kann Weiterleitungen ändern.',
   protocol: 'Protokoll',
   ports: 'Ports',
@@ -42,7 +42,7 @@ export const routing: Words['routing'] = {
   add: 'Weiterleitung anlegen',
   addTo: (name) => `Ports zu ${name} weiterleiten`,
   restarts: 'Eine Telefonanlage aus einer Vorlage startet dann ihren Dienst neu, was Gespräche beenden kann.',
-  removeMore: (address) => `Diese Ports von ${address} führen dann nicht mehr zum Server.`,
+  removeHelp: (address) => `Diese Ports von ${address} führen dann nicht mehr zum Server.`,
   toClosed: 'geschlossen: siehe Eingehende Ports',
 
   inbound: {

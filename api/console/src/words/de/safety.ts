@@ -9,10 +9,10 @@ const would = (n: number) => many(n, 'Server würde', 'Server würden');
 export const safety: Words['safety'] = {
   title: 'Überstehen wir einen Ausfall?',
   yes: 'Ja.',
-  yesMore: 'Jeder laufende Server käme von selbst zurück, die Sicherungen sind frisch, und Alarme kommen an.',
+  yesHelp: 'Jeder laufende Server käme von selbst zurück, die Sicherungen sind frisch, und Alarme kommen an.',
   no: (gaps) => `Noch nicht: ${many(gaps, 'Lücke', 'Lücken')}.`,
   noServers: 'Es gibt noch keinen Server.',
-  noServersMore: 'Ein neuer erhält Replikation, Failover und Sicherungen nach den Vorgaben.',
+  noServersHelp: 'Ein neuer erhält Replikation, Failover und Sicherungen nach den Vorgaben.',
   byHost: 'Wenn ein Host ausfällt',
   columns: {
     host: 'Wenn dieser Host ausfällt',
@@ -174,7 +174,7 @@ export const safety: Words['safety'] = {
     backup: (dataset) => `In ${dataset} sichern`,
     proofs: 'Restore-Tests einschalten',
   },
-  ownSettingMore: 'Das wird die eigene Einstellung dieser Server, unabhängig von den Vorgaben.',
+  ownSettingHelp: 'Das wird die eigene Einstellung dieser Server, unabhängig von den Vorgaben.',
   changed: (n) => `${many(n, 'Server ist', 'Server sind')} geändert.`,
   refused: (n, of, first) =>
     `Fehlgeschlagen: ${count.format(n)} von ${many(of, 'Anfrage', 'Anfragen')}. ${first}`,
@@ -187,7 +187,7 @@ export const safety: Words['safety'] = {
   defaults: 'Vorgaben',
   changeDefaults: 'Vorgaben ändern',
   defaultsTitle: 'Vorgaben für alle Server',
-  defaultsMore:
+  defaultsHelp:
     'Sie gelten für jeden Server, solange seine Einstellungen oder ein Auftrag nichts anderes sagen.',
   defaultsSaved: 'Die Vorgaben sind gespeichert.',
   copies: 'Replikation auf einen anderen Host',
@@ -249,11 +249,11 @@ export const safety: Words['safety'] = {
   },
   lease:
     'Ohne Fencing durch das Gateway geht ein Server mit automatischem Failover per Self-Fencing vom Netz, wenn sein Host die anderen Hosts 15 Sekunden lang nicht erreicht, auch wenn Telefone ihn noch erreichen.',
-  leaseMore:
+  leaseHelp:
     'Verbinden Sie die Hosts daher nicht über ein einziges Kabel oder einen einzigen Switch, sondern mit einem Bond über zwei Switches.',
 
   balance: 'Hosts ausgleichen',
-  balanceMore: 'Jeder Server zieht in einem Moment ohne Gespräch um, und behält Daten und Adressen.',
+  balanceHelp: 'Jeder Server zieht in einem Moment ohne Gespräch um, und behält Daten und Adressen.',
   balanced: 'Kein Umzug würde die Server besser verteilen.',
   moves: 'Vorgeschlagene Umzüge',
   move: (n) => (n === 0 ? 'Umziehen' : `${count.format(n)} Server umziehen`),

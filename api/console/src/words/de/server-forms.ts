@@ -20,7 +20,7 @@ export const serverForms: Words['serverForms'] = {
   variablesHint: 'Ein NAME=Wert pro Zeile. Darf leer bleiben.',
   timeZoneHint: 'Etwa Europe/Berlin. Leer: Der Server behält seine eigene.',
   accountsOf: (name) => `SIP-Konten von ${name}`,
-  accountsMore:
+  accountsHelp:
     'Sobald der Server läuft, registrieren Sie ein Telefon mit einem dieser Konten. Unter der Echo-Nummer hören Sie sich selbst.',
 
   cpusHint: {
@@ -33,9 +33,9 @@ export const serverForms: Words['serverForms'] = {
   },
 
   stops: (name) => `${name} stoppt.`,
-  stopMore:
+  stopHelp:
     'Seine Gespräche enden, und seine Telefone können sich bis zum nächsten Start nicht registrieren.',
-  stopIdleMore:
+  stopIdleHelp:
     'Er stoppt, sobald er kein Gespräch hat. Seine Telefone können sich dann bis zum nächsten Start nicht registrieren.',
   graceHint: 'Läuft der Server danach noch, wird er hart beendet. 0 bis 600.',
   newOwner:

@@ -77,7 +77,7 @@ export const servers: Words['servers'] = {
     takeOver: (n) => `${count.format(n)} Server übernehmen`,
   },
   none: 'Es gibt noch keinen Server.',
-  noneMore:
+  noneHelp:
     'Ein Server ist ein Container oder eine virtuelle Maschine für eine Telefonanlage. Der Cluster schützt ihn vom ersten Start an.',
   notReady: 'Server können noch nicht laufen',
   seeStorage: 'Was jeder Host hat und was ihm fehlt',
@@ -136,7 +136,7 @@ export const servers: Words['servers'] = {
   machine: { eject: 'ISO auswerfen', ejected: 'Das ISO ist ausgeworfen.' },
   rename: 'Umbenennen',
   delete: 'Löschen',
-  deleteMore:
+  deleteHelp:
     'Der Server stoppt, und seine Wiederherstellungspunkte werden entfernt. Sie können ihn sieben Tage lang zurückholen. Seine Sicherungen bleiben.',
   move: 'Umziehen',
 
@@ -182,7 +182,7 @@ export const servers: Words['servers'] = {
   provisioned: 'Bereitgestellt',
   referenced: 'Belegt',
   exclusive: 'Exklusiv',
-  storageMore:
+  storageHelp:
     'Bereitgestellt ist, wie weit der Server wachsen kann. Belegt zählt alle seine Daten; exklusiv ist der Teil, den kein Snapshot oder Klon teilt.',
 
   points: 'Wiederherstellungspunkte',
@@ -199,7 +199,7 @@ export const servers: Words['servers'] = {
   late: 'überfällig',
   goal: (time) => `überfällig nach ${time}`,
   noPoints: 'Kein anderer Host hat ein Replikat dieses Servers.',
-  noPointsMore:
+  noPointsHelp:
     'Jeder Lauf eines Replikationsauftrags legt einen Wiederherstellungspunkt an, mit dem jener Host übernehmen kann.',
   pointsAt: (site) => `Der Standort ${site} hat seine Wiederherstellungspunkte.`,
   toReplication: 'Zu den Replikationsaufträgen',
@@ -210,7 +210,7 @@ export const servers: Words['servers'] = {
   lastPassedRestoreTest: 'Letzter bestandener Restore-Test',
   notYet: 'nie',
   restoreTestOn: (host) => `Restore-Test auf ${host}`,
-  restoreTestMore:
+  restoreTestHelp:
     'Ein Restore-Test startet einen Wiederherstellungspunkt ohne Netz, sieht nach, ob er antwortet, und entfernt ihn wieder. Der Server selbst bleibt unberührt.',
   takeOver: 'Übernehmen',
   failBackTo: (host) => `Zurückschalten auf ${host}`,
@@ -221,7 +221,7 @@ export const servers: Words['servers'] = {
   rulesOf: (name) => `Regeln von ${name}`,
   changeRules: 'Regeln ändern',
   noRules: 'Es gelten die Regeln des Clusters.',
-  noRulesMore:
+  noRulesHelp:
     'Ein Server kann für jede Regel eine eigene Betriebsart haben, und ein eigenes Rate-Limit für Authentifizierungsfehler.',
   badRegistrations: 'Authentifizierungsfehler pro Minute',
   asCluster: 'Wie der Cluster',

@@ -47,11 +47,11 @@ export const service: Words['service'] = {
   backupFailed: (time) => `Sicherung bestand den Restore-Test nicht: ${time}`,
 
   blockedAt: (address, phones) => `${address} ist gesperrt, mit ${many(phones, 'Telefon', 'Telefonen')}.`,
-  blockedMore: 'Telefone dort können sich weder registrieren noch anrufen.',
+  blockedHelp: 'Telefone dort können sich weder registrieren noch anrufen.',
   askProvider: 'Bitten Sie Ihren Anbieter um die Freigabe.',
   why: 'Warum?',
   silent: 'Seine Telefonanlage antwortet nicht.',
-  silentMore: 'Telefone können sich weder registrieren noch anrufen. Meist hilft ein Neustart.',
+  silentHelp: 'Telefone können sich weder registrieren noch anrufen. Meist hilft ein Neustart.',
   restartsItself: 'Er ist so eingestellt, dass er von selbst neu startet.',
   offNetwork: {
     lease_ended: {
@@ -86,7 +86,7 @@ export const service: Words['service'] = {
   allOutput: 'Die ganze Ausgabe',
   moreMemory: 'Mehr Arbeitsspeicher geben',
   paused: 'Die VM ist pausiert.',
-  pausedMore: (pool) =>
+  pausedHelp: (pool) =>
     `Das geschieht, wenn sein Pool (${pool}) voll ist. Sobald dort Platz ist, läuft sie von selbst weiter.`,
   toPool: 'Zum Pool',
   hostDown: (host) => `Sein Host ${host} ist ausgefallen.`,
@@ -115,13 +115,13 @@ export const service: Words['service'] = {
   trunk: (account) => `Trunk ${account}`,
   trunkRefused: (registrar, trunk, status) =>
     `Der Netzbetreiber ${registrar} lehnt den ${trunk} ab${status === null ? '' : ` (SIP ${status})`}.`,
-  trunkRefusedMore:
+  trunkRefusedHelp:
     'Anrufe von außen kommen nicht an. Prüfen Sie Konto und Passwort des Trunks, oder fragen Sie den Netzbetreiber.',
   trunkUnanswered: (registrar, trunk) => `Der Netzbetreiber ${registrar} antwortet dem ${trunk} nicht.`,
-  trunkUnansweredMore:
+  trunkUnansweredHelp:
     'Anrufe von außen kommen nicht an. Vielleicht ist der Netzbetreiber gestört, oder seine Adresse ist falsch oder gesperrt.',
   trunkExpired: (registrar, trunk) => `Die Anlage erneuert den ${trunk} bei ${registrar} nicht mehr.`,
-  trunkExpiredMore:
+  trunkExpiredHelp:
     'Anrufe von außen kommen nicht an. Prüfen Sie den Trunk in der Telefonanlage. Wurde er entfernt, lässt sich der Alarm verwerfen.',
 
   check: 'Health-Check',
@@ -159,7 +159,7 @@ export const service: Words['service'] = {
   sent: 'aus',
   historyUnknown: 'Sein Host führt den Verlauf und liefert ihn gerade nicht.',
   noHistory: 'Noch ist nichts gemessen.',
-  noHistoryMore: {
+  noHistoryHelp: {
     minute: 'Der erste Punkt kommt eine Minute nach seinem Start.',
     hour: 'Der erste Punkt kommt binnen einer Stunde nach seinem Start.',
   },

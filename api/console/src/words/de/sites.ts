@@ -7,11 +7,11 @@ export const sites: Words['sites'] = {
   source: 'Quelle',
   targets: 'Standorte mit Replikaten dieses Clusters',
   noTarget: 'Kein Standort hat Replikate dieses Clusters.',
-  noTargetMore:
+  noTargetHelp:
     'Ein Standort ist ein anderer Palisade-Cluster, der Ihre Server übernehmen kann, wenn dieser verloren ist. Erstellen Sie dort eine Einladung, und fügen Sie den Standort dann hier hinzu.',
   sources: 'Quellen, die ihre Replikate hierher senden',
   noSource: 'Kein anderer Cluster sendet seine Replikate hierher.',
-  noSourceMore: 'Laden Sie einen ein, damit dieser Cluster sein Standort wird.',
+  noSourceHelp: 'Laden Sie einen ein, damit dieser Cluster sein Standort wird.',
   onlyAllCustomers: 'Die Standorte sehen nur Benutzer mit Zugang zu allen Kunden.',
   trail: 'Pfad dieser Seite',
   roles: { target: 'Hat Replikate dieses Clusters', source: 'Sendet ihre Replikate hierher' },
@@ -35,7 +35,7 @@ export const sites: Words['sites'] = {
   unpaired: 'Diese Quelle kann keine Replikate senden. Laden Sie sie dafür erneut ein.',
 
   add: 'Standort hinzufügen',
-  addMore: 'Erstellen Sie zuerst am Standort eine Einladung, in seiner Konsole unter Standorte.',
+  addHelp: 'Erstellen Sie zuerst am Standort eine Einladung, in seiner Konsole unter Standorte.',
   targetName: 'Der Name des Standorts in diesem Cluster. Kleinbuchstaben, Ziffern und Bindestriche.',
   invitation: 'Einladung',
   invitationHint: 'Sie beginnt mit S1. und gilt einmal.',
@@ -47,9 +47,9 @@ export const sites: Words['sites'] = {
 
   invite: 'Quelle einladen',
   inviteAgain: 'Erneut einladen',
-  inviteMore:
+  inviteHelp:
     'Mit der Einladung kann ein anderer Cluster Replikate seiner Server hierher senden. Mehr kann er in diesem Cluster nicht tun.',
-  inviteAgainMore: (name) =>
+  inviteAgainHelp: (name) =>
     `Der jetzige Schlüssel von ${name} gilt nicht mehr, bis die Quelle erneut gekoppelt ist. Ihre Wiederherstellungspunkte bleiben.`,
   known: (name) =>
     `${name} gibt es schon. Wählen Sie einen anderen Namen, oder koppeln Sie auf der Seite von ${name} erneut.`,
@@ -66,7 +66,7 @@ export const sites: Words['sites'] = {
   reachedAtHint:
     'HOST:PORT, wenn die Quelle den Cluster-Port des Hosts über NAT erreicht. Leer: die Cluster-Adresse des Hosts.',
   invitationFor: (name) => `Einladung für ${name}`,
-  invitationMore: (time) =>
+  invitationHelp: (time) =>
     `Öffnen Sie im anderen Cluster Standorte, wählen Sie Standort hinzufügen, und fügen Sie diesen Text ein. Er gilt einmal, bis ${time}. Behandeln Sie ihn wie ein Passwort.`,
 
   removeTarget:
@@ -82,7 +82,7 @@ export const sites: Words['sites'] = {
     target: 'Kein Auftrag repliziert einen Server zu diesem Standort.',
     source: 'Noch ist kein Wiederherstellungspunkt angekommen.',
   },
-  noServersMore: {
+  noServersHelp: {
     target: 'Legen Sie einen Replikationsauftrag an, um Replikate dorthin zu senden.',
     source: 'Ihre Server erscheinen hier nach dem ersten Lauf eines Replikationsauftrags der Quelle.',
   },
@@ -103,7 +103,7 @@ export const sites: Words['sites'] = {
   lastRestoreTest: 'Letzter Restore-Test',
   restoreTest: 'Restore-Test',
   testAll: 'Alle testen',
-  restoreTestMore:
+  restoreTestHelp:
     'Ein Restore-Test startet den neuesten Wiederherstellungspunkt ohne Netz, sieht nach, ob er antwortet, und entfernt ihn wieder. Die Quelle bleibt unberührt.',
   takeOverThere:
     'Restore-Tests und Übernahmen starten Sie am Standort, in seiner eigenen Konsole. So gelingen sie auch, wenn dieser Cluster verloren ist.',
@@ -114,7 +114,7 @@ export const sites: Words['sites'] = {
   takeOverFrom: (source) => `Von ${source} übernehmen`,
   startsFrom: (time) => `startet mit dem Stand von ${time}`,
   mustBeOff: (source) => `Die Server müssen in ${source} ausgeschaltet sein.`,
-  mustBeOffMore:
+  mustBeOffHelp:
     'Dieser Cluster kann das nicht prüfen. Laufen sie dort noch, läuft jeder zweimal: Telefone und Netzbetreiber erreichen den einen oder den anderen, und beide Datenstände lassen sich nicht zusammenführen.',
   loses:
     'Was danach geschrieben wurde, fehlt hier. Die Sperren und die Erlaubnisliste der Quelle gelten ab jetzt auch hier.',
@@ -126,11 +126,11 @@ export const sites: Words['sites'] = {
   failBack: 'Zurückschalten',
   failBackAll: 'Alle zurückschalten',
   failBackFrom: (site) => `Von ${site} zurückschalten`,
-  failBackMore: (site) =>
+  failBackHelp: (site) =>
     `Jeder Server läuft in ${site} weiter, während seine Änderungen geholt werden. Dann stoppt er dort, was seine Gespräche beendet, und startet hier mit allem, was am Standort geschrieben wurde.`,
   leftBehind: 'Die Daten, die er hier hatte, bleiben als Snapshot „left-behind-…“ erhalten.',
   runsServers: (site, n) => `${site} hat ${many(n, 'Server', 'Server')} dieses Clusters übernommen.`,
-  runsServersMore: 'Hier starten sie erst wieder, wenn Sie sie zurückschalten.',
+  runsServersHelp: 'Hier starten sie erst wieder, wenn Sie sie zurückschalten.',
 
   begun: (n) => `${many(n, 'Aufgabe', 'Aufgaben')} begonnen.`,
   skipped: 'Diese Server wurden ausgelassen:',
@@ -143,7 +143,7 @@ export const sites: Words['sites'] = {
   notAllowed: 'Ein Teil der Erlaubnisliste der Quelle fehlt hier:',
 
   networks: 'Netze',
-  networksMore:
+  networksHelp:
     'Bei einer Übernahme kommt ein Server in das zugeordnete Netz. In einem anderen Bereich behält er den hinteren Teil seiner Adresse, wenn der frei ist.',
   noNetworks: 'Noch ist kein Netz bekannt.',
   atSource: 'In der Quelle',
@@ -161,6 +161,6 @@ export const sites: Words['sites'] = {
 
   noPoints: 'Es gibt noch keinen Wiederherstellungspunkt.',
   heldUntil: 'Geschützt bis',
-  heldMore:
+  heldHelp:
     'Bis dahin kann die Quelle einen Wiederherstellungspunkt weder entfernen noch verdrängen. Die neuesten bleiben länger, so viele, wie der Auftrag behält.',
 };

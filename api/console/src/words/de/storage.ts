@@ -67,7 +67,7 @@ export const storage: Words['storage'] = {
   grow: 'Vergrößern',
   grown: (name) => `${name} ist vergrößert.`,
   holds: (size) => `Der Pool fasst ${size}.`,
-  growMore: 'Seine Server laufen weiter, während er wächst. Verkleinern lässt er sich nicht wieder.',
+  growHelp: 'Seine Server laufen weiter, während er wächst. Verkleinern lässt er sich nicht wieder.',
   newSize: 'Neue Größe',
   newSizeHint: 'Etwa 16G.',
   notLarger: (text, size) => `„${text}“ ist nicht mehr als die ${size}, die der Pool fasst.`,
@@ -77,12 +77,12 @@ export const storage: Words['storage'] = {
   diskWork: 'Was zu tun ist',
   scrubChoice: 'Alles lesen und aus guten Kopien reparieren',
   replaceChoice: 'Eine Platte gegen eine leere tauschen',
-  disksMore: 'Die Server laufen weiter. Die Liste der Aufgaben zeigt den Fortschritt.',
+  disksHelp: 'Die Server laufen weiter. Die Liste der Aufgaben zeigt den Fortschritt.',
   oldDisk: 'Bisherige Platte',
   oldDiskHint: 'Wie der Alarm sie nennt, etwa /dev/sdb, oder „missing“.',
   newDisk: 'Neue Platte',
   newDiskHint: 'Eine leere, die mindestens so groß ist, etwa /dev/sdc.',
-  removePoolMore:
+  removePoolHelp:
     'Der Host entfernt einen Pool nur, wenn darin kein Server, kein Snapshot, keine Sicherung und kein Image liegt.',
 
   memory: 'Arbeitsspeicher der Hosts',
@@ -93,14 +93,14 @@ export const storage: Words['storage'] = {
   changeOverbooking: 'Überbuchung ändern',
   percent: 'Buchbarer Arbeitsspeicher in Prozent',
   percentHint: 'Vom Arbeitsspeicher eines Hosts, für alle seine Server zusammen. 100: keine Überbuchung.',
-  overbookingMore: 'Ein Server, der nicht passt, wird abgelehnt. Vorhandene Server laufen weiter.',
+  overbookingHelp: 'Ein Server, der nicht passt, wird abgelehnt. Vorhandene Server laufen weiter.',
   overbookingSaved: 'Die Überbuchung ist gespeichert.',
 
   networks: 'Netze',
   networkSearch: 'Name, Kunde, Bereich oder Bridge',
   addNetwork: 'Netz anlegen',
   noNetworks: 'Es gibt noch kein Netz.',
-  noNetworksMore: 'Jeder neue Server bekommt die nächste freie Adresse seines Netzes.',
+  noNetworksHelp: 'Jeder neue Server bekommt die nächste freie Adresse seines Netzes.',
   range: 'Bereich',
   bridge: 'Bridge',
   madeByHosts: 'von den Hosts angelegt',
@@ -110,7 +110,7 @@ export const storage: Words['storage'] = {
   reachedOn: (hosts) => `antwortet auf ${hosts}`,
   unknownOn: (hosts) => `unbekannt auf ${hosts}`,
   fenceOn: 'Fencing durch das Gateway',
-  fenceMore: {
+  fenceHelp: {
     gateway:
       'Ein replizierter Server bleibt im Netz, solange sein Host das Gateway erreicht, auch wenn Palisade ausfällt.',
     majority:
@@ -130,7 +130,7 @@ export const storage: Words['storage'] = {
   },
   noCarrier: 'Prüfen Sie das Kabel und den Port am Switch.',
   unheard: (name, host, peers) => `${host} empfängt in ${name} keine Broadcasts von ${peers}.`,
-  unheardMore: 'Lassen Sie am Switch Broadcasts zwischen den Hosts zu.',
+  unheardHelp: 'Lassen Sie am Switch Broadcasts zwischen den Hosts zu.',
   missingOn: (hosts) => `fehlt auf ${hosts}`,
   bridgeHint: 'Eine, die die Hosts haben, etwa br0. Leer: Sie legen eine an.',
   gateway: 'Gateway',
@@ -145,11 +145,11 @@ export const storage: Words['storage'] = {
   noHook: 'Leer: keiner.',
   noHookButBgp: 'Leer: BIRD oder FRR muss die Routen per BGP ankündigen.',
   tunnelsOn: 'Hosts durch Tunnel verbinden',
-  tunnelsMore:
+  tunnelsHelp:
     'Die Hosts brauchen die UDP-Ports 4787 bis 4789. Über öffentliche Adressen verschlüsseln sie standardmäßig.',
   switchOn: 'Die Hosts hängen mit dieser Bridge am selben Switch',
-  spanOffMore: 'Adressen folgen ihren Servern dann nicht mehr, und ein Failover wartet womöglich auf Sie.',
-  tunnelsOffMore: 'Server auf verschiedenen Hosts werden getrennt.',
+  spanOffHelp: 'Adressen folgen ihren Servern dann nicht mehr, und ein Failover wartet womöglich auf Sie.',
+  tunnelsOffHelp: 'Server auf verschiedenen Hosts werden getrennt.',
   addressFollows: 'Adresse folgt',
   follows: { switch: 'per Switch', tunnel: 'per Tunnel', bgp: 'per BGP', hook: 'per Hook', no: 'nein' },
   tunnels: 'Tunnel',
@@ -198,18 +198,18 @@ export const storage: Words['storage'] = {
   nextFree: 'Nächste freie',
   full: 'keine',
   inUse: 'Löschen Sie zuerst seine Server',
-  removeMore: (range) => `Neue Server bekommen dann keine Adresse aus ${range} mehr.`,
+  removeHelp: (range) => `Neue Server bekommen dann keine Adresse aus ${range} mehr.`,
   decoys: 'Köder',
   decoysOn: 'Köder einschalten',
   decoysOff: 'Köder ausschalten',
-  decoysMore:
+  decoysHelp:
     'SIP an eine ungenutzte Adresse des Bereichs gilt dann als Angriff. Nur sinnvoll, wenn der Bereich keine anderen Telefonanlagen hat.',
 
   images: 'Images',
   image: 'Image',
   addImage: 'Image hinzufügen',
   noImages: 'Es gibt noch kein Image.',
-  noImagesMore:
+  noImagesHelp:
     'Fügen Sie Ihre eigene Telefonanlage einmal hinzu, und legen Sie daraus beliebig viele Container an.',
   source: 'Quelle',
   sourceHint:
@@ -229,6 +229,6 @@ export const storage: Words['storage'] = {
   offerOf: (name) => `${name} anbieten`,
   offerToAll: 'Allen Kunden anbieten, auch künftigen',
   offerHint: 'Sie als Anbieter können es immer nutzen.',
-  removeImageMore:
+  removeImageHelp:
     'Aus diesem Image lässt sich kein neuer Server mehr anlegen. Vorhandene Server bleiben unberührt.',
 };

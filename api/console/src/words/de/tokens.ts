@@ -37,11 +37,11 @@ export const tokens: Words['tokens'] = {
   example: 'Legen Sie es in PALISADE_TOKEN ab und probieren Sie es aus:',
   revoke: 'Widerrufen',
   revokeNamed: (name) => `${name} widerrufen`,
-  revokeMore:
+  revokeHelp:
     'Skripte mit diesem Token funktionieren sofort nicht mehr. Das lässt sich nicht rückgängig machen.',
   revoked: (name) => `${name} ist widerrufen.`,
   revokeAll: 'Alle widerrufen',
-  revokeAllMore: (email) =>
+  revokeAllHelp: (email) =>
     `Alle Tokens von ${email} werden sofort ungültig. Das lässt sich nicht rückgängig machen.`,
   revokedAll: 'Alle Tokens sind widerrufen.',
 };

@@ -31,7 +31,7 @@ export const users: Words['users'] = {
   byPassword: 'Passwort jetzt festlegen',
   firstSignIn: 'Erste Anmeldung',
   link: (email) => `Link für ${email}`,
-  linkMore: (time) =>
+  linkHelp: (time) =>
     `Senden Sie ihn dem Benutzer, der damit ein Passwort festlegt. Er gilt einmal, bis ${time}.`,
   newLink: 'Neuer Passwort-Link',
   mail: {
@@ -42,13 +42,13 @@ export const users: Words['users'] = {
     failed: (reason) => `Die Zugangsdaten wurden nicht gesendet: ${reason}`,
   },
   suspend: 'Sperren',
-  suspendMore: (email) =>
+  suspendHelp: (email) =>
     `Alle Sitzungen und API-Tokens von ${email} enden sofort. Sie können das Konto später wieder aktivieren.`,
   activate: 'Aktivieren',
-  removeMore:
+  removeHelp:
     'Konto, Sitzungen, API-Tokens und zweiter Faktor werden endgültig entfernt. Die Audit-Einträge bleiben.',
   reset: 'Zweiten Faktor zurücksetzen',
-  resetMore: (email) =>
+  resetHelp: (email) =>
     `${email} kann sich dann allein mit dem Passwort anmelden. Prüfen Sie, ob die Bitte von dieser Person kam.`,
   audit: 'Was dieser Benutzer getan hat',
   explain: 'Darf dieser Benutzer das, und warum?',

@@ -401,7 +401,7 @@ const kinds = {
 export const alerts = {
   title: 'Needs attention',
   none: 'Nothing needs you',
-  noneMore: 'No alert is open.',
+  noneHelp: 'No alert is open.',
   noOther: 'Nothing else needs you',
   all: (n: number) => (n === 0 ? 'All alerts' : `All alerts (${count.format(n)} open)`),
   open: (n: number) => `${count.format(n)} open`,
@@ -502,12 +502,12 @@ export const alerts = {
   },
   dismiss: 'Dismiss',
   dismissTitle: (n: number) => (n === 1 ? 'Dismiss this alert?' : `Dismiss ${count.format(n)} alerts?`),
-  dismissMore:
+  dismissHelp:
     'The host forgets the failure. Do this for what is gone for good, such as a trunk that was removed or an office that has closed. The alert comes back if the failure is seen again.',
 
   silence: 'Silence',
   silenceNamed: (what: string) => `Silence: ${what}`,
-  silenceMore: 'It stays on this list, but sends no notification.',
+  silenceHelp: 'It stays on this list, but sends no notification.',
   spans: { 3600: 'For an hour', 28_800: 'For 8 hours', 86_400: 'For a day', 604_800: 'For a week' },
   silenced: (time: string) => `Silenced until ${time}`,
   endSilence: 'End the silence',

@@ -5,7 +5,7 @@ export const archives = {
     `Saves ${name} as one .tar.zst file, with its data and its settings. The server keeps running.`,
   exportsPoint: (name: string, time: string) =>
     `Saves the state of ${name} from ${time} as one .tar.zst file, with its settings.`,
-  exportMore: 'Any Palisade cluster can import the file, and tar unpacks it.',
+  exportHelp: 'Any Palisade cluster can import the file, and tar unpacks it.',
   notEncrypted: 'The file is not encrypted, and holds all passwords and keys of the server.',
   download: 'Download',
   downloads: (name: string) =>

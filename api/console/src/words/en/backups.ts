@@ -6,11 +6,11 @@ export const backups = {
   add: 'Add a dataset',
   datasetFirst: 'Add a dataset first',
   none: 'There is no dataset yet.',
-  noneMore: 'A dataset says in which pool or restic repository backups are kept, and for how long.',
+  noneHelp: 'A dataset says in which pool or restic repository backups are kept, and for how long.',
   poolHint: 'Best on another host than the servers.',
   poolMissing: 'Choose the pool that gets the backups.',
   retention: 'Keeps',
-  retentionMore: 'How many backups of each server stay:',
+  retentionHelp: 'How many backups of each server stay:',
   keepRecent: 'Keep all backups of two days',
   keepsRecent: 'All of 2 days',
   periods: { last: 'Newest', daily: 'Daily', weekly: 'Weekly', monthly: 'Monthly' },
@@ -32,6 +32,6 @@ export const backups = {
   refusesRemoval: 'All: its server deletes nothing',
   stateAt: (time: string | null) =>
     `With the cluster’s state: ${time === null ? 'not backed up yet' : `last backed up ${time}`}`,
-  removeMore: (n: number) =>
+  removeHelp: (n: number) =>
     n === 0 ? 'It has no backups.' : `This removes ${many(n, 'backup', 'backups')} for good.`,
 };

@@ -34,7 +34,7 @@ export const calls = {
   csv: 'Download as CSV',
   none: 'No call is on record.',
   noneFound: 'No call matches.',
-  noneFoundMore: 'A call that never reached the telephone system is not listed.',
+  noneFoundHelp: 'A call that never reached the telephone system is not listed.',
   unknownCall: 'This call is not on record. It may have been erased.',
   gaps: {
     off: () => 'Calls are not kept.',
@@ -149,7 +149,7 @@ export const calls = {
   estimatedMos: 'Estimated MOS',
   legs: 'Legs',
   guessed: 'Its legs were matched by a guess.',
-  guessedMore: 'Only times and numbers say that these legs belong together.',
+  guessedHelp: 'Only times and numbers say that these legs belong together.',
   peer: 'Peer',
   address: 'Address',
   sides: {

@@ -15,7 +15,7 @@ export const certificates = {
   expires: 'Expires',
   nextOrder: 'Next order',
   renew: 'Renew',
-  removeMore:
+  removeHelp:
     'The certificate is no longer renewed for this name. The console stops answering to it. A server keeps its certificate, and no alert is raised when that expires.',
   authority: 'Certificate authority (CA)',
   chooseAuthority: 'Choose the CA',

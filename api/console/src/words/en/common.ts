@@ -48,7 +48,7 @@ export const common = {
     staleNever: 'No answer from this host yet, trying again.',
     silent: 'No answer',
     silentSince: (host: string, time: string) => `${host} has not answered since ${time}.`,
-    silentMore: 'This page shows what was known then, and keeps trying.',
+    silentHelp: 'This page shows what was known then, and keeps trying.',
     consoleOf: (host: string) => `Console of ${host}`,
     pausedNote: 'Live updates are paused. What you see does not change until you resume.',
     newVersion: 'A new version of Palisade is installed.',
@@ -74,23 +74,23 @@ export const common = {
 
   cluster: {
     noLeader: 'The hosts cannot agree on changes just now; this page may be out of date.',
-    noLeaderMore:
+    noLeaderHelp:
       'Hosts keep blocking what they see themselves. Nothing can be changed from here until a majority of the hosts answers again.',
     noLeaderShort: 'The hosts cannot agree on changes just now',
     removed: 'This host was removed from the cluster.',
-    removedMore:
+    removedHelp:
       'This page is out of date. Open the console of another host, and stop this one or let it join again with an empty data directory.',
     removedShort: 'This host was removed from the cluster',
     diverged: (names: string) => `The state of this host differed from the log (${names}).`,
-    divergedMore:
+    divergedHelp:
       'It was rebuilt and is right again. Keep the host’s data directory and log for a bug report. This notice stays until the host restarts.',
     lostShort: 'This host does not answer',
     silent: (names: string, n: number) => `${names} ${n === 1 ? 'does' : 'do'} not answer.`,
-    silentMore:
+    silentHelp:
       'A host that is cut off keeps its blocks and protects itself, but gets no new blocks from the others.',
     itsServers: (host: string) => `Servers of ${host}`,
     watching: (names: string, n: number) => `${names} only ${n === 1 ? 'watches' : 'watch'}:`,
-    watchingMore: 'Attacks are recorded there, but not blocked.',
+    watchingHelp: 'Attacks are recorded there, but not blocked.',
     watchingNoReason: 'the firewall is not in use.',
     hosts: 'Hosts',
     catchingUp: 'catching up',
@@ -100,7 +100,7 @@ export const common = {
     failing: 'firewall failing',
     unknownFirewall: 'firewall unknown',
     failingNow: (name: string) => `The firewall of ${name} refuses changes:`,
-    failingMore: 'Blocks do not reach its kernel.',
+    failingHelp: 'Blocks do not reach its kernel.',
     failingNoReason: 'it gave no reason.',
     thisHost: 'this host',
     witness: 'witness',

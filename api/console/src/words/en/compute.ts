@@ -154,7 +154,7 @@ export const compute = {
   backups: (n: number) => many(n, 'backup', 'backups'),
   noBackups: 'There is no backup yet.',
   noBackupsIn: (dataset: string) => `No backup in ${dataset}.`,
-  noBackupsMore: 'Each run of a backup job adds one for each of its servers.',
+  noBackupsHelp: 'Each run of a backup job adds one for each of its servers.',
   taken: 'Taken',
   keptBy: 'Kept as',
   deleted: '(deleted)',
@@ -179,7 +179,7 @@ export const compute = {
   export: 'Export',
   downloadFile: 'Download a file',
   removePoint: (name: string) => `Remove this saved state of ${name}`,
-  removePointMore: (time: string) => `The state of ${time} cannot be restored afterwards.`,
+  removePointHelp: (time: string) => `The state of ${time} cannot be restored afterwards.`,
   pointRemoved: 'The saved state is removed.',
 
   filterMarks: { filtered: 'packets filtered', observed: 'filter only observes' },

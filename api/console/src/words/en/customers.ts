@@ -78,13 +78,13 @@ export const customers = {
 
   states: { suspended: 'Suspended', removing: 'Being removed' } as Record<string, string>,
   suspend: 'Suspend',
-  suspendMore:
+  suspendHelp:
     'The customer’s servers stop, which ends all calls. Users and API tokens stop working. No data is deleted.',
   reason: 'Reason',
   reasonHint: 'The customer does not see it.',
   suspended: (name: string) => `${name} is suspended.`,
   suspendedSince: (time: string) => `Suspended since ${time}.`,
-  suspendedMore: 'Resuming starts the servers that ran.',
+  suspendedHelp: 'Resuming starts the servers that ran.',
   resume: 'Resume',
   resumed: (name: string) => `${name} is resumed.`,
   onlyListsGo: 'The customer is removed, with quotas and lists.',
@@ -121,12 +121,12 @@ export const customers = {
   ],
   notCounted: 'unknown',
   sum: 'Sum',
-  usageMore: (zone: string) =>
+  usageHelp: (zone: string) =>
     `Months are those of ${zone}. A GiB hour is one GiB that is kept for one hour.`,
 
   quotas: 'Quotas',
   quotasOf: (name: string) => `Quotas of ${name}`,
-  quotasMore:
+  quotasHelp:
     'An empty field means the default. Write sizes such as 16G. A quota below the present use removes nothing; it only stops growth.',
   amounts: {
     servers: 'Servers',
@@ -140,7 +140,7 @@ export const customers = {
   default: 'Default',
   uses: (amount: string) => `In use: ${amount}`,
   notCpus: (text: string) => `“${text}” is not a number of processors such as 8 or 1.5.`,
-  limitsMore: 'Limits of each server, also of those that the customer makes later. Empty: none.',
+  limitsHelp: 'Limits of each server, also of those that the customer makes later. Empty: none.',
   nominal: 'A server without a limit of its own counts as one processor and 10\u00a0GiB of disk.',
-  nominalMore: 'Once you set that quota, a new container gets this limit.',
+  nominalHelp: 'Once you set that quota, a new container gets this limit.',
 };

@@ -28,9 +28,9 @@ export const endpoints = {
   caption: 'Telephone systems with a name',
   already: 'Named',
   unnamed: 'Attacked most, and without a name',
-  unnamedMore: 'Attacks of the last 30 days. A name shows beside the address wherever it was attacked.',
+  unnamedHelp: 'Attacks of the last 30 days. A name shows beside the address wherever it was attacked.',
   attacks: (n: number) => many(n, 'attack', 'attacks'),
   none: 'No telephone system has a name yet.',
-  noneMore:
+  noneHelp:
     'With names, the attack log and the dashboard say which customer is under attack, not only which address.',
 };

@@ -6,7 +6,7 @@ const servers = (n: number) => many(n, 'server', 'servers');
 export const failover = {
   takeOver: 'Take over',
   takeOverOn: (name: string, host: string) => `Take over ${name} on ${host}`,
-  takeOverMore: (host: string, time: string) =>
+  takeOverHelp: (host: string, time: string) =>
     `The server leaves ${host}. If that host answers and you have chosen no point, it sends the last changes first. Otherwise the server goes on with the state of ${time}, and later changes are left behind.`,
   warnings: {
     parts_servers: (network: string) =>
@@ -19,7 +19,7 @@ export const failover = {
       `From the network ${network}, a server then reaches the outside under its new host’s address.`,
   },
   andMore: (names: string, n: number) => `${names} and ${n} more`,
-  takeOverSeveralMore:
+  takeOverSeveralHelp:
     'Each server leaves its host and goes on from its newest recovery point. Later changes are left behind.',
   goesOn: (host: string, time: string) => `on ${host}, with the state of ${time}`,
   noPoint: 'stays: no other host has a recovery point',
@@ -30,7 +30,7 @@ export const failover = {
   reason: 'Reason',
   reasonHint: 'For the audit log. May be empty.',
   sourceIsOff: (host: string) => `I know that ${host} is off: do not wait`,
-  sourceIsOffMore: 'If that host still runs a server, it is on the network twice with the same addresses.',
+  sourceIsOffHelp: 'If that host still runs a server, it is on the network twice with the same addresses.',
   waits: {
     answers: (host: string) =>
       `${host} answers and stops the server itself, so the takeover does not wait for a lease.`,
@@ -75,7 +75,7 @@ export const failover = {
   failBack: 'Fail back',
   failBackAll: 'Fail its servers back',
   failBackAllTo: (host: string) => `Fail the servers back to ${host}`,
-  failBackMore: (n: number) =>
+  failBackHelp: (n: number) =>
     `${n === 1 ? 'The server that was here before moves' : `The ${servers(n)} that were here before move`} back. A server is copied while it runs, and stops for the last changes. Nothing is lost.`,
   begun: (n: number) => `${many(n, 'task has', 'tasks have')} started.`,
   skipped: (n: number) => `${many(n, 'server was', 'servers were')} skipped:`,
@@ -84,10 +84,10 @@ export const failover = {
   drain: 'Drain',
   drainAgain: 'Drain again',
   undrain: 'Undrain',
-  drainMore:
+  drainHelp:
     'Each server moves to another host at a moment without a call. The host takes no new servers until it is undrained.',
-  drainAgainMore: 'The servers that are still here get the new deadline, and failed moves are tried again.',
-  undrainMore:
+  drainAgainHelp: 'The servers that are still here get the new deadline, and failed moves are tried again.',
+  undrainHelp:
     'The host takes servers again. Those that the drain moved come back, each at a moment without a call.',
   drains: (host: string) => `${host} is being drained.`,
   undrains: (host: string) => `${host} takes servers again.`,

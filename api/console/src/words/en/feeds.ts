@@ -38,7 +38,7 @@ export const feeds = {
   subscribed: (name: string) => `${name} is followed, and being fetched.`,
 
   none: 'No blocklist of others is followed.',
-  noneMore:
+  noneHelp:
     'A feed is a list of attackers that somebody publishes. Feeds decide last: they never touch what you allow, your hosts, or people who are signed in.',
 
   form: {

@@ -38,7 +38,7 @@ export const guest = {
   notLiveCuts: 'It does not wait, and calls in progress are cut.',
   nowhereToMove:
     'No other host can take this server now. It needs one that answers, is not drained, can run the server and has a pool of the same kind.',
-  liveMore:
+  liveHelp:
     'Disk and memory are copied while the VM runs. It pauses for a moment, and resumes on the other host.',
   machine: {
     ownDisk: 'A virtual machine from a disk',
@@ -59,10 +59,10 @@ export const guest = {
   outputEnded: 'No new output arrives.',
   downloadOutput: 'Download all',
   noOutput: 'No output so far.',
-  noOutputMore: 'This is what the server prints to its console, also before its last restarts.',
+  noOutputHelp: 'This is what the server prints to its console, also before its last restarts.',
 
   files: 'Files',
-  filesMore:
+  filesHelp:
     'Copy files out of the server or into it. For an earlier version of a file, use the button beside a snapshot, a recovery point or a backup.',
   path: 'Path in the server',
   pathHint: 'Such as /etc/asterisk/pjsip.conf.',
@@ -83,7 +83,7 @@ export const guest = {
 
   snapshots: 'Snapshots',
   noSnapshots: 'This server has no snapshot.',
-  noSnapshotsMore:
+  noSnapshotsHelp:
     'Take one before an upgrade, and you can roll back to it. A snapshot stays in the server’s pool, so it is no backup.',
   take: 'Take a snapshot',
   snapshotOf: (name: string) => `Snapshot of ${name}`,

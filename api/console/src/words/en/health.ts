@@ -25,7 +25,7 @@ export const health = {
   loading: 'Asking this host…',
 
   alone: 'One host, and no other to take over.',
-  aloneMore:
+  aloneHelp:
     'If it fails, nothing protects its telephone systems. With two more hosts the cluster survives the loss of one.',
   inStep: (n: number) => `${hosts(n)}, all in step.`,
   silent: (n: number, names: string, silent: number) =>
@@ -35,9 +35,9 @@ export const health = {
   survives: (spare: number) => `The cluster survives the loss of ${spelled(spare)} more.`,
   survivesNone: 'If one more fails, nothing can be changed until it is back. Blocks stay in force.',
   electing: 'The hosts are electing a leader.',
-  electingMore: 'This usually takes a few seconds.',
+  electingHelp: 'This usually takes a few seconds.',
   halted: (names: string) => `No leader: ${names} cannot be reached.`,
-  haltedMore:
+  haltedHelp:
     'More than half of the hosts must answer before anything can be changed. Start the missing ones, or check the network between them.',
   stillWorks: 'What still works',
   works: [
@@ -79,7 +79,7 @@ export const health = {
   termTitle: 'Every election begins a new term',
 
   authorities: 'Certificate authority (CA)',
-  authoritiesMore:
+  authoritiesHelp:
     'It signs the certificates with which the hosts authenticate each other. Replace it every few years, and when another person may have its key.',
   authority: 'Key',
   part: 'Role',
@@ -101,7 +101,7 @@ export const health = {
   retired: 'The old CA is retired.',
 
   projections: 'What this host derives from the log',
-  projectionsMore:
+  projectionsHelp:
     'A rebuild reads the whole log again in the background. The result replaces the current state if they differ.',
   projection: 'State',
   projectionNames: { decisions: 'What the rules decide with', views: 'What this console shows' } as Record<

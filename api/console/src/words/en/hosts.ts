@@ -70,7 +70,7 @@ export const hosts = {
   attacks: 'Attacks',
   attacksOf: (name: string) => `Attacks that ${name} saw`,
   events: 'Its events',
-  silentMore: 'What it does now is unknown. If it still runs, it keeps its blocks and protects itself.',
+  silentHelp: 'What it does now is unknown. If it still runs, it keeps its blocks and protects itself.',
 
   exclude: 'Exclude',
   excludeNamed: (name: string) => `Exclude ${name} from protection`,
@@ -101,7 +101,7 @@ export const hosts = {
   removed: (name: string) => `${name} is removed from the cluster.`,
 
   tests: 'Are its telephone systems protected?',
-  testsMore:
+  testsHelp:
     'Another host sends SIP OPTIONS to each of them, while this host blocks the request. A protected system does not answer.',
   testNow: 'Test now',
   testing: 'Testing…',

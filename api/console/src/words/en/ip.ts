@@ -6,7 +6,7 @@ type NoteKind = Explanation['notes'][number]['kind'];
 
 export const ip = {
   wrong: (text: string) => `“${text}” is not an IP address`,
-  wrongMore:
+  wrongHelp:
     'One looks like 203.0.113.9 or 2001:db8::1. A network has no page of its own; the attack log finds its attacks.',
   searchInstead: (text: string) => `Search the attack log for “${text}”`,
   port: (port: number) => `port ${port}`,
@@ -101,7 +101,7 @@ export const ip = {
   storyAll: 'Everything',
   storyDecisions: 'Without attacks',
   storyNone: 'Nothing yet.',
-  storyMore: 'All its events',
+  allEvents: 'All its events',
   attacksInRow: (n: number, isCut: boolean) =>
     isCut ? `${count.format(n)} attacks and more` : many(n, 'attack', 'attacks'),
   then: 'The console then',

@@ -8,7 +8,7 @@ export const jobs = {
   jobs: 'Jobs',
   add: { replication: 'Add a replication job', backup: 'Add a backup job' },
   none: 'There is no job yet.',
-  noneMore: {
+  noneHelp: {
     replication:
       'A job replicates servers to another host or to a site at fixed times, so that they can be taken over there.',
     backup: 'A job backs servers up into a dataset at fixed times.',
@@ -35,7 +35,7 @@ export const jobs = {
   pause: 'Pause',
   resume: 'Resume',
   removeToSite: 'The site keeps the recovery points that it has.',
-  removeMore: {
+  removeHelp: {
     replication: 'Its recovery points are removed too. To keep them, pause the job instead.',
     backup: 'Its backups stay in their dataset.',
   },
@@ -45,7 +45,7 @@ export const jobs = {
   toAnyHost: 'host chosen by the cluster',
   followsDefaults: 'follows the defaults',
   ofCluster: 'the cluster’s own job',
-  ofClusterMore: 'It follows the defaults and the servers’ own settings, and can only be run and paused.',
+  ofClusterHelp: 'It follows the defaults and the servers’ own settings, and can only be run and paused.',
   leavesDefaults: {
     replication:
       'This job follows the defaults. That ends if you change its target, servers, interval, start, limit or failover.',
@@ -58,7 +58,7 @@ export const jobs = {
   toHostOrSite: 'To host or site',
   site: (name: string) => `site ${name}`,
   atSite: 'At the site',
-  atSiteMore: 'A site takes over only when you start the takeover in its own console.',
+  atSiteHelp: 'A site takes over only when you start the takeover in its own console.',
   withoutPool: (host: string) => `${host} (has no pool)`,
   choose: 'Choose…',
   allServers: 'All, also future ones',
@@ -74,14 +74,14 @@ export const jobs = {
   enabled: 'Enabled',
   failover: 'Failover',
   failovers: { automatic: 'Automatic', manual: 'As set for each server', forced: 'As set for each server' },
-  failoversMore: {
+  failoversHelp: {
     automatic: 'When a host fails, the cluster takes its servers over by itself.',
     manual: 'The job changes nothing: its servers fail over as the defaults or their own settings say.',
     forced: 'The job changes nothing: its servers fail over as the defaults or their own settings say.',
   },
   canLose: (minutes: number) =>
     `A failover can lose up to ${minutes < 60 ? many(minutes, 'minute', 'minutes') : many(minutes / 60, 'hour', 'hours')} of writes (RPO), and the calls in progress.`,
-  canLoseMore: 'It loses more if runs are slow or fail.',
+  canLoseHelp: 'It loses more if runs are slow or fail.',
   maxAge: 'Maximum age of the recovery point',
   maxAgeHint:
     'With an older one, the failover waits for you. Such as 30m or 2h. Empty: two intervals and an hour.',
@@ -105,7 +105,7 @@ export const jobs = {
   nextDay: 'The next 24 hours',
   overlaps: (job: string, others: string, n: number, first: string) =>
     `${job} overlaps ${others}: ${many(n, 'run', 'runs')}, the first at ${first}.`,
-  overlapsMore: 'Different start times spread the load on hosts and links.',
+  overlapsHelp: 'Different start times spread the load on hosts and links.',
 
   runsOf: (job: string) => `Runs of ${job}`,
   noRuns: 'This job has not run yet.',

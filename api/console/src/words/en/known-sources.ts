@@ -26,10 +26,10 @@ export const knownSources = {
   remove: 'Remove',
   removeNamed: (address: string) => `Remove ${address} from the known sources`,
   question: (address: string) => `Remove ${address} from the known sources?`,
-  questionMore:
+  questionHelp:
     'It becomes an unknown source at all telephone systems, and cannot become a business partner for 30 days. This cannot be undone. Accounts that work from it, or a trunk, make it known again.',
   removed: (address: string) => `${address} is no longer a known source.`,
   showList: 'Show in the list of known sources',
   none: 'There is no known source yet.',
-  noneMore: 'A source appears here once a phone works from it, or a telephone system works with it.',
+  noneHelp: 'A source appears here once a phone works from it, or a telephone system works with it.',
 };

@@ -35,7 +35,7 @@ export const limits = {
   filterOf: (name: string) => `Anti-spoofing filter of ${name}`,
   changeFilter: 'Change the filter',
   modes: { on: 'On', observe: 'Only observes', off: 'Off' },
-  modesMore: {
+  modesHelp: {
     on: 'The server sends only with its own and its allowed addresses. Other packets are dropped.',
     observe: 'Packets with a foreign address are listed, but they pass.',
     off: 'The server can send with any address, even with that of a neighbour.',

@@ -43,7 +43,7 @@ export const lists = {
     deny: 'Nobody is denied by hand.',
     allow: 'Nobody is allowed by hand.',
   },
-  emptyMore: {
+  emptyHelp: {
     deny: 'Every host drops all packets from the networks on this list, for good or until a time that you choose.',
     allow: 'No host blocks the networks on this list, whatever they do: your trunks, offices and monitoring.',
   },
@@ -127,7 +127,7 @@ export const lists = {
     countryChoice: (name: string, n: number) => `${name} (${count.format(n)})`,
     networkRefused: 'The rules blocked this network: only single addresses can be unblocked',
     none: 'No address is blocked now.',
-    noneMore:
+    noneHelp:
       'An attacker appears here within a second of being blocked, and leaves again when the time is over.',
     strikesOf: (n: number, threshold: number) => `${count.format(n)} of ${count.format(threshold)}`,
     strikesTitle: (n: number, threshold: number) =>

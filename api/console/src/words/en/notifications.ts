@@ -18,7 +18,7 @@ export const notifications = {
   needs: (privilege: string) => `Changing this needs the privilege ${privilege}.`,
 
   server: 'SMTP server',
-  serverMore:
+  serverHelp:
     'Every host must reach it. A private address must be listed under outside.allow in each host’s configuration file.',
   encryption: 'Encryption',
   encryptions: { tls: 'TLS', starttls: 'STARTTLS', none: 'None' },
@@ -26,7 +26,7 @@ export const notifications = {
   host: 'Host',
   port: 'Port',
   account: 'Account',
-  accountMore: {
+  accountHelp: {
     password: 'The password is never shown again.',
     microsoft:
       'Register an application in Microsoft Entra, give it the permission SMTP.SendAsApp, and let it use the mailbox. Its secret is never shown again.',
@@ -54,7 +54,7 @@ export const notifications = {
   password: 'Password',
   passwordStored: 'A password is stored. Leave this empty to keep it.',
   sender: 'Sender',
-  senderMore: 'Most servers accept only an address that belongs to the account.',
+  senderHelp: 'Most servers accept only an address that belongs to the account.',
   from: 'From address',
   mistakes: {
     host: 'Enter a name or an address, such as mail.example.net.',
@@ -78,11 +78,11 @@ export const notifications = {
     },
   } as Record<string, Record<string, string | undefined> | undefined>,
   remove: 'Remove the server',
-  removeMore:
+  removeHelp:
     'No more mail is sent, not even about new tokens or changed passwords. The stored password or key is deleted.',
 
   test: 'Test',
-  testMore:
+  testHelp:
     'This host sends a mail at once and shows what the server answered. Without an address it goes to you, or else to the first recipient or the sender.',
   sendTo: 'Send to',
   sendTest: 'Send a test mail',
@@ -91,42 +91,42 @@ export const notifications = {
   mailAccepted: (host: string, to: string) => `The server accepted the mail from ${host} to ${to}.`,
   testFailed: (host: string) => `The test on ${host} failed:`,
   dialogue: 'SMTP dialogue',
-  dialogueMore: '> sent, < received, * remark',
+  dialogueHelp: '> sent, < received, * remark',
 
   enabled: 'Send notifications',
-  enabledMore: 'Mails about a user’s own account, such as a new API token, are sent even when this is off.',
+  enabledHelp: 'Mails about a user’s own account, such as a new API token, are sent even when this is off.',
   recipients: 'Recipients',
-  recipientsMore:
+  recipientsHelp:
     'They get alerts, and every report that is on. Users can also choose these on their account page.',
   addresses: 'E-mail addresses',
   addressesHint: 'Separated by commas, 32 at most.',
   attacks: 'Attacks',
-  attacksMore: 'One mail an hour for an attacker; at most 10 in ten minutes and 100 a day in all.',
+  attacksHelp: 'One mail an hour for an attacker; at most 10 in ten minutes and 100 a day in all.',
   eachAttack: 'Send a mail for every attack',
   summary: 'Daily summary',
-  dailyMore:
+  dailyHelp:
     'The attacks of the day before, or a note that there were none. The time zone applies to all mails.',
   daily: 'Send a daily summary',
   dailyAt: 'Send at',
   timeZone: 'Time zone',
   use: (value: string) => `Use ${value}`,
   links: 'Links in mails',
-  linksMore: 'The address at which recipients open the console. Empty: that of the host that sends the mail.',
+  linksHelp: 'The address at which recipients open the console. Empty: that of the host that sends the mail.',
   consoleUrl: 'Address of the console',
 
   url: 'URL',
-  urlMore:
+  urlHelp:
     'Alerts and incidents are posted to it as they happen. Leave it empty for none. Once it is saved, only its host is shown.',
   notUrl: (text: string) => `“${text}” is not a URL such as https://example.net/incidents.`,
   noUrl: 'No URL is set.',
   form: 'Form',
-  formMore: 'The body that the webhook gets.',
+  formHelp: 'The body that the webhook gets.',
   forms: {
     json: { name: 'JSON', about: 'All fields of the incident, for your own scripts.' },
     slack: { name: 'Slack', about: 'One sentence, for Slack and compatible chats.' },
     discord: { name: 'Discord', about: 'One sentence, for a Discord channel.' },
   },
-  webhookTestMore: 'This host posts a test message at once.',
+  webhookTestHelp: 'This host posts a test message at once.',
   sendWebhookTest: 'Send a test',
   saveFormFirst: 'Save the form first.',
   webhookAccepted: (host: string) => `The webhook accepted the message from ${host}.`,
@@ -150,8 +150,8 @@ export const notifications = {
     test: 'Test mail',
   },
   summaries: { today: 'Today’s real summary, so far', yesterday: 'Yesterday’s real summary' },
-  exampleMore: 'An example with made-up data.',
-  summaryMore: 'The attacks on this cluster.',
+  exampleHelp: 'An example with made-up data.',
+  summaryHelp: 'The attacks on this cluster.',
   textOnly: 'This is the text version; the mail also has one in HTML.',
   sendExample: 'Send it as a test',
 

@@ -48,7 +48,7 @@ export const ownProtection = {
       `It tried ${many(n, 'wrong password', 'wrong passwords')} at ${system}.`,
   },
   anyway: 'Unblock anyway',
-  anywayMore:
+  anywayHelp:
     'None of your phones has worked from this address. An attacker who guesses a password can make calls at your cost. Go on only if you know that the address is your own, such as that of a new office.',
   address: 'Address',
   reason: 'Reason',
@@ -95,7 +95,7 @@ export const ownProtection = {
     allow: 'Only these countries',
     deny: 'All countries but these',
   } as Record<string, string>,
-  countriesMore: 'This applies to SIP. Put a carrier from another country on your allowlist.',
+  countriesHelp: 'This applies to SIP. Put a carrier from another country on your allowlist.',
   findCountry: 'Find a country',
   noDatabase: 'Your provider has no database of countries, so no address is shut out yet.',
   countriesSaved: 'The countries are saved.',

@@ -4,7 +4,7 @@ import { many } from './counts';
 export const profile = {
   current: 'Current password',
   change: 'Change the password',
-  changeMore: 'A new password ends your other sessions.',
+  changeHelp: 'A new password ends your other sessions.',
   changed: 'Your password is changed.',
   required: 'Your role requires a second factor. Set it up to use the console.',
   factor: {
@@ -21,9 +21,9 @@ export const profile = {
   turnOn: 'Turn on',
   turnOff: 'Turn off',
   turnOffTitle: 'Turn the second factor off',
-  turnOffMore: 'Your recovery codes stop working, too.',
+  turnOffHelp: 'Your recovery codes stop working, too.',
   codes: 'Your recovery codes',
-  codesMore: 'Each signs you in once without the app. Keep them apart from your phone.',
+  codesHelp: 'Each signs you in once without the app. Keep them apart from your phone.',
   rights: 'What you may do',
   noRights: 'You may manage your own account and API tokens.',
   outside: 'All of this applies only to your own telephone systems.',

@@ -45,5 +45,5 @@ export const repositories = {
     `The repository of ${name} is open, with ${many(n, 'backup', 'backups')}.`,
   passwordOf: (name: string) => `Password of the repository of ${name}`,
   keepElsewhere: 'Keep this password outside the cluster, such as in a password manager.',
-  keepElsewhereMore: 'If the cluster is lost, its backups cannot be read without it.',
+  keepElsewhereHelp: 'If the cluster is lost, its backups cannot be read without it.',
 };

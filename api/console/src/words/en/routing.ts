@@ -16,7 +16,7 @@ export const routing = {
 
   forwards: 'Forwards',
   none: 'No port is forwarded to this server.',
-  noneMore: 'With forwards, several servers share one public address.',
+  noneHelp: 'With forwards, several servers share one public address.',
   onlyProvider: 'Only your provider can change forwards.',
   protocol: 'Protocol',
   ports: 'Ports',
@@ -35,12 +35,12 @@ export const routing = {
   move: 'Move the forwards',
   giveBack: 'Restore the forwards',
   moved: (name: string) => `${name} has its forwards at that address.`,
-  moveMore: 'Its phones and its names in DNS then need that address.',
+  moveHelp: 'Its phones and its names in DNS then need that address.',
   lost: (forwards: string) => `This server has lost its forwards ${forwards}.`,
   lostNames: (names: string) => `Its certificate is not renewed for ${names}.`,
   addTo: (name: string) => `Forward ports to ${name}`,
   restarts: 'A telephone system from a template then restarts its service, which can end its calls.',
-  removeMore: (address: string) => `These ports of ${address} will no longer lead to the server.`,
+  removeHelp: (address: string) => `These ports of ${address} will no longer lead to the server.`,
   toClosed: 'closed: see Inbound ports',
 
   inbound: {

@@ -12,10 +12,10 @@ const would = (n: number) => many(n, 'server would', 'servers would');
 export const safety = {
   title: 'Would we survive?',
   yes: 'Yes.',
-  yesMore: 'Each running server would be back by itself, the backups are fresh, and alerts arrive.',
+  yesHelp: 'Each running server would be back by itself, the backups are fresh, and alerts arrive.',
   no: (gaps: number) => `Not yet: ${many(gaps, 'gap', 'gaps')}.`,
   noServers: 'There is no server yet.',
-  noServersMore: 'A new one gets its replication, its failover and its backups from the defaults.',
+  noServersHelp: 'A new one gets its replication, its failover and its backups from the defaults.',
   byHost: 'If a host dies',
   columns: {
     host: 'If this host dies',
@@ -159,7 +159,7 @@ export const safety = {
     proofs: 'Switch restore tests on',
     backup: (dataset: string) => `Back up in ${dataset}`,
   },
-  ownSettingMore: 'These servers then keep this setting, whatever the defaults say.',
+  ownSettingHelp: 'These servers then keep this setting, whatever the defaults say.',
   changed: (n: number) => `${are(n)} changed.`,
   refused: (n: number, of: number, first: string) =>
     `${count.format(n)} of ${many(of, 'request', 'requests')} failed. ${first}`,
@@ -172,7 +172,7 @@ export const safety = {
   defaults: 'Defaults',
   changeDefaults: 'Change the defaults',
   defaultsTitle: 'Defaults for all servers',
-  defaultsMore: 'A server gets these unless its own settings or a job say otherwise.',
+  defaultsHelp: 'A server gets these unless its own settings or a job say otherwise.',
   defaultsSaved: 'The defaults are saved.',
   copies: 'Replication to another host',
   failover: 'Failover',
@@ -233,10 +233,10 @@ export const safety = {
   },
   lease:
     'Unless its gateway fences it, a server that can fail over automatically is self-fenced (taken off the network) when its host loses the other hosts for 15 seconds, even if phones still reach it.',
-  leaseMore: 'So do not link the hosts by a single cable or switch: use a bond over two switches.',
+  leaseHelp: 'So do not link the hosts by a single cable or switch: use a bond over two switches.',
 
   balance: 'Balance the hosts',
-  balanceMore: 'Each server moves at a moment without a call, and keeps its data and its addresses.',
+  balanceHelp: 'Each server moves at a moment without a call, and keeps its data and its addresses.',
   balanced: 'No move would spread the servers better.',
   moves: 'Proposed moves',
   move: (n: number) => (n === 0 ? 'Move' : `Move ${many(n, 'server', 'servers')}`),

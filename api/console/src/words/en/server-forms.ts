@@ -19,7 +19,7 @@ export const serverForms = {
   variablesHint: 'One NAME=value on each line. May be empty.',
   timeZoneHint: 'Such as Europe/Berlin. Empty: the server keeps its own.',
   accountsOf: (name: string) => `SIP accounts of ${name}`,
-  accountsMore:
+  accountsHelp:
     'Once the server runs, register a phone with one of these accounts. Call the echo number to hear yourself.',
 
   cpusHint: {
@@ -32,8 +32,8 @@ export const serverForms = {
   },
 
   stops: (name: string) => `${name} is stopping.`,
-  stopMore: 'Its calls end, and its phones cannot register until it starts again.',
-  stopIdleMore: 'It stops once it has no call. Its phones then cannot register until it starts again.',
+  stopHelp: 'Its calls end, and its phones cannot register until it starts again.',
+  stopIdleHelp: 'It stops once it has no call. Its phones then cannot register until it starts again.',
   graceHint: 'A server that still runs after this time is forced off. 0 to 600.',
   newOwner: 'The users of this customer then reach the server, its data, its replicas and its backups.',
   priorityHint: 'In a failover or a drain, servers with a higher number go first. 0 to 1000.',

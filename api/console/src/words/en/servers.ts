@@ -74,7 +74,7 @@ export const servers = {
     takeOver: (n: number) => `Take over ${many(n, 'server', 'servers')}`,
   },
   none: 'There is no server yet.',
-  noneMore:
+  noneHelp:
     'A server is a container or a virtual machine for one telephone system. The cluster protects it from its first start.',
   notReady: 'Servers cannot run yet',
   seeStorage: 'See what each host has and lacks',
@@ -133,7 +133,7 @@ export const servers = {
   machine: { eject: 'Eject the ISO', ejected: 'The ISO is ejected.' },
   rename: 'Rename',
   delete: 'Delete',
-  deleteMore:
+  deleteHelp:
     'The server stops, and its recovery points are removed. You can bring it back for seven days. Its backups stay.',
   move: 'Move',
 
@@ -179,7 +179,7 @@ export const servers = {
   provisioned: 'Provisioned',
   referenced: 'In use',
   exclusive: 'Exclusive',
-  storageMore:
+  storageHelp:
     'Provisioned is how far the server can grow. In use counts all its data; exclusive is the part that no snapshot or clone shares.',
 
   points: 'Recovery points',
@@ -196,7 +196,7 @@ export const servers = {
   late: 'late',
   goal: (time: string) => `late after ${time}`,
   noPoints: 'No other host has a replica of this server.',
-  noPointsMore: 'Each run of a replication job makes a recovery point, from which that host can take over.',
+  noPointsHelp: 'Each run of a replication job makes a recovery point, from which that host can take over.',
   pointsAt: (site: string) => `The site ${site} keeps its recovery points.`,
   toReplication: 'See the replication jobs',
   replicatedBy: 'Replication jobs',
@@ -206,7 +206,7 @@ export const servers = {
   lastPassedRestoreTest: 'Last passed restore test',
   notYet: 'never',
   restoreTestOn: (host: string) => `Restore test on ${host}`,
-  restoreTestMore:
+  restoreTestHelp:
     'A restore test starts a recovery point without a network, sees whether it answers, and removes it again. The server itself is not touched.',
   takeOver: 'Take over',
   failBackTo: (host: string) => `Fail back to ${host}`,
@@ -217,7 +217,7 @@ export const servers = {
   rulesOf: (name: string) => `Rules of ${name}`,
   changeRules: 'Change the rules',
   noRules: 'The rules of the cluster apply.',
-  noRulesMore:
+  noRulesHelp:
     'A server can have its own mode for each rule, and its own rate limit for failed authentications.',
   badRegistrations: 'Failed authentications a minute',
   asCluster: 'As the cluster',

@@ -46,11 +46,11 @@ export const service = {
 
   blockedAt: (address: string, phones: number) =>
     `${address} is blocked, with ${many(phones, 'phone', 'phones')}.`,
-  blockedMore: 'Phones there cannot register or call.',
+  blockedHelp: 'Phones there cannot register or call.',
   askProvider: 'Ask your provider to unblock it.',
   why: 'Why?',
   silent: 'Its telephone system does not answer.',
-  silentMore: 'Phones cannot register or call. A restart usually helps.',
+  silentHelp: 'Phones cannot register or call. A restart usually helps.',
   restartsItself: 'It is set to restart by itself.',
   offNetwork: {
     lease_ended: {
@@ -84,7 +84,7 @@ export const service = {
   allOutput: 'All its output',
   moreMemory: 'Give it more memory',
   paused: 'The VM is paused.',
-  pausedMore: (pool: string) =>
+  pausedHelp: (pool: string) =>
     `That happens when its pool (${pool}) is full. It goes on by itself once there is room.`,
   toPool: 'See the pool',
   hostDown: (host: string) => `Its host ${host} is down.`,
@@ -111,15 +111,15 @@ export const service = {
   trunk: (account: string) => `trunk ${account}`,
   trunkRefused: (registrar: string, trunk: string, status: number | null) =>
     `The carrier ${registrar} refuses the ${trunk}${status === null ? '' : ` (SIP ${status})`}.`,
-  trunkRefusedMore:
+  trunkRefusedHelp:
     'Calls from outside do not arrive. Check the trunk’s account and password, or ask the carrier.',
   trunkUnanswered: (registrar: string, trunk: string) =>
     `The carrier ${registrar} does not answer the ${trunk}.`,
-  trunkUnansweredMore:
+  trunkUnansweredHelp:
     'Calls from outside do not arrive. The carrier may be down, or its address wrong or blocked.',
   trunkExpired: (registrar: string, trunk: string) =>
     `The system no longer renews the ${trunk} at ${registrar}.`,
-  trunkExpiredMore:
+  trunkExpiredHelp:
     'Calls from outside do not arrive. Check the trunk in the telephone system. If it was removed, the alert can be dismissed.',
 
   check: 'Health check',
@@ -157,7 +157,7 @@ export const service = {
   sent: 'out',
   historyUnknown: 'Its host keeps the history, and cannot provide it now.',
   noHistory: 'Nothing is measured yet.',
-  noHistoryMore: {
+  noHistoryHelp: {
     minute: 'The first point comes a minute after its start.',
     hour: 'The first point comes within an hour of its start.',
   },

@@ -6,11 +6,11 @@ export const sites = {
   source: 'Source',
   targets: 'Sites that keep replicas of this cluster',
   noTarget: 'No site keeps replicas of this cluster.',
-  noTargetMore:
+  noTargetHelp:
     'A site is another Palisade cluster, which can take your servers over when this one is lost. Make an invitation there, then add the site here.',
   sources: 'Sources that send their replicas here',
   noSource: 'No other cluster sends its replicas here.',
-  noSourceMore: 'Invite one to make this cluster its site.',
+  noSourceHelp: 'Invite one to make this cluster its site.',
   onlyAllCustomers: 'Only a user who reaches all customers sees the sites.',
   trail: 'Path of this page',
   roles: { target: 'Keeps replicas of this cluster', source: 'Sends its replicas here' },
@@ -34,7 +34,7 @@ export const sites = {
   unpaired: 'This source cannot send replicas. Invite it again to allow that.',
 
   add: 'Add a site',
-  addMore: 'First make an invitation at the site, in its console under Sites.',
+  addHelp: 'First make an invitation at the site, in its console under Sites.',
   targetName: 'The site’s name in this cluster. Lower-case letters, digits and hyphens.',
   invitation: 'Invitation',
   invitationHint: 'It begins with S1. and works once.',
@@ -45,9 +45,9 @@ export const sites = {
 
   invite: 'Invite a source',
   inviteAgain: 'Invite again',
-  inviteMore:
+  inviteHelp:
     'With the invitation, one other cluster can send replicas of its servers here. It can do nothing else in this cluster.',
-  inviteAgainMore: (name: string) =>
+  inviteAgainHelp: (name: string) =>
     `The present key of ${name} stops working until it is paired again. Its recovery points stay.`,
   known: (name: string) => `${name} exists already. Choose another name, or pair it again on its page.`,
   makeInvitation: 'Make the invitation',
@@ -63,7 +63,7 @@ export const sites = {
   reachedAtHint:
     'HOST:PORT, if the source reaches the host’s cluster port through NAT. Empty: the host’s cluster address.',
   invitationFor: (name: string) => `Invitation for ${name}`,
-  invitationMore: (time: string) =>
+  invitationHelp: (time: string) =>
     `At the other cluster, open Sites, choose Add a site and paste this text. It works once, until ${time}. Treat it like a password.`,
 
   removeTarget:
@@ -78,7 +78,7 @@ export const sites = {
     target: 'No job replicates a server to this site.',
     source: 'No recovery point has arrived yet.',
   },
-  noServersMore: {
+  noServersHelp: {
     target: 'Add a replication job to send it replicas.',
     source: 'Its servers appear here after the first run of a replication job at the source.',
   },
@@ -99,7 +99,7 @@ export const sites = {
   lastRestoreTest: 'Last restore test',
   restoreTest: 'Restore test',
   testAll: 'Test all',
-  restoreTestMore:
+  restoreTestHelp:
     'A restore test starts the newest recovery point without a network, sees whether it answers, and removes it again. The source is not touched.',
   takeOverThere:
     'Restore tests and takeovers are started at the site, in its own console. So they work when this cluster is lost.',
@@ -110,7 +110,7 @@ export const sites = {
   takeOverFrom: (source: string) => `Take over from ${source}`,
   startsFrom: (time: string) => `starts with its state of ${time}`,
   mustBeOff: (source: string) => `The servers must be off at ${source}.`,
-  mustBeOffMore:
+  mustBeOffHelp:
     'This cluster cannot check that. If they still run there, each runs twice: phones and carriers may reach either one, and the two sets of data cannot be merged.',
   loses:
     'What was written after that time is missing here. The source’s blocks and allowlist apply here from now on.',
@@ -122,12 +122,12 @@ export const sites = {
   failBack: 'Fail back',
   failBackAll: 'Fail back all',
   failBackFrom: (site: string) => `Fail back from ${site}`,
-  failBackMore: (site: string) =>
+  failBackHelp: (site: string) =>
     `Each server keeps running at ${site} while its changes are fetched. Then it stops there, which ends its calls, and starts here with all that was written at the site.`,
   leftBehind: 'The data that it had here is kept as a snapshot “left-behind-…”.',
   runsServers: (site: string, n: number) =>
     `${site} has taken over ${many(n, 'server', 'servers')} of this cluster.`,
-  runsServersMore: 'They cannot start here until you fail them back.',
+  runsServersHelp: 'They cannot start here until you fail them back.',
 
   begun: (n: number) => `${many(n, 'task', 'tasks')} started.`,
   skipped: 'These servers were skipped:',
@@ -139,7 +139,7 @@ export const sites = {
   notAllowed: 'Part of the source’s allowlist is missing here:',
 
   networks: 'Networks',
-  networksMore:
+  networksHelp:
     'In a takeover, a server moves to the mapped network. In another range it keeps the last part of its address, if that is free.',
   noNetworks: 'No network is known yet.',
   atSource: 'At the source',
@@ -157,6 +157,6 @@ export const sites = {
 
   noPoints: 'There is no recovery point yet.',
   heldUntil: 'Protected until',
-  heldMore:
+  heldHelp:
     'Until that time the source cannot remove or displace a recovery point. The newest ones stay longer, as many as the job keeps.',
 };

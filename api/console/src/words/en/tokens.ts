@@ -36,9 +36,9 @@ export const tokens = {
   example: 'Put it into PALISADE_TOKEN, then try it:',
   revoke: 'Revoke',
   revokeNamed: (name: string) => `Revoke ${name}`,
-  revokeMore: 'Scripts that use this token stop working at once. This cannot be undone.',
+  revokeHelp: 'Scripts that use this token stop working at once. This cannot be undone.',
   revoked: (name: string) => `${name} is revoked.`,
   revokeAll: 'Revoke all',
-  revokeAllMore: (email: string) => `All tokens of ${email} stop working at once. This cannot be undone.`,
+  revokeAllHelp: (email: string) => `All tokens of ${email} stop working at once. This cannot be undone.`,
   revokedAll: 'All tokens are revoked.',
 };

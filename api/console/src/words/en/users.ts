@@ -34,7 +34,7 @@ export const users = {
   byPassword: 'Set a password now',
   firstSignIn: 'First sign-in',
   link: (email: string) => `Link for ${email}`,
-  linkMore: (time: string) =>
+  linkHelp: (time: string) =>
     `Send it to the user, who sets a password with it. It works once, until ${time}.`,
   newLink: 'New password link',
   mail: {
@@ -45,13 +45,13 @@ export const users = {
     failed: (reason: string) => `The log-in details were not mailed: ${reason}`,
   },
   suspend: 'Suspend',
-  suspendMore: (email: string) =>
+  suspendHelp: (email: string) =>
     `All sessions and API tokens of ${email} end at once. You can activate the account again later.`,
   activate: 'Activate',
-  removeMore:
+  removeHelp:
     'The account, its sessions, API tokens and second factor are removed for good. Its audit records stay.',
   reset: 'Reset the second factor',
-  resetMore: (email: string) =>
+  resetHelp: (email: string) =>
     `${email} can then sign in with the password alone. Make sure that the request came from this person.`,
   audit: 'What this user did',
   explain: 'May this user do it, and why?',
