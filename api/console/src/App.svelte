@@ -8,8 +8,8 @@
   import { route } from './state/route.svelte';
   import { silence } from './state/silence.svelte';
   import AddressMenu from './components/AddressMenu.svelte';
-  import Ask from './components/Ask.svelte';
-  import Mark from './components/Mark.svelte';
+  import ConfirmDialog from './components/ConfirmDialog.svelte';
+  import Logo from './components/Logo.svelte';
   import Shell from './components/Shell.svelte';
   import Toasts from './components/Toasts.svelte';
   import NotFound from './pages/NotFound.svelte';
@@ -87,10 +87,10 @@
         />{/key}{/if}
   </Shell>
   <AddressMenu />
-  <Ask />
+  <ConfirmDialog />
 {:else if sessions.state.is === 'unknown'}
   <main class="waiting" aria-busy="true">
-    <Mark size={40} />
+    <Logo size={40} />
     {#if sessions.state.problem !== null}<p class="dim" role="status">{words.live.staleNever}</p>{/if}
   </main>
 {/if}

@@ -9,13 +9,13 @@
   import { may } from '../state/session.svelte';
   import Address from './Address.svelte';
   import Country from './Country.svelte';
-  import Lamps from './Lamps.svelte';
-  import Pick from './Pick.svelte';
+  import EnforcementLights from './EnforcementLights.svelte';
+  import RowCheckbox from './RowCheckbox.svelte';
   import Strikes from './Strikes.svelte';
   import TimeLeft from './TimeLeft.svelte';
   import UserAgent from './UserAgent.svelte';
-  import When from './When.svelte';
-  import Why from './Why.svelte';
+  import Timestamp from './Timestamp.svelte';
+  import BlockReason from './BlockReason.svelte';
 
   interface Props {
     rows: Row[];
@@ -76,7 +76,7 @@
       {@const key = blockKey(block)}
       <tr class:gone={row.gone !== null} class:picked={selection.has(key)}>
         <td class="pick">
-          {#if keys.includes(key)}<Pick {selection} {key} {keys} name={key} />{/if}
+          {#if keys.includes(key)}<RowCheckbox {selection} {key} {keys} name={key} />{/if}
         </td>
         <th scope="row" class="address">
           {#if block.country !== undefined}<span class="country">
@@ -88,7 +88,7 @@
               {words.blocks.atSystem(block.system, block.port === null)}
             </span>{/if}
         </th>
-        <td class="why"><Why {block} /></td>
+        <td class="why"><BlockReason {block} /></td>
         {#if block.rule === null}
           <td class="agent none">{@render none()}</td>
           <td class="number none" data-label={words.lists.blocks.hits}>{@render none()}</td>
@@ -104,9 +104,9 @@
           {:else}<TimeLeft since={block.since} until={block.until} />{/if}
         </td>
         <td class="hosts" data-label={words.blocks.hosts}>
-          {#if leaving === null && may('host.read')}<Lamps {block} />{:else}{@render none()}{/if}
+          {#if leaving === null && may('host.read')}<EnforcementLights {block} />{:else}{@render none()}{/if}
         </td>
-        <td class="since"><When at={block.since} stacked /></td>
+        <td class="since"><Timestamp at={block.since} stacked /></td>
         <td class="act">
           {#if may('sip.block')}
             <button

@@ -5,8 +5,8 @@
   import { ATTACK_TYPES } from '../lib/dto';
   import { DEFAULT_PER_PAGE, PER_PAGE, SANCTIONS } from '../lib/view';
   import { route } from '../state/route.svelte';
-  import Choice from './Choice.svelte';
-  import Reset from './Reset.svelte';
+  import QuerySelect from './QuerySelect.svelte';
+  import ResetFilters from './ResetFilters.svelte';
   import Search from './Search.svelte';
 
   const { countries }: { countries: readonly BlockedCountry[] } = $props();
@@ -27,7 +27,7 @@
 
 <search class="filters">
   <Search hint={words.lists.blocks.searchHint} />
-  <Choice
+  <QuerySelect
     name="type"
     label={words.blocks.type}
     choices={[
@@ -35,7 +35,7 @@
       ...ATTACK_TYPES.map((type) => ({ value: type, text: type })),
     ]}
   />
-  <Choice
+  <QuerySelect
     name="sanction"
     label={words.lists.blocks.kind}
     choices={[
@@ -44,7 +44,7 @@
     ]}
   />
   {#if codes.length > 0}
-    <Choice
+    <QuerySelect
       name="country"
       label={words.lists.blocks.country}
       choices={[
@@ -53,9 +53,9 @@
       ]}
     />
   {/if}
-  <Reset />
+  <ResetFilters />
   <span class="rows">
-    <Choice
+    <QuerySelect
       name="per"
       label={words.blocks.perPage}
       shown

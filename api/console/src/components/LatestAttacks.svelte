@@ -3,9 +3,9 @@
   import type { Attack } from '../lib/dto';
   import Address from './Address.svelte';
   import Country from './Country.svelte';
-  import Type from './Type.svelte';
+  import TypeBadge from './TypeBadge.svelte';
   import UserAgent from './UserAgent.svelte';
-  import When from './When.svelte';
+  import Timestamp from './Timestamp.svelte';
 
   const { attacks }: { attacks: Attack[] } = $props();
 </script>
@@ -30,9 +30,9 @@
               <Address address={attack.source} />{#if attack.country !== null}
                 <Country code={attack.country} />{/if}
             </td>
-            <td><Type type={attack.type} /></td>
+            <td><TypeBadge type={attack.type} /></td>
             <td class="cut agent"><UserAgent text={attack.user_agent} known={attack.known_user_agent} /></td>
-            <td class="when" title={words.dashboard.seenBy(attack.host.name)}><When at={attack.at} /></td>
+            <td class="when" title={words.dashboard.seenBy(attack.host.name)}><Timestamp at={attack.at} /></td>
           </tr>
         {/each}
       </tbody>

@@ -3,9 +3,9 @@
   import type { Block } from '../lib/dto';
   import { blockKey } from '../lib/list';
   import Address from './Address.svelte';
-  import Lamps from './Lamps.svelte';
+  import EnforcementLights from './EnforcementLights.svelte';
   import TimeLeft from './TimeLeft.svelte';
-  import Why from './Why.svelte';
+  import BlockReason from './BlockReason.svelte';
 
   const { blocks, total }: { blocks: Block[]; total: number } = $props();
 </script>
@@ -36,8 +36,8 @@
                   {words.blocks.atSystem(block.system, block.port === null)}
                 </span>{/if}
             </td>
-            <td class="why"><Why {block} short /></td>
-            <td class="hosts"><Lamps {block} /></td>
+            <td class="why"><BlockReason {block} short /></td>
+            <td class="hosts"><EnforcementLights {block} /></td>
             <td class="left"><TimeLeft since={block.since} until={block.until} /></td>
           </tr>
         {/each}

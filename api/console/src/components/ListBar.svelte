@@ -2,7 +2,7 @@
 <script lang="ts">
   import { words } from '../words';
   import type { Selection } from '../state/selection.svelte';
-  import Fresh from './Fresh.svelte';
+  import NewRowsButton from './NewRowsButton.svelte';
 
   interface Props {
     /** Null: the user can do nothing with ticked rows. */
@@ -30,7 +30,7 @@
       <span class="dim small nowrap">{words.blocks.selectAll}</span>
     </label>
   {/if}
-  <div class="news" role="status"><Fresh count={fresh} {onshow} /></div>
+  <div class="news" role="status"><NewRowsButton count={fresh} {onshow} /></div>
 </div>
 
 <style>

@@ -4,7 +4,7 @@
   import { words } from '../words';
   import { route } from '../state/route.svelte';
   import type { Listing } from '../state/listing.svelte';
-  import Message from './Message.svelte';
+  import ErrorMessage from './ErrorMessage.svelte';
   import Pager from './Pager.svelte';
 
   /** `children` teach what the list is for while it is empty. */
@@ -14,7 +14,7 @@
 {#if list.problem !== null}
   <p class="state" role="alert">
     {words.blocks.failed}
-    <Message text={list.problem.message} />
+    <ErrorMessage text={list.problem.message} />
     <button type="button" class="button small" onclick={() => list.reload()}>{words.blocks.retry}</button>
   </p>
 {:else if list.answer === null}

@@ -3,17 +3,17 @@
   import { words } from '../words';
   import { visible } from '../lib/text';
   import type { Resource } from '../state/resource.svelte';
-  import Message from './Message.svelte';
+  import ErrorMessage from './ErrorMessage.svelte';
 
-  const { of }: { of: Pick<Resource<unknown>, 'value' | 'problem' | 'load'> } = $props();
+  const { resource }: { resource: Pick<Resource<unknown>, 'value' | 'problem' | 'load'> } = $props();
 </script>
 
-{#if of.problem !== null}
+{#if resource.problem !== null}
   <p role="alert">
-    <Message text={visible(of.problem.message)} />
-    <button type="button" class="button small" onclick={() => of.load()}>{words.blocks.retry}</button>
+    <ErrorMessage text={visible(resource.problem.message)} />
+    <button type="button" class="button small" onclick={() => resource.load()}>{words.blocks.retry}</button>
   </p>
-{:else if of.value === null}
+{:else if resource.value === null}
   <p aria-busy="true"></p>
 {/if}
 

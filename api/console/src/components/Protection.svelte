@@ -5,7 +5,7 @@
   import type { Host } from '../lib/dto';
   import { visible } from '../lib/text';
   import HostText from './HostText.svelte';
-  import When from './When.svelte';
+  import Timestamp from './Timestamp.svelte';
 
   const { hosts }: { hosts: readonly Host[] } = $props();
 
@@ -42,7 +42,7 @@
                 </span>{/if}
             </td>
             <td data-label={words.dashboard.lastPassed}>
-              {#if test.passed_at === null}<span class="dim">{words.protection.never}</span>{:else}<When
+              {#if test.passed_at === null}<span class="dim">{words.protection.never}</span>{:else}<Timestamp
                   at={test.passed_at}
                 />{/if}
             </td>

@@ -14,7 +14,7 @@
   import { silence } from '../state/silence.svelte';
   import { Later } from '../pages/dashboard/later.svelte';
   import Account from './Account.svelte';
-  import Mark from './Mark.svelte';
+  import Logo from './Logo.svelte';
   import Notices from './Notices.svelte';
   import Palette from './Palette.svelte';
   import SilentHost from './SilentHost.svelte';
@@ -41,9 +41,9 @@
     })),
   );
 
-  const moment = new Later(() => import('./Moment.svelte'));
+  const pastBanner = new Later(() => import('./PastBanner.svelte'));
   $effect(() => {
-    if (route.at !== null) void moment.load();
+    if (route.at !== null) void pastBanner.load();
   });
 
   // On small screens the navigation closes once a page is chosen.
@@ -72,7 +72,7 @@
 <a class="skip button" href="#content">{words.nav.skip}</a>
 <div class="shell">
   <aside class="rail">
-    <div class="brand"><Mark size={26} /><span>{words.product}</span></div>
+    <div class="brand"><Logo size={26} /><span>{words.product}</span></div>
     <nav aria-label={words.nav.label}>{@render pages()}</nav>
     <p class="foot small dim">{words.account.version(session.version)}</p>
   </aside>
@@ -106,7 +106,7 @@
 
   <div class="page-area">
     <SilentHost host={session.host} />
-    {#if route.at === null}<Notices />{:else if moment.Component !== null}<moment.Component />{/if}
+    {#if route.at === null}<Notices />{:else if pastBanner.Component !== null}<pastBanner.Component />{/if}
     {#if current !== undefined && tabs.length > 1 && tabs.some((tab) => tab.current)}<div class="tabs">
         <Tabs label={current.name} {tabs} />
       </div>{/if}
@@ -122,7 +122,7 @@
 </div>
 
 <div id="sheet" popover class="sheet" bind:this={sheet}>
-  <div class="brand"><Mark size={26} /><span>{words.product}</span></div>
+  <div class="brand"><Logo size={26} /><span>{words.product}</span></div>
   <nav aria-label={words.nav.menu}>{@render pages()}</nav>
   <p class="foot small dim">{words.account.version(session.version)}</p>
 </div>

@@ -2,7 +2,7 @@
   import X from '@lucide/svelte/icons/x';
   import { words } from '../words';
   import { toasts, type Toast } from '../state/toasts.svelte';
-  import Message from './Message.svelte';
+  import ErrorMessage from './ErrorMessage.svelte';
 
   function act(toast: Toast): void {
     toast.action?.run();
@@ -20,7 +20,7 @@
 >
   {#each toasts.items as toast (toast.id)}
     <div class="toast" class:bad={toast.tone === 'bad'}>
-      <span class="text"><Message text={toast.text} /></span>
+      <span class="text"><ErrorMessage text={toast.text} /></span>
       {#if toast.action !== null}
         <button type="button" class="button small tabular" onclick={() => act(toast)}>
           {toast.action.label}

@@ -18,11 +18,11 @@
   import BlockForm from '../components/BlockForm.svelte';
   import BlocksTable from '../components/BlocksTable.svelte';
   import Filters from '../components/Filters.svelte';
-  import Head from '../components/Head.svelte';
+  import PageHeader from '../components/PageHeader.svelte';
   import ListBar from '../components/ListBar.svelte';
-  import Message from '../components/Message.svelte';
+  import ErrorMessage from '../components/ErrorMessage.svelte';
   import Pager from '../components/Pager.svelte';
-  import Selected from '../components/Selected.svelte';
+  import SelectionBar from '../components/SelectionBar.svelte';
 
   const COUNTRIES_EVERY_MS = 30_000;
 
@@ -97,7 +97,7 @@
   }
 </script>
 
-<Head title={words.blocks.title} {about}>
+<PageHeader title={words.blocks.title} {about}>
   {#if may('sip.block')}
     <button
       type="button"
@@ -109,14 +109,14 @@
       <Plus size={16} strokeWidth={1.75} />{words.lists.blocks.add}
     </button>
   {/if}
-</Head>
+</PageHeader>
 
 <Filters countries={countries.value?.items ?? []} />
 
 {#if page.problem !== null}
   <p class="failed" role="alert">
     {words.blocks.failed}
-    <Message text={page.problem.message} />
+    <ErrorMessage text={page.problem.message} />
     <button type="button" class="button small" onclick={() => page.load(page.view)}>
       {words.blocks.retry}
     </button>
@@ -136,7 +136,7 @@
     <BlocksTable rows={list.rows} {selection} {keys} refused={hosts.writesRefused} onunblock={unblock} />
   </div>
   <Pager page={page.view.page} {pages} onturn={(to) => page.turnTo(to)} />
-  <Selected {selection} count={picked.length}>
+  <SelectionBar {selection} count={picked.length}>
     {#if may('sip.block')}
       <button
         type="button"
@@ -168,7 +168,7 @@
         {words.addressMenu.deny}
       </button>
     {/if}
-  </Selected>
+  </SelectionBar>
 {:else if filtered || page.view.page > 1}
   <p class="none">
     {words.blocks.nothing}

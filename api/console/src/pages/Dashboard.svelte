@@ -8,9 +8,9 @@
   import { hosts } from '../state/cluster.svelte';
   import { route } from '../state/route.svelte';
   import { SummaryPage } from '../state/summary.svelte';
-  import Head from '../components/Head.svelte';
+  import PageHeader from '../components/PageHeader.svelte';
   import HostChip from '../components/HostChip.svelte';
-  import Message from '../components/Message.svelte';
+  import ErrorMessage from '../components/ErrorMessage.svelte';
   import TimeRange from '../components/TimeRange.svelte';
   import Charts from './dashboard/Charts.svelte';
   import Totals from './dashboard/Totals.svelte';
@@ -38,7 +38,7 @@
   const isLastHour = $derived(chosen(route.params) === '1h');
   const trend = new Trend(bounds, now);
   const details = new Later(() => import('./dashboard/Details.svelte'));
-  const empty = new Later(() => import('../components/Empty.svelte'));
+  const empty = new Later(() => import('../components/NoAttacks.svelte'));
   $effect(() => void (quiet ? empty : details).load());
 
   $effect(() => {
@@ -46,12 +46,12 @@
   });
 </script>
 
-<Head
+<PageHeader
   title={words.dashboard.title}
   about={route.at === null && all.length > 0 ? words.cluster.sentence(...blockers(all)) : ''}
 >
   <TimeRange usual={USUAL} />
-</Head>
+</PageHeader>
 
 <div class="top">
   {#if summary !== null}
@@ -59,7 +59,7 @@
   {:else if page.problem !== null}
     <p class="failed" role="alert">
       {words.dashboard.failed}
-      <Message text={page.problem.message} />
+      <ErrorMessage text={page.problem.message} />
       <button type="button" class="button small" onclick={() => page.load()}>{words.blocks.retry}</button>
     </p>
   {:else}

@@ -10,9 +10,9 @@
   import { may } from '../state/session.svelte';
   import { toasts } from '../state/toasts.svelte';
   import Address from '../components/Address.svelte';
-  import Head from '../components/Head.svelte';
-  import Message from '../components/Message.svelte';
-  import When from '../components/When.svelte';
+  import PageHeader from '../components/PageHeader.svelte';
+  import ErrorMessage from '../components/ErrorMessage.svelte';
+  import Timestamp from '../components/Timestamp.svelte';
 
   const texts = words.sessions;
   const EVERY_MS = 3000;
@@ -30,7 +30,7 @@
   }
 </script>
 
-<Head title={words.titles.sessions} about={list.value === null ? '' : texts.results(open.length)}>
+<PageHeader title={words.titles.sessions} about={list.value === null ? '' : texts.results(open.length)}>
   <button
     type="button"
     class="button"
@@ -40,10 +40,10 @@
   >
     {texts.endOthers}
   </button>
-</Head>
+</PageHeader>
 
 {#if list.problem !== null}
-  <p role="alert">{words.blocks.failed} <Message text={list.problem.message} /></p>
+  <p role="alert">{words.blocks.failed} <ErrorMessage text={list.problem.message} /></p>
 {/if}
 <table
   class="rows"
@@ -67,7 +67,7 @@
               {visible(host.name)}
             </a>{:else}<span class="mono">{visible(host.name)}</span>{/if}
         </td>
-        <td data-label={texts.since}><When at={since} /></td>
+        <td data-label={texts.since}><Timestamp at={since} /></td>
         <td class="act">
           {#if isOwn}<span class="dim small">{texts.own}</span>
           {:else}

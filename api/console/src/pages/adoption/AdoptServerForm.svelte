@@ -6,7 +6,7 @@
   import * as api from '../../lib/api';
   import { Polled } from '../../state/polled.svelte';
   import { Sending } from '../../state/sending.svelte';
-  import Check from '../../components/Check.svelte';
+  import Checkbox from '../../components/Checkbox.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
@@ -104,6 +104,6 @@
         </option>{/each}
       <option value={null}>{texts.noNetwork}</option>
     </Select>
-    <Check label={texts.start} bind:checked={draft.start} />
+    <Checkbox label={texts.start} bind:checked={draft.start} />
   {/if}
 </DialogForm>

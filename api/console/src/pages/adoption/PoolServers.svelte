@@ -4,11 +4,11 @@
   import * as api from '../../lib/api';
   import type { Page } from '../../lib/dto';
   import { Polled } from '../../state/polled.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
   import type { PoolServer, HostStorage } from '../compute/dto';
-  import Nothing from '../compute/Nothing.svelte';
+  import EmptyState from '../compute/EmptyState.svelte';
   import { size } from '../compute/units';
   import { Later } from '../dashboard/later.svelte';
   import AdoptServerForm from './AdoptServerForm.svelte';
@@ -33,9 +33,9 @@
 </script>
 
 <Section {title}>
-  <Loading of={poolServers} />
+  <Loading resource={poolServers} />
   {#if poolServers.value?.total === 0}
-    <Nothing text={texts.empty} />
+    <EmptyState text={texts.empty} />
   {:else if poolServers.value !== null}
     <table class="rows" aria-label={title}>
       <thead>
@@ -65,7 +65,7 @@
                 <div>
                   {own.name} <span class="dim tabular">{own.range}</span>
                   {#if isNew && !own.exists}<span class="small warn">{texts.missing}</span>
-                    <Act kind="small" onclick={() => (network = own)}>{texts.addNetwork(own.name)}</Act>{/if}
+                    <ActionButton kind="small" onclick={() => (network = own)}>{texts.addNetwork(own.name)}</ActionButton>{/if}
                 </div>
               {/each}
             </td>
@@ -73,13 +73,13 @@
               {texts.newSnapshots(server.new_copies)}
             </td>
             <td class="act wide">
-              {#if isNew || server.has_old_volume || server.new_copies > 0}<Act
+              {#if isNew || server.has_old_volume || server.new_copies > 0}<ActionButton
                   kind="small"
                   label={computeTexts.named(texts.adopt, server.name)}
                   onclick={() => (adopting = server)}
                 >
                   {texts.adopt}
-                </Act>{/if}
+                </ActionButton>{/if}
             </td>
           </tr>
         {/each}

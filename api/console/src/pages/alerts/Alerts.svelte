@@ -2,9 +2,9 @@
 <script lang="ts">
   import { words } from '../../words';
   import { route } from '../../state/route.svelte';
-  import Head from '../../components/Head.svelte';
+  import PageHeader from '../../components/PageHeader.svelte';
   import Loading from '../../components/Loading.svelte';
-  import Reset from '../../components/Reset.svelte';
+  import ResetFilters from '../../components/ResetFilters.svelte';
   import Search from '../../components/Search.svelte';
   import Ended from './Ended.svelte';
   import { openAlerts } from './open';
@@ -20,9 +20,9 @@
   const found = $derived(matching(open.value ?? [], query));
 </script>
 
-<Head title={words.titles.alerts} about={open.value === null ? '' : texts.open(found.length)} />
-<search class="filters"><Search hint={texts.searchHint} /><Reset /></search>
-<Loading of={open} />
+<PageHeader title={words.titles.alerts} about={open.value === null ? '' : texts.open(found.length)} />
+<search class="filters"><Search hint={texts.searchHint} /><ResetFilters /></search>
+<Loading resource={open} />
 {#if open.value !== null && found.length === 0}<p class="intro">
     {query === '' ? texts.noneHelp : words.blocks.nothing}
   </p>{/if}

@@ -9,7 +9,7 @@
   import { questions } from '../../state/questions.svelte';
   import { route } from '../../state/route.svelte';
   import { may } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
 
   /** `what`: their headline. */
   const { alerts, what }: { alerts: readonly Alert[]; what: string } = $props();
@@ -30,5 +30,5 @@
 </script>
 
 {#if stopped.length > 0 && may('vps.edit') && route.at === null}
-  <Act kind="small" onclick={allow}>{texts.allow}</Act>
+  <ActionButton kind="small" onclick={allow}>{texts.allow}</ActionButton>
 {/if}

@@ -9,7 +9,7 @@
   import { questions } from '../../state/questions.svelte';
   import { route } from '../../state/route.svelte';
   import { may } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
 
   /** `what`: their headline. */
   const { alerts, what }: { alerts: readonly Alert[]; what: string } = $props();
@@ -38,5 +38,5 @@
 </script>
 
 {#if able.length > 0 && may('host.operate') && route.at === null}
-  <Act kind="small" label="{texts.dismiss}: {what}" onclick={dismiss}>{texts.dismiss}</Act>
+  <ActionButton kind="small" label="{texts.dismiss}: {what}" onclick={dismiss}>{texts.dismiss}</ActionButton>
 {/if}

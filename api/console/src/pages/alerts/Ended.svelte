@@ -12,7 +12,7 @@
   import HostText from '../../components/HostText.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
-  import Turn, { pageIn } from '../compute/Turn.svelte';
+  import Pagination, { pageIn } from '../compute/Pagination.svelte';
   import { affectedBy } from './affected';
   import Affected from './Affected.svelte';
   import { detailOf, matching, told } from './rows';
@@ -36,7 +36,7 @@
 </script>
 
 <Section title={texts.ended}>
-  <Loading of={all} />
+  <Loading resource={all} />
   {#if ended.length > 0}
     <table class="rows" aria-label={texts.ended}>
       <thead><tr><th>{texts.alert}</th><th>{texts.began}</th><th>{texts.end}</th><th>{texts.lasted}</th></tr></thead>
@@ -63,7 +63,7 @@
         {/each}
       </tbody>
     </table>
-    <Turn name="ended" total={ended.length} per={PER} />
+    <Pagination name="ended" total={ended.length} per={PER} />
   {:else if all.value !== null}
     <p class="dim">{query === '' ? texts.noneEnded : words.blocks.nothing}</p>
   {/if}

@@ -9,7 +9,7 @@
   import { refresh } from '../../state/polled.svelte';
   import { route } from '../../state/route.svelte';
   import { may } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Menu from '../../components/Menu.svelte';
 
   /** `what`: their headline. */
@@ -41,13 +41,13 @@
   </button>
   <Menu {id} label={texts.silence}>
     <p class="dim small">{texts.silenceHelp}</p>
-    {#each Object.entries(texts.spans) as [seconds, text] (seconds)}<Act
+    {#each Object.entries(texts.spans) as [seconds, text] (seconds)}<ActionButton
         kind="item"
         onclick={() => silence(Number(seconds))}
       >
         {text}
-      </Act>{/each}
-    {#if until !== null}<Act kind="item" onclick={() => silence(null)}>{texts.endSilence}</Act>{/if}
+      </ActionButton>{/each}
+    {#if until !== null}<ActionButton kind="item" onclick={() => silence(null)}>{texts.endSilence}</ActionButton>{/if}
   </Menu>
 {/if}
 

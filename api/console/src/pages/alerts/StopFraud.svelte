@@ -9,7 +9,7 @@
   import { questions } from '../../state/questions.svelte';
   import { route } from '../../state/route.svelte';
   import { may } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
 
   /** `what`: their headline. */
   const { alerts, what }: { alerts: readonly Alert[]; what: string } = $props();
@@ -32,5 +32,5 @@
 </script>
 
 {#if open.length > 0 && may('vps.edit') && route.at === null}
-  <Act kind="small" onclick={stop}>{texts.stop}</Act>
+  <ActionButton kind="small" onclick={stop}>{texts.stop}</ActionButton>
 {/if}

@@ -7,7 +7,7 @@
   import { Polled } from '../../state/polled.svelte';
   import { Sending } from '../../state/sending.svelte';
   import { isProvider, may, sessions } from '../../state/session.svelte';
-  import Check from '../../components/Check.svelte';
+  import Checkbox from '../../components/Checkbox.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
@@ -111,7 +111,7 @@
       {sending}
       bind:value={draft.name}
     />
-    {#if may('vps.enter')}<Check label={texts.update} bind:checked={draft.isUpdate} />{/if}
+    {#if may('vps.enter')}<Checkbox label={texts.update} bind:checked={draft.isUpdate} />{/if}
     {#if !draft.isUpdate}
       {#if customers.length > 1}
         <Select label={computeTexts.customer} bind:value={draft.partition}>
@@ -138,10 +138,10 @@
           {#each places.keys() as place (place)}<option>{place}</option>{/each}
         </Select>
       {/if}
-      {#if draft.network !== null}<Check label={computeTexts.withTrunks} bind:checked={draft.withTrunks} />{/if}
-      {#if isProvider()}<Check label={computeTexts.keepSettings} bind:checked={draft.keepSettings} />{/if}
+      {#if draft.network !== null}<Checkbox label={computeTexts.withTrunks} bind:checked={draft.withTrunks} />{/if}
+      {#if isProvider()}<Checkbox label={computeTexts.keepSettings} bind:checked={draft.keepSettings} />{/if}
     {/if}
-    <Check label={texts.start} bind:checked={draft.start} />
+    <Checkbox label={texts.start} bind:checked={draft.start} />
     <p role="status" class:unseen={!sending.busy}>
       {sending.busy && file !== undefined ? texts.keepOpen(size(file.size)) : ''}
     </p>

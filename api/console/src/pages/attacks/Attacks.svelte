@@ -10,11 +10,11 @@
   import { Listing } from '../../state/listing.svelte';
   import { Resource } from '../../state/resource.svelte';
   import { route } from '../../state/route.svelte';
-  import Empty from '../../components/Empty.svelte';
-  import Fresh from '../../components/Fresh.svelte';
-  import Head from '../../components/Head.svelte';
+  import NoAttacks from '../../components/NoAttacks.svelte';
+  import NewRowsButton from '../../components/NewRowsButton.svelte';
+  import PageHeader from '../../components/PageHeader.svelte';
   import ListEnd from '../../components/ListEnd.svelte';
-  import Message from '../../components/Message.svelte';
+  import ErrorMessage from '../../components/ErrorMessage.svelte';
   import Counts from './Counts.svelte';
   import FilterRow from './FilterRow.svelte';
   import { GROUPS, PATHS, readGroup, type Group, type Rows } from './groups';
@@ -75,7 +75,7 @@
   });
 </script>
 
-<Head
+<PageHeader
   title={words.titles.attacks}
   about={list.answer === null ? '' : words.attackLog.totals[group](list.answer.total)}
 >
@@ -92,10 +92,10 @@
       </a>
     {/each}
   {/if}
-</Head>
+</PageHeader>
 
 <FilterRow />
-{#if mistake !== null}<p class="mistake" role="alert"><Message text={visible(mistake)} /></p>{/if}
+{#if mistake !== null}<p class="mistake" role="alert"><ErrorMessage text={visible(mistake)} /></p>{/if}
 <SearchHelp sample={lists.attack.answer?.items[0] ?? null} />
 
 <div class="above">
@@ -110,7 +110,7 @@
     {/each}
   </nav>
   <div class="news">
-    {#if newcomers.count > 0}<Fresh count={newcomers.count} onshow={() => void list.show()} />
+    {#if newcomers.count > 0}<NewRowsButton count={newcomers.count} onshow={() => void list.show()} />
     {:else if since !== undefined}<span class="dim small" title={words.attackLog.keptTitle}>
         {words.attackLog.keptSince(shortTime(since, clock.now))}
       </span>{/if}
@@ -130,7 +130,7 @@
       />{/if}
   {/if}
 </div>
-{#if mistake === null}<ListEnd {list}><Empty /></ListEnd>{/if}
+{#if mistake === null}<ListEnd {list}><NoAttacks /></ListEnd>{/if}
 {#if hasCountries}<p class="small">
     <a href="https://db-ip.com" rel="noreferrer">{words.dashboard.countriesBy}</a>
   </p>{/if}

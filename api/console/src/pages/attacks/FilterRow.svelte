@@ -9,8 +9,8 @@
   import { ROWS } from '../../state/listing.svelte';
   import { Resource } from '../../state/resource.svelte';
   import { route } from '../../state/route.svelte';
-  import Choice from '../../components/Choice.svelte';
-  import Reset from '../../components/Reset.svelte';
+  import QuerySelect from '../../components/QuerySelect.svelte';
+  import ResetFilters from '../../components/ResetFilters.svelte';
   import Search from '../../components/Search.svelte';
   import TimeRange from '../../components/TimeRange.svelte';
   import FieldChoice from './FieldChoice.svelte';
@@ -45,7 +45,7 @@
 
 <div class="filters">
   <Search hint={words.attackLog.searchHint} />
-  <Choice
+  <QuerySelect
     name="type"
     label={words.attackLog.types}
     choices={[
@@ -61,8 +61,8 @@
   />
   <FieldChoice field="host" label={words.attackLog.hosts} all={words.attackLog.allHosts} choices={seenBy} />
   <TimeRange usual="all" />
-  <Reset />
-  <Choice
+  <ResetFilters />
+  <QuerySelect
     name="per"
     label={words.attackLog.rows}
     shown

@@ -11,10 +11,10 @@
   import { route } from '../../state/route.svelte';
   import Address from '../../components/Address.svelte';
   import Country from '../../components/Country.svelte';
-  import Type from '../../components/Type.svelte';
+  import TypeBadge from '../../components/TypeBadge.svelte';
   import UserAgent from '../../components/UserAgent.svelte';
-  import Victim from '../../components/Victim.svelte';
-  import When from '../../components/When.svelte';
+  import AttackedSystem from '../../components/AttackedSystem.svelte';
+  import Timestamp from '../../components/Timestamp.svelte';
   import Details from './Details.svelte';
 
   const { attacks }: { attacks: readonly Attack[] } = $props();
@@ -85,7 +85,7 @@
             </bdi>{/if}
         </td>
         <td class="victim">
-          <Victim
+          <AttackedSystem
             address={attack.victim}
             name={attack.victim_name ?? null}
             customer={attack.victim_customer ?? null}
@@ -93,9 +93,9 @@
               {visible(attack.victim_customer)}
             </bdi>{/if}
         </td>
-        <td class="type"><Type type={attack.type} /></td>
+        <td class="type"><TypeBadge type={attack.type} /></td>
         <td class="cut"><UserAgent text={attack.user_agent} known={attack.known_user_agent} /></td>
-        <td class="when"><When at={attack.at} /></td>
+        <td class="when"><Timestamp at={attack.at} /></td>
       </tr>
       {#if isOpen}<tr class="details"><td colspan="5" class="wide"><Details {attack} /></td></tr>{/if}
     {/each}

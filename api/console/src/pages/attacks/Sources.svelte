@@ -5,8 +5,8 @@
   import { route } from '../../state/route.svelte';
   import Address from '../../components/Address.svelte';
   import Country from '../../components/Country.svelte';
-  import Type from '../../components/Type.svelte';
-  import When from '../../components/When.svelte';
+  import TypeBadge from '../../components/TypeBadge.svelte';
+  import Timestamp from '../../components/Timestamp.svelte';
   import type { AttackSource } from './groups';
   import { withField } from './query';
 
@@ -40,11 +40,11 @@
         </td>
         <td class="wide">
           <span class="types">
-            {#each types as type (type)}<Type {type} />{/each}
+            {#each types as type (type)}<TypeBadge {type} />{/each}
           </span>
         </td>
-        <td data-label={words.attackLog.first}><When at={first_at} /></td>
-        <td data-label={words.attackLog.last}><When at={last_at} /></td>
+        <td data-label={words.attackLog.first}><Timestamp at={first_at} /></td>
+        <td data-label={words.attackLog.last}><Timestamp at={last_at} /></td>
       </tr>
     {/each}
   </tbody>

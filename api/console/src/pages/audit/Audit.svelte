@@ -5,8 +5,8 @@
   import { clock } from '../../state/clock.svelte';
   import { route } from '../../state/route.svelte';
   import { may } from '../../state/session.svelte';
-  import Choice from '../../components/Choice.svelte';
-  import Head from '../../components/Head.svelte';
+  import QuerySelect from '../../components/QuerySelect.svelte';
+  import PageHeader from '../../components/PageHeader.svelte';
   import Loading from '../../components/Loading.svelte';
   import Search from '../../components/Search.svelte';
   import TimeRange from '../../components/TimeRange.svelte';
@@ -28,18 +28,18 @@
   const found = $derived(records.value);
 </script>
 
-<Head title={words.titles.audit} about={texts.about}>
+<PageHeader title={words.titles.audit} about={texts.about}>
   <button type="button" class="button" onclick={() => records.load()}>{texts.refresh}</button>
   {#if may('audit.export')}<button type="button" class="button" onclick={() => (exporting = true)}>
       {texts.export}
     </button>{/if}
-</Head>
+</PageHeader>
 
 <search class="filters">
   <Search hint={texts.searchHint} />
   <Search name="user" label={texts.userHint} hint={texts.userHint} />
-  <Choice name="result" label={texts.result} choices={RESULTS} />
-  <Choice
+  <QuerySelect name="result" label={texts.result} choices={RESULTS} />
+  <QuerySelect
     name="automatic"
     label={texts.actors}
     choices={[
@@ -50,7 +50,7 @@
   <TimeRange usual="all" />
 </search>
 
-<Loading of={records} />
+<Loading resource={records} />
 {#if found !== null}
   {#if found.items.length > 0}
     <table class="rows" aria-label={words.titles.audit}>

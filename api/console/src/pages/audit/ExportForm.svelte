@@ -3,7 +3,7 @@
   import { words } from '../../words';
   import * as api from '../../lib/api';
   import { sessions } from '../../state/session.svelte';
-  import Check from '../../components/Check.svelte';
+  import Checkbox from '../../components/Checkbox.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Select from '../../components/Select.svelte';
   import { filters } from './records.svelte';
@@ -28,5 +28,5 @@
     {#each FORMATS as value (value)}<option {value}>{value.toUpperCase()}</option>{/each}
     {#if sessions.me?.all_partitions}<option value="proof">{texts.proof}</option>{/if}
   </Select>
-  {#if format !== 'proof'}<Check label={texts.pseudonymise} bind:checked={pseudonymise} />{/if}
+  {#if format !== 'proof'}<Checkbox label={texts.pseudonymise} bind:checked={pseudonymise} />{/if}
 </DialogForm>

@@ -7,7 +7,7 @@
   import { Resource } from '../../state/resource.svelte';
   import { Sending } from '../../state/sending.svelte';
   import { may } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Loading from '../../components/Loading.svelte';
@@ -53,12 +53,12 @@
   }
 </script>
 
-<Loading of={kept} />
+<Loading resource={kept} />
 {#if kept.value !== null}
   <p>
     <span class="dim">{kept.value.days === null ? texts.keptAlways : texts.kept(kept.value.days)}</span>
-    {#if may('audit.edit')}<Act kind="small" onclick={edit}>{texts.retention}</Act>{/if}
-    {#if old.value?.expire === false}<Act kind="small" onclick={expireOld}>{texts.expireOld.title}</Act>{/if}
+    {#if may('audit.edit')}<ActionButton kind="small" onclick={edit}>{texts.retention}</ActionButton>{/if}
+    {#if old.value?.expire === false}<ActionButton kind="small" onclick={expireOld}>{texts.expireOld.title}</ActionButton>{/if}
   </p>
 {/if}
 

@@ -5,8 +5,8 @@
   import type { Page } from '../../lib/dto';
   import { Polled } from '../../state/polled.svelte';
   import { may } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
-  import Head from '../../components/Head.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
+  import PageHeader from '../../components/PageHeader.svelte';
   import BackupList from '../compute/BackupList.svelte';
   import type { Dataset } from '../compute/dto';
   import { mayAct } from '../compute/writes';
@@ -24,18 +24,18 @@
   let adding = $state(false);
 </script>
 
-<Head title={words.titles.backups}>
+<PageHeader title={words.titles.backups}>
   <DefaultsButton />
   {#if mayAct('replication.edit') && may('host.read')}
-    <Act
+    <ActionButton
       kind="main"
       refused={datasets.value?.total === 0 ? words.backups.datasetFirst : null}
       onclick={() => (adding = true)}
     >
       <Plus size={16} strokeWidth={1.75} />{words.jobs.add.backup}
-    </Act>
+    </ActionButton>
   {/if}
-</Head>
+</PageHeader>
 
 {#if may('host.read')}
   {#if setup.Component === null}<p aria-busy="true"></p>{:else}<setup.Component {datasets} bind:adding />{/if}

@@ -8,7 +8,7 @@
   import { Resource } from '../../state/resource.svelte';
   import { Sending } from '../../state/sending.svelte';
   import { may, reachesAll } from '../../state/session.svelte';
-  import Check from '../../components/Check.svelte';
+  import Checkbox from '../../components/Checkbox.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
@@ -175,7 +175,7 @@
           {sending}
           bind:value={draft.location}
         />
-      {:else if needed.length + optional.length > 0}<Check
+      {:else if needed.length + optional.length > 0}<Checkbox
           label={remote.newKeys}
           bind:checked={draft.hasNewKeys}
         />{/if}
@@ -200,7 +200,7 @@
         {#each places.keys() as place (place)}<option>{place}</option>{/each}
       </Select>
     {/if}
-    <Check label={texts.keepRecent} bind:checked={draft.recent} />
+    <Checkbox label={texts.keepRecent} bind:checked={draft.recent} />
     <p class="dim">{texts.retentionHelp}</p>
     <div>
       {#each PERIODS as period (period)}<Field
@@ -211,9 +211,9 @@
           bind:value={draft[period]}
         />{/each}
     </div>
-    {#if draft.kind !== 'pool'}<Check label={remote.neverDelete} bind:checked={draft.neverDelete} />{/if}
-    <Check label={texts.check} bind:checked={draft.check} />
-    {#if draft.kind !== 'pool' && may('host.members')}<Check
+    {#if draft.kind !== 'pool'}<Checkbox label={remote.neverDelete} bind:checked={draft.neverDelete} />{/if}
+    <Checkbox label={texts.check} bind:checked={draft.check} />
+    {#if draft.kind !== 'pool' && may('host.members')}<Checkbox
         label={remote.withState}
         bind:checked={draft.withState}
       />{/if}

@@ -3,7 +3,7 @@
   import { words } from '../../words';
   import type { Sending } from '../../state/sending.svelte';
   import Field from '../../components/Field.svelte';
-  import Lines from '../../components/Lines.svelte';
+  import LinesField from '../../components/LinesField.svelte';
   import { KINDS, type Keys, type Kind, type Variable } from './repository';
 
   let { kind, sending, keys = $bindable() }: { kind: Kind; sending: Sending; keys: Keys } = $props();
@@ -27,7 +27,7 @@
       bind:value={() => keys[name] ?? '', (value) => (keys[name] = value)}
     />
   {:else}
-    <Lines
+    <LinesField
       {name}
       label={texts.variables[name]}
       hint={long}

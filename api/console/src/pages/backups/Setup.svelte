@@ -11,11 +11,11 @@
   import { questions } from '../../state/questions.svelte';
   import { route } from '../../state/route.svelte';
   import { reachesAll } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
   import type { Dataset, Started } from '../compute/dto';
-  import Nothing from '../compute/Nothing.svelte';
+  import EmptyState from '../compute/EmptyState.svelte';
   import { reasonOf } from '../compute/reason';
   import Reason from '../compute/Reason.svelte';
   import { began, done, mayAct } from '../compute/writes';
@@ -70,12 +70,12 @@
 </script>
 
 <Section title={texts.datasets}>
-  {#snippet actions()}{#if mayAct('replication.edit')}<Act kind="small" onclick={() => (editing = null)}>
+  {#snippet actions()}{#if mayAct('replication.edit')}<ActionButton kind="small" onclick={() => (editing = null)}>
         {texts.add}
-      </Act>{/if}{/snippet}
-  <Loading of={datasets} />
+      </ActionButton>{/if}{/snippet}
+  <Loading resource={datasets} />
   {#if datasets.value?.total === 0}
-    <Nothing text={texts.none} help={texts.noneHelp} />
+    <EmptyState text={texts.none} help={texts.noneHelp} />
   {:else if datasets.value !== null}
     <table class="rows" aria-label={texts.datasets}>
       <thead>
@@ -115,27 +115,27 @@
             <td><a href={route.with({ dataset: dataset.name })}>{computeTexts.backups(dataset.backups)}</a></td>
             <td class="act">
               {#if mayAct('replication.edit')}
-                {#if dataset.repository?.open}<Act
+                {#if dataset.repository?.open}<ActionButton
                     kind="small"
                     label={computeTexts.named(texts.verify, dataset.name)}
                     onclick={() => verify(dataset)}
                   >
                     {texts.verify}
-                  </Act>{/if}
-                {#if mayAct('storage.edit') && reachesAll()}<Act
+                  </ActionButton>{/if}
+                {#if mayAct('storage.edit') && reachesAll()}<ActionButton
                     kind="small"
                     label={computeTexts.named(computeTexts.edit, dataset.name)}
                     onclick={() => (editing = dataset)}
                   >
                     {computeTexts.edit}
-                  </Act>{/if}
-                <Act
+                  </ActionButton>{/if}
+                <ActionButton
                   kind="small"
                   label={computeTexts.named(computeTexts.remove, dataset.name)}
                   onclick={() => remove(dataset)}
                 >
                   {computeTexts.remove}
-                </Act>
+                </ActionButton>
               {/if}
             </td>
           </tr>

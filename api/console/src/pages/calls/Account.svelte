@@ -26,7 +26,7 @@
 </script>
 
 <FailingAt {scope} {account} />
-<Loading of={trace} />
+<Loading resource={trace} />
 {#if trace.value !== null}
   <Messages
     title={words.calls.messagesOf(visible(account))}

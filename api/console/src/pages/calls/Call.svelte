@@ -7,7 +7,7 @@
   import { Polled } from '../../state/polled.svelte';
   import Facts from '../../components/Facts.svelte';
   import Loading from '../../components/Loading.svelte';
-  import Nothing from '../compute/Nothing.svelte';
+  import EmptyState from '../compute/EmptyState.svelte';
   import { decimal } from '../compute/units';
   import type { Trace } from './dto';
   import Legs from './Legs.svelte';
@@ -28,7 +28,7 @@
   const call = $derived(trace.value?.call ?? null);
 </script>
 
-{#if trace.problem?.status === 404}<Nothing text={texts.unknownCall} />{:else}<Loading of={trace} />{/if}
+{#if trace.problem?.status === 404}<EmptyState text={texts.unknownCall} />{:else}<Loading resource={trace} />{/if}
 {#if call !== null}
   {@const { what, why } = verdictOf(call)}
   <section aria-label={texts.result}>

@@ -3,7 +3,7 @@
   import { words } from '../../words';
   import * as api from '../../lib/api';
   import { Sending } from '../../state/sending.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Facts from '../../components/Facts.svelte';
   import Field from '../../components/Field.svelte';
@@ -37,7 +37,7 @@
 
 <Section title={words.calls.tollFraud.title}>
   {#snippet actions()}
-    {#if mayAct('vps.edit')}<Act kind="small" onclick={edit}>{texts.change}</Act>{/if}
+    {#if mayAct('vps.edit')}<ActionButton kind="small" onclick={edit}>{texts.change}</ActionButton>{/if}
   {/snippet}
   <Facts
     facts={[

@@ -22,5 +22,5 @@
   );
 </script>
 
-{#if phones.problem !== null}<Loading of={phones} />{/if}
+{#if phones.problem !== null}<Loading resource={phones} />{/if}
 <Failing {accounts} isOfAccount={account !== undefined} />

@@ -3,7 +3,7 @@
   import { words } from '../../words';
   import { visible } from '../../lib/text';
   import { route } from '../../state/route.svelte';
-  import Choice from '../../components/Choice.svelte';
+  import QuerySelect from '../../components/QuerySelect.svelte';
   import Search from '../../components/Search.svelte';
 
   const { isOfAll }: { isOfAll: boolean } = $props();
@@ -17,8 +17,8 @@
 <search class="filters">
   <Search name="number" label={texts.number} hint={texts.number} />
   <Search name="account" label={texts.account} hint={texts.account} />
-  <Choice name="show" label={texts.result} choices={choices(texts.shows)} />
-  <Choice name="range" label={texts.range} choices={choices(texts.ranges)} />
+  <QuerySelect name="show" label={texts.result} choices={choices(texts.shows)} />
+  <QuerySelect name="range" label={texts.range} choices={choices(texts.ranges)} />
   {#if !isOfAll}
     <div>
       {#if account !== ''}<a href={route.with({ trace: account })}>{texts.messagesOf(visible(account))}</a>{/if}

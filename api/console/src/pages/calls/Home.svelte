@@ -4,7 +4,7 @@
   import * as api from '../../lib/api';
   import { Polled } from '../../state/polled.svelte';
   import { Sending } from '../../state/sending.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Loading from '../../components/Loading.svelte';
@@ -37,11 +37,11 @@
 <Section title={texts.title}>
   {#snippet actions()}
     {@const now = home.value}
-    {#if now !== null && mayAct('settings.edit')}<Act kind="small" onclick={() => edit(now)}>
+    {#if now !== null && mayAct('settings.edit')}<ActionButton kind="small" onclick={() => edit(now)}>
         {texts.change}
-      </Act>{/if}
+      </ActionButton>{/if}
   {/snippet}
-  <Loading of={home} />
+  <Loading resource={home} />
   {#if home.value !== null}<p>{home.value.country === null ? texts.none : texts.is(home.value.country)}</p>{/if}
 </Section>
 

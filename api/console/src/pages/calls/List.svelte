@@ -8,8 +8,8 @@
   import { Polled } from '../../state/polled.svelte';
   import { route } from '../../state/route.svelte';
   import Loading from '../../components/Loading.svelte';
-  import When from '../../components/When.svelte';
-  import Nothing from '../compute/Nothing.svelte';
+  import Timestamp from '../../components/Timestamp.svelte';
+  import EmptyState from '../compute/EmptyState.svelte';
   import { decimal } from '../compute/units';
   import type { Call, CallList } from './dto';
   import Gaps from './Gaps.svelte';
@@ -40,7 +40,7 @@
       : route.with({ call: call.id });
 </script>
 
-<Loading of={latest} />
+<Loading resource={latest} />
 {#if shown !== null}
   <Gaps gaps={shown.gaps.filter(({ code }) => !code.startsWith('messages_'))} />
   {#if shown.items.length > 0}
@@ -69,7 +69,7 @@
                   {texts.trunk} <bdi>{visible(call.trunk)}</bdi>
                 </div>{/if}
             </th>
-            <td><When at={call.at} stacked /></td>
+            <td><Timestamp at={call.at} stacked /></td>
             {#if isOfAll}<td>
                 <a href={callsPage(scopeOf(call))}>{call.server?.name ?? call.system}</a>
               </td>{/if}
@@ -86,7 +86,7 @@
       </tbody>
     </table>
   {:else if !shown.gaps.some(({ code }) => code === 'off')}
-    <Nothing text={isFiltered ? texts.noneFound : texts.none} help={isFiltered ? texts.noneFoundHelp : ''} />
+    <EmptyState text={isFiltered ? texts.noneFound : texts.none} help={isFiltered ? texts.noneFoundHelp : ''} />
   {/if}
   {#snippet turn(text: string, to: string | null)}
     <a class="button" href={route.with({ page: to })} onclick={() => scrollTo(0, 0)}>{text}</a>

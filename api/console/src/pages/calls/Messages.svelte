@@ -6,7 +6,7 @@
   import { visible } from '../../lib/text';
   import { live } from '../../state/live.svelte';
   import { Sending } from '../../state/sending.svelte';
-  import Message from '../../components/Message.svelte';
+  import ErrorMessage from '../../components/ErrorMessage.svelte';
   import Section from '../../components/Section.svelte';
   import Remark from '../compute/Remark.svelte';
   import { save } from '../guest/save';
@@ -56,7 +56,7 @@
     {/snippet}
     <div role="alert">
       {#if sending.problem !== null}<Remark tone="bad">
-          <Message text={visible(sending.message)} />
+          <ErrorMessage text={visible(sending.message)} />
         </Remark>{/if}
     </div>
     <Gaps gaps={trace.gaps} />

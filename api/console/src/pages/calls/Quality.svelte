@@ -7,10 +7,10 @@
   import { clock } from '../../state/clock.svelte';
   import { Polled } from '../../state/polled.svelte';
   import { route } from '../../state/route.svelte';
-  import Choice from '../../components/Choice.svelte';
+  import QuerySelect from '../../components/QuerySelect.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
-  import Nothing from '../compute/Nothing.svelte';
+  import EmptyState from '../compute/EmptyState.svelte';
   import { decimal } from '../compute/units';
   import Graph from '../service/Graph.svelte';
   import type { Quality } from './dto';
@@ -52,12 +52,12 @@
     ? ''
     : shortTime(new Date(Math.round(pointed / stepMs) * stepMs).toISOString(), clock.now)}
 >
-  {#snippet actions()}<Choice
+  {#snippet actions()}<QuerySelect
       name="step"
       label={texts.range}
       choices={Object.entries(texts.steps).map(([value, text]) => ({ value, text }))}
     />{/snippet}
-  <Loading of={quality} />
+  <Loading resource={quality} />
   <Gaps gaps={quality.value?.gaps.filter(({ code }) => !code.startsWith('messages_')) ?? []} />
   {#each series as one (`${one.side} ${one.address}`)}
     <h3>
@@ -77,7 +77,7 @@
         />{/each}
     </div>
   {:else}
-    {#if quality.value !== null}<Nothing text={texts.none} />{/if}
+    {#if quality.value !== null}<EmptyState text={texts.none} />{/if}
   {/each}
 </Section>
 

@@ -5,11 +5,11 @@
   import { Polled } from '../../state/polled.svelte';
   import { questions } from '../../state/questions.svelte';
   import { Sending } from '../../state/sending.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Facts from '../../components/Facts.svelte';
   import Field from '../../components/Field.svelte';
-  import Head from '../../components/Head.svelte';
+  import PageHeader from '../../components/PageHeader.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
   import { size, writeSize } from '../compute/units';
@@ -56,17 +56,17 @@
 
 {#snippet actions()}
   {#if kept !== null && mayAct(customer === undefined ? 'settings.edit' : 'vps.edit')}
-    <Act
+    <ActionButton
       kind={customer === undefined ? 'main' : 'small'}
       refused={kept.max_summary_days === 0 ? texts.offInCluster : null}
       onclick={() => edit(kept)}
     >
       {kept.summary_days === 0 ? texts.turnOn : texts.change}
-    </Act>
+    </ActionButton>
   {/if}
 {/snippet}
 {#snippet facts()}
-  <Loading of={settings} />
+  <Loading resource={settings} />
   {#if kept !== null}<Facts
       facts={[
         [words.titles.calls, texts.days(kept.summary_days)],
@@ -77,7 +77,7 @@
 {/snippet}
 
 {#if customer === undefined}
-  <Head {title}>{@render actions()}</Head>
+  <PageHeader {title}>{@render actions()}</PageHeader>
   <p class="intro">{texts.intro} {words.calls.blanked}</p>
   {@render facts()}
 {:else}

@@ -4,12 +4,12 @@
   import * as api from '../../lib/api';
   import { Polled } from '../../state/polled.svelte';
   import { Sending } from '../../state/sending.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Facts from '../../components/Facts.svelte';
   import Field from '../../components/Field.svelte';
   import Loading from '../../components/Loading.svelte';
-  import Options from '../../components/Options.svelte';
+  import RadioGroup from '../../components/RadioGroup.svelte';
   import Section from '../../components/Section.svelte';
   import { done, mayAct } from '../compute/writes';
   import type { TollFraudSettings } from './dto';
@@ -43,11 +43,11 @@
 <Section title={texts.title}>
   {#snippet actions()}
     {@const now = chosen.value}
-    {#if now !== null && mayAct('settings.edit')}<Act kind="small" onclick={() => edit(now)}>
+    {#if now !== null && mayAct('settings.edit')}<ActionButton kind="small" onclick={() => edit(now)}>
         {texts.change}
-      </Act>{/if}
+      </ActionButton>{/if}
   {/snippet}
-  <Loading of={chosen} />
+  <Loading resource={chosen} />
   {#if chosen.value !== null}<Facts
       facts={[
         [texts.mode, texts.modes[chosen.value.mode ?? 'cluster'].name],
@@ -67,7 +67,7 @@
     onsubmit={() => sending.run(() => save(typed))}
     onclose={() => (form = null)}
   >
-    <Options
+    <RadioGroup
       options={MODES.map((value) => ({ value, ...texts.modes[value] }))}
       value={typed.mode}
       onchange={(mode) => (typed.mode = mode)}

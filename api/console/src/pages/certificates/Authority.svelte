@@ -3,11 +3,11 @@
   import { words } from '../../words';
   import * as api from '../../lib/api';
   import { Sending } from '../../state/sending.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Facts from '../../components/Facts.svelte';
   import Field from '../../components/Field.svelte';
-  import Lines from '../../components/Lines.svelte';
+  import LinesField from '../../components/LinesField.svelte';
   import Section from '../../components/Section.svelte';
   import Remark from '../compute/Remark.svelte';
   import { done, mayAct } from '../compute/writes';
@@ -41,7 +41,7 @@
 
 <Section title={texts.authority}>
   {#snippet actions()}
-    {#if mayAct('settings.edit')}<Act kind="small" onclick={edit}>{texts.chooseAuthority}</Act>{/if}
+    {#if mayAct('settings.edit')}<ActionButton kind="small" onclick={edit}>{texts.chooseAuthority}</ActionButton>{/if}
   {/snippet}
   {#if acme.directory === null}<p>{texts.noAuthority}</p>{:else}<Facts
       facts={[
@@ -87,7 +87,7 @@
       {sending}
       bind:value={form.eab_hmac_key}
     />
-    <Lines
+    <LinesField
       name="directory_ca"
       label={texts.root}
       hint={texts.rootHint}

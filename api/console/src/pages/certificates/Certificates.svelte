@@ -8,15 +8,15 @@
   import { questions } from '../../state/questions.svelte';
   import { route } from '../../state/route.svelte';
   import { may, ownCustomers, isProvider } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
-  import Head from '../../components/Head.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
+  import PageHeader from '../../components/PageHeader.svelte';
   import HostText from '../../components/HostText.svelte';
   import Loading from '../../components/Loading.svelte';
   import Search from '../../components/Search.svelte';
-  import Nothing from '../compute/Nothing.svelte';
+  import EmptyState from '../compute/EmptyState.svelte';
   import { Searched } from '../compute/searched.svelte';
   import State from '../compute/State.svelte';
-  import Turn, { pageIn } from '../compute/Turn.svelte';
+  import Pagination, { pageIn } from '../compute/Pagination.svelte';
   import { act, mayAct } from '../compute/writes';
   import AddForm from './AddForm.svelte';
   import Authority from './Authority.svelte';
@@ -56,18 +56,18 @@
   }
 </script>
 
-<Head title={words.titles.certificates}>
-  {#if mayAct('vps.edit')}<Act
+<PageHeader title={words.titles.certificates}>
+  {#if mayAct('vps.edit')}<ActionButton
       kind="main"
       refused={acme.value?.directory === null ? texts.noAuthority : null}
       onclick={() => (isAdding = true)}
     >
       {texts.add}
-    </Act>{/if}
-</Head>
-<Loading of={list} />
+    </ActionButton>{/if}
+</PageHeader>
+<Loading resource={list} />
 {#if list.shown?.total === 0 && typed === '' && !list.isStale}
-  <Nothing text={texts.none} help={texts.intro} />
+  <EmptyState text={texts.none} help={texts.intro} />
 {:else if list.shown !== null}
   <search class="filters"><Search hint={texts.searchHint} /></search>
   <table class="rows" aria-label={words.titles.certificates}>
@@ -99,19 +99,19 @@
           </td>
           <td class="act wide">
             {#if mayAct('vps.edit')}
-              <Act kind="small" label={computeTexts.named(texts.renew, name)} onclick={() => renew(name)}>
+              <ActionButton kind="small" label={computeTexts.named(texts.renew, name)} onclick={() => renew(name)}>
                 {texts.renew}
-              </Act>
-              <Act kind="small" label={computeTexts.named(computeTexts.remove, name)} onclick={() => remove(name)}>
+              </ActionButton>
+              <ActionButton kind="small" label={computeTexts.named(computeTexts.remove, name)} onclick={() => remove(name)}>
                 {computeTexts.remove}
-              </Act>
+              </ActionButton>
             {/if}
           </td>
         </tr>
       {/each}
     </tbody>
   </table>
-  <Turn name="page" total={list.shown.total} per={PER} isStale={list.isStale} />
+  <Pagination name="page" total={list.shown.total} per={PER} isStale={list.isStale} />
 {/if}
 {#if acme.value !== null}<Authority acme={acme.value} />{/if}
 {#each isProvider() ? [] : ownCustomers() as customer (customer)}<GivenNames {customer} />{/each}

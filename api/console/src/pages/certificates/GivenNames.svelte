@@ -4,9 +4,9 @@
   import * as api from '../../lib/api';
   import { Polled } from '../../state/polled.svelte';
   import { Sending } from '../../state/sending.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
-  import Lines from '../../components/Lines.svelte';
+  import LinesField from '../../components/LinesField.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
   import { done, mayAct } from '../compute/writes';
@@ -32,10 +32,10 @@
   {#snippet actions()}
     {#if given.value !== null && mayAct('settings.edit')}
       {@const { names } = given.value}
-      <Act kind="small" onclick={() => (typed = names.join('\n'))}>{texts.give}</Act>
+      <ActionButton kind="small" onclick={() => (typed = names.join('\n'))}>{texts.give}</ActionButton>
     {/if}
   {/snippet}
-  <Loading of={given} />
+  <Loading resource={given} />
   {#if given.value !== null}<p>{given.value.names.join(', ') || texts.noneGiven}</p>{/if}
 </Section>
 
@@ -48,6 +48,6 @@
     onsubmit={() => sending.run(save)}
     onclose={() => (typed = null)}
   >
-    <Lines name="names" rows={4} label={texts.names} hint={texts.namesHint} {sending} bind:value={typed} />
+    <LinesField name="names" rows={4} label={texts.names} hint={texts.namesHint} {sending} bind:value={typed} />
   </DialogForm>
 {/if}

@@ -5,13 +5,13 @@
   import type { Page } from '../../lib/dto';
   import { Polled } from '../../state/polled.svelte';
   import { route } from '../../state/route.svelte';
-  import Choice from '../../components/Choice.svelte';
+  import QuerySelect from '../../components/QuerySelect.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
   import type { Dataset, Point } from './dto';
-  import Nothing from './Nothing.svelte';
+  import EmptyState from './EmptyState.svelte';
   import Points from './Points.svelte';
-  import Turn, { pageIn } from './Turn.svelte';
+  import Pagination, { pageIn } from './Pagination.svelte';
 
   const {
     server = null,
@@ -45,18 +45,18 @@
   about={backups.value?.total ? texts.backups(backups.value.total) : ''}
 >
   {#snippet actions()}
-    {#if choices.length > 0}<Choice
+    {#if choices.length > 0}<QuerySelect
         name="dataset"
         label={texts.dataset}
         shown
         choices={[{ value: '', text: texts.allDatasets }, ...choices]}
       />{/if}
   {/snippet}
-  <Loading of={backups} />
+  <Loading resource={backups} />
   {#if backups.value?.total === 0}
-    <Nothing text={dataset === null ? texts.noBackups : texts.noBackupsIn(dataset)} help={texts.noBackupsHelp} />
+    <EmptyState text={dataset === null ? texts.noBackups : texts.noBackupsIn(dataset)} help={texts.noBackupsHelp} />
   {:else if backups.value !== null}
     <Points points={backups.value.items} label={words.titles.backups} isMixed={server === null} />
-    <Turn name="page" total={backups.value.total} per={PER} />
+    <Pagination name="page" total={backups.value.total} per={PER} />
   {/if}
 </Section>

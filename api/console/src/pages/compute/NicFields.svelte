@@ -80,7 +80,7 @@
   });
 </script>
 
-<Loading of={all} />
+<Loading resource={all} />
 {#if offered.length > 0}
   <Select label={texts.network} {hint} bind:value={network}>
     {#each offered as { name, range } (name)}<option value={name}>

@@ -1,7 +1,7 @@
 <!-- The order of a list on a phone, which shows no column heads. -->
 <script lang="ts">
   import { words } from '../../words';
-  import Choice from '../../components/Choice.svelte';
+  import QuerySelect from '../../components/QuerySelect.svelte';
 
   /** The texts by their value of `sort`, besides the usual one. */
   const { orders }: { orders: Record<string, string> } = $props();
@@ -12,7 +12,7 @@
   );
 </script>
 
-<div><Choice name="sort" label={texts.order} {choices} /></div>
+<div><QuerySelect name="sort" label={texts.order} {choices} /></div>
 
 <style>
   @media (min-width: 721px) {

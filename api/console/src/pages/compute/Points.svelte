@@ -8,9 +8,9 @@
   import { attempt } from '../../state/attempt';
   import { clock } from '../../state/clock.svelte';
   import { questions } from '../../state/questions.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Menu from '../../components/Menu.svelte';
-  import When from '../../components/When.svelte';
+  import Timestamp from '../../components/Timestamp.svelte';
   import { laterWithTexts } from '../guest/later';
   import type { Point, Started } from './dto';
   import { reasonOf } from './reason';
@@ -94,7 +94,7 @@
               </a>{:else}{point.vps.name} <span class="dim">{texts.deleted}</span>{/if}
           </td>
         {/if}
-        <th scope="row" class="wide"><When at={point.taken_at} /></th>
+        <th scope="row" class="wide"><Timestamp at={point.taken_at} /></th>
         <td>{texts.pointKinds[point.kind]} {point.keeper ?? ''}</td>
         <td>
           {#if point.repository}{texts.inRepository}{:else}{point.host.name}
@@ -118,13 +118,13 @@
         <td class="act wide">
           <div>
             {@render more?.(point)}
-            {#if mayAct('vps.edit')}<Act
+            {#if mayAct('vps.edit')}<ActionButton
                 kind="small"
                 label={texts.named(texts.restore, name)}
                 onclick={() => (restoring = point)}
               >
                 {texts.restore}
-              </Act>{/if}
+              </ActionButton>{/if}
             {#if mayAct('vps.edit') || mayAct('vps.enter') || mayAct('replication.edit')}
               <button
                 type="button"
@@ -136,34 +136,34 @@
                 <Ellipsis size={16} strokeWidth={1.75} />
               </button>
               <Menu id="{id}-{place}" label={name}>
-                {#if mayAct('vps.edit')}<Act
+                {#if mayAct('vps.edit')}<ActionButton
                     kind="item"
                     label={texts.named(restoreTest.run, name)}
                     onclick={() => check(point)}
                   >
                     {restoreTest.run}
-                  </Act>{/if}
-                {#if point.engine === 'lxc' && mayAct('vps.enter')}<Act
+                  </ActionButton>{/if}
+                {#if point.engine === 'lxc' && mayAct('vps.enter')}<ActionButton
                     kind="item"
                     label="{texts.downloadFile}: {name}"
                     onclick={() => download(point)}
                   >
                     {texts.downloadFile}
-                  </Act>{/if}
-                {#if mayAct('vps.enter')}<Act
+                  </ActionButton>{/if}
+                {#if mayAct('vps.enter')}<ActionButton
                     kind="item"
                     label={texts.named(texts.export, name)}
                     onclick={() => (exporting = point)}
                   >
                     {texts.export}
-                  </Act>{/if}
-                {#if mayAct('replication.edit')}<Act
+                  </ActionButton>{/if}
+                {#if mayAct('replication.edit')}<ActionButton
                     kind="item"
                     label={texts.named(texts.remove, name)}
                     onclick={() => remove(point)}
                   >
                     {texts.remove}
-                  </Act>{/if}
+                  </ActionButton>{/if}
               </Menu>
             {/if}
           </div>

@@ -6,7 +6,7 @@
   import { fullTime } from '../../lib/format';
   import { Sending } from '../../state/sending.svelte';
   import { isProvider } from '../../state/session.svelte';
-  import Check from '../../components/Check.svelte';
+  import Checkbox from '../../components/Checkbox.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
@@ -85,9 +85,9 @@
         bind:value={address}
       />
     {:else if !isolated}<p>{texts.restoredAddress}</p>{/if}
-    <Check label={texts.isolated} bind:checked={isolated} />
-    {#if !isolated}<Check label={computeTexts.withTrunks} bind:checked={withTrunks} />{/if}
-    {#if isProvider() && !point.vps_exists}<Check
+    <Checkbox label={texts.isolated} bind:checked={isolated} />
+    {#if !isolated}<Checkbox label={computeTexts.withTrunks} bind:checked={withTrunks} />{/if}
+    {#if isProvider() && !point.vps_exists}<Checkbox
         label={computeTexts.keepSettings}
         bind:checked={keepSettings}
       />{/if}

@@ -4,18 +4,18 @@
   import * as api from '../../lib/api';
   import type { Page } from '../../lib/dto';
   import { Polled } from '../../state/polled.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
-  import When from '../../components/When.svelte';
+  import Timestamp from '../../components/Timestamp.svelte';
   import type { Task } from './dto';
   import { findings } from './ending';
-  import Nothing from './Nothing.svelte';
+  import EmptyState from './EmptyState.svelte';
   import Progress from './Progress.svelte';
   import { reasonOf } from './reason';
   import Reason from './Reason.svelte';
   import State from './State.svelte';
-  import Turn, { pageIn } from './Turn.svelte';
+  import Pagination, { pageIn } from './Pagination.svelte';
   import { took } from './units';
   import { act, mayAct } from './writes';
 
@@ -51,9 +51,9 @@
 </script>
 
 {#snippet list()}
-  <Loading of={tasks} />
+  <Loading resource={tasks} />
   {#if tasks.value?.total === 0}
-    <Nothing text={Object.values(filter ?? {}).some(Boolean) ? words.blocks.nothing : texts.noTasks} />
+    <EmptyState text={Object.values(filter ?? {}).some(Boolean) ? words.blocks.nothing : texts.noTasks} />
   {:else if tasks.value !== null}
     <table class="rows" aria-label={texts.tasks}>
       <thead>
@@ -87,22 +87,22 @@
               </div>
             </td>
             <td class="nowrap">{task.host.name}{targetOf(task) ? ` → ${targetOf(task)}` : ''}</td>
-            <td><When at={task.started_at} /></td>
+            <td><Timestamp at={task.started_at} /></td>
             <td class="tabular nowrap" data-label={texts.duration}>{took(task.duration_ms)}</td>
             <td class="act">
-              {#if task.can_cancel && mayAct('vps.operate')}<Act
+              {#if task.can_cancel && mayAct('vps.operate')}<ActionButton
                   kind="small"
                   label={texts.named(texts.cancel, nameOf(task))}
                   onclick={() => cancel(task)}
                 >
                   {texts.cancel}
-                </Act>{/if}
+                </ActionButton>{/if}
             </td>
           </tr>
         {/each}
       </tbody>
     </table>
-    <Turn name="tasks" total={tasks.value.total} {per} />
+    <Pagination name="tasks" total={tasks.value.total} {per} />
   {/if}
 {/snippet}
 

@@ -2,7 +2,7 @@
 <script lang="ts">
   import { words } from '../../words';
   import type { Sending } from '../../state/sending.svelte';
-  import Check from '../../components/Check.svelte';
+  import Checkbox from '../../components/Checkbox.svelte';
   import Field from '../../components/Field.svelte';
   import { DEFAULT_DEADLINE } from './spans';
 
@@ -17,7 +17,7 @@
 </script>
 
 <div>
-  <Check
+  <Checkbox
     label={texts.whenIdle}
     bind:checked={() => deadline !== null, (waits) => (deadline = waits ? DEFAULT_DEADLINE : null)}
   />

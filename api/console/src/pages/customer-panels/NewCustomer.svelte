@@ -6,7 +6,7 @@
   import { Polled } from '../../state/polled.svelte';
   import { Sending } from '../../state/sending.svelte';
   import { may, sessions } from '../../state/session.svelte';
-  import Check from '../../components/Check.svelte';
+  import Checkbox from '../../components/Checkbox.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
@@ -177,7 +177,7 @@
           {computeTexts.noNetwork} <a href="/networks">{words.titles.networks}</a>
         </Remark>{/if}
       <div>
-        <Check label={texts.withJobs} bind:checked={draft.jobs} />
+        <Checkbox label={texts.withJobs} bind:checked={draft.jobs} />
         <p class="dim small hint">{jobsHint}</p>
       </div>
       {#if lack}<Missing {lack} about={words.servers.notReady} />{/if}

@@ -5,7 +5,7 @@
   import { may, mayInOwn } from '../../state/session.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
-  import Nothing from '../compute/Nothing.svelte';
+  import EmptyState from '../compute/EmptyState.svelte';
   import { Later } from '../dashboard/later.svelte';
   import { laterWithTexts } from '../guest/later';
   import { polledPhones } from '../service/phones';
@@ -31,8 +31,8 @@
 {#if outages.Component !== null && !showsPast()}<outages.Component {customer} isLastDay />{/if}
 {#if !showsPast()}
   <Section title={words.servers.phones} about={phones.value?.total ? String(phones.value.total) : ''}>
-    <Loading of={phones} />
-    {#if phones.value?.total === 0}<Nothing text={phones.value.complete ? texts.noPhones : texts.phonesUnknown} />
+    <Loading resource={phones} />
+    {#if phones.value?.total === 0}<EmptyState text={phones.value.complete ? texts.noPhones : texts.phonesUnknown} />
     {:else if phones.value !== null && list.Component !== null}<list.Component
         phones={phones.value.items}
         label={words.servers.phones}

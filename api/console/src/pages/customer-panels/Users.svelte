@@ -6,8 +6,8 @@
   import { Polled } from '../../state/polled.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
-  import When from '../../components/When.svelte';
-  import Nothing from '../compute/Nothing.svelte';
+  import Timestamp from '../../components/Timestamp.svelte';
+  import EmptyState from '../compute/EmptyState.svelte';
   import { mayAct } from '../compute/writes';
 
   const { customer }: { customer: string } = $props();
@@ -28,9 +28,9 @@
       >
         {texts.invite}
       </a>{/if}{/snippet}
-  <Loading of={users} />
+  <Loading resource={users} />
   {#if users.value?.total === 0}
-    <Nothing text={texts.noUsers} />
+    <EmptyState text={texts.noUsers} />
   {:else if users.value !== null}
     <table class="rows" aria-label={words.titles.users}>
       <thead><tr><th>{accessTexts.email}</th><th>{accessTexts.role}</th><th>{texts.signedIn}</th></tr></thead>
@@ -40,7 +40,7 @@
             <th scope="row" class="first"><a href="/users/{id}">{visible(email)}</a></th>
             <td>{role}</td>
             <td data-label={texts.signedIn}>
-              {#if at === null}{accessTexts.never}{:else}<When {at} />{/if}
+              {#if at === null}{accessTexts.never}{:else}<Timestamp {at} />{/if}
             </td>
           </tr>
         {/each}

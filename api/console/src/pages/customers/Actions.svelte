@@ -4,10 +4,10 @@
   import * as api from '../../lib/api';
   import { route } from '../../state/route.svelte';
   import { Sending } from '../../state/sending.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
-  import More from '../../components/More.svelte';
+  import MoreMenu from '../../components/MoreMenu.svelte';
   import type { Quotas } from '../compute/dto';
   import { act, done } from '../compute/writes';
   import EditForm from './EditForm.svelte';
@@ -29,26 +29,26 @@
   }
 </script>
 
-{#if customer.state === 'suspended'}<Act
+{#if customer.state === 'suspended'}<ActionButton
     kind="main"
     onclick={() => act(name, texts.resumed(name), () => api.write('POST', `/partitions/${name}/resume`))}
   >
     {texts.resume}
-  </Act>{/if}
+  </ActionButton>{/if}
 {#if customer.state !== 'removing'}
-  <Act label={words.compute.named(words.compute.edit, name)} onclick={() => (isEditing = true)}>
+  <ActionButton label={words.compute.named(words.compute.edit, name)} onclick={() => (isEditing = true)}>
     {words.compute.edit}
-  </Act>
-  <More label={words.compute.menu(name)} inHead>
-    {#if customer.state === 'active'}<Act kind="item" onclick={() => (reason = '')}>{texts.suspend}</Act>{/if}
-    <Act
+  </ActionButton>
+  <MoreMenu label={words.compute.menu(name)} inHead>
+    {#if customer.state === 'active'}<ActionButton kind="item" onclick={() => (reason = '')}>{texts.suspend}</ActionButton>{/if}
+    <ActionButton
       kind="item"
       label={words.access.removeNamed(name)}
       onclick={async () => (await remove(name)) && route.go('/customers')}
     >
       {words.access.remove}
-    </Act>
-  </More>
+    </ActionButton>
+  </MoreMenu>
 {/if}
 
 {#if isEditing}<EditForm {customer} onclose={() => (isEditing = false)} />{/if}

@@ -8,8 +8,8 @@
   import { Polled } from '../../state/polled.svelte';
   import { route } from '../../state/route.svelte';
   import { isProvider, may, mayInOwn } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
-  import Head from '../../components/Head.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
+  import PageHeader from '../../components/PageHeader.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
   import Tabs from '../../components/Tabs.svelte';
@@ -82,14 +82,14 @@
   });
 </script>
 
-<Head
+<PageHeader
   title={isProvider() ? title : words.titles.usage}
   about={customer.value?.display_name ? customer.value.name : ''}
 >
   {#if mayEdit && customer.value !== null}<Actions customer={customer.value} />{/if}
-</Head>
+</PageHeader>
 
-<Loading of={customer} />
+<Loading resource={customer} />
 {#if customer.value !== null}
   {@const { name, state, suspended_since: since, reason } = customer.value}
   {#if tabs.length > 1}<Tabs label={name} {tabs} />{/if}
@@ -110,13 +110,13 @@
       {#if protection.Component !== null}<protection.Component customer={name} />{/if}
     {:else}
       <Section title={texts.quotas}>
-        {#snippet actions()}{#if mayEdit}<Act
+        {#snippet actions()}{#if mayEdit}<ActionButton
               kind="small"
               label={texts.quotasOf(name)}
               onclick={() => (editing = true)}
             >
               {words.access.edit}
-            </Act>{/if}{/snippet}
+            </ActionButton>{/if}{/snippet}
         <Usage quotas={customer.value} />
         <p class="dim small intro">{texts.nominal}</p>
       </Section>

@@ -4,8 +4,8 @@
   import { words } from '../../words';
   import { query } from '../../lib/api';
   import { route } from '../../state/route.svelte';
-  import Act from '../../components/Act.svelte';
-  import Head from '../../components/Head.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
+  import PageHeader from '../../components/PageHeader.svelte';
   import Loading from '../../components/Loading.svelte';
   import Search from '../../components/Search.svelte';
   import SortHead from '../../components/SortHead.svelte';
@@ -14,7 +14,7 @@
   import PhoneSort from '../compute/PhoneSort.svelte';
   import { Searched } from '../compute/searched.svelte';
   import { mayAct } from '../compute/writes';
-  import Turn, { pageIn } from '../compute/Turn.svelte';
+  import Pagination, { pageIn } from '../compute/Pagination.svelte';
   import { laterWithTexts } from '../guest/later';
   import Row from './Row.svelte';
 
@@ -60,18 +60,18 @@
   );
 </script>
 
-<Head title={words.titles.customers}>
-  {#if mayAct('partition.edit')}<Act kind="main" onclick={() => (adding = true)}>
+<PageHeader title={words.titles.customers}>
+  {#if mayAct('partition.edit')}<ActionButton kind="main" onclick={() => (adding = true)}>
       <Plus size={16} strokeWidth={1.75} />{texts.add}
-    </Act>{/if}
-</Head>
+    </ActionButton>{/if}
+</PageHeader>
 
 {#if list === null || list.counts}<Chips label={words.compute.show} {chips} />{/if}
 <div class="filters">
   <Search hint={texts.searchHint} />
   <PhoneSort orders={{ name: words.compute.name, '-phones': texts.phones, '-servers': words.titles.servers }} />
 </div>
-{#if list === null || customers.problem !== null}<Loading of={customers} />{/if}
+{#if list === null || customers.problem !== null}<Loading resource={customers} />{/if}
 {#if list?.total === 0}
   <p>{words.blocks.nothing} <a href="/customers">{words.blocks.clear}</a></p>
 {:else if list !== null}
@@ -94,7 +94,7 @@
       {#each list.items as customer (customer.name)}<Row {customer} />{/each}
     </tbody>
   </table>
-  <Turn name="page" total={list.total} per={PER} isStale={customers.isStale} />
+  <Pagination name="page" total={list.total} per={PER} isStale={customers.isStale} />
 {/if}
 
 {#if removed.Component !== null}<removed.Component kind="customers" />{/if}

@@ -6,7 +6,7 @@
   import { Sending } from '../../state/sending.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
-  import Lines from '../../components/Lines.svelte';
+  import LinesField from '../../components/LinesField.svelte';
   import type { Quotas } from '../compute/dto';
   import { done } from '../compute/writes';
   import { differences } from '../safety/settings';
@@ -45,7 +45,7 @@
   />
   <Field name="contact" label={texts.contact} hint={texts.contactHint} {sending} bind:value={draft.contact} />
   <div class="note">
-    <Lines name="note" label={texts.note} hint={texts.reasonHint} rows={5} {sending} bind:value={draft.note} />
+    <LinesField name="note" label={texts.note} hint={texts.reasonHint} rows={5} {sending} bind:value={draft.note} />
   </div>
 </DialogForm>
 

@@ -7,11 +7,11 @@
   import { clock } from '../../state/clock.svelte';
   import { Polled } from '../../state/polled.svelte';
   import { route } from '../../state/route.svelte';
-  import Choice from '../../components/Choice.svelte';
+  import QuerySelect from '../../components/QuerySelect.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
   import type { MonthUsage, UsageRow } from '../compute/dto';
-  import Nothing from '../compute/Nothing.svelte';
+  import EmptyState from '../compute/EmptyState.svelte';
   import Remark from '../compute/Remark.svelte';
   import { size } from '../compute/units';
 
@@ -63,7 +63,7 @@
 
 <Section title={texts.usage} about={usage.value === null ? '' : usage.value.closed ? texts.closed : texts.open}>
   {#snippet actions()}
-    <Choice name="month" label={texts.month} {choices} />
+    <QuerySelect name="month" label={texts.month} {choices} />
     <a
       class="button small"
       download="usage-{customer}-{usage.value?.month}.csv"
@@ -72,10 +72,10 @@
       CSV
     </a>
   {/snippet}
-  <Loading of={usage} />
+  <Loading resource={usage} />
   {#if usage.value?.complete === false}<Remark>{texts.incomplete}</Remark>{/if}
   {#if usage.value?.servers.length === 0}
-    <Nothing text={texts.noUsage} />
+    <EmptyState text={texts.noUsage} />
   {:else if usage.value !== null}
     <table class="rows" aria-label={texts.usage}>
       <thead>

@@ -6,8 +6,8 @@
   import { visible } from '../../lib/text';
   import { showsPast } from '../../state/past.svelte';
   import { may } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
-  import More from '../../components/More.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
+  import MoreMenu from '../../components/MoreMenu.svelte';
   import State from '../compute/State.svelte';
   import { mayAct } from '../compute/writes';
   import { badCallsOfToday, counted, lampOf } from './health';
@@ -56,7 +56,7 @@
     {/if}
     {#if mayInvite || mayRemove}
       <span class="menu">
-        <More label={words.compute.menu(name)}>
+        <MoreMenu label={words.compute.menu(name)}>
           {#if mayInvite}<a
               class="item"
               href="/users?partition={name}&add=*"
@@ -64,10 +64,10 @@
             >
               {texts.invite}
             </a>{/if}
-          {#if mayRemove}<Act kind="item" label={accessTexts.removeNamed(name)} onclick={() => remove(name)}>
+          {#if mayRemove}<ActionButton kind="item" label={accessTexts.removeNamed(name)} onclick={() => remove(name)}>
               {accessTexts.remove}
-            </Act>{/if}
-        </More>
+            </ActionButton>{/if}
+        </MoreMenu>
       </span>
     {/if}
   </td>

@@ -7,9 +7,9 @@
   import { minuteOfDay, shortTime } from '../../lib/format';
   import { clock } from '../../state/clock.svelte';
   import { route } from '../../state/route.svelte';
-  import Pulse from '../../components/Pulse.svelte';
-  import Tries from '../../components/Tries.svelte';
-  import Message from '../../components/Message.svelte';
+  import AttackChart from '../../components/AttackChart.svelte';
+  import AttacksByType from '../../components/AttacksByType.svelte';
+  import ErrorMessage from '../../components/ErrorMessage.svelte';
   import type { Trend } from './trend.svelte';
 
   /** `trend` is null while the last hour is the chosen range. */
@@ -25,7 +25,7 @@
 </script>
 
 <div class="charts" class:two={trend !== null}>
-  <Pulse
+  <AttackChart
     title={words.dashboard.pulse}
     summary={words.dashboard.pulseSummary}
     bars={minutes}
@@ -39,7 +39,7 @@
   {#if trend !== null}
     {#if trend.shown !== null}
       {@const { since, bars, step } = trend.shown}
-      <Pulse
+      <AttackChart
         title={words.dashboard.trend}
         summary={(total, peak) => words.dashboard.trendSummary(total, peak, duration(step))}
         {bars}
@@ -56,14 +56,14 @@
       />
     {:else if trend.problem !== null}
       <p role="alert">
-        <Message text={words.dashboard.partFailed(trend.problem)} />
+        <ErrorMessage text={words.dashboard.partFailed(trend.problem)} />
         <button type="button" class="button small" onclick={() => trend.load()}>{words.blocks.retry}</button>
       </p>
     {:else}
       <div aria-busy="true"></div>
     {/if}
   {/if}
-  <Tries byType={summary.by_type} />
+  <AttacksByType byType={summary.by_type} />
 </div>
 
 <style>

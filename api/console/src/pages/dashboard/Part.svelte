@@ -2,7 +2,7 @@
 <script lang="ts">
   import type { Snippet } from 'svelte';
   import { words } from '../../words';
-  import Message from '../../components/Message.svelte';
+  import ErrorMessage from '../../components/ErrorMessage.svelte';
 
   interface Props {
     id: string;
@@ -26,7 +26,7 @@
   </div>
   {#if waiting && problem !== null}
     <p class="failed" role="alert">
-      <Message text={words.dashboard.partFailed(problem)} />
+      <ErrorMessage text={words.dashboard.partFailed(problem)} />
       <button type="button" class="button small" onclick={retry}>{words.blocks.retry}</button>
     </p>
   {:else if waiting}

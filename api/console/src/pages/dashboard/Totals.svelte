@@ -5,7 +5,7 @@
   import type { Summary } from '../../lib/dto';
   import { formatNumber } from '../../lib/format';
   import { route } from '../../state/route.svelte';
-  import Big from './Big.svelte';
+  import LargeNumbers from './LargeNumbers.svelte';
 
   /** `inRange`: attacks of the chosen range; null until they are known. */
   const { summary, inRange }: { summary: Summary; inRange: number | null } = $props();
@@ -15,7 +15,7 @@
   const blocked = $derived(now.dynamic + now.soft + now.denied);
 </script>
 
-<Big>
+<LargeNumbers>
   {#if range !== '1h'}
     <div>
       <dt>{range === null ? words.dashboard.attacksBetween : words.dashboard.attacksIn[range]}</dt>
@@ -46,4 +46,4 @@
     </dt>
     <dd><a href="/blocks">{formatNumber(blocked)}</a></dd>
   </div>
-</Big>
+</LargeNumbers>

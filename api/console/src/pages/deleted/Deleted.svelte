@@ -6,9 +6,9 @@
   import { fullTime } from '../../lib/format';
   import { Polled } from '../../state/polled.svelte';
   import { questions } from '../../state/questions.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Section from '../../components/Section.svelte';
-  import When from '../../components/When.svelte';
+  import Timestamp from '../../components/Timestamp.svelte';
   import type { DeletedServer, RemovedCustomer } from '../compute/dto';
   import { act, mayAct } from '../compute/writes';
   import UndeleteForm from './UndeleteForm.svelte';
@@ -57,19 +57,19 @@
               <strong>{own.name}</strong>
               <div class="dim small">{remark(own)}</div>
             </th>
-            <td data-label={texts.since}><When at={'servers' in own ? own.removed_at : own.deleted_at} /></td>
+            <td data-label={texts.since}><Timestamp at={'servers' in own ? own.removed_at : own.deleted_at} /></td>
             <td class="tabular" data-label={texts.until}>{fullTime(own.until)}</td>
             <td class="act wide">
               {#if mayAct(kind === 'servers' ? 'vps.edit' : 'partition.edit')}
                 <div class="buttons">
                   {#if 'servers' in own || !own.partition_removed}
-                    <Act kind="small" label={texts.undeleteNamed(own.name)} onclick={() => (returning = own)}>
+                    <ActionButton kind="small" label={texts.undeleteNamed(own.name)} onclick={() => (returning = own)}>
                       {texts.undelete}
-                    </Act>
+                    </ActionButton>
                   {/if}
-                  <Act kind="small" label={texts.eraseNamed(own.name)} onclick={() => erase(own)}>
+                  <ActionButton kind="small" label={texts.eraseNamed(own.name)} onclick={() => erase(own)}>
                     {texts.erase}
-                  </Act>
+                  </ActionButton>
                 </div>
               {/if}
             </td>

@@ -9,10 +9,10 @@
   import { Resource } from '../../state/resource.svelte';
   import { route } from '../../state/route.svelte';
   import { may } from '../../state/session.svelte';
-  import Head from '../../components/Head.svelte';
-  import Message from '../../components/Message.svelte';
+  import PageHeader from '../../components/PageHeader.svelte';
+  import ErrorMessage from '../../components/ErrorMessage.svelte';
   import Search from '../../components/Search.svelte';
-  import Turn, { pageIn } from '../compute/Turn.svelte';
+  import Pagination, { pageIn } from '../compute/Pagination.svelte';
   import NameForm from './NameForm.svelte';
   import Named from './Named.svelte';
   import { Names, PER } from './names';
@@ -51,7 +51,7 @@
   const problem = $derived(names.problem ?? attacked.problem);
 </script>
 
-<Head title={words.titles.endpoints} about={names.value === null ? '' : texts.results(total)}>
+<PageHeader title={words.titles.endpoints} about={names.value === null ? '' : texts.results(total)}>
   {#if may('settings.edit')}
     <button
       type="button"
@@ -63,7 +63,7 @@
       <Plus size={16} strokeWidth={1.75} />{texts.add}
     </button>
   {/if}
-</Head>
+</PageHeader>
 <datalist id={CUSTOMERS}>
   {#each customers as customer (customer)}<option value={customer}></option>{/each}
 </datalist>
@@ -71,7 +71,7 @@
 {#if problem !== null}
   <p class="failed" role="alert">
     {words.blocks.failed}
-    <Message text={problem.message} />
+    <ErrorMessage text={problem.message} />
     <button
       type="button"
       class="button small"
@@ -100,7 +100,7 @@
     <search class="filters"><Search hint={texts.searchHint} /></search>
     {#if found.length > 0}<Named {names} systems={found} onrename={(system) => (open = system)} />
     {:else}<p>{words.blocks.nothing} <a href={route.path}>{words.blocks.clear}</a></p>{/if}
-    {#if names.value !== null}<Turn name="page" {total} per={PER} />{/if}
+    {#if names.value !== null}<Pagination name="page" {total} per={PER} />{/if}
   </section>
 {/if}
 

@@ -6,7 +6,7 @@
   import { hosts } from '../../state/cluster.svelte';
   import { may } from '../../state/session.svelte';
   import SortHead from '../../components/SortHead.svelte';
-  import When from '../../components/When.svelte';
+  import Timestamp from '../../components/Timestamp.svelte';
   import { callsPage } from '../calls/links';
   import Brief from '../service/Brief.svelte';
   import type { Names } from './names';
@@ -59,7 +59,7 @@
           {#if system.service !== null}<Brief service={system.service} network={system.network} />{/if}
         </td>
         <td data-label={texts.by}>{visible(system.by)}</td>
-        <td class="since" data-label={texts.since}><When at={system.since} stacked /></td>
+        <td class="since" data-label={texts.since}><Timestamp at={system.since} stacked /></td>
         <td class="act">
           {#if may('calls.read')}<a class="button small" href={callsPage({ system: system.network })}>
               {words.titles.calls}

@@ -6,7 +6,7 @@
   import { SHOWN_CHARACTERS, visible } from '../../lib/text';
   import { toasts } from '../../state/toasts.svelte';
   import Address from '../../components/Address.svelte';
-  import Victim from '../../components/Victim.svelte';
+  import AttackedSystem from '../../components/AttackedSystem.svelte';
   import { hostName } from './names';
   import { asText, tell, whole, type Entry } from './entries';
 
@@ -40,7 +40,7 @@
             <dd class="mono">
               {#if Array.isArray(value)}{value.map(visible).join(', ')}
               {:else if ADDRESSES.includes(name)}<Address address={value} />
-              {:else if name === 'victim'}<Victim address={value} />
+              {:else if name === 'victim'}<AttackedSystem address={value} />
               {:else}{visible(value)}{/if}
             </dd>
           </div>

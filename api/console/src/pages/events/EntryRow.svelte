@@ -5,7 +5,7 @@
   import { formatNumber } from '../../lib/format';
   import { visible } from '../../lib/text';
   import { route } from '../../state/route.svelte';
-  import When from '../../components/When.svelte';
+  import Timestamp from '../../components/Timestamp.svelte';
   import { author, type Entry, type EntryEvent } from './entries';
   import EntryDetails from './EntryDetails.svelte';
   import Sentence from './Sentence.svelte';
@@ -39,7 +39,7 @@
       {formatNumber(entry.index)}
     </button>
   </th>
-  <td class="time"><When at={entry.at} stacked /></td>
+  <td class="time"><Timestamp at={entry.at} stacked /></td>
   <td class="wide happened">
     {#each events.slice(0, SHOWN) as event, place (place)}<p><Sentence {event} /></p>{/each}
     {#if more > 0 && !open}<p>

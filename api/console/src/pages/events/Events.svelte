@@ -3,10 +3,10 @@
   import { words } from '../../words';
   import { hosts } from '../../state/cluster.svelte';
   import { route } from '../../state/route.svelte';
-  import Choice from '../../components/Choice.svelte';
-  import Fresh from '../../components/Fresh.svelte';
-  import Head from '../../components/Head.svelte';
-  import Message from '../../components/Message.svelte';
+  import QuerySelect from '../../components/QuerySelect.svelte';
+  import NewRowsButton from '../../components/NewRowsButton.svelte';
+  import PageHeader from '../../components/PageHeader.svelte';
+  import ErrorMessage from '../../components/ErrorMessage.svelte';
   import Search from '../../components/Search.svelte';
   import TimeRange from '../../components/TimeRange.svelte';
   import { GROUPS, isName, isSource, matching, readGroup } from './entries';
@@ -39,23 +39,23 @@
   const cleared = $derived(route.with(Object.fromEntries(FILTERS.map((name) => [name, null]))));
 </script>
 
-<Head title={texts.title} about={texts.about} />
+<PageHeader title={texts.title} about={texts.about} />
 
 {#if route.at === null}<Moments />{/if}
 
 <div class="filters">
-  <Choice name="kind" label={texts.kind} choices={KINDS} />
+  <QuerySelect name="kind" label={texts.kind} choices={KINDS} />
   <Search name="source" hint={texts.source} />
-  <Choice name="host" label={texts.host} choices={places} />
+  <QuerySelect name="host" label={texts.host} choices={places} />
   <TimeRange usual="all" />
 </div>
 {#if source !== '' && !isSource(source) && !isName(source)}<p class="dim">{texts.sourceWrong(source)}</p>{/if}
 
-<Fresh count={log.fresh} onshow={() => log.load()} />
+<NewRowsButton count={log.fresh} onshow={() => log.load()} />
 
 {#if log.problem !== null}
   <p class="state" role="alert">
-    <Message text={log.problem.message} />
+    <ErrorMessage text={log.problem.message} />
     <button type="button" class="button small" onclick={() => log.load()}>{words.blocks.retry}</button>
   </p>
 {:else if log.answer === null}

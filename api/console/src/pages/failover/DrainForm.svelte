@@ -60,7 +60,7 @@
   {onclose}
 >
   <p>{texts[`${verb}Help`]}</p>
-  <Loading of={all} />
+  <Loading resource={all} />
   <Warnings servers={moving} />
   <Field
     name="deadline_seconds"

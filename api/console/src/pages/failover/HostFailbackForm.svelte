@@ -33,7 +33,7 @@
   {onclose}
 >
   <p>{texts.failBackHelp(count)}</p>
-  <Loading of={all} />
+  <Loading resource={all} />
   <Warnings servers={(all.value ?? []).filter((server) => server.former_host?.id === host.id)} />
   <WhenIdle {sending} bind:deadline />
 </WholeHostForm>

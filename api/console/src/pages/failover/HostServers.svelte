@@ -7,7 +7,7 @@
   import { clock } from '../../state/clock.svelte';
   import { Polled } from '../../state/polled.svelte';
   import { may } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Loading from '../../components/Loading.svelte';
   import { openAlerts } from '../alerts/open';
   import type { HostServers } from '../compute/dto';
@@ -34,7 +34,7 @@
   );
 </script>
 
-{#if own.problem !== null}<Loading of={own} />{/if}
+{#if own.problem !== null}<Loading resource={own} />{/if}
 {#if own.value !== null}
   {@const { lease, draining, deadline, drain, here, dependents, moved_away: away } = own.value}
   {@const offered = offers(own.value, isDown)}
@@ -61,12 +61,12 @@
         />{/if}
       {#if may('vps.takeover') && offered.length > 0}
         <div class="buttons">
-          {#each offered as offer, place (offer)}<Act
+          {#each offered as offer, place (offer)}<ActionButton
               {...place === 0 && { kind: 'main' }}
               onclick={() => (asked = offer)}
             >
               {texts[offer]}
-            </Act>{/each}
+            </ActionButton>{/each}
         </div>
       {/if}
     </section>

@@ -2,7 +2,7 @@
 <script lang="ts">
   import { words } from '../../words';
   import { Polled } from '../../state/polled.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import type { HostServers, Server } from '../compute/dto';
   import HostTakeoverForm from './HostTakeoverForm.svelte';
 
@@ -14,7 +14,7 @@
   let isAsked = $state(false);
 </script>
 
-{#if own.value?.here !== 0}<Act kind="main" onclick={() => (isAsked = true)}>
+{#if own.value?.here !== 0}<ActionButton kind="main" onclick={() => (isAsked = true)}>
     {words.failover.takeOverAll}
-  </Act>{/if}
+  </ActionButton>{/if}
 {#if isAsked}<HostTakeoverForm {host} onclose={() => (isAsked = false)} />{/if}

@@ -45,7 +45,7 @@
   {request}
   {onclose}
 >
-  <Loading of={all} />
+  <Loading resource={all} />
   {#if able.length > 0}
     <Targets servers={on} off={servers.filter((server) => !on.includes(server))} />
     <Warnings servers={able} />

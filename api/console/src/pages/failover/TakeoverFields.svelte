@@ -7,7 +7,7 @@
   import { words } from '../../words';
   import type { Sending } from '../../state/sending.svelte';
   import { may } from '../../state/session.svelte';
-  import Check from '../../components/Check.svelte';
+  import Checkbox from '../../components/Checkbox.svelte';
   import Field from '../../components/Field.svelte';
   import type { Server } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
@@ -31,7 +31,7 @@
   />{/each}
 <p class="dim">{texts.macKept}</p>
 <Field name="reason" label={texts.reason} hint={texts.reasonHint} {sending} bind:value={draft.reason} />
-{#if may('vps.takeover.force') && sources.length === 1}<Check
+{#if may('vps.takeover.force') && sources.length === 1}<Checkbox
     label={texts.sourceIsOff(sources[0]?.name ?? '')}
     bind:checked={draft.isOff}
   />{/if}

@@ -9,7 +9,7 @@
   import type { Point, Started, Server } from '../compute/dto';
   import { refuse } from '../compute/fields';
   import { began } from '../compute/writes';
-  import { forEach } from '../servers/several';
+  import { writeEach } from '../servers/bulk';
   import TakeoverFields, { newDraft } from './TakeoverFields.svelte';
   import Targets from './Targets.svelte';
   import Warnings from './Warnings.svelte';
@@ -49,7 +49,7 @@
   async function request(): Promise<void> {
     if (draft.typed.trim() !== word) refuse('typed', words.ask.type(word));
     if (only !== undefined) return began(only.vps.name, 'takeover', await takeOver(only.vps));
-    const refusals = await forEach('takeOver', left, takeOver);
+    const refusals = await writeEach('takeOver', left, takeOver);
     if (refusals.size === 0) return;
     left = left.filter(({ id }) => refusals.has(id));
     refuse('servers', [...refusals.values()].join(' '));

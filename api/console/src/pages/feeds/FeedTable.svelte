@@ -7,7 +7,7 @@
   import { hosts } from '../../state/cluster.svelte';
   import { may } from '../../state/session.svelte';
   import HostText from '../../components/HostText.svelte';
-  import When from '../../components/When.svelte';
+  import Timestamp from '../../components/Timestamp.svelte';
   import { MODES, type Feed, type Mode, type Subscriptions } from './subscriptions';
 
   const { feeds, onchange }: { feeds: Subscriptions; onchange: (feed: Feed) => void } = $props();
@@ -51,7 +51,7 @@
           {:else}
             <span title={texts.usedUntil(fullTime(file.until))}>
               {texts.entries(file.entries)}, {texts.fetched}
-              <When at={file.at} />
+              <Timestamp at={file.at} />
             </span>
             {#if file.left_out > 0}<span class="dim small line" title={texts.leftOutTitle}>
                 {texts.leftOut(file.left_out)}

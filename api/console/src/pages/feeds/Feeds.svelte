@@ -4,11 +4,11 @@
   import { words } from '../../words';
   import { hosts } from '../../state/cluster.svelte';
   import { may } from '../../state/session.svelte';
-  import Head from '../../components/Head.svelte';
-  import Message from '../../components/Message.svelte';
+  import PageHeader from '../../components/PageHeader.svelte';
+  import ErrorMessage from '../../components/ErrorMessage.svelte';
   import FeedForm from './FeedForm.svelte';
   import FeedTable from './FeedTable.svelte';
-  import Own from './Own.svelte';
+  import ClusterFeed from './ClusterFeed.svelte';
   import { Subscriptions, type Feed } from './subscriptions';
 
   const texts = words.feeds;
@@ -22,7 +22,7 @@
   const all = $derived(feeds.value?.items ?? null);
 </script>
 
-<Head title={words.titles.feeds} about={all === null ? '' : texts.results(all.length)}>
+<PageHeader title={words.titles.feeds} about={all === null ? '' : texts.results(all.length)}>
   {#if may('settings.edit')}
     <button
       type="button"
@@ -34,12 +34,12 @@
       <Plus size={16} strokeWidth={1.75} />{texts.subscribe}
     </button>
   {/if}
-</Head>
+</PageHeader>
 
 {#if feeds.problem !== null}
   <p class="state bad" role="alert">
     {words.blocks.failed}
-    <Message text={feeds.problem.message} />
+    <ErrorMessage text={feeds.problem.message} />
     <button type="button" class="button small" onclick={() => feeds.load()}>{words.blocks.retry}</button>
   </p>
 {/if}
@@ -51,7 +51,7 @@
     <p class="dim">{texts.noneHelp}</p>
   </div>
 {/if}
-<Own />
+<ClusterFeed />
 
 {#if open !== null}<FeedForm
     {feeds}

@@ -3,7 +3,7 @@
   import { words } from '../../words';
   import { hosts } from '../../state/cluster.svelte';
   import { route } from '../../state/route.svelte';
-  import Message from '../../components/Message.svelte';
+  import ErrorMessage from '../../components/ErrorMessage.svelte';
   import type { Draft } from './draft.svelte';
 
   const { draft, onsave }: { draft: Draft; onsave: () => void } = $props();
@@ -40,7 +40,7 @@
         <p>{words.firewall.onTop}</p>
       </div>
     {/if}
-    <p class="refused" role="alert"><Message text={draft.refused ?? ''} /></p>
+    <p class="refused" role="alert"><ErrorMessage text={draft.refused ?? ''} /></p>
   </div>
   <div class="buttons">
     <a

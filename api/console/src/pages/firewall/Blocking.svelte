@@ -3,7 +3,7 @@
   import { words } from '../../words';
   import { formatPorts, formatSpan, formatSpans, readNumber, readPorts, readSpans } from './fields';
   import { PRESETS, presetOf, type Preset, type Settings } from './settings';
-  import Options from '../../components/Options.svelte';
+  import RadioGroup from '../../components/RadioGroup.svelte';
   import Setting from './Setting.svelte';
   import TextSetting from './TextSetting.svelte';
   import UserAgents from './UserAgents.svelte';
@@ -18,7 +18,7 @@
 </script>
 
 <Setting name={fields.mode} about={about.mode}>
-  <Options
+  <RadioGroup
     options={[
       { value: 'block', ...modes.block },
       { value: 'watch', ...modes.watch },
@@ -29,7 +29,7 @@
 </Setting>
 
 <Setting name={fields.preset} about={about.preset}>
-  <Options
+  <RadioGroup
     options={(Object.keys(PRESETS) as Preset[]).map((name) => ({ value: name, ...presets[name] }))}
     value={preset}
     onchange={(name) => onchange(PRESETS[name])}
@@ -84,7 +84,7 @@
 />
 
 <Setting name={fields.scope} about={about.scope}>
-  <Options
+  <RadioGroup
     options={[
       { value: 'signalling', ...scopes.signalling },
       { value: 'servers', ...scopes.servers },

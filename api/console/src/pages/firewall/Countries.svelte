@@ -5,7 +5,7 @@
   import Carriers from './Carriers.svelte';
   import CountryPicker from './CountryPicker.svelte';
   import Database from './Database.svelte';
-  import Options from '../../components/Options.svelte';
+  import RadioGroup from '../../components/RadioGroup.svelte';
   import Setting from './Setting.svelte';
   import { may } from '../../state/session.svelte';
 
@@ -22,7 +22,7 @@
 </script>
 
 <Setting name={fields.countries} about={about.countries}>
-  <Options
+  <RadioGroup
     options={(['off', 'deny', 'allow'] as const).map((value) => ({ value, ...policies[value] }))}
     value={choice}
     onchange={choose}

@@ -3,8 +3,8 @@
   import { words } from '../../words';
   import { route } from '../../state/route.svelte';
   import { may } from '../../state/session.svelte';
-  import Head from '../../components/Head.svelte';
-  import Message from '../../components/Message.svelte';
+  import PageHeader from '../../components/PageHeader.svelte';
+  import ErrorMessage from '../../components/ErrorMessage.svelte';
   import Tabs from '../../components/Tabs.svelte';
   import type { Part } from './changes';
   import { Draft } from './draft.svelte';
@@ -48,14 +48,14 @@
   }
 </script>
 
-<Head title={words.firewall.title} about={draft.base === null ? '' : words.firewall.everywhere} />
+<PageHeader title={words.firewall.title} about={draft.base === null ? '' : words.firewall.everywhere} />
 
 {#if draft.mine === null}
   {#if draft.problem === null}<div class="skeleton" aria-busy="true"></div>
   {:else}
     <p class="failed" role="alert">
       {words.firewall.failed}
-      <Message text={draft.problem.message} />
+      <ErrorMessage text={draft.problem.message} />
       <button type="button" class="button small" onclick={() => draft.load()}>{words.blocks.retry}</button>
     </p>
   {/if}

@@ -9,8 +9,8 @@
   import { clock } from '../../state/clock.svelte';
   import { route } from '../../state/route.svelte';
   import Address from '../../components/Address.svelte';
-  import Choice from '../../components/Choice.svelte';
-  import Message from '../../components/Message.svelte';
+  import QuerySelect from '../../components/QuerySelect.svelte';
+  import ErrorMessage from '../../components/ErrorMessage.svelte';
   import { BACK, outcome, type Backtested, type Penalty } from './preview';
   import { valuesOf, type Settings } from './settings';
 
@@ -58,7 +58,7 @@
 </script>
 
 <div class="filters">
-  <Choice
+  <QuerySelect
     name="back"
     label={texts.back}
     shown
@@ -68,7 +68,7 @@
 </div>
 
 {#if problem !== null}
-  <p class="problem" role="alert"><Message text={problem} /></p>
+  <p class="problem" role="alert"><ErrorMessage text={problem} /></p>
 {:else if result !== null}
   <div class:busy>
     <p class="lead">{texts.lead(words.range.last[back.value])} <strong>{outcome(result)}</strong></p>

@@ -1,7 +1,7 @@
 <!-- One setting: its name and meaning at the left, its control at the right, and below that what is wrong with it. -->
 <script lang="ts">
   import type { Snippet } from 'svelte';
-  import Message from '../../components/Message.svelte';
+  import ErrorMessage from '../../components/ErrorMessage.svelte';
 
   interface Props {
     name: string;
@@ -32,7 +32,7 @@
   <div class="control">
     {@render children()}
     <p id={control === undefined ? undefined : `${control}-wrong`} class="wrong" role="alert">
-      <Message text={wrong ?? ''} />
+      <ErrorMessage text={wrong ?? ''} />
     </p>
   </div>
 </div>

@@ -3,7 +3,7 @@
   import { words } from '../../words';
   import { fullTime } from '../../lib/format';
   import { Sending } from '../../state/sending.svelte';
-  import Check from '../../components/Check.svelte';
+  import Checkbox from '../../components/Checkbox.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import type { Point } from '../compute/dto';
@@ -50,5 +50,5 @@
 >
   {#if point !== null}<p>{texts.asOf(fullTime(point.taken_at))}</p>{/if}
   <Field name="path" autocapitalize="off" label={texts.path} hint={texts.pathHint} {sending} bind:value={typed} />
-  <Check label={texts.asArchive} bind:checked={isArchive} />
+  <Checkbox label={texts.asArchive} bind:checked={isArchive} />
 </DialogForm>

@@ -5,10 +5,10 @@
   import * as api from '../../lib/api';
   import { Problem } from '../../lib/problem';
   import { sentence } from '../../lib/text';
-  import Act from '../../components/Act.svelte';
-  import Message from '../../components/Message.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
+  import ErrorMessage from '../../components/ErrorMessage.svelte';
   import type { Server } from '../compute/dto';
-  import Nothing from '../compute/Nothing.svelte';
+  import EmptyState from '../compute/EmptyState.svelte';
   import { keepEnd, plainText } from './output';
 
   const { server }: { server: Server } = $props();
@@ -63,14 +63,14 @@
 </script>
 
 <div class="filters">
-  <p role="status" class:dim={ending === null}><Message text={ending ?? texts.following} /></p>
-  {#if ending !== null}<Act kind="small" onclick={() => void follow()}>{texts.reconnect}</Act>{/if}
+  <p role="status" class:dim={ending === null}><ErrorMessage text={ending ?? texts.following} /></p>
+  {#if ending !== null}<ActionButton kind="small" onclick={() => void follow()}>{texts.reconnect}</ActionButton>{/if}
   <a class="button small" href={api.download(path, { at: null })} download="{server.name}.log">
     {texts.downloadOutput}
   </a>
 </div>
 {#if shown === ''}
-  <Nothing text={texts.noOutput} help={texts.noOutputHelp} />
+  <EmptyState text={texts.noOutput} help={texts.noOutputHelp} />
 {:else}
   <!-- svelte-ignore a11y_no_noninteractive_tabindex (the keyboard scrolls the output) -->
   <pre

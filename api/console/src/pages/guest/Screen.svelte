@@ -5,7 +5,7 @@
   import { words } from '../../words';
   import { socketUrl } from '../../lib/api';
   import { sentence } from '../../lib/text';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import type { Server } from '../compute/dto';
 
   const { server }: { server: Server } = $props();
@@ -60,12 +60,12 @@
 <section aria-label={words.servers.parts.screen}>
   <div class="filters">
     <p role="status" class:dim={!hasEnded}>{status}</p>
-    {#if hasEnded}<Act kind="small" refused={server.booted ? null : words.servers.notRunning} onclick={connect}>
+    {#if hasEnded}<ActionButton kind="small" refused={server.booted ? null : words.servers.notRunning} onclick={connect}>
         {texts.reconnect}
-      </Act>{/if}
+      </ActionButton>{/if}
     {#if session === 'open'}
-      <Act kind="small" onclick={() => screen?.focus()}>{texts.screen.type}</Act>
-      <Act kind="small" onclick={() => screen?.sendCtrlAltDel()}>{texts.screen.ctrlAltDel}</Act>
+      <ActionButton kind="small" onclick={() => screen?.focus()}>{texts.screen.type}</ActionButton>
+      <ActionButton kind="small" onclick={() => screen?.sendCtrlAltDel()}>{texts.screen.ctrlAltDel}</ActionButton>
     {/if}
   </div>
   <div class="frame" bind:this={frame} onkeydowncapture={leaveOnShiftTab}></div>

@@ -7,12 +7,12 @@
   import { attempt } from '../../state/attempt';
   import { Polled } from '../../state/polled.svelte';
   import { questions } from '../../state/questions.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
-  import When from '../../components/When.svelte';
+  import Timestamp from '../../components/Timestamp.svelte';
   import type { Point, Started, Server } from '../compute/dto';
-  import Nothing from '../compute/Nothing.svelte';
+  import EmptyState from '../compute/EmptyState.svelte';
   import { act, began, mayAct } from '../compute/writes';
   import DownloadForm from './DownloadForm.svelte';
   import SnapshotForm from './SnapshotForm.svelte';
@@ -77,21 +77,21 @@
   <Section title={texts.files}>
     <p class="dim">{server.engine === 'qemu' ? texts.needsAgent : texts.filesHelp}</p>
     <div class="filters">
-      <Act onclick={() => (open = { form: 'download', point: null })}>{computeTexts.downloadFile}</Act>
-      <Act {refused} onclick={() => (open = { form: 'upload' })}>{texts.uploadFile}</Act>
+      <ActionButton onclick={() => (open = { form: 'download', point: null })}>{computeTexts.downloadFile}</ActionButton>
+      <ActionButton {refused} onclick={() => (open = { form: 'upload' })}>{texts.uploadFile}</ActionButton>
     </div>
   </Section>
 {/if}
 
 <Section title={texts.snapshots}>
-  {#snippet actions()}{#if mayAct('vps.edit')}<Act
+  {#snippet actions()}{#if mayAct('vps.edit')}<ActionButton
         kind="small"
         {refused}
         onclick={() => (open = { form: 'snapshot' })}
       >
         {texts.take}
-      </Act>{/if}{/snippet}
-  <Loading of={points} />
+      </ActionButton>{/if}{/snippet}
+  <Loading resource={points} />
   {#if snapshots.length > 0}
     <table class="rows" aria-label={texts.snapshots}>
       <thead>
@@ -106,33 +106,33 @@
           {@const label = point.keeper ?? point.id}
           <tr>
             <th scope="row" class="wide"><strong>{label}</strong></th>
-            <td><When at={point.taken_at} /></td>
+            <td><Timestamp at={point.taken_at} /></td>
             <td>{point.host.name} <span class="dim">{point.pool}</span></td>
             <td class="act wide">
               <div class="buttons">
-                {#if hasFiles && server.engine === 'lxc'}<Act
+                {#if hasFiles && server.engine === 'lxc'}<ActionButton
                     kind="small"
                     label="{computeTexts.downloadFile}: {label}"
                     onclick={() => (open = { form: 'download', point })}
                   >
                     {computeTexts.downloadFile}
-                  </Act>{/if}
+                  </ActionButton>{/if}
                 {#if mayAct('vps.edit')}
-                  <Act
+                  <ActionButton
                     kind="small"
                     label={texts.rollBackTo(label)}
                     {refused}
                     onclick={() => rollBack(point, label)}
                   >
                     {texts.rollBack}
-                  </Act>
-                  <Act
+                  </ActionButton>
+                  <ActionButton
                     kind="small"
                     label={computeTexts.named(computeTexts.remove, label)}
                     onclick={() => remove(point, label)}
                   >
                     {computeTexts.remove}
-                  </Act>
+                  </ActionButton>
                 {/if}
               </div>
             </td>
@@ -141,7 +141,7 @@
       </tbody>
     </table>
   {:else if points.value !== null}
-    <Nothing text={texts.noSnapshots} help={texts.noSnapshotsHelp} />
+    <EmptyState text={texts.noSnapshots} help={texts.noSnapshotsHelp} />
   {/if}
 </Section>
 

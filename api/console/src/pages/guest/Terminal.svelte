@@ -3,8 +3,8 @@
   import { untrack } from 'svelte';
   import { words } from '../../words';
   import { sentence } from '../../lib/text';
-  import Act from '../../components/Act.svelte';
-  import Check from '../../components/Check.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
+  import Checkbox from '../../components/Checkbox.svelte';
   import type { Server } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
   import { forms } from '../servers/asked.svelte';
@@ -60,13 +60,13 @@
 <section aria-label={words.servers.parts.terminal} hidden={!isShown}>
   <div class="filters">
     <p role="status" class:dim={!hasEnded}>{describe(session)}</p>
-    {#if hasEnded}<Act kind="small" refused={isRunning ? null : words.servers.notRunning} onclick={reconnect}>
+    {#if hasEnded}<ActionButton kind="small" refused={isRunning ? null : words.servers.notRunning} onclick={reconnect}>
         {texts.reconnect}
-      </Act>{/if}
-    {#if isRunning}<Act kind="small" onclick={() => (forms.open = { form: 'password', server })}>
+      </ActionButton>{/if}
+    {#if isRunning}<ActionButton kind="small" onclick={() => (forms.open = { form: 'password', server })}>
         {texts.password.open}
-      </Act>{/if}
-    <div class="reader"><Check label={texts.screenReader} bind:checked={forScreenReader} /></div>
+      </ActionButton>{/if}
+    <div class="reader"><Checkbox label={texts.screenReader} bind:checked={forScreenReader} /></div>
   </div>
   {#if shell?.hasDropped}<Remark>{texts.dropped}</Remark>{/if}
   <div class="frame"><div class="screen" {@attach open}></div></div>

@@ -1,7 +1,7 @@
 <script lang="ts">
   import { words } from '../../words';
   import { hosts } from '../../state/cluster.svelte';
-  import Head from '../../components/Head.svelte';
+  import PageHeader from '../../components/PageHeader.svelte';
   import Authorities from './Authorities.svelte';
   import Members from './Members.svelte';
   import Projections from './Projections.svelte';
@@ -11,7 +11,7 @@
   const cluster = $derived(hosts.cluster);
 </script>
 
-<Head title={words.health.title} />
+<PageHeader title={words.health.title} />
 
 {#if cluster === null}
   <p class="dim loading" aria-busy="true">{words.health.loading}</p>

@@ -9,7 +9,7 @@
   import { hosts } from '../../state/cluster.svelte';
   import { may } from '../../state/session.svelte';
   import { toasts } from '../../state/toasts.svelte';
-  import When from '../../components/When.svelte';
+  import Timestamp from '../../components/Timestamp.svelte';
   import { cannotLead } from './quorum';
 
   const { cluster }: { cluster: Cluster } = $props();
@@ -87,7 +87,7 @@
             {heard ? clockOf(host.clock_offset_ms) : '–'}
           </td>
           <td data-label={texts.heard}>
-            {#if host.unknown_since !== null}<When at={host.unknown_since} />{:else if heard}{words.time
+            {#if host.unknown_since !== null}<Timestamp at={host.unknown_since} />{:else if heard}{words.time
                 .justNow}{:else}–{/if}
           </td>
           <td class="act">

@@ -11,7 +11,7 @@
   import { may } from '../../state/session.svelte';
   import { toasts } from '../../state/toasts.svelte';
   import HostText from '../../components/HostText.svelte';
-  import Message from '../../components/Message.svelte';
+  import ErrorMessage from '../../components/ErrorMessage.svelte';
 
   type Projection = components['schemas']['Projection'];
 
@@ -54,7 +54,7 @@
   </div>
   <p class="dim">{texts.projectionsHelp}</p>
   {#if projections.problem !== null}
-    <p class="bad" role="alert"><Message text={projections.problem.message} /></p>
+    <p class="bad" role="alert"><ErrorMessage text={projections.problem.message} /></p>
   {:else if projections.value !== null}
     <table class="rows" aria-labelledby="projections">
       <thead>

@@ -6,8 +6,8 @@
   import type { components } from '$openapi';
   import { Resource } from '../../state/resource.svelte';
   import HostText from '../../components/HostText.svelte';
-  import Message from '../../components/Message.svelte';
-  import When from '../../components/When.svelte';
+  import ErrorMessage from '../../components/ErrorMessage.svelte';
+  import Timestamp from '../../components/Timestamp.svelte';
 
   type Task = components['schemas']['Task'];
 
@@ -35,7 +35,7 @@
         <tr>
           <th scope="row" class="first name" title={task.name}>{texts.taskNames[task.name] ?? task.name}</th>
           <td class="run">
-            {#if task.last_run === null}<span class="dim">{texts.noRun}</span>{:else}<When
+            {#if task.last_run === null}<span class="dim">{texts.noRun}</span>{:else}<Timestamp
                 at={task.last_run}
               />{/if}
           </td>
@@ -51,7 +51,7 @@
 <section>
   <h2>{texts.tasks}</h2>
   {#if tasks.problem !== null}
-    <p class="bad" role="alert"><Message text={tasks.problem.message} /></p>
+    <p class="bad" role="alert"><ErrorMessage text={tasks.problem.message} /></p>
   {:else if tasks.value !== null}
     <p class:bad={failing.length > 0} class:dim={failing.length === 0}>
       {failing.length > 0 ? texts.tasksFailing(failing.length) : texts.tasksFine(all.length)}

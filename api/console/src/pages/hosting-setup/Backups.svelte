@@ -5,7 +5,7 @@
   import * as api from '../../lib/api';
   import type { Page } from '../../lib/dto';
   import { Polled } from '../../state/polled.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Loading from '../../components/Loading.svelte';
   import type { Dataset, DefaultsEffect, HostStorage } from '../compute/dto';
   import { placesOf } from '../compute/places';
@@ -15,7 +15,7 @@
   import { whyNoDefaults } from '../safety/actions';
   import { laterDefaults } from '../safety/later';
   import { usableDatasets } from '../safety/settings';
-  import Need from './Need.svelte';
+  import Requirement from './Requirement.svelte';
 
   const { buttons }: { buttons: Snippet<[boolean]> } = $props();
 
@@ -54,27 +54,27 @@
 </script>
 
 <p>{texts.about}</p>
-<Loading of={datasets.value === null ? datasets : cluster} />
+<Loading resource={datasets.value === null ? datasets : cluster} />
 {#if hasNoPool}<Remark tone="plain">
     {texts.poolFirst} <a href="/setup?step=storage">{words.setup.names.storage}</a>
   </Remark>{/if}
 {#if datasets.value !== null && defaults !== undefined}
   {@const { items, total } = datasets.value}
-  <Need name={words.compute.dataset} isDone={total > 0}>
+  <Requirement name={words.compute.dataset} isDone={total > 0}>
     <p class="dim">{items.map(({ name }) => name).join(', ') || words.backups.noneHelp}</p>
-    {#snippet action()}<Act refused={hasNoPool ? texts.poolFirst : null} onclick={() => (open = 'dataset')}>
+    {#snippet action()}<ActionButton refused={hasNoPool ? texts.poolFirst : null} onclick={() => (open = 'dataset')}>
         {words.backups.add}
-      </Act>{/snippet}
-  </Need>
-  <Need name={texts.daily} isDone={defaults.backup !== null}>
+      </ActionButton>{/snippet}
+  </Requirement>
+  <Requirement name={texts.daily} isDone={defaults.backup !== null}>
     <p class="dim">{defaults.backup === null ? texts.unnamed : texts.named(defaults.backup)}</p>
-    {#snippet action()}<Act
+    {#snippet action()}<ActionButton
         refused={best === undefined ? words.backups.datasetFirst : whyNoDefaults()}
         onclick={() => (open = 'defaults')}
       >
         {texts.choose}
-      </Act>{/snippet}
-  </Need>
+      </ActionButton>{/snippet}
+  </Requirement>
 {/if}
 {@render buttons(Boolean(defaults?.backup))}
 

@@ -11,7 +11,7 @@
   import Loading from '../../components/Loading.svelte';
   import type { Readiness } from '../compute/dto';
   import Server from '../notifications/Server.svelte';
-  import Need from './Need.svelte';
+  import Requirement from './Requirement.svelte';
   import Recipients from './Recipients.svelte';
 
   const { buttons }: { buttons: Snippet<[boolean]> } = $props();
@@ -27,24 +27,24 @@
 </script>
 
 <p>{mailTexts.about}</p>
-<Loading of={mail.value === null ? mail : readiness} />
+<Loading resource={mail.value === null ? mail : readiness} />
 {#if mail.value !== null && alerts !== undefined}
   {@const { server } = mail.value}
   {@const { addresses, mail_accepted_at: acceptedAt } = alerts}
   {#if alerts.has_webhook}<p class="dim">{mailTexts.hasWebhook}</p>{/if}
-  <Need name={texts.recipients} isDone={addresses.length > 0}>
+  <Requirement name={texts.recipients} isDone={addresses.length > 0}>
     {#if addresses.length > 0}<p class="dim">{mailTexts.getAlerts(addresses.map(visible).join(', '))}</p>
     {:else}<p class="dim">{mailTexts.noRecipient}</p>
       <Recipients />{/if}
-  </Need>
-  <Need name={texts.parts.server} isDone={server !== null}>
+  </Requirement>
+  <Requirement name={texts.parts.server} isDone={server !== null}>
     <p class="dim">{server === null ? texts.noServer : texts.through(visible(server.host))}</p>
-  </Need>
+  </Requirement>
   <Server {server} reload={() => mail.load()} />
-  <Need name={mailTexts.proof} isDone={server !== null && acceptedAt !== null}>
+  <Requirement name={mailTexts.proof} isDone={server !== null && acceptedAt !== null}>
     <p class="dim">
       {server === null || acceptedAt === null ? mailTexts.unproven : mailTexts.accepted(shortTime(acceptedAt, clock.now))}
     </p>
-  </Need>
+  </Requirement>
 {/if}
 {@render buttons(alerts?.ok ?? false)}

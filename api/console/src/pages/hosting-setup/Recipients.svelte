@@ -8,7 +8,7 @@
   import { Sending } from '../../state/sending.svelte';
   import { sessions } from '../../state/session.svelte';
   import Field from '../../components/Field.svelte';
-  import Message from '../../components/Message.svelte';
+  import ErrorMessage from '../../components/ErrorMessage.svelte';
   import { readRecipients } from '../notifications/mail';
 
   const texts = words.setup.mail;
@@ -42,7 +42,7 @@
   />
   <button type="submit" class="button" aria-disabled={sending.busy}>{texts.addRecipient}</button>
 </form>
-<p role="alert"><Message text={visible(sending.message)} /></p>
+<p role="alert"><ErrorMessage text={visible(sending.message)} /></p>
 
 <style>
   form {

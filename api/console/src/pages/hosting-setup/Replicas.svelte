@@ -3,7 +3,7 @@
   import type { Snippet } from 'svelte';
   import { words } from '../../words';
   import { Polled } from '../../state/polled.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Loading from '../../components/Loading.svelte';
   import type { Readiness } from '../compute/dto';
   import { lacking, whyNoDefaults } from '../safety/actions';
@@ -14,7 +14,7 @@
   import { capital, SAFE, summary } from '../safety/settings';
   import { forms } from '../servers/asked.svelte';
   import OpenForm from '../servers/OpenForm.svelte';
-  import Need from './Need.svelte';
+  import Requirement from './Requirement.svelte';
 
   const { buttons }: { buttons: Snippet<[boolean]> } = $props();
 
@@ -36,27 +36,27 @@
 
 <p>{texts.about}</p>
 <Lease />
-<Loading of={readiness} />
+<Loading resource={readiness} />
 {#if answer !== null}
   {@const { defaults } = answer}
   {@const isOn = defaults.copy_every !== 'off'}
-  <Need name={words.safety.defaults} isDone={isOn} isChangeable>
+  <Requirement name={words.safety.defaults} isDone={isOn} isChangeable>
     <p class="dim">{capital(summary(defaults))}.</p>
-    {#snippet action()}<Act refused={whyNoDefaults()} onclick={() => (isAsked = true)}>
+    {#snippet action()}<ActionButton refused={whyNoDefaults()} onclick={() => (isAsked = true)}>
         {isOn ? words.safety.changeDefaults : words.safety.switchOn.copies}
-      </Act>{/snippet}
-  </Need>
-  <Need name={texts.first} {isDone}>
+      </ActionButton>{/snippet}
+  </Requirement>
+  <Requirement name={texts.first} {isDone}>
     <p class="dim">{hasServers(answer) ? texts.copied(counts.copied, counts.lacking) : texts.noServer}</p>
     {#snippet action()}
-      {#if !hasServers(answer)}<Act
+      {#if !hasServers(answer)}<ActionButton
           refused={lacking('vps.edit')}
           onclick={() => (forms.open = { form: 'create' })}
         >
           {words.servers.add}
-        </Act>{/if}
+        </ActionButton>{/if}
     {/snippet}
-  </Need>
+  </Requirement>
   <Gaps gaps={answer.gaps.filter(({ kind }) => kinds.has(kind))} />
   {#if isAsked && form.Component !== null}<form.Component
       proposed={isOn ? {} : SAFE}

@@ -5,7 +5,7 @@
   import { getAll } from '../../lib/all';
   import type { Page } from '../../lib/dto';
   import { Polled } from '../../state/polled.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Loading from '../../components/Loading.svelte';
   import type { HostStorage, Network } from '../compute/dto';
   import Missing from '../compute/Missing.svelte';
@@ -13,7 +13,7 @@
   import { Later } from '../dashboard/later.svelte';
   import { whyNoPool } from '../storage/pool';
   import PoolForm from '../storage/PoolForm.svelte';
-  import Need from './Need.svelte';
+  import Requirement from './Requirement.svelte';
 
   const { buttons }: { buttons: Snippet<[boolean]> } = $props();
 
@@ -34,9 +34,9 @@
 </script>
 
 <p>{texts.about}</p>
-<Loading of={storage.value === null ? storage : networks} />
+<Loading resource={storage.value === null ? storage : networks} />
 {#each hosts as row (row.host.id)}
-  <Need name={words.storage.poolsOf(row.host.name)} isDone={isReady(row)}>
+  <Requirement name={words.storage.poolsOf(row.host.name)} isDone={isReady(row)}>
     {#if row.pools.length > 0}<p class="dim">{row.pools.map(({ name }) => name).join(', ')}</p>{/if}
     {#if row.missing !== null && !lacksOnlyPool(row.missing)}<Missing
         lack={row.missing}
@@ -44,23 +44,23 @@
         tone="plain"
       />{/if}
     {#snippet action()}
-      {#if whyNoPool(row) === null}<Act
+      {#if whyNoPool(row) === null}<ActionButton
           label="{words.storage.addPool}: {row.host.name}"
           onclick={() => (adding = row)}
         >
           {words.storage.addPool}
-        </Act>{/if}
+        </ActionButton>{/if}
     {/snippet}
-  </Need>
+  </Requirement>
 {/each}
 {#if networks.value !== null}
-  <Need name={words.compute.network} isDone={networks.value.length > 0}>
+  <Requirement name={words.compute.network} isDone={networks.value.length > 0}>
     <p class="dim">
       {networks.value.map(({ name, range }) => `${name} (${range})`).join(', ') ||
         words.storage.noNetworksHelp}
     </p>
-    {#snippet action()}<Act onclick={() => (adding = 'network')}>{words.storage.addNetwork}</Act>{/snippet}
-  </Need>
+    {#snippet action()}<ActionButton onclick={() => (adding = 'network')}>{words.storage.addNetwork}</ActionButton>{/snippet}
+  </Requirement>
 {/if}
 {@render buttons(hosts.some(isReady) && Boolean(networks.value?.length))}
 

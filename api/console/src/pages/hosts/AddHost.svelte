@@ -7,7 +7,7 @@
   import { clock } from '../../state/clock.svelte';
   import { hosts } from '../../state/cluster.svelte';
   import Dialog from '../../components/Dialog.svelte';
-  import Message from '../../components/Message.svelte';
+  import ErrorMessage from '../../components/ErrorMessage.svelte';
   import { DEVICE, HOST_NAME, type NewHost } from './hosts';
   import JoinCommand from './JoinCommand.svelte';
   import { makeToken } from './token';
@@ -98,7 +98,7 @@
           {texts.vote}<span class="dim small">{texts.voteHint}</span>
         </span>
       </label>
-      <p class="bad" role="alert"><Message text={problem?.field === null ? problem.text : ''} /></p>
+      <p class="bad" role="alert"><ErrorMessage text={problem?.field === null ? problem.text : ''} /></p>
       <div class="buttons">
         <button type="button" class="button" onclick={onclose}>{texts.cancel}</button>
         <button type="submit" class="button main" aria-disabled={busy}>{texts.make}</button>

@@ -8,10 +8,10 @@
   import { Polled } from '../../state/polled.svelte';
   import { route } from '../../state/route.svelte';
   import { may } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
-  import Head from '../../components/Head.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
+  import PageHeader from '../../components/PageHeader.svelte';
   import Loading from '../../components/Loading.svelte';
-  import More from '../../components/More.svelte';
+  import MoreMenu from '../../components/MoreMenu.svelte';
   import Section from '../../components/Section.svelte';
   import { openAlerts } from '../alerts/open';
   import { laterWithTexts } from '../guest/later';
@@ -20,10 +20,10 @@
   import Exclude from './Exclude.svelte';
   import HostDetails from './HostDetails.svelte';
   import { attacksLink } from './hosts';
-  import Outlook from './Outlook.svelte';
+  import IfHostFails from './IfHostFails.svelte';
   import PastHosts from './PastHosts.svelte';
   import SelfTest from './SelfTest.svelte';
-  import Served from './Served.svelte';
+  import ServerCounts from './ServerCounts.svelte';
   import Status from './Status.svelte';
   import { MEASURES, type Usage } from './usage';
 
@@ -63,23 +63,23 @@
   $effect(() => void load.load());
 </script>
 
-<Head title={host?.name ?? texts.host} about={isNow ? (host?.address ?? '') : texts.pastNote}>
+<PageHeader title={host?.name ?? texts.host} about={isNow ? (host?.address ?? '') : texts.pastNote}>
   {#if host !== undefined && isNow}
-    <More label={texts.menu(host.name)} inHead>
+    <MoreMenu label={texts.menu(host.name)} inHead>
       <a class="item" href="/storage?host={host.id}">{words.titles.storage}</a>
       {#if may('sip.read')}<a class="item" href={attacksLink(host)}>{texts.attacks}</a>{/if}
       {#if may('log.read')}<a class="item" href="/events?host={host.id}">{texts.events}</a>{/if}
       {#if may('host.edit')}<Exclude {host} class="item" />{/if}
-      {#if may('host.members')}<Act
+      {#if may('host.members')}<ActionButton
           kind="item"
           refused={isHeard(host) ? texts.removeRefused : null}
           onclick={() => remove(host)}
         >
           {texts.remove}
-        </Act>{/if}
-    </More>
+        </ActionButton>{/if}
+    </MoreMenu>
   {/if}
-</Head>
+</PageHeader>
 
 {#if !isNow}
   <PastHosts query={host?.name ?? ''} />
@@ -89,7 +89,7 @@
   <p class="intro">{texts.noSuch(visible(wanted))} <a href="/hosts">{texts.title}</a></p>
 {:else}
   {#if rows.Component !== null}<rows.Component {alerts} isBrief />{/if}
-  {#if usages.problem !== null}<Loading of={usages} />{/if}
+  {#if usages.problem !== null}<Loading resource={usages} />{/if}
   <dl>
     <div>
       <dt>{texts.state}</dt>
@@ -97,11 +97,11 @@
     </div>
     <div>
       <dt>{words.titles.servers}</dt>
-      <dd><Served {usage} /></dd>
+      <dd><ServerCounts {usage} /></dd>
     </div>
     <div>
       <dt>{texts.ifItDies}</dt>
-      <dd><Outlook {usage} /></dd>
+      <dd><IfHostFails {usage} /></dd>
     </div>
     {#each MEASURES as measure (measure)}<div>
         <dt>{texts.measures[measure]}</dt>
@@ -110,7 +110,7 @@
   </dl>
   {#if servers.Component !== null}{#key host.id}<servers.Component {host} />{/key}{/if}
   {#if isHeard(host)}
-    {#if history.Component !== null}<history.Component id={host.id} of="hosts" />{/if}
+    {#if history.Component !== null}<history.Component id={host.id} kind="hosts" />{/if}
     <Section title={words.titles.protection}>
       <HostDetails {host} />{#key host.id}<SelfTest {host} />{/key}
     </Section>

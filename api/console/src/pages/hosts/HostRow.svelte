@@ -5,8 +5,8 @@
   import Bar from './Bar.svelte';
   import Exclude from './Exclude.svelte';
   import { attacksLink } from './hosts';
-  import Outlook from './Outlook.svelte';
-  import Served from './Served.svelte';
+  import IfHostFails from './IfHostFails.svelte';
+  import ServerCounts from './ServerCounts.svelte';
   import Status from './Status.svelte';
   import { MEASURES, type Row } from './usage';
 
@@ -29,8 +29,8 @@
       <div class="dim small kernel" title={host.kernel}>{texts.kernel} {host.kernel}</div>
     {/if}
   </td>
-  <td class="half"><Served {usage} /></td>
-  <td class="half" data-label={texts.ifItDies}><Outlook {usage} /></td>
+  <td class="half"><ServerCounts {usage} /></td>
+  <td class="half" data-label={texts.ifItDies}><IfHostFails {usage} /></td>
   {#each MEASURES as measure (measure)}<td class="measure" data-label={texts.measures[measure]}>
       <Bar {usage} {measure} />
     </td>{/each}

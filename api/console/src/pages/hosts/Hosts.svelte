@@ -7,11 +7,11 @@
   import { Polled } from '../../state/polled.svelte';
   import { route } from '../../state/route.svelte';
   import { may } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
-  import Choice from '../../components/Choice.svelte';
-  import Head from '../../components/Head.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
+  import QuerySelect from '../../components/QuerySelect.svelte';
+  import PageHeader from '../../components/PageHeader.svelte';
   import Loading from '../../components/Loading.svelte';
-  import Reset from '../../components/Reset.svelte';
+  import ResetFilters from '../../components/ResetFilters.svelte';
   import Search from '../../components/Search.svelte';
   import SortHead from '../../components/SortHead.svelte';
   import { laterBalance } from '../safety/later';
@@ -59,10 +59,10 @@
   });
 </script>
 
-<Head title={texts.title} {about}>
-  {#if may('vps.takeover') && (all?.length ?? 0) > 1}<Act onclick={() => (balancing = true)}>
+<PageHeader title={texts.title} {about}>
+  {#if may('vps.takeover') && (all?.length ?? 0) > 1}<ActionButton onclick={() => (balancing = true)}>
       {texts.balance}
-    </Act>{/if}
+    </ActionButton>{/if}
   {#if may('host.members')}
     <button
       type="button"
@@ -74,16 +74,16 @@
       <Plus size={16} strokeWidth={1.75} />{texts.add}
     </button>
   {/if}
-</Head>
+</PageHeader>
 
 <License isBrief />
 
 <search class="filters">
   <Search hint={texts.searchHint} />
-  <div class="order"><Choice name="sort" label={texts.order} choices={orders} /></div>
-  <Reset />
+  <div class="order"><QuerySelect name="sort" label={texts.order} choices={orders} /></div>
+  <ResetFilters />
 </search>
-{#if usages.problem !== null}<Loading of={usages} />{/if}
+{#if usages.problem !== null}<Loading resource={usages} />{/if}
 
 {#if route.at !== null}
   <PastHosts {query} />

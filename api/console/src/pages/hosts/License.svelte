@@ -10,7 +10,7 @@
   import { Resource } from '../../state/resource.svelte';
   import { may } from '../../state/session.svelte';
   import { toasts } from '../../state/toasts.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
 
   /** `isBrief`: shows only a licence that exists. */
   const { isBrief = false }: { isBrief?: boolean } = $props();
@@ -50,9 +50,9 @@
           <dd>{license.key} <bdi class="dim">{visible(license.customer)}</bdi></dd>
         </div>
       </dl>
-      {#if license.state !== 'valid' && may('host.members')}<Act kind="small" onclick={renew}>
+      {#if license.state !== 'valid' && may('host.members')}<ActionButton kind="small" onclick={renew}>
           {words.hosts.renew}
-        </Act>{/if}
+        </ActionButton>{/if}
     {:else if license === null}
       <p class="dim">{texts.none}</p>
     {:else if licensing.problem !== null}

@@ -1,8 +1,8 @@
 <script lang="ts">
   import { words } from '../../words';
-  import Head from '../../components/Head.svelte';
+  import PageHeader from '../../components/PageHeader.svelte';
   import License from './License.svelte';
 </script>
 
-<Head title={words.titles.license} />
+<PageHeader title={words.titles.license} />
 <License />

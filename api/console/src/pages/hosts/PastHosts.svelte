@@ -4,8 +4,8 @@
   import type { Host, Page } from '../../lib/dto';
   import { Resource } from '../../state/resource.svelte';
   import { may } from '../../state/session.svelte';
-  import Message from '../../components/Message.svelte';
-  import When from '../../components/When.svelte';
+  import ErrorMessage from '../../components/ErrorMessage.svelte';
+  import Timestamp from '../../components/Timestamp.svelte';
   import { attacksLink, doing, search } from './hosts';
 
   const { query }: { query: string } = $props();
@@ -16,7 +16,7 @@
 </script>
 
 {#if past.problem !== null}
-  <p role="alert"><Message text={past.problem.message} /></p>
+  <p role="alert"><ErrorMessage text={past.problem.message} /></p>
 {:else if past.value !== null}
   <table class="rows" aria-label={texts.title}>
     <thead>
@@ -35,7 +35,7 @@
             {does === 'silent' ? words.cluster.noAnswer : does === 'excluded' ? texts.excluded : texts.answers}
           </td>
           <td data-label={texts.heard}>
-            {#if host.unknown_since === null}–{:else}<When at={host.unknown_since} />{/if}
+            {#if host.unknown_since === null}–{:else}<Timestamp at={host.unknown_since} />{/if}
           </td>
           <td class="act">
             {#if may('sip.read')}<a

@@ -10,7 +10,7 @@
   import { Resource } from '../../state/resource.svelte';
   import { may } from '../../state/session.svelte';
   import HostText from '../../components/HostText.svelte';
-  import When from '../../components/When.svelte';
+  import Timestamp from '../../components/Timestamp.svelte';
 
   type Test = components['schemas']['SelfTest'];
 
@@ -82,7 +82,7 @@
           </span>
           <span class="dim">
             {#if passed === null}{words.protection.never}{:else}{words.protection.passed}
-              <When at={passed} />{/if}
+              <Timestamp at={passed} />{/if}
           </span>
         </li>
       {/each}

@@ -5,10 +5,10 @@
   import { visible } from '../../lib/text';
   import { Resource } from '../../state/resource.svelte';
   import Bars from '../../components/Bars.svelte';
-  import Type from '../../components/Type.svelte';
+  import TypeBadge from '../../components/TypeBadge.svelte';
   import UserAgent from '../../components/UserAgent.svelte';
-  import Victim from '../../components/Victim.svelte';
-  import When from '../../components/When.svelte';
+  import AttackedSystem from '../../components/AttackedSystem.svelte';
+  import Timestamp from '../../components/Timestamp.svelte';
   import { term } from '../attacks/query';
 
   const { address, attacks, total }: { address: string; attacks: readonly Attack[]; total: number } =
@@ -54,15 +54,15 @@
       {#each attacks.slice(0, LATEST) as attack (attack.id)}
         <tr>
           <td class="first">
-            <Victim
+            <AttackedSystem
               address={attack.victim}
               name={attack.victim_name ?? null}
               customer={attack.victim_customer ?? null}
             />
           </td>
-          <td><Type type={attack.type} /></td>
+          <td><TypeBadge type={attack.type} /></td>
           <td class="cut"><UserAgent text={attack.user_agent} known={attack.known_user_agent} /></td>
-          <td class="act"><a class="when" href="{link(own)}&open={attack.id}"><When at={attack.at} /></a></td>
+          <td class="act"><a class="when" href="{link(own)}&open={attack.id}"><Timestamp at={attack.at} /></a></td>
         </tr>
       {/each}
     </tbody>

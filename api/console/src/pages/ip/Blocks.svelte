@@ -4,7 +4,7 @@
   import type { Block } from '../../lib/dto';
   import { route } from '../../state/route.svelte';
   import TimeLeft from '../../components/TimeLeft.svelte';
-  import Why from '../../components/Why.svelte';
+  import BlockReason from '../../components/BlockReason.svelte';
 
   const { blocks }: { blocks: readonly Block[] } = $props();
 </script>
@@ -27,7 +27,7 @@
                 {words.blocks.atSystem(block.system, block.port === null)}
               </span>{/if}
           </td>
-          <td class="wide"><Why {block} /></td>
+          <td class="wide"><BlockReason {block} /></td>
           <td><TimeLeft since={block.since} until={block.until} /></td>
         </tr>
       {/each}

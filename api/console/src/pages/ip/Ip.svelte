@@ -12,8 +12,8 @@
   import { route } from '../../state/route.svelte';
   import { may } from '../../state/session.svelte';
   import { toasts } from '../../state/toasts.svelte';
-  import Head from '../../components/Head.svelte';
-  import Message from '../../components/Message.svelte';
+  import PageHeader from '../../components/PageHeader.svelte';
+  import ErrorMessage from '../../components/ErrorMessage.svelte';
   import type { AttackSource } from '../attacks/groups';
   import { term } from '../attacks/query';
   import { Later } from '../dashboard/later.svelte';
@@ -21,7 +21,7 @@
   import Attacks from './Attacks.svelte';
   import Chain from './Chain.svelte';
   import Enforced from './Enforced.svelte';
-  import Story from './Story.svelte';
+  import Timeline from './Timeline.svelte';
   import { ticket, verdictText } from './ticket';
   import { addressIn, decisive } from './verdict';
   import Verdict from './Verdict.svelte';
@@ -107,14 +107,14 @@
 </script>
 
 {#if !isRight}
-  <Head title={words.ip.wrong(visible(asked))} />
+  <PageHeader title={words.ip.wrong(visible(asked))} />
   <div class="wrong">
     <p>{words.ip.wrongHelp}</p>
     <p><a href="/attacks?q={encodeURIComponent(asked)}">{words.ip.searchInstead(visible(asked))}</a></p>
   </div>
 {:else}
   <div class="address">
-    <Head title={address} about={about.join(' · ')}>
+    <PageHeader title={address} about={about.join(' · ')}>
       {#if it !== null}
         {#if it.port !== null}<a class="button" href={route.with({ port: null })}>{words.ip.allPorts}</a>{/if}
         {#if it.server !== null && route.at === null && may('vps.read')}<a
@@ -130,12 +130,12 @@
           <Copy size={16} strokeWidth={1.75} />{words.ip.copy}
         </button>
       {/if}
-    </Head>
+    </PageHeader>
   </div>
   {#if told.problem !== null}
     <p class="failed" role="alert">
       {words.ip.failed}
-      <Message text={visible(told.problem.message)} />
+      <ErrorMessage text={visible(told.problem.message)} />
       <button type="button" class="button small" onclick={() => void told.load()}>
         {words.blocks.retry}
       </button>
@@ -163,7 +163,7 @@
         {#if it.attacks.length > 0}<Attacks {address} attacks={it.attacks} total={it.attacks_total} />{/if}
         {#if it.notes.length > 0 && notes.Component !== null}<notes.Component notes={it.notes} />{/if}
       </div>
-      {#if may('log.read')}<Story {address} {changedBy} />{/if}
+      {#if may('log.read')}<Timeline {address} {changedBy} />{/if}
     </div>
     {#if country !== null}<p class="small by">
         <a href="https://db-ip.com" rel="noreferrer">{words.dashboard.countriesBy}</a>

@@ -4,7 +4,7 @@
   import type { Explanation } from '../../lib/dto';
   import { shortTime } from '../../lib/format';
   import { clock } from '../../state/clock.svelte';
-  import Victim from '../../components/Victim.svelte';
+  import AttackedSystem from '../../components/AttackedSystem.svelte';
   import { reasonOf } from '../known-sources/reason';
 
   const { told }: { told: Explanation } = $props();
@@ -16,7 +16,7 @@
     {#each told.standing as row (row.system)}
       <li>
         <span>{reasonOf(row)}</span>
-        {#if row.system !== null}<Victim
+        {#if row.system !== null}<AttackedSystem
             address={row.system}
             name={row.system_name}
             customer={row.customer}

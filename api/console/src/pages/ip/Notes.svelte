@@ -2,8 +2,8 @@
 <script lang="ts">
   import { words } from '../../words';
   import type { Explanation } from '../../lib/dto';
-  import Victim from '../../components/Victim.svelte';
-  import When from '../../components/When.svelte';
+  import AttackedSystem from '../../components/AttackedSystem.svelte';
+  import Timestamp from '../../components/Timestamp.svelte';
 
   const { notes }: { notes: Explanation['notes'] } = $props();
 </script>
@@ -14,8 +14,8 @@
     {#each notes as note (note.id)}
       <li>
         <span>{words.ip.noteKinds[note.kind]}</span>
-        <Victim address={note.victim} />
-        <When at={note.at} />
+        <AttackedSystem address={note.victim} />
+        <Timestamp at={note.at} />
       </li>
     {/each}
   </ul>

@@ -5,8 +5,8 @@
   import type { KnownSource } from '../../lib/dto';
   import { Listing } from '../../state/listing.svelte';
   import { route } from '../../state/route.svelte';
-  import Choice from '../../components/Choice.svelte';
-  import Head from '../../components/Head.svelte';
+  import QuerySelect from '../../components/QuerySelect.svelte';
+  import PageHeader from '../../components/PageHeader.svelte';
   import ListEnd from '../../components/ListEnd.svelte';
   import Search from '../../components/Search.svelte';
   import Rows from './Rows.svelte';
@@ -23,13 +23,13 @@
   const rows = $derived(list.answer?.items ?? []);
 </script>
 
-<Head title={words.titles.knownSources} about={total === null ? '' : texts.results(total)} />
+<PageHeader title={words.titles.knownSources} about={total === null ? '' : texts.results(total)} />
 <p class="dim lead">{texts.about}</p>
 
 {#if total !== 0 || list.filtered}
   <search class="filters">
     <Search hint={texts.searchHint} />
-    <Choice
+    <QuerySelect
       name="kind"
       label={texts.why}
       choices={[

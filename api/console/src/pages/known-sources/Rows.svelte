@@ -9,9 +9,9 @@
   import { questions } from '../../state/questions.svelte';
   import { may } from '../../state/session.svelte';
   import { toasts } from '../../state/toasts.svelte';
-  import Act from '../../components/Act.svelte';
-  import Victim from '../../components/Victim.svelte';
-  import When from '../../components/When.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
+  import AttackedSystem from '../../components/AttackedSystem.svelte';
+  import Timestamp from '../../components/Timestamp.svelte';
   import { reasonOf } from './reason';
 
   const { rows, onchange }: { rows: readonly KnownSource[]; onchange: () => unknown } = $props();
@@ -50,22 +50,22 @@
       <tr>
         <th scope="row" class="first"><a class="mono" href="/ip/{row.source}">{row.source}</a></th>
         <td data-label={texts.system}>
-          {#if row.system === null}{texts.allSystems}{:else}<Victim
+          {#if row.system === null}{texts.allSystems}{:else}<AttackedSystem
               address={row.system}
               name={row.system_name}
               customer={row.customer}
             />{/if}
         </td>
         <td>{reasonOf(row)}</td>
-        <td data-label={texts.since}><When at={row.since} /></td>
+        <td data-label={texts.since}><Timestamp at={row.since} /></td>
         <td data-label={texts.until}>
           <time class="nowrap" datetime={row.until}>{shortTime(row.until, clock.now)}</time>
         </td>
         <td class="act">
           {#if row.system !== null && may('sip.lists')}
-            <Act kind="small" label={texts.removeNamed(row.source)} onclick={() => remove(row.source)}>
+            <ActionButton kind="small" label={texts.removeNamed(row.source)} onclick={() => remove(row.source)}>
               {texts.remove}
-            </Act>
+            </ActionButton>
           {/if}
         </td>
       </tr>

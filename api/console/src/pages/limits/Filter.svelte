@@ -4,11 +4,11 @@
   import { getAll } from '../../lib/all';
   import { Polled } from '../../state/polled.svelte';
   import { isProvider } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Facts from '../../components/Facts.svelte';
   import Section from '../../components/Section.svelte';
   import type { Network, Server } from '../compute/dto';
-  import Nothing from '../compute/Nothing.svelte';
+  import EmptyState from '../compute/EmptyState.svelte';
   import { mayAct } from '../compute/writes';
   import { remedyFor } from './filter';
   import FilterForm from './FilterForm.svelte';
@@ -34,12 +34,12 @@
 
 <Section title={texts.filter}>
   {#snippet actions()}
-    {#if rights.editsServers && (hasAddresses || server.address_filter !== 'on')}<Act
+    {#if rights.editsServers && (hasAddresses || server.address_filter !== 'on')}<ActionButton
         kind="small"
         onclick={() => (editing = true)}
       >
         {texts.changeFilter}
-      </Act>{/if}
+      </ActionButton>{/if}
   {/snippet}
   <p>
     <strong>{texts.modes[server.address_filter]}.</strong>
@@ -52,7 +52,7 @@
 
 <Section title={texts.met}>
   {#if server.filtered.length === 0}
-    <Nothing text={texts.nothingMet} />
+    <EmptyState text={texts.nothingMet} />
   {:else}
     <table class="rows" aria-label={texts.met}>
       <thead>
@@ -72,9 +72,9 @@
             <td class="act">
               {#if remedy !== null}
                 {@const { button } = texts.remedies[remedy.is]}
-                <Act kind="small" label="{button}: {what}" onclick={() => applyRemedy(remedy, server)}>
+                <ActionButton kind="small" label="{button}: {what}" onclick={() => applyRemedy(remedy, server)}>
                   {button}
-                </Act>
+                </ActionButton>
               {:else if packets.kind === 'peer_port'}<span class="dim small">{texts.never}</span>
               {:else if !rights.isProvider && rights.editsServers && networks.value !== null}<span
                   class="dim small"

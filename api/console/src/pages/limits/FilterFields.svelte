@@ -4,7 +4,7 @@
   import { words } from '../../words';
   import type { Sending } from '../../state/sending.svelte';
   import { isProvider } from '../../state/session.svelte';
-  import Lines from '../../components/Lines.svelte';
+  import LinesField from '../../components/LinesField.svelte';
   import Select from '../../components/Select.svelte';
   import { modesFor, type Mode } from './filter';
 
@@ -25,7 +25,7 @@
     {#each modes as one (one)}<option value={one}>{texts.modes[one]}</option>{/each}
   </Select>
 {/if}
-{#if hasAddresses}<Lines
+{#if hasAddresses}<LinesField
     name="allowed_addresses"
     label={texts.allowed}
     hint={isProvider() ? texts.allowedHint : texts.allowedOwnHint}

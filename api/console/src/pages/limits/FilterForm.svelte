@@ -5,7 +5,7 @@
   import * as api from '../../lib/api';
   import { Sending } from '../../state/sending.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
-  import { linesOf } from '../../components/Lines.svelte';
+  import { linesOf } from '../../components/LinesField.svelte';
   import type { Server } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
   import { done } from '../compute/writes';

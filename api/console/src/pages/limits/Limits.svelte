@@ -1,7 +1,7 @@
 <!-- What keeps a server from harming its neighbours: its limits and its address filter. -->
 <script lang="ts">
   import { words } from '../../words';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Facts from '../../components/Facts.svelte';
   import Section from '../../components/Section.svelte';
   import type { Server } from '../compute/dto';
@@ -18,9 +18,9 @@
 
 <div class="limits">
   <Section title={texts.limits}>
-    {#snippet actions()}{#if mayAct('vps.edit')}<Act kind="small" onclick={() => (editing = true)}>
+    {#snippet actions()}{#if mayAct('vps.edit')}<ActionButton kind="small" onclick={() => (editing = true)}>
           {texts.changeLimits}
-        </Act>{/if}{/snippet}
+        </ActionButton>{/if}{/snippet}
     <div class="facts">
       <Facts
         facts={limitsOf(server.engine).map((limit) => [

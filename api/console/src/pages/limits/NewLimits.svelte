@@ -3,7 +3,7 @@
   import { words } from '../../words';
   import type { Sending } from '../../state/sending.svelte';
   import { isProvider } from '../../state/session.svelte';
-  import { linesOf } from '../../components/Lines.svelte';
+  import { linesOf } from '../../components/LinesField.svelte';
   import type { Server } from '../compute/dto';
   import { ownNetworks } from '../compute/own-networks';
   import { bytes, refuse } from '../compute/fields';

@@ -7,9 +7,9 @@
   import type { Selection } from '../../state/selection.svelte';
   import { may } from '../../state/session.svelte';
   import Address from '../../components/Address.svelte';
-  import Pick from '../../components/Pick.svelte';
+  import RowCheckbox from '../../components/RowCheckbox.svelte';
   import TimeLeft from '../../components/TimeLeft.svelte';
-  import When from '../../components/When.svelte';
+  import Timestamp from '../../components/Timestamp.svelte';
   import { formatSize } from './lines';
   import type { Row } from './rows';
 
@@ -48,7 +48,7 @@
     {#each rows as row (row.network)}
       <tr class:gone={row.gone} class:picked={selection.has(row.network)}>
         <td class="pick">
-          {#if !row.gone && may('sip.lists')}<Pick
+          {#if !row.gone && may('sip.lists')}<RowCheckbox
               {selection}
               key={row.network}
               {keys}
@@ -76,7 +76,7 @@
           {/if}
         </td>
         <td data-label={texts.by}>{row.source === 'threshold' ? texts.afterBlocks : visible(row.by)}</td>
-        <td class="since" data-label={texts.since}><When at={row.since} stacked /></td>
+        <td class="since" data-label={texts.since}><Timestamp at={row.since} stacked /></td>
         <td class="left" data-label={texts.expires}>
           {#if row.gone}<span class="dim">{texts.gone}</span>
           {:else if row.expires === null}<span class="dim">{texts.never}</span>

@@ -6,7 +6,7 @@
   import { attempt } from '../../state/attempt';
   import type { ListName } from '../../state/lists';
   import { toasts } from '../../state/toasts.svelte';
-  import Check from '../../components/Check.svelte';
+  import Checkbox from '../../components/Checkbox.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Effect from './Effect.svelte';
   import { compareFile, importFile, type Imported } from './file';
@@ -108,6 +108,6 @@
     <p class="dim" role="status">{texts.comparing}</p>
   {/if}
   {#if doubtful || (found?.doubtful ?? 0) > 0}
-    <Check label={texts.doubtful} bind:checked={() => doubtful, takeDoubtful} />
+    <Checkbox label={texts.doubtful} bind:checked={() => doubtful, takeDoubtful} />
   {/if}
 </DialogForm>

@@ -12,13 +12,13 @@
   import { route } from '../../state/route.svelte';
   import { Selection } from '../../state/selection.svelte';
   import { may } from '../../state/session.svelte';
-  import Choice from '../../components/Choice.svelte';
-  import Head from '../../components/Head.svelte';
+  import QuerySelect from '../../components/QuerySelect.svelte';
+  import PageHeader from '../../components/PageHeader.svelte';
   import ListBar from '../../components/ListBar.svelte';
   import ListEnd from '../../components/ListEnd.svelte';
-  import Reset from '../../components/Reset.svelte';
+  import ResetFilters from '../../components/ResetFilters.svelte';
   import Search from '../../components/Search.svelte';
-  import Selected from '../../components/Selected.svelte';
+  import SelectionBar from '../../components/SelectionBar.svelte';
   import AddForm from './AddForm.svelte';
   import EditForm from './EditForm.svelte';
   import Entries from './Entries.svelte';
@@ -79,7 +79,7 @@
   }
 </script>
 
-<Head title={words.titles[list]} {about}>
+<PageHeader title={words.titles[list]} {about}>
   <a
     class="button"
     href={api.download(`/lists/${list}/export`, { format: 'csv' })}
@@ -108,18 +108,18 @@
       <Plus size={16} strokeWidth={1.75} />{texts.add}
     </button>
   {/if}
-</Head>
+</PageHeader>
 
 <search class="filters">
   <Search hint={texts.searchHint} />
-  <Choice
+  <QuerySelect
     name="sort"
     label={texts.sort}
     choices={Object.entries(texts.sorts).map(([value, name]) => ({ value, text: name }))}
   />
-  <Reset />
+  <ResetFilters />
   <span class="per">
-    <Choice
+    <QuerySelect
       name="per"
       label={words.blocks.perPage}
       shown
@@ -155,7 +155,7 @@
     {#each texts.orders as step (step)}<li>{step}</li>{/each}
   </ol>
 </ListEnd>
-<Selected {selection} count={picked.length}>
+<SelectionBar {selection} count={picked.length}>
   {#if may('sip.lists')}
     <button
       type="button"
@@ -167,7 +167,7 @@
       {texts.remove}
     </button>
   {/if}
-</Selected>
+</SelectionBar>
 
 {#if open?.is === 'adding'}<AddForm {list} onclose={() => (open = null)} onadded={() => entries.show()} />
 {:else if open?.is === 'importing'}<ImportForm

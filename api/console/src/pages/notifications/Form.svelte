@@ -6,7 +6,7 @@
   import { hosts } from '../../state/cluster.svelte';
   import { route } from '../../state/route.svelte';
   import { may } from '../../state/session.svelte';
-  import Message from '../../components/Message.svelte';
+  import ErrorMessage from '../../components/ErrorMessage.svelte';
   import type { Edits } from './edits.svelte';
   import { inFull } from './mail';
 
@@ -53,7 +53,7 @@
       </button>
       {@render actions?.()}
       <p class="dim" role="status">{edits.isChanged ? texts.unsaved : edits.saved ? texts.saved : ''}</p>
-      {#if problem !== ''}<p class="bad" role="alert"><Message text={inFull(problem)} /></p>{/if}
+      {#if problem !== ''}<p class="bad" role="alert"><ErrorMessage text={inFull(problem)} /></p>{/if}
     {:else}
       <p class="dim">{texts.needs(needs)}</p>
     {/if}

@@ -8,8 +8,8 @@
   import { clock } from '../../state/clock.svelte';
   import { route } from '../../state/route.svelte';
   import HostText from '../../components/HostText.svelte';
-  import When from '../../components/When.svelte';
-  import Letter from './Letter.svelte';
+  import Timestamp from '../../components/Timestamp.svelte';
+  import MailText from './MailText.svelte';
   import { inFull } from './mail';
 
   const { message }: { message: Outbox['items'][number] } = $props();
@@ -48,10 +48,10 @@
   <td class="wide to">
     {#if to === null}{texts.channels.webhook}{:else}<bdi>{visible(to)}</bdi>{/if}
   </td>
-  <td data-label={texts.queued}><When at={message.queued_at} /></td>
+  <td data-label={texts.queued}><Timestamp at={message.queued_at} /></td>
   <td class="wide state">
     <span data-state={state}>{texts.states[state]}</span>
-    {#if ended !== null}<When at={ended} />{/if}
+    {#if ended !== null}<Timestamp at={ended} />{/if}
     {#if host !== null}<span class="dim">{texts.onHost(visible(host))}</span>{/if}
     {#if next !== null}
       {@const left = instant(next) - clock.now}
@@ -64,7 +64,7 @@
       </p>{/if}
   </td>
 </tr>
-{#if open}<tr><td colspan={COLUMNS} class="wide letter"><Letter path="/outbox/{id}" /></td></tr>{/if}
+{#if open}<tr><td colspan={COLUMNS} class="wide letter"><MailText path="/outbox/{id}" /></td></tr>{/if}
 
 <style>
   button::before {

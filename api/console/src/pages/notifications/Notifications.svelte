@@ -7,7 +7,7 @@
   import { Resource } from '../../state/resource.svelte';
   import { route } from '../../state/route.svelte';
   import { may } from '../../state/session.svelte';
-  import Head from '../../components/Head.svelte';
+  import PageHeader from '../../components/PageHeader.svelte';
   import Loading from '../../components/Loading.svelte';
   import Tabs from '../../components/Tabs.svelte';
   import Outbox from './Outbox.svelte';
@@ -42,10 +42,10 @@
   });
 </script>
 
-<Head title={words.titles.notifications} {about} />
+<PageHeader title={words.titles.notifications} {about} />
 <Tabs label={words.titles.notifications} {tabs} />
 
-<Loading of={mail.value === null || mail.problem !== null ? mail : settings} />
+<Loading resource={mail.value === null || mail.problem !== null ? mail : settings} />
 {#if mail.value !== null && settings.value !== null}
   <div hidden={part !== 'server'}><Server server={mail.value.server} reload={() => mail.load()} /></div>
   <div hidden={part !== 'reports'}><Reports settings={settings.value} reload={() => settings.load()} /></div>

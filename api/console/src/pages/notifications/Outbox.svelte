@@ -9,7 +9,7 @@
   import { route } from '../../state/route.svelte';
   import { may } from '../../state/session.svelte';
   import { toasts } from '../../state/toasts.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import HostText from '../../components/HostText.svelte';
   import Loading from '../../components/Loading.svelte';
   import Pager from '../../components/Pager.svelte';
@@ -38,7 +38,7 @@
   }
 </script>
 
-<Loading of={outbox} />
+<Loading resource={outbox} />
 {#if outbox.value !== null}
   {@const { items, total, ...queues } = outbox.value}
   <div class="top">
@@ -53,7 +53,7 @@
     </ul>
     {#if may('settings.edit')}
       {@const hasUnsent = CHANNELS.some((channel) => queues[channel].waiting + queues[channel].failed > 0)}
-      <Act refused={hasUnsent ? null : texts.nothingToRetry} onclick={retry}>{texts.retry}</Act>
+      <ActionButton refused={hasUnsent ? null : texts.nothingToRetry} onclick={retry}>{texts.retry}</ActionButton>
     {/if}
   </div>
   {#if items.length > 0}

@@ -2,7 +2,7 @@
 <script lang="ts">
   import { words } from '../../words';
   import { visible } from '../../lib/text';
-  import Message from '../../components/Message.svelte';
+  import ErrorMessage from '../../components/ErrorMessage.svelte';
   import Sheet from './Sheet.svelte';
   import { inFull } from './mail';
   import type { Test } from './test.svelte';
@@ -22,7 +22,7 @@
 <div bind:this={outcome}>
   <div role="status">
     {#if test.busy}<p class="dim">{texts.testing}</p>
-    {:else if test.problem !== null}<p class="bad"><Message text={inFull(test.message)} /></p>
+    {:else if test.problem !== null}<p class="bad"><ErrorMessage text={inFull(test.message)} /></p>
     {:else if trial?.accepted}<p class="good">{accepted(visible(trial.host), visible(trial.to))}</p>
     {:else if trial !== null}<p class="bad">
         <strong>{texts.testFailed(visible(trial.host))}</strong>

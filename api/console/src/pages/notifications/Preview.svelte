@@ -3,9 +3,9 @@
   import { words } from '../../words';
   import { route } from '../../state/route.svelte';
   import { may } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
-  import Choice from '../../components/Choice.svelte';
-  import Letter from './Letter.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
+  import QuerySelect from '../../components/QuerySelect.svelte';
+  import MailText from './MailText.svelte';
   import Outcome from './Outcome.svelte';
   import { Test } from './test.svelte';
 
@@ -33,18 +33,18 @@
 </script>
 
 <div class="filters">
-  <Choice name="mail" label={texts.mail} shown {choices} />
-  {#if isExample && may('settings.edit')}<Act
+  <QuerySelect name="mail" label={texts.mail} shown {choices} />
+  {#if isExample && may('settings.edit')}<ActionButton
       refused={hasServer ? null : texts.noServer}
       onclick={() => test.send({ example: shown })}
     >
       {texts.sendExample}
-    </Act>{/if}
+    </ActionButton>{/if}
 </div>
 <p class="dim">{isExample ? texts.exampleHelp : texts.summaryHelp} {texts.textOnly}</p>
 <div class="sheets">
   {#if isOpen}{#key shown}<div>
-        <Letter path="/mail/{isExample ? 'examples' : 'summaries'}/{shown}" />
+        <MailText path="/mail/{isExample ? 'examples' : 'summaries'}/{shown}" />
       </div>{/key}{:else}<p>
       <button type="button" class="link" onclick={() => (isOpen = true)}>{words.original}</button>
     </p>{/if}

@@ -4,7 +4,7 @@
   import * as api from '../../lib/api';
   import type { Notifications } from '../../lib/dto';
   import { may } from '../../state/session.svelte';
-  import Check from '../../components/Check.svelte';
+  import Checkbox from '../../components/Checkbox.svelte';
   import Field from '../../components/Field.svelte';
   import Form from './Form.svelte';
   import Group from './Group.svelte';
@@ -50,7 +50,7 @@
 
 <Form name={texts.parts.reports} needs="settings.edit" {edits} onsubmit={save}>
   <Group name={words.titles.notifications} about={texts.enabledHelp}>
-    <Check label={texts.enabled} bind:checked={fields.enabled} />
+    <Checkbox label={texts.enabled} bind:checked={fields.enabled} />
   </Group>
   <Group name={texts.recipients} about={texts.recipientsHelp} wrong={edits.about('recipients')}>
     <Field
@@ -64,10 +64,10 @@
     />
   </Group>
   <Group name={texts.attacks} about={texts.attacksHelp}>
-    <Check label={texts.eachAttack} bind:checked={fields.each_attack} />
+    <Checkbox label={texts.eachAttack} bind:checked={fields.each_attack} />
   </Group>
   <Group name={texts.summary} about={texts.dailyHelp} wrong={edits.about('daily_at', 'time_zone')}>
-    <Check label={texts.daily} bind:checked={fields.daily_summary} />
+    <Checkbox label={texts.daily} bind:checked={fields.daily_summary} />
     <div class="beside">
       <div class="short">
         <Field name="daily_at" type="time" label={texts.dailyAt} sending={edits} bind:value={fields.daily_at} />

@@ -5,7 +5,7 @@
   import type { MailServer } from '../../lib/dto';
   import { questions } from '../../state/questions.svelte';
   import { may, sessions } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
   import Form from './Form.svelte';
@@ -175,7 +175,7 @@ edits.problem = null;
       bind:value={fields.from}
     />
   </Group>
-  {#snippet actions()}{#if server !== null}<Act onclick={remove}>{texts.remove}</Act>{/if}{/snippet}
+  {#snippet actions()}{#if server !== null}<ActionButton onclick={remove}>{texts.remove}</ActionButton>{/if}{/snippet}
 </Form>
 
 {#if may('settings.edit')}
@@ -193,7 +193,7 @@ edits.problem = null;
         bind:value={to}
         onkeydown={({ key }) => key === 'Enter' && refused === null && send()}
       />
-      <Act {refused} onclick={send}>{texts.sendTest}</Act>
+      <ActionButton {refused} onclick={send}>{texts.sendTest}</ActionButton>
     </div>
     {#if refused !== null}<p class="dim small">{refused}</p>{/if}
   </Group>

@@ -7,10 +7,10 @@
   import { visible } from '../../lib/text';
   import { Resource } from '../../state/resource.svelte';
   import { may } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Field from '../../components/Field.svelte';
   import Loading from '../../components/Loading.svelte';
-  import Options from '../../components/Options.svelte';
+  import RadioGroup from '../../components/RadioGroup.svelte';
   import { refuse } from '../compute/fields';
   import { readWebhook } from '../firewall/fields';
   import Setting from '../firewall/Setting.svelte';
@@ -49,7 +49,7 @@
   }
 </script>
 
-<Loading of={firewall} />
+<Loading resource={firewall} />
 <Form name={texts.parts.webhook} needs="settings.edit" {edits} onsubmit={() => edits.save(save)}>
   <Group name={texts.parts.webhook} about={texts.urlHelp} wrong={edits.about('webhook')}>
     <Field
@@ -64,7 +64,7 @@
     />
   </Group>
   <Setting name={texts.form} about={texts.formHelp} wrong={edits.about('webhook_form')}>
-    <Options
+    <RadioGroup
       {options}
       value={edits.fields.webhook_form}
       onchange={(form) => (edits.fields.webhook_form = form)}
@@ -73,7 +73,7 @@
 </Form>
 {#if may('settings.edit')}
   <Group name={texts.test} about={texts.webhookTestHelp}>
-    <p><Act {refused} onclick={() => test.send()}>{texts.sendWebhookTest}</Act></p>
+    <p><ActionButton {refused} onclick={() => test.send()}>{texts.sendWebhookTest}</ActionButton></p>
     {#if refused !== null}<p class="dim small">{refused}</p>{/if}
   </Group>
   <Outcome {test} accepted={texts.webhookAccepted} />

@@ -11,8 +11,8 @@
   import { isProvider } from '../../state/session.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
-  import Nothing from '../compute/Nothing.svelte';
-  import Turn, { pageIn } from '../compute/Turn.svelte';
+  import EmptyState from '../compute/EmptyState.svelte';
+  import Pagination, { pageIn } from '../compute/Pagination.svelte';
   import { byCause, costOf, lengthOf, type Group, type Outage } from './groups';
 
   /** `isLastDay`: the section is there only if something has happened. */
@@ -51,7 +51,7 @@
 
 {#if !isLastDay || total > 0}
   <Section {title}>
-    <Loading of={outages} />
+    <Loading resource={outages} />
     {#if total > 0}
       <table class="rows" aria-label={title}>
         <thead>
@@ -87,8 +87,8 @@
           {/each}
         </tbody>
       </table>
-      <Turn name="outages" {total} per={PER} />
-    {:else if outages.value !== null}<Nothing text={texts.none} />{/if}
+      <Pagination name="outages" {total} per={PER} />
+    {:else if outages.value !== null}<EmptyState text={texts.none} />{/if}
   </Section>
 {/if}
 

@@ -9,8 +9,8 @@
   import { isProvider, mayInOwn } from '../../state/session.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
-  import When from '../../components/When.svelte';
-  import Nothing from '../compute/Nothing.svelte';
+  import Timestamp from '../../components/Timestamp.svelte';
+  import EmptyState from '../compute/EmptyState.svelte';
   import Sentence from '../events/Sentence.svelte';
   import Outages from './Outages.svelte';
 
@@ -36,8 +36,8 @@
 <Outages {server} {customer} />
 {#if mayRead}
   <Section title={texts.timeline}>
-    <Loading of={log} />
-    {#if log.value?.items.length === 0}<Nothing text={texts.nothingHappened} />
+    <Loading resource={log} />
+    {#if log.value?.items.length === 0}<EmptyState text={texts.nothingHappened} />
     {:else if log.value !== null}
       <table class="rows" aria-label={texts.timeline}>
         <thead>
@@ -46,7 +46,7 @@
         <tbody>
           {#each log.value.items as { index, at, by, caused_by: cause, events } (index)}
             <tr>
-              <th scope="row" class="first"><When {at} /></th>
+              <th scope="row" class="first"><Timestamp {at} /></th>
               <td class="wide">
                 {#each events as event, place (place)}<p><Sentence {event} /></p>{/each}
               </td>

@@ -17,7 +17,7 @@
 
 <section aria-labelledby={id}>
   <h2 {id}>{words.nav.attacks}</h2>
-  <Loading of={summary} />
+  <Loading resource={summary} />
   {#if summary.value !== null}
     {@const { dynamic, soft, denied } = summary.value.blocked_now}
     <a href="/attacks?range=1h">{words.overview.attacks(summary.value.attacks.last_hour)}</a>

@@ -7,7 +7,7 @@
   import { Polled } from '../../state/polled.svelte';
   import { route } from '../../state/route.svelte';
   import { may, reachesAll } from '../../state/session.svelte';
-  import Head from '../../components/Head.svelte';
+  import PageHeader from '../../components/PageHeader.svelte';
   import Loading from '../../components/Loading.svelte';
   import { openAlerts } from '../alerts/open';
   import { laterWithTexts } from '../guest/later';
@@ -64,7 +64,7 @@
 
 {#snippet cards(isHostLost: boolean)}
   {#if hasAnswers}
-    <Loading of={external.problem === null ? counts : external} />
+    <Loading resource={external.problem === null ? counts : external} />
     <div>
       {#each answers as answer (answer.question)}<Card
           {answer}
@@ -74,7 +74,7 @@
   {/if}
 {/snippet}
 
-<Head
+<PageHeader
   title={words.titles.overview}
   about={value === null || hosts.cluster === null
     ? ''
@@ -84,7 +84,7 @@
   {#if isNow && may('partition.edit') && value?.customers === 0}<a href="/customers">
       {texts.firstCustomer}
     </a>{/if}
-</Head>
+</PageHeader>
 
 {#if hasAlerts && attention.Component !== null}<attention.Component
     {open}

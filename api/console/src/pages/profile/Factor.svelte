@@ -8,7 +8,7 @@
   import { attempt } from '../../state/attempt';
   import { Sending } from '../../state/sending.svelte';
   import { sessions } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Section from '../../components/Section.svelte';
@@ -73,11 +73,11 @@
 
 <Section title={words.access.secondFactor}>
   <p class="dim state">{texts.factor[user.second_factor]} {isOff ? '' : texts.codesLeft(codesLeft)}</p>
-  {#if isOff}<Act kind="main" onclick={begin}>{texts.setUp}</Act>{:else}<Act
+  {#if isOff}<ActionButton kind="main" onclick={begin}>{texts.setUp}</ActionButton>{:else}<ActionButton
       onclick={() => go({ is: 'removing' })}
     >
       {texts.turnOffTitle}
-    </Act>{/if}
+    </ActionButton>{/if}
 </Section>
 
 {#if step?.is === 'scanning'}

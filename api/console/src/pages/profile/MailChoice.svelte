@@ -9,7 +9,7 @@
   import { Resource } from '../../state/resource.svelte';
   import { may, sessions } from '../../state/session.svelte';
   import { toasts } from '../../state/toasts.svelte';
-  import Check from '../../components/Check.svelte';
+  import Checkbox from '../../components/Checkbox.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
   import { isOfCustomer } from '../users/users';
@@ -53,7 +53,7 @@ return stored.follow();
 </script>
 
 <Section title={words.titles.notifications}>
-  <Loading of={stored} />
+  <Loading resource={stored} />
   {#if stored.value !== null}
     {@const { may_choose, may_choose_alerts, cluster_sends } = stored.value}
     {@const choice = wanted ?? stored.value}
@@ -65,7 +65,7 @@ return stored.follow();
       >
         {#each kinds as kind (kind)}
           <div>
-            <Check
+            <Checkbox
               label={kind === 'alerts' && isCustomer ? texts.ownAlerts : texts.kinds[kind]}
               bind:checked={() => choice[kind], (checked) => choose(choice, kind, checked)}
             />

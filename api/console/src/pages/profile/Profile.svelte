@@ -3,9 +3,9 @@
   import { words } from '../../words';
   import { visible } from '../../lib/text';
   import { sessions } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Facts from '../../components/Facts.svelte';
-  import Head from '../../components/Head.svelte';
+  import PageHeader from '../../components/PageHeader.svelte';
   import Notice from '../../components/Notice.svelte';
   import Section from '../../components/Section.svelte';
   import Factor from './Factor.svelte';
@@ -19,7 +19,7 @@
   const me = $derived(sessions.me);
 </script>
 
-<Head title={words.titles.profile} about={visible(me?.name ?? '')} />
+<PageHeader title={words.titles.profile} about={visible(me?.name ?? '')} />
 
 {#if me !== null}
   {@const { user } = me}
@@ -38,7 +38,7 @@
     <Factor {user} codesLeft={me.recovery_codes_left} />
     <Section title={accessTexts.password}>
       <div class="dim">{texts.changeHelp}</div>
-      <p><Act onclick={() => (changing = true)}>{texts.change}</Act></p>
+      <p><ActionButton onclick={() => (changing = true)}>{texts.change}</ActionButton></p>
     </Section>
     {#if changing}<PasswordForm email={user.email} onclose={() => (changing = false)} />{/if}
     {#if !me.must_set_up_second_factor}<MailChoice {user} />{/if}

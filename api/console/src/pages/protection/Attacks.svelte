@@ -9,9 +9,9 @@
   import Country from '../../components/Country.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
-  import When from '../../components/When.svelte';
-  import Nothing from '../compute/Nothing.svelte';
-  import Turn, { pageIn } from '../compute/Turn.svelte';
+  import Timestamp from '../../components/Timestamp.svelte';
+  import EmptyState from '../compute/EmptyState.svelte';
+  import Pagination, { pageIn } from '../compute/Pagination.svelte';
 
   const { customer, per }: { customer: string; per: number } = $props();
 
@@ -33,9 +33,9 @@
         {texts.csv}
       </a>{/if}
   {/snippet}
-  <Loading of={attacks} />
+  <Loading resource={attacks} />
   {#if attacks.value?.total === 0}
-    <Nothing text={texts.noAttacks} />
+    <EmptyState text={texts.noAttacks} />
   {:else if attacks.value !== null}
     <table class="rows" aria-label={texts.attacks}>
       <thead><tr><th>{texts.from}</th><th>{texts.kind}</th><th>{texts.system}</th><th>{texts.time}</th></tr></thead>
@@ -51,11 +51,11 @@
               <bdi>{visible(attack.victim_name ?? '')}</bdi>
               <span class="mono dim small">{attack.victim}</span>
             </td>
-            <td><When at={attack.at} /></td>
+            <td><Timestamp at={attack.at} /></td>
           </tr>
         {/each}
       </tbody>
     </table>
-    <Turn name="attacks" total={attacks.value.total} {per} />
+    <Pagination name="attacks" total={attacks.value.total} {per} />
   {/if}
 </Section>

@@ -6,33 +6,33 @@
   import { clock } from '../../state/clock.svelte';
   import { Polled } from '../../state/polled.svelte';
   import { mayInOwn } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Address from '../../components/Address.svelte';
   import Country from '../../components/Country.svelte';
   import Loading from '../../components/Loading.svelte';
-  import More from '../../components/More.svelte';
+  import MoreMenu from '../../components/MoreMenu.svelte';
   import Section from '../../components/Section.svelte';
   import type { CustomerBlock } from '../compute/dto';
-  import Nothing from '../compute/Nothing.svelte';
-  import Turn, { pageIn } from '../compute/Turn.svelte';
+  import EmptyState from '../compute/EmptyState.svelte';
+  import Pagination, { pageIn } from '../compute/Pagination.svelte';
   import { causeOf } from './reason';
   import { unblock, unblockAttacker } from './unblock';
 
-  const { customer, of }: { customer: string; of: 'offices' | 'attackers' } = $props();
+  const { customer, kind }: { customer: string; kind: 'offices' | 'attackers' } = $props();
 
   const PER = 10;
   const texts = words.ownProtection;
-  const listTexts = $derived(texts[of]);
+  const listTexts = $derived(texts[kind]);
   const blocks = new Polled<Page<CustomerBlock>>(
-    () => `/partitions/${customer}/blocks?offices=${of === 'offices'}&per=${PER}&page=${pageIn(of)}`,
+    () => `/partitions/${customer}/blocks?offices=${kind === 'offices'}&per=${PER}&page=${pageIn(kind)}`,
   );
   $effect(() => blocks.follow());
 </script>
 
 <Section title={listTexts.title} about={blocks.value?.total ? String(blocks.value.total) : ''}>
-  <Loading of={blocks} />
+  <Loading resource={blocks} />
   {#if blocks.value?.total === 0}
-    <Nothing text={listTexts.none} />
+    <EmptyState text={listTexts.none} />
   {:else if blocks.value !== null}
     <p class="dim">{listTexts.about}</p>
     <table class="rows" aria-label={listTexts.title}>
@@ -50,7 +50,7 @@
               <Address {address} strong />
               {#if country !== null}<Country code={country} />{/if}
             </th>
-            <td class="wide">{causeOf(cause, of)}</td>
+            <td class="wide">{causeOf(cause, kind)}</td>
             <td class="first">
               {texts.states[outcome] ?? texts.blocked(port, until && shortTime(until, clock.now))}
               {#if system !== undefined}<div class="dim small">
@@ -59,18 +59,18 @@
             </td>
             <td class="act">
               {#if can_unblock && mayInOwn('sip.block')}
-                {#if of === 'offices'}
-                  <Act
+                {#if kind === 'offices'}
+                  <ActionButton
                     kind="main"
                     label={words.blocks.unblockNamed(address)}
                     onclick={() => unblock(customer, address)}
                   >
                     {words.blocks.unblock}
-                  </Act>
+                  </ActionButton>
                 {:else}
-                  <More label={words.compute.menu(address)}>
-                    <Act kind="item" onclick={() => unblockAttacker(customer, address)}>{texts.anyway}</Act>
-                  </More>
+                  <MoreMenu label={words.compute.menu(address)}>
+                    <ActionButton kind="item" onclick={() => unblockAttacker(customer, address)}>{texts.anyway}</ActionButton>
+                  </MoreMenu>
                 {/if}
               {/if}
             </td>
@@ -78,7 +78,7 @@
         {/each}
       </tbody>
     </table>
-    <Turn name={of} total={blocks.value.total} per={PER} />
+    <Pagination name={kind} total={blocks.value.total} per={PER} />
   {/if}
 </Section>
 

@@ -3,7 +3,7 @@
   import { words } from '../../words';
   import { Polled } from '../../state/polled.svelte';
   import { mayInOwn } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
   import type { CustomerCountries } from '../compute/dto';
@@ -28,11 +28,11 @@
 
 <Section title={texts.countries}>
   {#snippet actions()}
-    {#if mayInOwn('sip.lists') && chosen.value !== null}<Act kind="small" onclick={() => (editing = true)}>
+    {#if mayInOwn('sip.lists') && chosen.value !== null}<ActionButton kind="small" onclick={() => (editing = true)}>
         {texts.chooseCountries}
-      </Act>{/if}
+      </ActionButton>{/if}
   {/snippet}
-  <Loading of={chosen} />
+  <Loading resource={chosen} />
   {#if chosen.value !== null}
     {@const { policy, countries, has_database } = chosen.value}
     <p>

@@ -4,7 +4,7 @@
   import { words } from '../../words';
   import * as api from '../../lib/api';
   import { Sending } from '../../state/sending.svelte';
-  import Checks from '../../components/Checks.svelte';
+  import CheckboxGroup from '../../components/CheckboxGroup.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
@@ -47,7 +47,7 @@
   </Select>
   {#if draft.policy !== 'off'}
     <Field name="countries" type="search" label={labels.findCountry} {sending} bind:value={search} />
-    {#if names.length > 0}<Checks legend={labels.countries} {names} {texts} bind:chosen={draft.countries} />{/if}
+    {#if names.length > 0}<CheckboxGroup legend={labels.countries} {names} {texts} bind:chosen={draft.countries} />{/if}
     {#if !original.has_database}<Remark>{labels.noDatabase}</Remark>{/if}
   {/if}
 </DialogForm>

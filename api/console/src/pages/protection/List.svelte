@@ -9,17 +9,17 @@
   import { Polled } from '../../state/polled.svelte';
   import { Sending } from '../../state/sending.svelte';
   import { mayInOwn } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Address from '../../components/Address.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
-  import Lines, { linesOf } from '../../components/Lines.svelte';
+  import LinesField, { linesOf } from '../../components/LinesField.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
   import Select from '../../components/Select.svelte';
   import type { CustomerListEntry } from '../compute/dto';
-  import Nothing from '../compute/Nothing.svelte';
-  import Turn, { pageIn } from '../compute/Turn.svelte';
+  import EmptyState from '../compute/EmptyState.svelte';
+  import Pagination, { pageIn } from '../compute/Pagination.svelte';
   import { act, done } from '../compute/writes';
 
   const { customer, list }: { customer: string; list: 'allow' | 'deny' } = $props();
@@ -62,13 +62,13 @@
 
 <Section title={words.titles[list]}>
   {#snippet actions()}
-    {#if mayInOwn('sip.lists')}<Act kind="small" onclick={() => (draft = { networks: '', note: '', days: 0 })}>
+    {#if mayInOwn('sip.lists')}<ActionButton kind="small" onclick={() => (draft = { networks: '', note: '', days: 0 })}>
         {listTexts.add}
-      </Act>{/if}
+      </ActionButton>{/if}
   {/snippet}
-  <Loading of={entries} />
+  <Loading resource={entries} />
   {#if entries.value?.length === 0}
-    <Nothing text={texts.empty} help={listTexts.about} />
+    <EmptyState text={texts.empty} help={listTexts.about} />
   {:else if entries.value !== null}
     <table class="rows" aria-label={words.titles[list]}>
       <thead>
@@ -85,19 +85,19 @@
             <td><bdi>{visible(note)}</bdi></td>
             <td data-label={texts.until}>{until === null ? texts.never : shortTime(until, clock.now)}</td>
             <td class="act">
-              {#if mayInOwn('sip.lists')}<Act
+              {#if mayInOwn('sip.lists')}<ActionButton
                   kind="small"
                   label={computeTexts.named(computeTexts.remove, network)}
                   onclick={() => remove(network)}
                 >
                   {computeTexts.remove}
-                </Act>{/if}
+                </ActionButton>{/if}
             </td>
           </tr>
         {/each}
       </tbody>
     </table>
-    <Turn name={list} total={entries.value.length} per={PER} />
+    <Pagination name={list} total={entries.value.length} per={PER} />
   {/if}
 </Section>
 
@@ -111,7 +111,7 @@
     onclose={close}
   >
     <p>{listTexts.about}</p>
-    <Lines
+    <LinesField
       name="networks"
       label={texts.networks}
       hint={texts.networksHint}

@@ -4,7 +4,7 @@
   import * as api from '../../lib/api';
   import { Polled } from '../../state/polled.svelte';
   import { mayInOwn, ownCustomers } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Notice from '../../components/Notice.svelte';
   import type { CustomerAddress } from '../compute/dto';
   import { reasonOf } from './reason';
@@ -27,13 +27,13 @@
     <strong>{texts.youAreBlocked(ruling.address)}{names.length > 1 ? ` (${ruling.partition})` : ''}</strong>
     <span>{reasonOf(ruling)} {texts.phonesHere}</span>
     {#if ruling.can_unblock && mayInOwn('sip.block')}
-      <Act
+      <ActionButton
         kind="main"
         label={words.blocks.unblockNamed(ruling.address)}
         onclick={() => unblock(ruling.partition, ruling.address)}
       >
         {words.blocks.unblock}
-      </Act>
+      </ActionButton>
     {:else if ruling.outcome.startsWith('provider')}<span>{texts.askProvider}</span>
     {:else}<a href="/protection?partition={ruling.partition}">{words.titles.protection}</a>{/if}
   </Notice>

@@ -3,15 +3,15 @@
   import Attacks from './Attacks.svelte';
   import Blocks from './Blocks.svelte';
   import Countries from './Countries.svelte';
-  import Lines from './Lines.svelte';
+  import FailingAccounts from './FailingAccounts.svelte';
   import List from './List.svelte';
 
   const { customer }: { customer: string } = $props();
 </script>
 
-<Blocks {customer} of="offices" />
-<Lines {customer} />
-<Blocks {customer} of="attackers" />
+<Blocks {customer} kind="offices" />
+<FailingAccounts {customer} />
+<Blocks {customer} kind="attackers" />
 <Attacks {customer} per={10} />
 <List {customer} list="allow" />
 <List {customer} list="deny" />

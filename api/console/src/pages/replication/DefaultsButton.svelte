@@ -2,7 +2,7 @@
 <script lang="ts">
   import { words } from '../../words';
   import { may, reachesAll } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import { mayAct } from '../compute/writes';
   import { laterDefaults } from '../safety/later';
 
@@ -13,7 +13,7 @@
   });
 </script>
 
-{#if mayAct('replication.edit') && may('host.read') && reachesAll()}<Act onclick={() => (isAsked = true)}>
+{#if mayAct('replication.edit') && may('host.read') && reachesAll()}<ActionButton onclick={() => (isAsked = true)}>
     {words.jobs.changeDefaults}
-  </Act>{/if}
+  </ActionButton>{/if}
 {#if isAsked && form.Component !== null}<form.Component onclose={() => (isAsked = false)} />{/if}

@@ -3,7 +3,7 @@
   import { words } from '../../words';
   import type { Sending } from '../../state/sending.svelte';
   import Field from '../../components/Field.svelte';
-  import Options from '../../components/Options.svelte';
+  import RadioGroup from '../../components/RadioGroup.svelte';
   import { writeSpan } from '../compute/spans';
   import { failoverOf, usualMaxAge, type Draft } from './draft';
 
@@ -20,7 +20,7 @@
 
 <fieldset>
   <legend>{texts.failover}</legend>
-  <Options {options} value={shown} onchange={(value) => (draft.failover = value)} />
+  <RadioGroup {options} value={shown} onchange={(value) => (draft.failover = value)} />
   <p>{texts.canLose(draft.every)} <span class="dim">{texts.canLoseHelp}</span></p>
 </fieldset>
 {#if failoverOf(draft) === 'automatic'}

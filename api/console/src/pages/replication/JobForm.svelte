@@ -9,8 +9,8 @@
   import { route } from '../../state/route.svelte';
   import { Sending } from '../../state/sending.svelte';
   import { may, sessions } from '../../state/session.svelte';
-  import Check from '../../components/Check.svelte';
-  import Checks from '../../components/Checks.svelte';
+  import Checkbox from '../../components/Checkbox.svelte';
+  import CheckboxGroup from '../../components/CheckboxGroup.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
@@ -167,7 +167,7 @@
         {texts.allOf(name)}
       </option>{/each}
   </Select>
-  {#if draft.selection === 'listed'}<Checks
+  {#if draft.selection === 'listed'}<CheckboxGroup
       legend={texts.listed}
       names={(servers.value?.items ?? []).map(({ name }) => name)}
       bind:chosen={draft.listed}
@@ -209,7 +209,7 @@
       {sending}
       bind:draft
     />{/if}
-  <Check label={texts.enabled} bind:checked={draft.enabled} />
+  <Checkbox label={texts.enabled} bind:checked={draft.enabled} />
   <div role="status" class:unseen={measured?.link !== link}>
     {#if measured?.link === link}
       {#if measured.answer === null}<Remark>{texts.notMeasured}</Remark>{:else}<Forecast

@@ -9,8 +9,8 @@
   import { refresh } from '../../state/polled.svelte';
   import { questions } from '../../state/questions.svelte';
   import { route } from '../../state/route.svelte';
-  import Act from '../../components/Act.svelte';
-  import More from '../../components/More.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
+  import MoreMenu from '../../components/MoreMenu.svelte';
   import type { Job, RunStarted } from '../compute/dto';
   import State from '../compute/State.svelte';
   import { act, mayAct } from '../compute/writes';
@@ -105,21 +105,21 @@
   <td class="act wide">
     {#if mayAct('replication.edit')}
       <div class="buttons">
-        <Act kind="small" label="{texts.runNow}: {name}" onclick={runNow}>{texts.runNow}</Act>
-        <More label={computeTexts.menu(name)}>
-          <Act
+        <ActionButton kind="small" label="{texts.runNow}: {name}" onclick={runNow}>{texts.runNow}</ActionButton>
+        <MoreMenu label={computeTexts.menu(name)}>
+          <ActionButton
             kind="item"
             label={computeTexts.named(toggles, name)}
             onclick={() =>
               act(name, computeTexts.saved(name), () => api.write('PATCH', path, { enabled: !job.enabled }))}
           >
             {toggles}
-          </Act>
+          </ActionButton>
           {#if !job.of_cluster}
-            <Act kind="item" label={computeTexts.named(computeTexts.edit, name)} onclick={onedit}>{computeTexts.edit}</Act>
-            <Act kind="item" label={computeTexts.named(computeTexts.remove, name)} onclick={remove}>{computeTexts.remove}</Act>
+            <ActionButton kind="item" label={computeTexts.named(computeTexts.edit, name)} onclick={onedit}>{computeTexts.edit}</ActionButton>
+            <ActionButton kind="item" label={computeTexts.named(computeTexts.remove, name)} onclick={remove}>{computeTexts.remove}</ActionButton>
           {/if}
-        </More>
+        </MoreMenu>
       </div>
     {/if}
   </td>

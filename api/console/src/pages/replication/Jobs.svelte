@@ -8,8 +8,8 @@
   import Search from '../../components/Search.svelte';
   import Section from '../../components/Section.svelte';
   import type { Job } from '../compute/dto';
-  import Nothing from '../compute/Nothing.svelte';
-  import Turn, { pageIn } from '../compute/Turn.svelte';
+  import EmptyState from '../compute/EmptyState.svelte';
+  import Pagination, { pageIn } from '../compute/Pagination.svelte';
   import { Later } from '../dashboard/later.svelte';
   import { laterWithTexts } from '../guest/later';
   import JobRow from './JobRow.svelte';
@@ -56,7 +56,7 @@
 </script>
 
 <Section title={texts.jobs}>
-  <Loading of={all} />
+  <Loading resource={all} />
   {#if jobs.length > 0}<search class="filters" aria-label={texts.jobs}>
       <Search hint={texts.searchHint} />
     </search>{/if}
@@ -73,11 +73,11 @@
         {#each shown as job (job.name)}<JobRow {job} onedit={() => (editing = job)} />{/each}
       </tbody>
     </table>
-    <Turn name="jobs" total={found.length} per={PER} />
+    <Pagination name="jobs" total={found.length} per={PER} />
   {:else if jobs.length > 0}
-    <Nothing text={words.blocks.nothing} />
+    <EmptyState text={words.blocks.nothing} />
   {:else if all.value !== null}
-    <Nothing text={texts.none} help={site === null ? texts.noneHelp[kind] : texts.noneToSite(site)} />
+    <EmptyState text={texts.none} help={site === null ? texts.noneHelp[kind] : texts.noneToSite(site)} />
   {/if}
 </Section>
 

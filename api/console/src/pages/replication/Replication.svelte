@@ -2,8 +2,8 @@
 <script lang="ts">
   import Plus from '@lucide/svelte/icons/plus';
   import { words } from '../../words';
-  import Act from '../../components/Act.svelte';
-  import Head from '../../components/Head.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
+  import PageHeader from '../../components/PageHeader.svelte';
   import { mayAct } from '../compute/writes';
   import DefaultsButton from './DefaultsButton.svelte';
   import Jobs from './Jobs.svelte';
@@ -11,11 +11,11 @@
   let adding = $state(false);
 </script>
 
-<Head title={words.titles.replication}>
+<PageHeader title={words.titles.replication}>
   <DefaultsButton />
-  {#if mayAct('replication.edit')}<Act kind="main" onclick={() => (adding = true)}>
+  {#if mayAct('replication.edit')}<ActionButton kind="main" onclick={() => (adding = true)}>
       <Plus size={16} strokeWidth={1.75} />{words.jobs.add.replication}
-    </Act>{/if}
-</Head>
+    </ActionButton>{/if}
+</PageHeader>
 
 <Jobs kind="replication" bind:adding />

@@ -6,7 +6,7 @@
   import { clock } from '../../state/clock.svelte';
   import { Polled } from '../../state/polled.svelte';
   import { route } from '../../state/route.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Facts from '../../components/Facts.svelte';
   import Loading from '../../components/Loading.svelte';
   import { fallbackOf } from '../compute/doing';
@@ -50,13 +50,13 @@
         </span>{/if}
       <span class="dim tabular">{shortTime(task.started_at, clock.now)}</span>
       <span class="end"><State state={task.state} isTask /></span>
-      {#if task.can_cancel && mayAct('vps.operate')}<Act
+      {#if task.can_cancel && mayAct('vps.operate')}<ActionButton
           kind="small"
           label={computeTexts.named(computeTexts.cancel, task.vps?.name ?? '')}
           onclick={() => cancel(task)}
         >
           {computeTexts.cancel}
-        </Act>{/if}
+        </ActionButton>{/if}
     </div>
     {#if task.state === 'running'}<Progress {task} />{/if}
     <Facts
@@ -87,7 +87,7 @@
     <span class="dim">{job.name}</span>
     <button type="button" class="button small end" onclick={() => dialog?.close()}>{words.nav.close}</button>
   </div>
-  <Loading of={details} />
+  <Loading resource={details} />
   {#if details.value !== null}
     {@const { run, tasks } = details.value}
     {@const rate = rateOf(job, run)}

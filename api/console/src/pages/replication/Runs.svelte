@@ -7,11 +7,11 @@
   import { route } from '../../state/route.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
-  import When from '../../components/When.svelte';
+  import Timestamp from '../../components/Timestamp.svelte';
   import type { Job, Run } from '../compute/dto';
-  import Nothing from '../compute/Nothing.svelte';
+  import EmptyState from '../compute/EmptyState.svelte';
   import State from '../compute/State.svelte';
-  import Turn, { pageIn } from '../compute/Turn.svelte';
+  import Pagination, { pageIn } from '../compute/Pagination.svelte';
   import { size, speed, took } from '../compute/units';
   import { rateOf } from './rate';
 
@@ -29,9 +29,9 @@
 </script>
 
 <Section title={texts.runsOf(job.name)}>
-  <Loading of={runs} />
+  <Loading resource={runs} />
   {#if runs.value?.total === 0}
-    <Nothing text={texts.noRuns} />
+    <EmptyState text={texts.noRuns} />
   {:else if runs.value !== null}
     <table class="rows" aria-label={texts.runsOf(job.name)}>
       <thead>
@@ -46,7 +46,7 @@
           {@const rate = rateOf(job, run)}
           <tr>
             <th scope="row" class="wide">
-              <a href={route.with({ job: job.name, run: run.id })}><When at={run.started_at} /></a>
+              <a href={route.with({ job: job.name, run: run.id })}><Timestamp at={run.started_at} /></a>
             </th>
             <td><State state={run.state} isTask /></td>
             {#if run.skipped_because !== null}
@@ -66,7 +66,7 @@
         {/each}
       </tbody>
     </table>
-    <Turn name="runs" total={runs.value.total} {per} />
+    <Pagination name="runs" total={runs.value.total} {per} />
   {/if}
 </Section>
 

@@ -7,8 +7,8 @@
   import { Sending } from '../../state/sending.svelte';
   import { may, sessions } from '../../state/session.svelte';
   import { toasts } from '../../state/toasts.svelte';
-  import Check from '../../components/Check.svelte';
-  import Checks from '../../components/Checks.svelte';
+  import Checkbox from '../../components/Checkbox.svelte';
+  import CheckboxGroup from '../../components/CheckboxGroup.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
@@ -73,11 +73,11 @@
       </Select>
     {/if}
   {/if}
-  <Checks
+  <CheckboxGroup
     legend={accessTexts.privilegesTitle}
     names={offered}
     texts={accessTexts.privileges}
     bind:chosen={rights.privileges}
   />
-  <Check label={texts.needsFactor} bind:checked={rights.needs_second_factor} />
+  <Checkbox label={texts.needsFactor} bind:checked={rights.needs_second_factor} />
 </DialogForm>

@@ -8,8 +8,8 @@
   import { Resource } from '../../state/resource.svelte';
   import { may, sessions } from '../../state/session.svelte';
   import { toasts } from '../../state/toasts.svelte';
-  import Act from '../../components/Act.svelte';
-  import Head from '../../components/Head.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
+  import PageHeader from '../../components/PageHeader.svelte';
   import Loading from '../../components/Loading.svelte';
   import RoleForm from './RoleForm.svelte';
 
@@ -34,14 +34,14 @@
   }
 </script>
 
-<Head title={words.titles.roles} about={list.value === null ? '' : texts.results(list.value.total)}>
-  {#if may('role.edit')}<Act kind="main" onclick={() => (open = 'new')}>
+<PageHeader title={words.titles.roles} about={list.value === null ? '' : texts.results(list.value.total)}>
+  {#if may('role.edit')}<ActionButton kind="main" onclick={() => (open = 'new')}>
       <Plus size={16} strokeWidth={1.75} />{texts.add}
-    </Act>{/if}
-</Head>
+    </ActionButton>{/if}
+</PageHeader>
 
 <p class="intro">{texts.note}</p>
-<Loading of={list} />
+<Loading resource={list} />
 {#if list.value !== null}
   <table class="rows" aria-label={words.titles.roles}>
     <thead>
@@ -73,17 +73,17 @@
           </td>
           <td class="act">
             {#if !role.built_in && may('role.edit') && sessions.me?.partitions.includes(role.partition)}
-              <Act kind="small" label={accessTexts.editNamed(name)} onclick={() => (open = role)}>
+              <ActionButton kind="small" label={accessTexts.editNamed(name)} onclick={() => (open = role)}>
                 {accessTexts.edit}
-              </Act>
-              <Act
+              </ActionButton>
+              <ActionButton
                 kind="small"
                 label={accessTexts.removeNamed(name)}
                 refused={users > 0 ? texts.inUse : null}
                 onclick={() => remove(role)}
               >
                 {accessTexts.remove}
-              </Act>
+              </ActionButton>
             {/if}
           </td>
         </tr>

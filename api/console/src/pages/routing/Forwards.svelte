@@ -4,10 +4,10 @@
   import * as api from '../../lib/api';
   import { questions } from '../../state/questions.svelte';
   import { isProvider } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Section from '../../components/Section.svelte';
   import type { Server } from '../compute/dto';
-  import Nothing from '../compute/Nothing.svelte';
+  import EmptyState from '../compute/EmptyState.svelte';
   import { act, mayAct } from '../compute/writes';
   import ForwardForm from './ForwardForm.svelte';
   import MoveForm from './MoveForm.svelte';
@@ -36,13 +36,13 @@
 {#if server.forwards.length > 0 || server.lost || (mayChange && server.nics.length > 0)}
   <Section title={texts.forwards}>
     {#snippet actions()}
-      {#if mayChange}<Act kind="small" {refused} onclick={() => (adding = true)}>{texts.add}</Act>{/if}
-      {#if mayChange && move}<Act kind="small" {refused} onclick={() => (moving = true)}>{move}</Act>{/if}
+      {#if mayChange}<ActionButton kind="small" {refused} onclick={() => (adding = true)}>{texts.add}</ActionButton>{/if}
+      {#if mayChange && move}<ActionButton kind="small" {refused} onclick={() => (moving = true)}>{move}</ActionButton>{/if}
     {/snippet}
     {#if server.lost?.forwards}<p class="warn lost">{texts.lost(server.lost.forwards)}</p>{/if}
     {#if server.lost?.names.length}<p class="warn lost">{texts.lostNames(server.lost.names.join(', '))}</p>{/if}
     {#if server.forwards.length === 0}
-      <Nothing text={texts.none} help={texts.noneHelp} />
+      <EmptyState text={texts.none} help={texts.noneHelp} />
     {:else}
       <table class="rows" aria-label={texts.forwards}>
         <thead>
@@ -74,14 +74,14 @@
               </td>
               <td class="act">
                 {#if mayChange}
-                  <Act
+                  <ActionButton
                     kind="small"
                     label={computeTexts.named(computeTexts.remove, nameOf(forward))}
                     {refused}
                     onclick={() => remove(forward)}
                   >
                     {computeTexts.remove}
-                  </Act>
+                  </ActionButton>
                 {/if}
               </td>
             </tr>

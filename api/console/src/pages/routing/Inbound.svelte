@@ -6,7 +6,7 @@
   import { showsPast } from '../../state/past.svelte';
   import { Polled } from '../../state/polled.svelte';
   import { questions } from '../../state/questions.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Section from '../../components/Section.svelte';
   import type { PortRule, Ports, PortVisitors, Server } from '../compute/dto';
   import { act, mayAct } from '../compute/writes';
@@ -61,8 +61,8 @@
 <Section title={texts.title}>
   {#snippet actions()}
     {#if mayChange}
-      <Act kind="small" onclick={() => (editing = '')}>{texts.add}</Act>
-      <Act kind="small" onclick={switchOthers}>{isClosed ? texts.openOthers : texts.closeOthers}</Act>
+      <ActionButton kind="small" onclick={() => (editing = '')}>{texts.add}</ActionButton>
+      <ActionButton kind="small" onclick={switchOthers}>{isClosed ? texts.openOthers : texts.closeOthers}</ActionButton>
     {/if}
   {/snippet}
   <table class="rows" aria-label={texts.title}>
@@ -82,12 +82,12 @@
           </td>
           <td class="act">
             {#if mayChange}
-              <Act kind="small" label={texts.editRule(rule.ports)} onclick={() => (editing = rule)}>
+              <ActionButton kind="small" label={texts.editRule(rule.ports)} onclick={() => (editing = rule)}>
                 {texts.edit}
-              </Act>
-              <Act kind="small" label={texts.forget(rule.ports)} onclick={() => forget(rule)}>
+              </ActionButton>
+              <ActionButton kind="small" label={texts.forget(rule.ports)} onclick={() => forget(rule)}>
                 {computeTexts.remove}
-              </Act>
+              </ActionButton>
             {/if}
           </td>
         </tr>
@@ -127,9 +127,9 @@
               <td class="wide" data-label={texts.refused}>{@render visitors(refused)}</td>
               <td class="act">
                 {#if mayChange && exposed}
-                  <Act kind="small" label={computeTexts.named(texts.restrict, port)} onclick={() => (editing = port)}>
+                  <ActionButton kind="small" label={computeTexts.named(texts.restrict, port)} onclick={() => (editing = port)}>
                     {texts.restrict}
-                  </Act>
+                  </ActionButton>
                 {/if}
               </td>
             </tr>

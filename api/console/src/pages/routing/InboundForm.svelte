@@ -4,7 +4,7 @@
   import { words } from '../../words';
   import * as api from '../../lib/api';
   import { Sending } from '../../state/sending.svelte';
-  import Check from '../../components/Check.svelte';
+  import Checkbox from '../../components/Checkbox.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
@@ -74,6 +74,6 @@
       {sending}
       bind:value={draft.networks}
     />
-    <Check label={texts.alsoPhones} bind:checked={draft.phones} />
+    <Checkbox label={texts.alsoPhones} bind:checked={draft.phones} />
   {/if}
 </DialogForm>

@@ -31,7 +31,7 @@
   request={() => api.write<HostTasks>('POST', '/balance', { deadline_seconds: deadlineOf(deadline) })}
   {onclose}
 >
-  <Loading of={balance} />
+  <Loading resource={balance} />
   {#if moves.length > 0}
     <p>{texts.balanceHelp}</p>
     <ul aria-label={texts.moves}>

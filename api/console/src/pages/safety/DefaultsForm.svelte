@@ -64,12 +64,12 @@
   {onclose}
 >
   <p class="dim">{texts.defaultsHelp}</p>
-  {#if draft === null}<Loading of={stored} />{:else}
+  {#if draft === null}<Loading resource={stored} />{:else}
     <Fields bind:draft />
     <div class="effect" role="status">
       <h3>{texts.effect}</h3>
       {#if !isChanged}<p class="dim">{texts.unchanged}</p>
-      {:else if preview.value === null}<Loading of={preview} />
+      {:else if preview.value === null}<Loading resource={preview} />
       {:else}
         {@const effect = preview.value}
         {#each [...LOSSES, ...GAINS].filter((kind) => effect[kind].length > 0) as kind (kind)}

@@ -3,12 +3,12 @@
   import { words } from '../../words';
   import { Polled } from '../../state/polled.svelte';
   import { may } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
-  import Head from '../../components/Head.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
+  import PageHeader from '../../components/PageHeader.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
   import type { Readiness } from '../compute/dto';
-  import Nothing from '../compute/Nothing.svelte';
+  import EmptyState from '../compute/EmptyState.svelte';
   import Remark from '../compute/Remark.svelte';
   import { laterWithTexts } from '../guest/later';
   import { whyNoDefaults } from './actions';
@@ -36,25 +36,25 @@
   });
 </script>
 
-<Head title={words.titles.failover}>
-  {#if isHosting && (value?.hosts.length ?? 0) > 1 && may('vps.takeover')}<Act
+<PageHeader title={words.titles.failover}>
+  {#if isHosting && (value?.hosts.length ?? 0) > 1 && may('vps.takeover')}<ActionButton
       onclick={() => (open = 'balance')}
     >
       {texts.balance}
-    </Act>{/if}
-  {#if value !== null && may('replication.edit')}<Act
+    </ActionButton>{/if}
+  {#if value !== null && may('replication.edit')}<ActionButton
       kind="main"
       refused={whyNoDefaults()}
       onclick={() => (open = 'defaults')}
     >
       {texts.changeDefaults}
-    </Act>{/if}
-</Head>
+    </ActionButton>{/if}
+</PageHeader>
 
-<Loading of={answer} />
+<Loading resource={answer} />
 {#if value !== null}
   <Section title={texts.title}>
-    {#if !isHosting}<Nothing text={texts.noServers} help={texts.noServersHelp} />
+    {#if !isHosting}<EmptyState text={texts.noServers} help={texts.noServersHelp} />
     {:else if value.ok}<p><strong class="good">{texts.yes}</strong> <span class="dim">{texts.yesHelp}</span></p>
     {:else}<p><strong class="warn">{texts.no(value.gaps.length)}</strong></p>{/if}
     <Gaps gaps={value.gaps} />

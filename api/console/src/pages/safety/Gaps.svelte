@@ -1,7 +1,7 @@
 <!-- The gaps in the answer, each with its servers and the button that closes it. -->
 <script lang="ts">
   import { words } from '../../words';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import type { Gap } from '../compute/dto';
   import { runNowFor, lacking, resume, setOwn, testMail, whyNoDefaults } from './actions';
   import { remedyOf, told, type Remedy } from './answer';
@@ -47,13 +47,13 @@
           {#if gap.servers.length > 0}<Names names={gap.servers} />{/if}
         </div>
         {#if remedy?.is === 'link'}<a class="button small" href={remedy.href}>{remedy.text}</a>
-        {:else if remedy !== null}<Act
+        {:else if remedy !== null}<ActionButton
             kind="small"
             refused={whyNot(remedy)}
             onclick={() => close(remedy, gap)}
           >
             {remedy.text}
-          </Act>{/if}
+          </ActionButton>{/if}
       </li>
     {/each}
   </ul>

@@ -2,7 +2,7 @@
 <script lang="ts">
   import { words } from '../../words';
   import { isProvider } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Facts from '../../components/Facts.svelte';
   import Section from '../../components/Section.svelte';
   import type { ServerWithUsage } from '../compute/dto';
@@ -33,21 +33,21 @@
 <Section title={texts.ofServer}>
   {#snippet actions()}
     {#if mayAct('replication.edit')}
-      <Act
+      <ActionButton
         kind="small"
         refused={server.replication_jobs.length === 0 ? texts.notCopied : null}
         onclick={() => runNowFor('replicate', [server.name])}
       >
         {texts.replicateNow}
-      </Act>
-      <Act
+      </ActionButton>
+      <ActionButton
         kind="small"
         refused={server.backup_jobs.length === 0 ? texts.notBackedUp : null}
         onclick={() => runNowFor('backup', [server.name])}
       >
         {texts.backUpNow}
-      </Act>
-      {#if mayAct('vps.edit')}<Act kind="small" onclick={() => (isAsked = true)}>{texts.change}</Act>{/if}
+      </ActionButton>
+      {#if mayAct('vps.edit')}<ActionButton kind="small" onclick={() => (isAsked = true)}>{texts.change}</ActionButton>{/if}
     {/if}
   {/snippet}
   {#if mayAct('replication.edit') && mayAct('vps.edit')}<FailoverSwitch {server} />{/if}

@@ -29,7 +29,7 @@ export const whyNoDefaults = (): string | null =>
   lacking('replication.edit') ?? (reachesAll() ? null : words.safety.needsAll);
 
 /** One refusal does not hold the other requests back. */
-async function forEach(
+async function writeEach(
   about: string,
   text: string,
   names: readonly string[],
@@ -61,7 +61,7 @@ export async function runNowFor(verb: 'replicate' | 'backup', names: readonly st
     second === undefined ? visible(only) : words.compute.servers(names.length),
   );
   if (names.length <= MAX_SINGLE_RUNS)
-    return forEach(verb, text, names, (name) => api.write('POST', `/vps/${name}/${verb}`));
+    return writeEach(verb, text, names, (name) => api.write('POST', `/vps/${name}/${verb}`));
   const batch = await attempt(verb, () =>
     api.write<Batch>('POST', '/vps-batches', { action: verb, vps: names }),
   );
@@ -83,7 +83,7 @@ export async function setOwn(
     yes: title,
   });
   if (isAgreed)
-    await forEach(title, texts.changed(names.length), names, (name) =>
+    await writeEach(title, texts.changed(names.length), names, (name) =>
       api.write('PATCH', `/vps/${name}`, change),
     );
 }

@@ -1,8 +1,8 @@
 <!-- The buttons of a server: the one that fits its state, and the others in a menu. -->
 <script lang="ts">
   import { words } from '../../words';
-  import Act from '../../components/Act.svelte';
-  import More from '../../components/More.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
+  import MoreMenu from '../../components/MoreMenu.svelte';
   import type { Server } from '../compute/dto';
   import { mayAct } from '../compute/writes';
   import { eject, forms, remove, start } from './asked.svelte';
@@ -72,7 +72,7 @@
 </script>
 
 {#snippet button({ text, run }: Action, kind?: 'main' | 'small' | 'item')}
-  <Act {...kind && { kind }} label={words.compute.named(text, server.name)} {refused} onclick={run}>{text}</Act>
+  <ActionButton {...kind && { kind }} label={words.compute.named(text, server.name)} {refused} onclick={run}>{text}</ActionButton>
 {/snippet}
 
 {#if main !== undefined}{@render button(
@@ -83,7 +83,7 @@
   <a class="button small" href="/servers/{server.id}" aria-label="{texts.seeWhy}: {server.name}">{texts.seeWhy}</a>
 {/if}
 {#if others.length > 0}
-  <More label={words.compute.menu(server.name)} inHead={!inRow}>
+  <MoreMenu label={words.compute.menu(server.name)} inHead={!inRow}>
     {#each others as action (action.key)}{@render button(action, 'item')}{/each}
-  </More>
+  </MoreMenu>
 {/if}

@@ -5,14 +5,14 @@
   import { Resource } from '../../state/resource.svelte';
   import { route } from '../../state/route.svelte';
   import { may } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
-  import Choice from '../../components/Choice.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
+  import QuerySelect from '../../components/QuerySelect.svelte';
   import Facts from '../../components/Facts.svelte';
   import LatestAttacks from '../../components/LatestAttacks.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
   import type { Server } from '../compute/dto';
-  import Nothing from '../compute/Nothing.svelte';
+  import EmptyState from '../compute/EmptyState.svelte';
   import { mayAct } from '../compute/writes';
   import { addressesOf } from './nics';
   import RulesForm from './RulesForm.svelte';
@@ -41,17 +41,17 @@
 </script>
 
 {#if address === null}
-  <Nothing text={texts.noNic} />
+  <EmptyState text={texts.noNic} />
 {:else}
   {#if addresses.length > 1}<div>
-      <Choice
+      <QuerySelect
         name="to"
         label={texts.attacksOn}
         shown
         choices={addresses.map((value) => ({ value, text: value }))}
       />
     </div>{/if}
-  <Loading of={attacks} />
+  <Loading resource={attacks} />
   {#if attacks.value !== null}
     <div><LatestAttacks attacks={attacks.value.items} /></div>
     <p>
@@ -68,12 +68,12 @@
 
 <Section title={texts.ownRules}>
   {#snippet actions()}
-    {#if mayAct('vps.edit') && may('settings.edit')}<Act kind="small" onclick={() => (editing = true)}>
+    {#if mayAct('vps.edit') && may('settings.edit')}<ActionButton kind="small" onclick={() => (editing = true)}>
         {texts.changeRules}
-      </Act>{/if}
+      </ActionButton>{/if}
   {/snippet}
   {#if own.length === 0 && server.bad_registrations_per_minute === null}
-    <Nothing text={texts.noRules} help={texts.noRulesHelp} />
+    <EmptyState text={texts.noRules} help={texts.noRulesHelp} />
   {:else}
     <Facts facts={[[texts.badRegistrations, server.bad_registrations_per_minute?.toString()], ...own]} />
   {/if}

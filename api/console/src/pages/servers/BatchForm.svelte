@@ -8,7 +8,7 @@
   import { refresh } from '../../state/polled.svelte';
   import { route } from '../../state/route.svelte';
   import { Sending } from '../../state/sending.svelte';
-  import Check from '../../components/Check.svelte';
+  import Checkbox from '../../components/Checkbox.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
@@ -90,7 +90,7 @@
     </Select>
   {/if}
   {#if action === 'update'}
-    <Check label={texts.packages} bind:checked={packages} />
+    <Checkbox label={texts.packages} bind:checked={packages} />
     {#if packages}
       <p class="dim small">{texts.packagesHint}</p>
     {:else}

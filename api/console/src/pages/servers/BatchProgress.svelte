@@ -5,14 +5,14 @@
   import { worded } from '../../lib/error-text';
   import { Polled } from '../../state/polled.svelte';
   import { may } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Dialog from '../../components/Dialog.svelte';
   import Loading from '../../components/Loading.svelte';
   import type { Batch } from '../compute/dto';
   import { reasonOf, type Failure } from '../compute/reason';
   import Reason from '../compute/Reason.svelte';
   import State from '../compute/State.svelte';
-  import Turn, { pageIn } from '../compute/Turn.svelte';
+  import Pagination, { pageIn } from '../compute/Pagination.svelte';
   import { act } from '../compute/writes';
   import UpdateOutput from './UpdateOutput.svelte';
 
@@ -54,7 +54,7 @@
 </script>
 
 <Dialog title={batch === null ? words.compute.progress : texts.titles[batch.action](batch.total)} {onclose}>
-  {#if batch === null || polled.problem !== null}<Loading of={polled} />{/if}
+  {#if batch === null || polled.problem !== null}<Loading resource={polled} />{/if}
   {#if batch !== null}
     <progress
       max={batch.total}
@@ -83,14 +83,14 @@
         </li>
       {/each}
     </ul>
-    <Turn name="rows" total={batch.total} per={PER} />
+    <Pagination name="rows" total={batch.total} per={PER} />
   {/if}
   <div class="buttons">
-    {#if batch?.waiting}<Act
+    {#if batch?.waiting}<ActionButton
         onclick={() => act(id, texts.endings.cancelled, () => api.write('POST', `${path}/cancel`))}
       >
         {texts.cancel}
-      </Act>{/if}
+      </ActionButton>{/if}
     <button type="button" class="button main" onclick={onclose}>{texts.close}</button>
   </div>
 </Dialog>

@@ -136,7 +136,7 @@
     <Exclusion bind:value={draft.exclusion} />
     <div>
       <h3>{texts.storage}</h3>
-      <Loading of={usage} />
+      <Loading resource={usage} />
       {#if usage.value !== null}<Facts facts={storageFacts(usage.value)} />{/if}
     </div>
   {/if}

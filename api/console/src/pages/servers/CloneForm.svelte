@@ -7,7 +7,7 @@
   import { Resource } from '../../state/resource.svelte';
   import { Sending } from '../../state/sending.svelte';
   import { may } from '../../state/session.svelte';
-  import Check from '../../components/Check.svelte';
+  import Checkbox from '../../components/Checkbox.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
@@ -118,6 +118,6 @@
     </Select>
   {/if}
   <Exclusion bind:value={exclusion} />
-  <Check label={computeTexts.withTrunks} bind:checked={draft.withTrunks} />
-  <Check label={formTexts.startNow} bind:checked={draft.start} />
+  <Checkbox label={computeTexts.withTrunks} bind:checked={draft.withTrunks} />
+  <Checkbox label={formTexts.startNow} bind:checked={draft.start} />
 </DialogForm>

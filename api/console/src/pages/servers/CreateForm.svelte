@@ -7,10 +7,10 @@
   import { Polled } from '../../state/polled.svelte';
   import { Sending } from '../../state/sending.svelte';
   import { may, sessions } from '../../state/session.svelte';
-  import Check from '../../components/Check.svelte';
+  import Checkbox from '../../components/Checkbox.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
-  import Lines, { linesOf } from '../../components/Lines.svelte';
+  import LinesField, { linesOf } from '../../components/LinesField.svelte';
   import Select from '../../components/Select.svelte';
   import NicFields from '../compute/NicFields.svelte';
   import type { Created, HostStorage, Image, Templates } from '../compute/dto';
@@ -221,7 +221,7 @@
     <Select label={machineTexts.cpuModel} hint={machineTexts.cpuModelHint} bind:value={draft.cpuModel}>
       <option value="">{machineTexts.hostModel}</option><option>x86-64-v2</option><option>x86-64-v3</option>
     </Select>
-    <Check label={formTexts.emulate} bind:checked={draft.emulate} />
+    <Checkbox label={formTexts.emulate} bind:checked={draft.emulate} />
   {/if}
   {#if !isIso}
     <Field
@@ -233,8 +233,8 @@
       {sending}
       bind:value={draft.password}
     />
-    <Lines name="ssh_keys" label={formTexts.sshKeys} hint={formTexts.sshKeysHint} {sending} bind:value={draft.keys} />
-    {#if kind === 'qemu'}<Lines
+    <LinesField name="ssh_keys" label={formTexts.sshKeys} hint={formTexts.sshKeysHint} {sending} bind:value={draft.keys} />
+    {#if kind === 'qemu'}<LinesField
         name="user_data"
         label={machineTexts.userData}
         hint={machineTexts.userDataHint}
@@ -270,7 +270,7 @@
   <NicFields {customer} {sending} bind:network={draft.network} bind:address={draft.address} />
   {#if kind === 'lxc'}
     <ZoneField hint={formTexts.timeZoneHint} {sending} bind:value={draft.zone} />
-    <Lines name="env" label={formTexts.variables} hint={formTexts.variablesHint} {sending} bind:value={draft.env} />
+    <LinesField name="env" label={formTexts.variables} hint={formTexts.variablesHint} {sending} bind:value={draft.env} />
   {/if}
   {#if may('replication.edit')}<Fields isOfServer bind:draft={safety} />{/if}
   <details bind:open={isUnfolded}>
@@ -283,7 +283,7 @@
         bind:this={limits}
       />{/if}
   </details>
-  <Check label={formTexts.startNow} bind:checked={draft.start} />
+  <Checkbox label={formTexts.startNow} bind:checked={draft.start} />
 </DialogForm>
 
 <style>

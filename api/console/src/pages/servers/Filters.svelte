@@ -7,8 +7,8 @@
   import { Polled } from '../../state/polled.svelte';
   import { route } from '../../state/route.svelte';
   import { may, sessions } from '../../state/session.svelte';
-  import Choice from '../../components/Choice.svelte';
-  import Reset from '../../components/Reset.svelte';
+  import QuerySelect from '../../components/QuerySelect.svelte';
+  import ResetFilters from '../../components/ResetFilters.svelte';
   import Search from '../../components/Search.svelte';
   import Chips from '../compute/Chips.svelte';
   import type { ServerList } from '../compute/dto';
@@ -66,12 +66,12 @@
 <Chips label={words.compute.show} {chips} />
 <div class="filters">
   <Search hint={texts.searchHint} />
-  {#if customers.length > 1}<Choice
+  {#if customers.length > 1}<QuerySelect
       name="customer"
       label={texts.customer}
       choices={[{ value: '', text: texts.allCustomers }, ...customers]}
     />{/if}
-  {#if places.length > 1}<Choice
+  {#if places.length > 1}<QuerySelect
       name="host"
       label={words.compute.host}
       choices={[{ value: '', text: texts.allHosts }, ...places]}
@@ -85,5 +85,5 @@
       '-backup': texts.backup,
     }}
   />
-  <Reset />
+  <ResetFilters />
 </div>

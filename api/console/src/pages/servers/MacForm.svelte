@@ -4,7 +4,7 @@
   import { words } from '../../words';
   import * as api from '../../lib/api';
   import { Sending } from '../../state/sending.svelte';
-  import Check from '../../components/Check.svelte';
+  import Checkbox from '../../components/Checkbox.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import type { Server } from '../compute/dto';
@@ -69,6 +69,6 @@ check();
 }}
   />
   <p><button type="button" class="button small" onclick={generate}>{formTexts.generate}</button></p>
-  {#if canBeLive}<Check label={formTexts.live} bind:checked={live} />{:else}<p>{formTexts.atNextStart}</p>{/if}
+  {#if canBeLive}<Checkbox label={formTexts.live} bind:checked={live} />{:else}<p>{formTexts.atNextStart}</p>{/if}
   <Remark>{formTexts.licence}</Remark>
 </DialogForm>

@@ -7,7 +7,7 @@
   import { Polled } from '../../state/polled.svelte';
   import { Sending } from '../../state/sending.svelte';
   import { may } from '../../state/session.svelte';
-  import Check from '../../components/Check.svelte';
+  import Checkbox from '../../components/Checkbox.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Loading from '../../components/Loading.svelte';
@@ -97,13 +97,13 @@
   {:else if refused !== null}
     <Remark>{refused}</Remark>
   {:else if !isBack && may('host.read')}
-    <Loading of={storage} />
+    <Loading resource={storage} />
   {:else if !isBack}
     <!-- Not every user may list the hosts. -->
     <Field name="to" autocapitalize="off" label={words.compute.toHost} {sending} bind:value={to} />
   {/if}
   {#if canBeLive}
-    <Check
+    <Checkbox
       label={words.guest.live}
       bind:checked={() => isLive, (live) => (deadline = live ? DEFAULT_DEADLINE : null)}
     />

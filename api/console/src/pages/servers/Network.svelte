@@ -1,11 +1,11 @@
 <!-- The network cards of a server, each with its addresses, its forwards and its inbound ports. -->
 <script lang="ts">
   import { words } from '../../words';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Facts from '../../components/Facts.svelte';
   import Section from '../../components/Section.svelte';
   import type { Nic, Server, ServerAddress } from '../compute/dto';
-  import Nothing from '../compute/Nothing.svelte';
+  import EmptyState from '../compute/EmptyState.svelte';
   import { ownNetworks } from '../compute/own-networks';
   import Remark from '../compute/Remark.svelte';
   import { mayAct } from '../compute/writes';
@@ -48,17 +48,17 @@
           <td class="network" data-label={computeTexts.network}>{own.network}</td>
           <td class="act">
             {#if mayAct('vps.edit')}
-              <Act kind="small" label={texts.changeAddress(own.address)} {refused} onclick={ask(own)}>
+              <ActionButton kind="small" label={texts.changeAddress(own.address)} {refused} onclick={ask(own)}>
                 {texts.change}
-              </Act>
-              <Act
+              </ActionButton>
+              <ActionButton
                 kind="small"
                 label={texts.removeAddress(own.address)}
                 {refused}
                 onclick={() => removeAddress(server, own.address)}
               >
                 {computeTexts.remove}
-              </Act>
+              </ActionButton>
             {/if}
           </td>
         </tr>
@@ -73,12 +73,12 @@
     {@const running = place === 0 ? server.running_mac : null}
     <Section title={texts.nic(nic.name)}>
       {#snippet actions()}
-        {#if place === 0 && mayAct('vps.edit') && networks.owns(server.network)}<Act
+        {#if place === 0 && mayAct('vps.edit') && networks.owns(server.network)}<ActionButton
             kind="small"
             onclick={() => (forms.open = { form: 'mac', server })}
           >
             {texts.changeMac}
-          </Act>{/if}
+          </ActionButton>{/if}
       {/snippet}
       <div class="facts">
         <Facts
@@ -93,15 +93,15 @@
       {@render addresses(nic)}
     </Section>
   {:else}
-    <Nothing text={texts.noNic} />
+    <EmptyState text={texts.noNic} />
   {/each}
   {#if mayAct('vps.edit')}<p>
-      <Act
+      <ActionButton
         refused={refused ?? (count >= MAX_ADDRESSES ? texts.addressesFull(MAX_ADDRESSES) : null)}
         onclick={ask(null)}
       >
         {texts.addAddress}
-      </Act>
+      </ActionButton>
     </p>{/if}
   {#if count > 0}<p class="dim">{texts.macKept}</p>{/if}
   <Forwards {server} {refused} />

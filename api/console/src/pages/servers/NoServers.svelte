@@ -7,15 +7,15 @@
   import Loading from '../../components/Loading.svelte';
   import type { Templates } from '../compute/dto';
   import Missing from '../compute/Missing.svelte';
-  import Nothing from '../compute/Nothing.svelte';
+  import EmptyState from '../compute/EmptyState.svelte';
 
   const texts = words.servers;
   const templates = new Polled<Templates>(() => (showsPast() ? null : '/templates'));
   $effect(() => templates.follow());
 </script>
 
-<Nothing text={texts.none} help={texts.noneHelp} />
-{#if !showsPast()}<Loading of={templates} />{/if}
+<EmptyState text={texts.none} help={texts.noneHelp} />
+{#if !showsPast()}<Loading resource={templates} />{/if}
 {#if templates.value?.missing}
   <Missing lack={templates.value.missing} about={texts.notReady} />
   {#if may('host.read')}<p><a href="/storage">{texts.seeStorage}</a></p>{/if}

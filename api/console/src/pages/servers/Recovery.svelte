@@ -7,13 +7,13 @@
   import { clock } from '../../state/clock.svelte';
   import { Polled } from '../../state/polled.svelte';
   import { isProvider, may, reachesAll } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Facts from '../../components/Facts.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
   import BackupList from '../compute/BackupList.svelte';
   import type { Dataset, Point, Server } from '../compute/dto';
-  import Nothing from '../compute/Nothing.svelte';
+  import EmptyState from '../compute/EmptyState.svelte';
   import Points from '../compute/Points.svelte';
   import { mayAct } from '../compute/writes';
   import Age from './Age.svelte';
@@ -55,15 +55,15 @@
 <Section title={texts.points}>
   {#snippet actions()}
     {#if mayAct('vps.takeover')}
-      {#if newest !== undefined}<Act kind="small" onclick={() => testRestore(server, newest.host.id)}>
+      {#if newest !== undefined}<ActionButton kind="small" onclick={() => testRestore(server, newest.host.id)}>
           {texts.restoreTestOn(newest.host.name)}
-        </Act>{/if}
-      {#if former !== undefined}<Act kind="small" onclick={() => (forms.open = { form: 'failback', server })}>
+        </ActionButton>{/if}
+      {#if former !== undefined}<ActionButton kind="small" onclick={() => (forms.open = { form: 'failback', server })}>
           {texts.failBackTo(former)}
-        </Act>{/if}
+        </ActionButton>{/if}
     {/if}
   {/snippet}
-  <Loading of={all} />
+  <Loading resource={all} />
   {#if points.length > 0 || sites.length > 0}<p><Age recovery={server.recovery} /></p>{/if}
   {#each sites as site (site)}
     <p>
@@ -76,19 +76,19 @@
     <Points {points} label={texts.points}>
       {#snippet more(point)}
         {#if mayAct('vps.takeover') && isElsewhere(point)}
-          <Act
+          <ActionButton
             kind="small"
             label={words.compute.named(texts.takeOver, fullTime(point.taken_at))}
             onclick={() => (forms.open = { form: 'takeover', servers: [server], point })}
           >
             {texts.takeOver}
-          </Act>
+          </ActionButton>
         {/if}
       {/snippet}
     </Points>
   {:else if server.shared_with?.length}<p>{texts.shared.canGoOn}</p>
   {:else if all.value !== null && sites.length === 0}
-    <Nothing text={texts.noPoints} help={texts.noPointsHelp} />
+    <EmptyState text={texts.noPoints} help={texts.noPointsHelp} />
     {#if may('host.read')}<p><a href="/replication">{texts.toReplication}</a></p>{/if}
   {/if}
 </Section>

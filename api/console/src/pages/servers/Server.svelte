@@ -123,10 +123,10 @@
 
 <ServerHead server={shown} {alerts} />
 
-{#if shown === null || polledServer.problem !== null}<Loading of={polledServer} />{/if}
+{#if shown === null || polledServer.problem !== null}<Loading resource={polledServer} />{/if}
 {#if shown !== null}<Tabs label={shown.name} {tabs} />
   {#if chips.length > 1}<Chips label={texts.ofTab} {chips} />{/if}{/if}
-{#if open.problem !== null && polledServer.problem === null}<Loading of={open} />{/if}
+{#if open.problem !== null && polledServer.problem === null}<Loading resource={open} />{/if}
 {#if site}
   <Remark tone={shown?.taken_over_by ? 'warn' : 'plain'}>
     {(shown?.taken_over_by ? texts.takenOverBy : texts.takenFrom)(site)}

@@ -6,15 +6,15 @@
   import { showsPast } from '../../state/past.svelte';
   import { route } from '../../state/route.svelte';
   import { isProvider, may } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
-  import Head from '../../components/Head.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
+  import PageHeader from '../../components/PageHeader.svelte';
   import Loading from '../../components/Loading.svelte';
-  import More from '../../components/More.svelte';
+  import MoreMenu from '../../components/MoreMenu.svelte';
   import { concerns } from '../alerts/concerns';
   import { openAlerts } from '../alerts/open';
   import type { ServerList } from '../compute/dto';
   import { Searched } from '../compute/searched.svelte';
-  import Turn, { pageIn } from '../compute/Turn.svelte';
+  import Pagination, { pageIn } from '../compute/Pagination.svelte';
   import { mayAct } from '../compute/writes';
   import { Later } from '../dashboard/later.svelte';
   import { laterWithTexts } from '../guest/later';
@@ -78,24 +78,24 @@
 </script>
 
 {#if !customer}
-  <Head title={words.titles.servers} about={list === null ? '' : words.compute.servers(list.total)}>
+  <PageHeader title={words.titles.servers} about={list === null ? '' : words.compute.servers(list.total)}>
     {#if mayAct('vps.edit') && !isProvider() && !isEmpty}
       <!-- A customer seldom needs a further server. -->
-      <More label={words.compute.menu(words.titles.servers)} inHead>
-        <Act kind="item" onclick={() => (forms.open = { form: 'create' })}>{texts.add}</Act>
-        <Act kind="item" onclick={() => (forms.open = { form: 'import' })}>{texts.import}</Act>
-      </More>
+      <MoreMenu label={words.compute.menu(words.titles.servers)} inHead>
+        <ActionButton kind="item" onclick={() => (forms.open = { form: 'create' })}>{texts.add}</ActionButton>
+        <ActionButton kind="item" onclick={() => (forms.open = { form: 'import' })}>{texts.import}</ActionButton>
+      </MoreMenu>
     {:else if mayAct('vps.edit')}
-      <Act onclick={() => (forms.open = { form: 'import' })}>{texts.import}</Act>
-      <Act {...list?.counts.down ? {} : { kind: 'main' }} onclick={() => (forms.open = { form: 'create' })}>
+      <ActionButton onclick={() => (forms.open = { form: 'import' })}>{texts.import}</ActionButton>
+      <ActionButton {...list?.counts.down ? {} : { kind: 'main' }} onclick={() => (forms.open = { form: 'create' })}>
         <Plus size={16} strokeWidth={1.75} />{texts.add}
-      </Act>
+      </ActionButton>
     {/if}
-  </Head>
+  </PageHeader>
 {/if}
 
 {#if !customer && !isEmpty && !isPlain}<Filters counts={list?.counts} />{/if}
-{#if list === null || servers.problem !== null}<Loading of={servers} />{/if}
+{#if list === null || servers.problem !== null}<Loading resource={servers} />{/if}
 {#if isEmpty}
   {#if none.Component !== null}<none.Component />{/if}
 {:else if list !== null}
@@ -104,7 +104,7 @@
       down={list.counts.down}
     />{/if}
   {#if batches.Component !== null && !showsPast()}<batches.Component hasList={!customer} />{/if}
-  {#if open.problem !== null}<Loading of={open} />{/if}
+  {#if open.problem !== null}<Loading resource={open} />{/if}
   {#if rows.Component !== null}<rows.Component alerts={told} isBrief />{/if}
   <div aria-busy={servers.isStale || table.Component === null}>
     {#if list.total === 0}<p>{words.blocks.nothing}</p>
@@ -115,7 +115,7 @@
         {isPlain}
         isOfCustomer={customer !== undefined}
       />{/if}
-    <Turn name="page" total={list.total} per={PER} isStale={servers.isStale} />
+    <Pagination name="page" total={list.total} per={PER} isStale={servers.isStale} />
   </div>
 {/if}
 

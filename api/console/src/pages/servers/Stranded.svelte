@@ -4,7 +4,7 @@
   import { getAll } from '../../lib/all';
   import { query, type Params } from '../../lib/api';
   import { Polled } from '../../state/polled.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import type { Server } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
   import { mayAct } from '../compute/writes';
@@ -35,12 +35,12 @@
         </strong>
         {without > 0 ? texts.withoutPoint(without) : ''}
       </p>
-      {#if able.length > 0 && mayAct('vps.takeover')}<Act
+      {#if able.length > 0 && mayAct('vps.takeover')}<ActionButton
           kind="main"
           onclick={() => (forms.open = { form: 'takeover', servers: able })}
         >
           {texts.several.takeOver(able.length)}
-        </Act>{/if}
+        </ActionButton>{/if}
     </div>
   </Remark>
 {/each}

@@ -4,7 +4,7 @@
   import type { Alert } from '../../lib/dto';
   import { showsPast } from '../../state/past.svelte';
   import { may, sessions } from '../../state/session.svelte';
-  import Pick from '../../components/Pick.svelte';
+  import RowCheckbox from '../../components/RowCheckbox.svelte';
   import SortHead from '../../components/SortHead.svelte';
   import type { Server, ServerList } from '../compute/dto';
   import { mayAct } from '../compute/writes';
@@ -25,7 +25,7 @@
 
   const texts = words.servers;
   const computeTexts = words.compute;
-  const several = laterWithTexts(() => import('./Several.svelte'), 'batches');
+  const bulkActions = laterWithTexts(() => import('./BulkActions.svelte'), 'batches');
 
   /** Another filter begins without ticks, since the ticked servers may be out of its sight. */
   const selection = $derived(new Ticked(filterQuery));
@@ -38,11 +38,11 @@
   const hasCustomer = $derived(!isOfCustomer && (sessions.me?.partitions.length ?? 0) > 1);
   $effect(() => selection.see(rows));
   $effect(() => {
-    if (picked.length > 0) void several.load();
+    if (picked.length > 0) void bulkActions.load();
   });
 </script>
 
-{#snippet pick({ id, name }: Server)}<Pick {selection} key={id} {keys} {name} />{/snippet}
+{#snippet pick({ id, name }: Server)}<RowCheckbox {selection} key={id} {keys} {name} />{/snippet}
 
 <table class="rows" aria-label={words.titles.servers}>
   <thead>
@@ -74,7 +74,7 @@
     {#each rows as server (server.id)}<Row {server} {alerts} {hasCustomer} pick={mayPick ? pick : null} />{/each}
   </tbody>
 </table>
-{#if several.Component !== null}<several.Component {selection} {picked} total={list.total} />{/if}
+{#if bulkActions.Component !== null}<bulkActions.Component {selection} {picked} total={list.total} />{/if}
 
 <style>
   input {

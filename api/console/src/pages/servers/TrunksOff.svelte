@@ -3,7 +3,7 @@
   import { words } from '../../words';
   import * as api from '../../lib/api';
   import { questions } from '../../state/questions.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import type { Server } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
   import { act, mayAct } from '../compute/writes';
@@ -23,5 +23,5 @@
 
 <Remark>
   {texts.trunksOff}
-  {#if mayAct('vps.edit')}<Act kind="small" onclick={switchOn}>{texts.trunksOn}</Act>{/if}
+  {#if mayAct('vps.edit')}<ActionButton kind="small" onclick={switchOn}>{texts.trunksOn}</ActionButton>{/if}
 </Remark>

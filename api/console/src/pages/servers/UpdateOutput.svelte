@@ -15,7 +15,7 @@
 <details class="small" bind:open={isOpen}>
   <summary>{words.batches.output}</summary>
   {#if output.value !== null}<pre class="mono">{output.value.lines.join('\n')}</pre>
-  {:else if isOpen}<Loading of={output} />{/if}
+  {:else if isOpen}<Loading resource={output} />{/if}
 </details>
 
 <style>

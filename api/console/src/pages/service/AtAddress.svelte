@@ -9,7 +9,7 @@
   import Failing from './Failing.svelte';
   import { polledPhones } from './phones';
   import Phones from './Phones.svelte';
-  import Served from './Served.svelte';
+  import SystemPhones from './SystemPhones.svelte';
 
   let {
     address,
@@ -34,7 +34,7 @@
 <Failing accounts={[...failingHere, ...(served.value?.failing ?? [])]} namesSystem={failingHere.length > 0} />
 {#if here.length > 0 || from.problem !== null}
   <Section title={texts.phonesHere}>
-    <Loading of={from} />
+    <Loading resource={from} />
     {#if here.length > 0}<Phones phones={here} label={texts.phonesHere} isOfAddress />{/if}
   </Section>
 {/if}
@@ -45,7 +45,7 @@
           {words.titles.calls}
         </a>{/if}
     {/snippet}
-    <Loading of={served} />
-    <Served list={served.value} label={texts.phonesOfSystem} />
+    <Loading resource={served} />
+    <SystemPhones list={served.value} label={texts.phonesOfSystem} />
   </Section>
 {/if}

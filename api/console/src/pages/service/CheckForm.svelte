@@ -5,7 +5,7 @@
   import * as api from '../../lib/api';
   import { Sending } from '../../state/sending.svelte';
   import { may } from '../../state/session.svelte';
-  import Check from '../../components/Check.svelte';
+  import Checkbox from '../../components/Checkbox.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
@@ -78,5 +78,5 @@
       {sending}
       bind:value={draft.command}
     />{/if}
-  {#if draft.kind !== 'off'}<Check label={texts.restartWhenSilent} bind:checked={draft.restarts} />{/if}
+  {#if draft.kind !== 'off'}<Checkbox label={texts.restartWhenSilent} bind:checked={draft.restarts} />{/if}
 </DialogForm>

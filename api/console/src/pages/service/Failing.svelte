@@ -10,7 +10,7 @@
   import Address from '../../components/Address.svelte';
   import Section from '../../components/Section.svelte';
   import { callsPage, scopeOf } from '../calls/links';
-  import Turn, { pageIn } from '../compute/Turn.svelte';
+  import Pagination, { pageIn } from '../compute/Pagination.svelte';
 
   interface Props {
     accounts: readonly FailingAccount[];
@@ -75,7 +75,7 @@
         {/each}
       </tbody>
     </table>
-    <Turn name="failing" total={accounts.length} per={PER} />
+    <Pagination name="failing" total={accounts.length} per={PER} />
   </Section>
 {/if}
 

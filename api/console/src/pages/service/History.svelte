@@ -6,15 +6,15 @@
   import { clock } from '../../state/clock.svelte';
   import { Polled } from '../../state/polled.svelte';
   import { route } from '../../state/route.svelte';
-  import Choice from '../../components/Choice.svelte';
+  import QuerySelect from '../../components/QuerySelect.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
   import type { History } from '../compute/dto';
-  import Nothing from '../compute/Nothing.svelte';
+  import EmptyState from '../compute/EmptyState.svelte';
   import { decimal, size, speed } from '../compute/units';
   import Graph from './Graph.svelte';
 
-  const { id, of: kind = 'vps' }: { id: string; of?: 'vps' | 'hosts' } = $props();
+  const { id, kind = 'vps' }: { id: string; kind?: 'vps' | 'hosts' } = $props();
 
   /** A short history is drawn over so many steps at least. */
   const LEAST_STEPS = 60;
@@ -58,12 +58,12 @@
   title={texts.history}
   about={pointed === null ? '' : shortTime(new Date(pointed).toISOString(), clock.now)}
 >
-  {#snippet actions()}<Choice
+  {#snippet actions()}<QuerySelect
       name="step"
       label={texts.history}
       choices={Object.entries(texts.steps).map(([value, text]) => ({ value, text }))}
     />{/snippet}
-  <Loading of={history} />
+  <Loading resource={history} />
   {#if items.length > 0}
     <div>
       {#each graphs as graph (graph.title)}<Graph {...graph} {from} {to} {stepMs} bind:pointed />{/each}
@@ -71,7 +71,7 @@
   {:else if history.value?.complete === false}
     <p class="dim">{texts.historyUnknown}</p>
   {:else if history.value !== null}
-    <Nothing text={texts.noHistory} help={kind === 'vps' ? texts.noHistoryHelp[step] : ''} />
+    <EmptyState text={texts.noHistory} help={kind === 'vps' ? texts.noHistoryHelp[step] : ''} />
   {/if}
 </Section>
 

@@ -15,7 +15,7 @@
   $effect(() => load.follow());
 </script>
 
-<Loading of={load} />
+<Loading resource={load} />
 {#if load.value !== null}
   {@const {
     processors,

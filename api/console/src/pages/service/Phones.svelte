@@ -11,7 +11,7 @@
   import Search from '../../components/Search.svelte';
   import UserAgent from '../../components/UserAgent.svelte';
   import { callsPage, scopeOf } from '../calls/links';
-  import Turn, { pageIn } from '../compute/Turn.svelte';
+  import Pagination, { pageIn } from '../compute/Pagination.svelte';
   import { keyOf } from './phones';
 
   interface Props {
@@ -83,7 +83,7 @@
       {/each}
     </tbody>
   </table>
-  <Turn name={turns} total={found.length} per={PER} />
+  <Pagination name={turns} total={found.length} per={PER} />
 {/if}
 
 <style>

@@ -4,7 +4,7 @@
   import { shortTime } from '../../lib/format';
   import { visible } from '../../lib/text';
   import { clock } from '../../state/clock.svelte';
-  import Nothing from '../compute/Nothing.svelte';
+  import EmptyState from '../compute/EmptyState.svelte';
   import Remark from '../compute/Remark.svelte';
   import { decimal, size } from '../compute/units';
 
@@ -51,7 +51,7 @@
     </tbody>
   </table>
 {:else}
-  <Nothing text={none} />
+  <EmptyState text={none} />
 {/if}
 
 <style>

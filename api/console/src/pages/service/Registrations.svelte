@@ -8,7 +8,7 @@
   import Failing from './Failing.svelte';
   import { polledPhones } from './phones';
   import Recent from './Recent.svelte';
-  import Served from './Served.svelte';
+  import SystemPhones from './SystemPhones.svelte';
   import Trunks from './Trunks.svelte';
 
   const { server }: { server: Server } = $props();
@@ -27,8 +27,8 @@
 <div><Recent recent={server.service.recent_calls} scope={{ vps: server.id }} /></div>
 {#if isUrgent}<Failing accounts={failing} />{/if}
 <Section title={texts.phones}>
-  <Loading of={phones} />
-  <Served list={phones.value} label={texts.phones} />
+  <Loading resource={phones} />
+  <SystemPhones list={phones.value} label={texts.phones} />
 </Section>
 {#if !isUrgent}<Failing accounts={failing} />{/if}
 {#if server.service.trunks.length > 0}<Trunks trunks={server.service.trunks} />{/if}

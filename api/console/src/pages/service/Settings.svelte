@@ -4,7 +4,7 @@
   import { shortTime } from '../../lib/format';
   import { clock } from '../../state/clock.svelte';
   import { showsPast } from '../../state/past.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Facts from '../../components/Facts.svelte';
   import Section from '../../components/Section.svelte';
   import type { ServerWithUsage } from '../compute/dto';
@@ -42,8 +42,8 @@
 <Section title={texts.details}>
   {#snippet actions()}
     {#if mayAct('vps.edit')}
-      <Act kind="small" {refused} onclick={() => (forms.open = { form: 'edit', server })}>{computeTexts.edit}</Act>
-      <Act kind="small" {refused} onclick={() => (isAsked = true)}>{texts.changeCheck}</Act>
+      <ActionButton kind="small" {refused} onclick={() => (forms.open = { form: 'edit', server })}>{computeTexts.edit}</ActionButton>
+      <ActionButton kind="small" {refused} onclick={() => (isAsked = true)}>{texts.changeCheck}</ActionButton>
     {/if}
   {/snippet}
   <Facts

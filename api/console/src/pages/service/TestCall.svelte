@@ -5,7 +5,7 @@
   import { shortTime } from '../../lib/format';
   import { clock } from '../../state/clock.svelte';
   import { Polled } from '../../state/polled.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Facts from '../../components/Facts.svelte';
   import Section from '../../components/Section.svelte';
   import type { TestCall, TestCalls, Server } from '../compute/dto';
@@ -53,9 +53,9 @@
     {#snippet actions()}
       {#if mayAct('vps.edit')}
         {#if mode !== 'off' && server.state === 'running'}
-          <Act kind="small" refused={isCalling ? texts.calling : null} onclick={call}>{texts.call}</Act>
+          <ActionButton kind="small" refused={isCalling ? texts.calling : null} onclick={call}>{texts.call}</ActionButton>
         {/if}
-        <Act kind="small" onclick={() => (isAsked = true)}>{texts.change}</Act>
+        <ActionButton kind="small" onclick={() => (isAsked = true)}>{texts.change}</ActionButton>
       {/if}
     {/snippet}
     <p class="dim">{mode === 'off' ? texts.isOff : texts.about}</p>

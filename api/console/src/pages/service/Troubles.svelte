@@ -11,7 +11,7 @@
   import { showsPast } from '../../state/past.svelte';
   import { refresh } from '../../state/polled.svelte';
   import { may, mayInOwn } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Item from '../alerts/Item.svelte';
   import type { Server } from '../compute/dto';
   import { canBeTakenOver } from '../compute/readiness';
@@ -105,13 +105,13 @@
           {#if !canBeTakenOver(server)}<a class="button" href="/servers/{server.id}?part=recovery">
               {texts.toBackups}
             </a>
-          {:else if mayAct('vps.takeover')}<Act
+          {:else if mayAct('vps.takeover')}<ActionButton
               kind="main"
               {refused}
               onclick={() => (forms.open = { form: 'takeover', servers: [server] })}
             >
               {words.servers.takeOver}
-            </Act>{/if}
+            </ActionButton>{/if}
           {@render silence('host-inactive', what)}
         {/snippet}
       </Item>
@@ -124,13 +124,13 @@
         advice="{texts.silentHelp} {server.restart_when_silent ? texts.restartsItself : ''}"
       >
         {#snippet actions()}
-          {#if mayAct('vps.operate')}<Act
+          {#if mayAct('vps.operate')}<ActionButton
               kind="main"
               {refused}
               onclick={() => (forms.open = { form: 'restart', server })}
             >
               {words.servers.restart}
-            </Act>{/if}
+            </ActionButton>{/if}
           {@render silence('server-silent', texts.silent)}
         {/snippet}
       </Item>
@@ -144,27 +144,27 @@
             {texts.holds[server.failover.reason]}
           </p>{/if}
         {#snippet actions()}
-          {#if server.off_network === 'uplink_down' && mayAct('vps.takeover')}<Act
+          {#if server.off_network === 'uplink_down' && mayAct('vps.takeover')}<ActionButton
               kind="main"
               {refused}
               onclick={() => (forms.open = { form: 'move', server })}
             >
               {words.servers.move}
-            </Act>
-          {:else if isOfHost && canBeTakenOver(server) && mayAct('vps.takeover')}<Act
+            </ActionButton>
+          {:else if isOfHost && canBeTakenOver(server) && mayAct('vps.takeover')}<ActionButton
               kind="main"
               {refused}
               onclick={() => (forms.open = { form: 'takeover', servers: [server] })}
             >
               {words.servers.takeOver}
-            </Act>
-          {:else if !isOfHost && mayAct('vps.operate')}<Act
+            </ActionButton>
+          {:else if !isOfHost && mayAct('vps.operate')}<ActionButton
               kind="main"
               {refused}
               onclick={() => (forms.open = { form: 'restart', server })}
             >
               {words.servers.restart}
-            </Act>{/if}
+            </ActionButton>{/if}
           {@render silence('server-off-network', what)}
         {/snippet}
       </Item>
@@ -189,13 +189,13 @@
             <pre class="mono">{lines.map(escapeInvisible).join('\n')}</pre>
           </figure>{/if}
         {#snippet actions()}
-          {#if code === 'out_of_memory' && mayAct('vps.edit')}<Act
+          {#if code === 'out_of_memory' && mayAct('vps.edit')}<ActionButton
               kind="main"
               {refused}
               onclick={() => (forms.open = { form: 'edit', server })}
             >
               {texts.moreMemory}
-            </Act>{/if}
+            </ActionButton>{/if}
           {#if mayAct('vps.enter')}<a class="button" href="/servers/{server.id}?part=output">
               {texts.allOutput}
             </a>{/if}
@@ -223,13 +223,13 @@
             >
               {texts.why}
             </a>{/if}
-          {#if mayInOwn('sip.block')}<Act
+          {#if mayInOwn('sip.block')}<ActionButton
               kind="main"
               label={words.blocks.unblockNamed(address)}
               onclick={() => unblock(address)}
             >
               {words.blocks.unblock}
-            </Act>{/if}
+            </ActionButton>{/if}
           {@render silence('phones-blocked', texts.blockedAt(address, n))}
         {/snippet}
       </Item>

@@ -4,7 +4,7 @@
   import type { Trunk } from '../../lib/dto';
   import { visible } from '../../lib/text';
   import Section from '../../components/Section.svelte';
-  import When from '../../components/When.svelte';
+  import Timestamp from '../../components/Timestamp.svelte';
 
   const { trunks }: { trunks: readonly Trunk[] } = $props();
 
@@ -26,7 +26,7 @@
                 {texts.trunkStates[state]}{status === null ? '' : ` (SIP ${status})`}
               </strong>{/if}
           </td>
-          <td><When at={since} /></td>
+          <td><Timestamp at={since} /></td>
         </tr>
       {/each}
     </tbody>

@@ -1,14 +1,14 @@
 <!-- Watch first, or block at once. -->
 <script lang="ts">
   import { words } from '../../words';
-  import Options from '../../components/Options.svelte';
+  import RadioGroup from '../../components/RadioGroup.svelte';
   import type { Settings } from '../firewall/settings';
 
   const { mode, onchange }: { mode: Settings['mode']; onchange: (mode: Settings['mode']) => void } = $props();
 </script>
 
 <div role="group" aria-label={words.setup.questions.mode}>
-  <Options
+  <RadioGroup
     options={[
       { value: 'watch', ...words.setup.modes.watch },
       { value: 'block', ...words.setup.modes.block },

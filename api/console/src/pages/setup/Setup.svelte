@@ -6,9 +6,9 @@
   import { route } from '../../state/route.svelte';
   import { Resource } from '../../state/resource.svelte';
   import { may } from '../../state/session.svelte';
-  import Head from '../../components/Head.svelte';
+  import PageHeader from '../../components/PageHeader.svelte';
   import Loading from '../../components/Loading.svelte';
-  import Message from '../../components/Message.svelte';
+  import ErrorMessage from '../../components/ErrorMessage.svelte';
   import type { Readiness } from '../compute/dto';
   import { keep, kept } from '../firewall/keep';
   import type { Settings } from '../firewall/settings';
@@ -16,7 +16,7 @@
   import Devices from './Devices.svelte';
   import Done from './Done.svelte';
   import Mode from './Mode.svelte';
-  import Own from './Own.svelte';
+  import OwnAddresses from './OwnAddresses.svelte';
   import Phones from './Phones.svelte';
   import Summary from './Summary.svelte';
   import { skipSetup } from './needs';
@@ -112,15 +112,15 @@
   }
 </script>
 
-<Head title={words.setup.title} about={step === 'done' ? '' : words.setup.step(place + 1, steps.length - 1)}>
+<PageHeader title={words.setup.title} about={step === 'done' ? '' : words.setup.step(place + 1, steps.length - 1)}>
   {#if step !== 'done'}<a class="button plain" href="/" onclick={skipSetup}>
       {isFurther(step) ? words.setup.done.overview : words.setup.skip}
     </a>{/if}
-</Head>
+</PageHeader>
 
 {#if current.problem !== null && settings === null}
   <p class="failed" role="alert">
-    <Message text={current.problem.message} />
+    <ErrorMessage text={current.problem.message} />
     <button type="button" class="button small" onclick={() => current.load()}>{words.blocks.retry}</button>
   </p>
 {:else if !ready || settings === null || wanted === null}
@@ -143,7 +143,7 @@
     {/if}
     <h2 tabindex="-1">{heading}</h2>
     {#if isJudged}
-      <Loading of={readiness} />
+      <Loading resource={readiness} />
       {#if readiness.value?.ok === false && gaps.Component !== null}<div class="gaps">
           <gaps.Component gaps={readiness.value.gaps} />
         </div>{/if}
@@ -172,7 +172,7 @@
             onchange={(ports) => answer({ ports })}
           />
         {:else if step === 'devices'}<Devices devices={facts?.devices ?? []} />
-        {:else if step === 'own'}<Own {facts} {answers} onchange={answer} />
+        {:else if step === 'own'}<OwnAddresses {facts} {answers} onchange={answer} />
         {:else if step === 'mode'}<Mode mode={wanted.mode} onchange={(mode) => answer({ mode })} />
         {:else if step === 'summary'}<Summary
             {settings}

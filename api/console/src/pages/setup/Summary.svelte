@@ -6,7 +6,7 @@
   import { Problem } from '../../lib/problem';
   import { sentence } from '../../lib/text';
   import { hosts } from '../../state/cluster.svelte';
-  import Message from '../../components/Message.svelte';
+  import ErrorMessage from '../../components/ErrorMessage.svelte';
   import { formatPorts } from '../firewall/fields';
   import { same, valuesOf, type Settings } from '../firewall/settings';
   import { allowed, type Answers, type Step } from './plan';
@@ -78,7 +78,7 @@
   {/each}
 </dl>
 <p class="dim">{texts.rest} <a href="/settings/firewall">{words.firewall.title}</a></p>
-<p class="problem" role="alert"><Message text={problem ?? ''} /></p>
+<p class="problem" role="alert"><ErrorMessage text={problem ?? ''} /></p>
 <div class="buttons">
   <a class="button" href={hrefOf('mode')}>{words.setup.back}</a>
   <button

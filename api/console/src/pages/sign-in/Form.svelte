@@ -4,7 +4,7 @@
   import { words } from '../../words';
   import { duration } from '../../lib/countdown';
   import { visible } from '../../lib/text';
-  import Message from '../../components/Message.svelte';
+  import ErrorMessage from '../../components/ErrorMessage.svelte';
   import type { Attempts } from './attempts.svelte';
 
   const {
@@ -32,7 +32,7 @@
 
 <form onsubmit={send} novalidate>
   {@render children()}
-  <p role="alert"><Message text={visible(sending.message)} /></p>
+  <p role="alert"><ErrorMessage text={visible(sending.message)} /></p>
   <button type="submit" class="button main tabular" aria-disabled={sending.busy || wait > 0}>
     {#if wait > 0}{words.signIn.again(duration(wait))}{:else if sending.busy}{words.signIn
         .busy}{:else}{submit}{/if}

@@ -2,7 +2,7 @@
 <script lang="ts">
   import type { Snippet } from 'svelte';
   import { words } from '../../words';
-  import Mark from '../../components/Mark.svelte';
+  import Logo from '../../components/Logo.svelte';
 
   const { title, children }: { title: string; children: Snippet } = $props();
 </script>
@@ -11,7 +11,7 @@
 
 <main>
   <div class="sheet">
-    <div class="brand"><Mark size={44} /><span>{words.product}</span></div>
+    <div class="brand"><Logo size={44} /><span>{words.product}</span></div>
     <p class="lead dim">{words.signIn.lead}</p>
     <h1 tabindex="-1">{title}</h1>
     {@render children()}

@@ -6,7 +6,7 @@
   import { Sending } from '../../state/sending.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
-  import Lines from '../../components/Lines.svelte';
+  import LinesField from '../../components/LinesField.svelte';
   import type { Site } from '../compute/dto';
   import { given, refuse } from '../compute/fields';
   import { done } from '../compute/writes';
@@ -59,7 +59,7 @@
       {sending}
       bind:value={draft.name}
     />{/if}
-  <Lines
+  <LinesField
     name="invitation"
     rows={5}
     label={texts.invitation}

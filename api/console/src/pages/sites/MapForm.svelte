@@ -65,7 +65,7 @@
     {sending}
     bind:value={draft.network}
   />
-  <Loading of={all} />
+  <Loading resource={all} />
   {#if offered.length > 0}
     <Select label={texts.ownNetwork} hint={texts.networksHelp} bind:value={draft.to}>
       {#each offered as { name, range } (name)}<option value={name}>{name} - {range}</option>{/each}

@@ -3,10 +3,10 @@
   import { words } from '../../words';
   import * as api from '../../lib/api';
   import { visible } from '../../lib/text';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Section from '../../components/Section.svelte';
   import type { Site } from '../compute/dto';
-  import Nothing from '../compute/Nothing.svelte';
+  import EmptyState from '../compute/EmptyState.svelte';
   import Remark from '../compute/Remark.svelte';
   import { act, mayAct } from '../compute/writes';
   import type { Ask } from './asked';
@@ -23,12 +23,12 @@
 </script>
 
 <Section title={texts.networks}>
-  {#snippet actions()}{#if mayAct('replication.edit')}<Act kind="small" onclick={() => ask({ form: 'map' })}>
+  {#snippet actions()}{#if mayAct('replication.edit')}<ActionButton kind="small" onclick={() => ask({ form: 'map' })}>
         {texts.mapNetwork}
-      </Act>{/if}{/snippet}
+      </ActionButton>{/if}{/snippet}
   {#if unmapped(site).length > 0}<Remark>{texts.mapFirst(visible(unmapped(site).join(', ')))}</Remark>{/if}
   {#if site.networks.length === 0}
-    <Nothing text={texts.noNetworks} help={texts.networksHelp} />
+    <EmptyState text={texts.noNetworks} help={texts.networksHelp} />
   {:else}
     <table class="rows" aria-label={texts.networks}>
       <thead>
@@ -48,16 +48,16 @@
             </td>
             <td class="act wide">
               {#if mayAct('replication.edit')}
-                <Act kind="small" label={named(texts.map, name)} onclick={() => ask({ form: 'map', mapping })}>
+                <ActionButton kind="small" label={named(texts.map, name)} onclick={() => ask({ form: 'map', mapping })}>
                   {texts.map}
-                </Act>
-                {#if mapping.to !== null}<Act
+                </ActionButton>
+                {#if mapping.to !== null}<ActionButton
                     kind="small"
                     label={named(texts.unmap, name)}
                     onclick={() => unmap(mapping.network)}
                   >
                     {texts.unmap}
-                  </Act>{/if}
+                  </ActionButton>{/if}
               {/if}
             </td>
           </tr>

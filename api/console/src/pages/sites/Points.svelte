@@ -7,14 +7,14 @@
   import { visible } from '../../lib/text';
   import { clock } from '../../state/clock.svelte';
   import { Polled } from '../../state/polled.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
-  import When from '../../components/When.svelte';
+  import Timestamp from '../../components/Timestamp.svelte';
   import type { Site, SitePoints } from '../compute/dto';
-  import Nothing from '../compute/Nothing.svelte';
+  import EmptyState from '../compute/EmptyState.svelte';
   import State from '../compute/State.svelte';
-  import Turn, { pageIn } from '../compute/Turn.svelte';
+  import Pagination, { pageIn } from '../compute/Pagination.svelte';
   import type { Ask } from './asked';
   import { mayTakeOver } from './rights';
   import { space } from './sites';
@@ -38,9 +38,9 @@
     ? ''
     : `${texts.points(points.value.total)} · ${space(points.value.used_bytes, points.value.quota_bytes)}`}
 >
-  <Loading of={points} />
+  <Loading resource={points} />
   {#if points.value?.total === 0}
-    <Nothing text={texts.noPoints} />
+    <EmptyState text={texts.noPoints} />
   {:else if points.value !== null}
     <table class="rows" aria-label={texts.parts.points}>
       <thead>
@@ -58,7 +58,7 @@
           )}
           <tr>
             <th scope="row"><strong><bdi>{name}</bdi></strong></th>
-            <td><When at={point.taken_at} /></td>
+            <td><Timestamp at={point.taken_at} /></td>
             <td class="wide tabular" data-label={texts.heldUntil} title={fullTime(point.held_until)}>
               {instant(point.held_until) > clock.now ? shortTime(point.held_until, clock.now) : '–'}
             </td>
@@ -71,13 +71,13 @@
             {#if offersTakeover}
               <td class="act wide">
                 {#if servers.length > 0}
-                  <Act
+                  <ActionButton
                     kind="small"
                     label={computeTexts.named(texts.takeOver, `${name}, ${fullTime(point.taken_at)}`)}
                     onclick={() => ask({ form: 'takeover', servers, point })}
                   >
                     {texts.takeOver}
-                  </Act>
+                  </ActionButton>
                 {/if}
               </td>
             {/if}
@@ -85,7 +85,7 @@
         {/each}
       </tbody>
     </table>
-    <Turn name="page" total={points.value.total} per={PER} />
+    <Pagination name="page" total={points.value.total} per={PER} />
     <p class="dim small">{texts.heldHelp}</p>
   {/if}
 </Section>

@@ -5,7 +5,7 @@
   import { route } from '../../state/route.svelte';
   import { Sending } from '../../state/sending.svelte';
   import { toasts } from '../../state/toasts.svelte';
-  import Check from '../../components/Check.svelte';
+  import Checkbox from '../../components/Checkbox.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import type { Site, SiteRemoval } from '../compute/dto';
@@ -44,6 +44,6 @@
   {onclose}
 >
   <p>{site.role === 'target' ? texts.removeTarget : texts.removeSource}</p>
-  {#if points > 0}<Check label={texts.withPoints(points)} bind:checked={withPoints} />{/if}
+  {#if points > 0}<Checkbox label={texts.withPoints(points)} bind:checked={withPoints} />{/if}
   <Field name="typed" autocapitalize="off" label={words.ask.type(site.name)} {sending} bind:value={typed} />
 </DialogForm>

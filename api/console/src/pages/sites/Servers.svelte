@@ -3,11 +3,11 @@
   import { words } from '../../words';
   import { visible } from '../../lib/text';
   import { attempt } from '../../state/attempt';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Section from '../../components/Section.svelte';
-  import When from '../../components/When.svelte';
+  import Timestamp from '../../components/Timestamp.svelte';
   import type { Site } from '../compute/dto';
-  import Nothing from '../compute/Nothing.svelte';
+  import EmptyState from '../compute/EmptyState.svelte';
   import { reasonOf } from '../compute/reason';
   import Reason from '../compute/Reason.svelte';
   import Remark from '../compute/Remark.svelte';
@@ -38,15 +38,15 @@
 <Section title={words.titles.servers}>
   {#snippet actions()}
     {#if isSource && standingBy.length > 1}
-      {#if mayAct('vps.edit')}<Act kind="small" onclick={() => testRestore(standingBy)}>{texts.testAll}</Act>{/if}
-      {#if mayTakeOver() && meantToRun.length > 0}<Act
+      {#if mayAct('vps.edit')}<ActionButton kind="small" onclick={() => testRestore(standingBy)}>{texts.testAll}</ActionButton>{/if}
+      {#if mayTakeOver() && meantToRun.length > 0}<ActionButton
           kind="small"
           onclick={() => ask({ form: 'takeover', servers: meantToRun })}
         >
           {texts.takeOverAll}
-        </Act>{/if}
+        </ActionButton>{/if}
     {:else if !isSource && away.length > 1 && mayAct('vps.takeover')}
-      <Act kind="small" onclick={() => ask({ form: 'failback', servers: away })}>{texts.failBackAll}</Act>
+      <ActionButton kind="small" onclick={() => ask({ form: 'failback', servers: away })}>{texts.failBackAll}</ActionButton>
     {/if}
   {/snippet}
   {#if !isSource && away.length > 0}<Remark>
@@ -54,7 +54,7 @@
       {texts.runsServersHelp}
     </Remark>{/if}
   {#if site.servers.length === 0}
-    <Nothing text={texts.noServers[site.role]} help={texts.noServersHelp[site.role]} />
+    <EmptyState text={texts.noServers[site.role]} help={texts.noServersHelp[site.role]} />
   {:else}
     <table class="rows" aria-label={words.titles.servers}>
       <thead>
@@ -89,7 +89,7 @@
                 </div>{/if}
             </td>
             <td class="wide" data-label={texts.newest}>
-              {#if server.newest_point_at === null}<span class="dim">{texts.noneYet}</span>{:else}<When
+              {#if server.newest_point_at === null}<span class="dim">{texts.noneYet}</span>{:else}<Timestamp
                   at={server.newest_point_at}
                 />{/if}
             </td>
@@ -106,28 +106,28 @@
             {/if}
             <td class="act wide">
               {#if isSource && !server.taken_over}
-                {#if mayAct('vps.edit')}<Act
+                {#if mayAct('vps.edit')}<ActionButton
                     kind="small"
                     label={computeTexts.named(texts.restoreTest, name)}
                     onclick={() => testRestore([server])}
                   >
                     {texts.restoreTest}
-                  </Act>{/if}
-                {#if mayTakeOver()}<Act
+                  </ActionButton>{/if}
+                {#if mayTakeOver()}<ActionButton
                     kind="small"
                     label={computeTexts.named(texts.takeOver, name)}
                     onclick={() => ask({ form: 'takeover', servers: [server] })}
                   >
                     {texts.takeOver}
-                  </Act>{/if}
+                  </ActionButton>{/if}
               {:else if !isSource && server.taken_over && mayAct('vps.takeover')}
-                <Act
+                <ActionButton
                   kind="small"
                   label={computeTexts.named(texts.failBack, name)}
                   onclick={() => ask({ form: 'failback', servers: [server] })}
                 >
                   {texts.failBack}
-                </Act>
+                </ActionButton>
               {/if}
             </td>
           </tr>

@@ -7,9 +7,9 @@
   import { Polled } from '../../state/polled.svelte';
   import { route } from '../../state/route.svelte';
   import { may } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Facts from '../../components/Facts.svelte';
-  import Head from '../../components/Head.svelte';
+  import PageHeader from '../../components/PageHeader.svelte';
   import Loading from '../../components/Loading.svelte';
   import Tabs from '../../components/Tabs.svelte';
   import type { Site } from '../compute/dto';
@@ -69,22 +69,22 @@
 <nav class="dim small" aria-label={texts.trail}>
   {words.nav.recovery} / <a href="/sites">{words.titles.sites}</a>
 </nav>
-<Head title={site?.name ?? texts.site} about={site === null ? '' : texts.roles[site.role]}>
+<PageHeader title={site?.name ?? texts.site} about={site === null ? '' : texts.roles[site.role]}>
   {#if site !== null && mayPair()}
-    {#if site.role === 'source'}<Act onclick={() => ask({ form: 'terms' })}>{computeTexts.edit}</Act>{/if}
-    <Act onclick={() => ask({ form: 'pair' })}>
+    {#if site.role === 'source'}<ActionButton onclick={() => ask({ form: 'terms' })}>{computeTexts.edit}</ActionButton>{/if}
+    <ActionButton onclick={() => ask({ form: 'pair' })}>
       {site.role === 'source' ? texts.inviteAgain : texts.pairAgain}
-    </Act>
-    <Act label={computeTexts.named(computeTexts.remove, site.name)} onclick={() => ask({ form: 'remove' })}>
+    </ActionButton>
+    <ActionButton label={computeTexts.named(computeTexts.remove, site.name)} onclick={() => ask({ form: 'remove' })}>
       {computeTexts.remove}
-    </Act>
+    </ActionButton>
   {/if}
-  {#if part === 'replication' && mayAct('replication.edit')}<Act kind="main" onclick={() => (addsJob = true)}>
+  {#if part === 'replication' && mayAct('replication.edit')}<ActionButton kind="main" onclick={() => (addsJob = true)}>
       {words.jobs.add.replication}
-    </Act>{/if}
-</Head>
+    </ActionButton>{/if}
+</PageHeader>
 
-<Loading of={polled} />
+<Loading resource={polled} />
 {#if site !== null}
   <Tabs label={site.name} {tabs} />
   {#if site.problem !== null && site.problem_since !== null}

@@ -5,12 +5,12 @@
   import type { Page } from '../../lib/dto';
   import { Polled } from '../../state/polled.svelte';
   import { reachesAll } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
-  import Head from '../../components/Head.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
+  import PageHeader from '../../components/PageHeader.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
   import type { Site } from '../compute/dto';
-  import Nothing from '../compute/Nothing.svelte';
+  import EmptyState from '../compute/EmptyState.svelte';
   import AddForm from './AddForm.svelte';
   import InviteForm from './InviteForm.svelte';
   import { mayPair } from './rights';
@@ -29,23 +29,23 @@
   const onclose = () => (form = null);
 </script>
 
-<Head title={words.titles.sites}>
+<PageHeader title={words.titles.sites}>
   {#if mayPair()}
-    <Act onclick={() => (form = 'invite')}>{texts.invite}</Act>
-    <Act kind="main" onclick={() => (form = 'add')}><Plus size={16} strokeWidth={1.75} />{texts.add}</Act>
+    <ActionButton onclick={() => (form = 'invite')}>{texts.invite}</ActionButton>
+    <ActionButton kind="main" onclick={() => (form = 'add')}><Plus size={16} strokeWidth={1.75} />{texts.add}</ActionButton>
   {/if}
-</Head>
+</PageHeader>
 
-{#if reachesAll()}<Loading of={all} />{:else}<Nothing text={texts.onlyAllCustomers} />{/if}
+{#if reachesAll()}<Loading resource={all} />{:else}<EmptyState text={texts.onlyAllCustomers} />{/if}
 {#if all.value !== null}
   <Section title={texts.targets}>
-    {#if targets.length === 0}<Nothing text={texts.noTarget} help={texts.noTargetHelp} />{:else}<Table
+    {#if targets.length === 0}<EmptyState text={texts.noTarget} help={texts.noTargetHelp} />{:else}<Table
         role="target"
         sites={targets}
       />{/if}
   </Section>
   <Section title={texts.sources}>
-    {#if sources.length === 0}<Nothing text={texts.noSource} help={texts.noSourceHelp} />{:else}<Table
+    {#if sources.length === 0}<EmptyState text={texts.noSource} help={texts.noSourceHelp} />{:else}<Table
         role="source"
         sites={sources}
       />{/if}

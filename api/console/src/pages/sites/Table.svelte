@@ -1,7 +1,7 @@
 <!-- The sites of one role. -->
 <script lang="ts">
   import { words } from '../../words';
-  import When from '../../components/When.svelte';
+  import Timestamp from '../../components/Timestamp.svelte';
   import type { Site } from '../compute/dto';
   import { space, takenOver } from './sites';
   import SiteState from './SiteState.svelte';
@@ -36,7 +36,7 @@
             </div>{/if}
         </td>
         <td class="wide" data-label={texts.newest}>
-          {#if site.newest_point_at === null}<span class="dim">{texts.noneYet}</span>{:else}<When
+          {#if site.newest_point_at === null}<span class="dim">{texts.noneYet}</span>{:else}<Timestamp
               at={site.newest_point_at}
             />{/if}
         </td>

@@ -5,7 +5,7 @@
   import { visible } from '../../lib/text';
   import { clock } from '../../state/clock.svelte';
   import { Sending } from '../../state/sending.svelte';
-  import Check from '../../components/Check.svelte';
+  import Checkbox from '../../components/Checkbox.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import type { Site, SitePoint } from '../compute/dto';
@@ -59,7 +59,7 @@
   </ul>
   <p class="dim">{texts.loses}</p>
   {#if unmapped(site).length > 0}<Remark>{texts.mapFirst(visible(unmapped(site).join(', ')))}</Remark>{/if}
-  <Check label={texts.isOff(site.name)} bind:checked={isOff} />
+  <Checkbox label={texts.isOff(site.name)} bind:checked={isOff} />
   <Field name="typed" autocapitalize="off" label={words.ask.type(site.name)} {sending} bind:value={typed} />
 </DialogForm>
 

@@ -5,7 +5,7 @@
   import * as api from '../../lib/api';
   import { Sending } from '../../state/sending.svelte';
   import { isProvider, sessions } from '../../state/session.svelte';
-  import Check from '../../components/Check.svelte';
+  import Checkbox from '../../components/Checkbox.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import type { Network } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
@@ -62,7 +62,7 @@
   {onclose}
 >
   {#if !routed && isProvider()}
-    <Check label={own === false ? texts.switchOn : texts.tunnelsOn} bind:checked={draft.span} />
+    <Checkbox label={own === false ? texts.switchOn : texts.tunnelsOn} bind:checked={draft.span} />
     {#if span && !draft.span}
       <Remark>{texts.spanOffHelp} {own === false ? '' : texts.tunnelsOffHelp}</Remark>
     {:else if draft.span && own !== false}
@@ -70,7 +70,7 @@
     {/if}
   {/if}
   {#if original.single_gateway && isProvider()}
-    <Check label={texts.fenceOn} bind:checked={draft.byGateway} />
+    <Checkbox label={texts.fenceOn} bind:checked={draft.byGateway} />
     <Remark tone="plain">{texts.fenceHelp[draftFence]}</Remark>
   {/if}
   {#if (routed || own !== true || hook !== null) && isProvider()}

@@ -6,7 +6,7 @@
   import { showsPast } from '../../state/past.svelte';
   import { questions } from '../../state/questions.svelte';
   import { reachesAll } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Section from '../../components/Section.svelte';
   import type { HostStorage, Pool, Started } from '../compute/dto';
   import Meter from '../compute/Meter.svelte';
@@ -76,17 +76,17 @@
 >
   {#snippet actions()}
     {#if mayAct('storage.edit')}
-      {#if reachesAll()}<Act
+      {#if reachesAll()}<ActionButton
           kind="small"
           label="{texts.adoptPool}: {row.host.name}"
           {refused}
           onclick={() => (adopting = true)}
         >
           {texts.adoptPool}
-        </Act>{/if}
-      <Act kind="small" label="{texts.addPool}: {row.host.name}" {refused} onclick={() => (adding = true)}>
+        </ActionButton>{/if}
+      <ActionButton kind="small" label="{texts.addPool}: {row.host.name}" {refused} onclick={() => (adding = true)}>
         {texts.addPool}
-      </Act>
+      </ActionButton>
     {/if}
   {/snippet}
   {#if !row.active}<Remark tone="bad">{words.cluster.silent(row.host.name, 1)}</Remark>{/if}
@@ -127,23 +127,23 @@
                   >
                     {texts.contents}
                   </a>{/if}
-                {#if isInFile(pool) && pool.kind !== 'qcow2'}<Act
+                {#if isInFile(pool) && pool.kind !== 'qcow2'}<ActionButton
                     kind="small"
                     label={named(texts.grow, pool)}
                     onclick={() => (growing = pool)}
                   >
                     {texts.grow}
-                  </Act>{/if}
-                {#if pool.kind !== 'rbd' && !(isInFile(pool) && pool.kind === 'qcow2')}<Act
+                  </ActionButton>{/if}
+                {#if pool.kind !== 'rbd' && !(isInFile(pool) && pool.kind === 'qcow2')}<ActionButton
                     kind="small"
                     label={named(texts.disks, pool)}
                     onclick={() => (repairing = pool)}
                   >
                     {texts.disks}
-                  </Act>{/if}
-                <Act kind="small" label={named(computeTexts.remove, pool)} onclick={() => remove(pool)}>
+                  </ActionButton>{/if}
+                <ActionButton kind="small" label={named(computeTexts.remove, pool)} onclick={() => remove(pool)}>
                   {computeTexts.remove}
-                </Act>
+                </ActionButton>
               </td>
             {/if}
           </tr>

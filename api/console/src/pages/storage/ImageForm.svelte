@@ -7,8 +7,8 @@
   import { Polled } from '../../state/polled.svelte';
   import { Sending } from '../../state/sending.svelte';
   import { may, sessions } from '../../state/session.svelte';
-  import Check from '../../components/Check.svelte';
-  import Checks from '../../components/Checks.svelte';
+  import Checkbox from '../../components/Checkbox.svelte';
+  import CheckboxGroup from '../../components/CheckboxGroup.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
@@ -122,8 +122,8 @@
       </Select>
     {/if}
   {/if}
-  <Check label={texts.offerToAll} bind:checked={draft.toAll} />
-  {#if !draft.toAll && customers.length > 0}<Checks
+  <Checkbox label={texts.offerToAll} bind:checked={draft.toAll} />
+  {#if !draft.toAll && customers.length > 0}<CheckboxGroup
       legend={texts.offeredTo}
       hint={texts.offerHint}
       names={customers}

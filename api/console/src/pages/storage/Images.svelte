@@ -9,11 +9,11 @@
   import { Polled } from '../../state/polled.svelte';
   import { questions } from '../../state/questions.svelte';
   import { may } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
-  import Head from '../../components/Head.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
+  import PageHeader from '../../components/PageHeader.svelte';
   import Loading from '../../components/Loading.svelte';
   import type { HostStorage, Image } from '../compute/dto';
-  import Nothing from '../compute/Nothing.svelte';
+  import EmptyState from '../compute/EmptyState.svelte';
   import { size } from '../compute/units';
   import { act, mayAct } from '../compute/writes';
   import { Later } from '../dashboard/later.svelte';
@@ -46,16 +46,16 @@
   });
 </script>
 
-<Head title={words.titles.images}>
-  {#if mayAct('storage.edit')}<Act kind="main" onclick={() => (open = 'new')}>
+<PageHeader title={words.titles.images}>
+  {#if mayAct('storage.edit')}<ActionButton kind="main" onclick={() => (open = 'new')}>
       <Plus size={16} strokeWidth={1.75} />{texts.addImage}
-    </Act>{/if}
-</Head>
+    </ActionButton>{/if}
+</PageHeader>
 
 <div class="list">
-  <Loading of={images} />
+  <Loading resource={images} />
   {#if images.value?.length === 0}
-    <Nothing text={texts.noImages} help={mayEdit ? texts.noImagesHelp : ''} />
+    <EmptyState text={texts.noImages} help={mayEdit ? texts.noImagesHelp : ''} />
   {:else if images.value !== null}
     {@const hasPlaces = images.value.some(({ places }) => places.length > 0)}
     <table class="rows" aria-label={texts.images}>
@@ -85,16 +85,16 @@
               </td>
               <td class="act wide">
                 {#if mayAct('storage.edit')}
-                  <Act kind="small" label={texts.offerOf(image.name)} onclick={() => (open = image)}>
+                  <ActionButton kind="small" label={texts.offerOf(image.name)} onclick={() => (open = image)}>
                     {texts.offer}
-                  </Act>
-                  <Act
+                  </ActionButton>
+                  <ActionButton
                     kind="small"
                     label={computeTexts.named(computeTexts.remove, image.name)}
                     onclick={() => remove(image)}
                   >
                     {computeTexts.remove}
-                  </Act>
+                  </ActionButton>
                 {/if}
               </td>
             {/if}

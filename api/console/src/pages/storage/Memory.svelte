@@ -3,7 +3,7 @@
   import { words } from '../../words';
   import { formatNumber } from '../../lib/format';
   import { Polled } from '../../state/polled.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
   import type { Capacity } from '../compute/dto';
@@ -26,11 +26,11 @@
   about={capacity.value === null ? '' : texts.bookable(formatNumber(capacity.value.memory_percent))}
 >
   {#snippet actions()}
-    {#if mayAct('storage.edit') && capacity.value !== null}<Act kind="small" onclick={() => (editing = true)}>
+    {#if mayAct('storage.edit') && capacity.value !== null}<ActionButton kind="small" onclick={() => (editing = true)}>
         {texts.changeOverbooking}
-      </Act>{/if}
+      </ActionButton>{/if}
   {/snippet}
-  <Loading of={capacity} />
+  <Loading resource={capacity} />
   {#if capacity.value !== null}
     <table class="rows tabular" aria-label={texts.memory}>
       <thead>

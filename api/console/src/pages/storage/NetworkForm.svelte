@@ -5,7 +5,7 @@
   import * as api from '../../lib/api';
   import { Sending } from '../../state/sending.svelte';
   import { isProvider, sessions } from '../../state/session.svelte';
-  import Check from '../../components/Check.svelte';
+  import Checkbox from '../../components/Checkbox.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
@@ -92,7 +92,7 @@
     {sending}
     bind:value={draft.range}
   />
-  {#if isProvider()}<Check label={texts.routedOn} bind:checked={draft.routed} />{/if}
+  {#if isProvider()}<Checkbox label={texts.routedOn} bind:checked={draft.routed} />{/if}
   {#if !draft.routed}
     <Field
       name="bridge"
@@ -131,6 +131,6 @@
     </Select>
   {/if}
   <PolicyFields {strangers} isShared={draft.partition === 'system'} {sending} bind:policy />
-  <Check label={texts.decoysOn} bind:checked={draft.decoys} />
+  <Checkbox label={texts.decoysOn} bind:checked={draft.decoys} />
   {#if draft.decoys}<Remark>{texts.decoysHelp}</Remark>{/if}
 </DialogForm>

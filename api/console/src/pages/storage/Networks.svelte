@@ -10,17 +10,17 @@
   import { questions } from '../../state/questions.svelte';
   import { route } from '../../state/route.svelte';
   import { isProvider, may } from '../../state/session.svelte';
-  import Act from '../../components/Act.svelte';
-  import Head from '../../components/Head.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
+  import PageHeader from '../../components/PageHeader.svelte';
   import HostText from '../../components/HostText.svelte';
   import Loading from '../../components/Loading.svelte';
-  import More from '../../components/More.svelte';
-  import Reset from '../../components/Reset.svelte';
+  import MoreMenu from '../../components/MoreMenu.svelte';
+  import ResetFilters from '../../components/ResetFilters.svelte';
   import Search from '../../components/Search.svelte';
   import type { Network } from '../compute/dto';
-  import Nothing from '../compute/Nothing.svelte';
+  import EmptyState from '../compute/EmptyState.svelte';
   import Remark from '../compute/Remark.svelte';
-  import Turn, { pageIn } from '../compute/Turn.svelte';
+  import Pagination, { pageIn } from '../compute/Pagination.svelte';
   import { act, mayAct } from '../compute/writes';
   import { Later } from '../dashboard/later.svelte';
   import { hostsWith, troublesOf } from './paths';
@@ -78,18 +78,18 @@
   });
 </script>
 
-<Head title={words.titles.networks}>
-  {#if mayAct('storage.edit')}<Act kind="main" onclick={() => (adding = true)}>
+<PageHeader title={words.titles.networks}>
+  {#if mayAct('storage.edit')}<ActionButton kind="main" onclick={() => (adding = true)}>
       <Plus size={16} strokeWidth={1.75} />{texts.addNetwork}
-    </Act>{/if}
-</Head>
+    </ActionButton>{/if}
+</PageHeader>
 
-<search class="filters"><Search hint={texts.networkSearch} /><Reset /></search>
-<Loading of={networks} />
+<search class="filters"><Search hint={texts.networkSearch} /><ResetFilters /></search>
+<Loading resource={networks} />
 {#if networks.value?.length === 0}
-  <Nothing text={texts.noNetworks} help={texts.noNetworksHelp} />
+  <EmptyState text={texts.noNetworks} help={texts.noNetworksHelp} />
 {:else if networks.value !== null && found.length === 0}
-  <Nothing text={words.blocks.nothing} />
+  <EmptyState text={words.blocks.nothing} />
 {:else if networks.value !== null}
   <table class="rows" aria-label={texts.networks}>
     <thead>
@@ -163,27 +163,27 @@
           <td data-label={texts.decoys}>{decoys ? computeTexts.on : computeTexts.off}</td>
           <td class="act wide">
             {#if mayAct('storage.edit')}
-              <Act kind="small" label={computeTexts.named(computeTexts.edit, name)} onclick={() => (editing = network)}>
+              <ActionButton kind="small" label={computeTexts.named(computeTexts.edit, name)} onclick={() => (editing = network)}>
                 {computeTexts.edit}
-              </Act>
-              <More label={computeTexts.menu(name)}>
-                <Act kind="item" label="{toggles}: {name}" onclick={() => toggle(network)}>{toggles}</Act>
-                <Act
+              </ActionButton>
+              <MoreMenu label={computeTexts.menu(name)}>
+                <ActionButton kind="item" label="{toggles}: {name}" onclick={() => toggle(network)}>{toggles}</ActionButton>
+                <ActionButton
                   kind="item"
                   label={computeTexts.named(computeTexts.remove, name)}
                   refused={servers > 0 ? texts.inUse : null}
                   onclick={() => remove(network)}
                 >
                   {computeTexts.remove}
-                </Act>
-              </More>
+                </ActionButton>
+              </MoreMenu>
             {/if}
           </td>
         </tr>
       {/each}
     </tbody>
   </table>
-  <Turn name="page" total={found.length} per={PER} />
+  <Pagination name="page" total={found.length} per={PER} />
   {#each networks.value as network (network.name)}
     {@const { name, hook_errors: errors } = network}
     {#each troublesOf(network) as { what, advice, tone } (what)}

@@ -3,8 +3,8 @@
   import { words } from '../../words';
   import type { Sending } from '../../state/sending.svelte';
   import { isProvider, ownCustomers } from '../../state/session.svelte';
-  import Check from '../../components/Check.svelte';
-  import Checks from '../../components/Checks.svelte';
+  import Checkbox from '../../components/Checkbox.svelte';
+  import CheckboxGroup from '../../components/CheckboxGroup.svelte';
   import Field from '../../components/Field.svelte';
   import type { Policy } from './policy';
 
@@ -26,25 +26,25 @@
   {sending}
   bind:value={policy.give}
 />
-{#if strangers.length > 0}<Checks
+{#if strangers.length > 0}<CheckboxGroup
     legend={texts.openTo}
     hint={texts.openToHint}
     names={strangers}
     bind:chosen={policy.open_to}
   />{/if}
 {#if isShared}
-  <Check
+  <Checkbox
     label={texts.offerToEveryone}
     bind:checked={() => policy.offered_to.includes('all'), (all) => (policy.offered_to = all ? ['all'] : [])}
   />
-  {#if !policy.offered_to.includes('all') && ownCustomers().length > 0}<Checks
+  {#if !policy.offered_to.includes('all') && ownCustomers().length > 0}<CheckboxGroup
       legend={texts.offerTo}
       hint={texts.offerToHint}
       names={ownCustomers()}
       bind:chosen={policy.offered_to}
     />{/if}
 {/if}
-<Check label={texts.reachConsole} bind:checked={policy.reaches_console} />
+<Checkbox label={texts.reachConsole} bind:checked={policy.reaches_console} />
 {#if isProvider()}
   <Field
     name="reaches"

@@ -6,7 +6,7 @@
   import { Sending } from '../../state/sending.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
-  import Lines from '../../components/Lines.svelte';
+  import LinesField from '../../components/LinesField.svelte';
   import Select from '../../components/Select.svelte';
   import { Awaited } from '../compute/completion';
   import type { HostStorage, Started } from '../compute/dto';
@@ -99,7 +99,7 @@
       {sending}
       bind:value={draft.path}
     />
-    <Lines
+    <LinesField
       name="ceph_config"
       rows={3}
       label={texts.ceph.config}
@@ -107,7 +107,7 @@
       {sending}
       bind:value={ceph.ceph_config}
     />
-    <Lines
+    <LinesField
       name="ceph_keyring"
       label={texts.ceph.keyring}
       hint={texts.ceph.keyringHint}

@@ -6,7 +6,7 @@
 <script lang="ts">
   import { words } from '../../words';
   import type { Sending } from '../../state/sending.svelte';
-  import Check from '../../components/Check.svelte';
+  import Checkbox from '../../components/Checkbox.svelte';
   import Field from '../../components/Field.svelte';
 
   /** Only a network whose bridge the hosts make can have NAT. */
@@ -21,4 +21,4 @@
 </script>
 
 <Field name="dns" label={texts.dns} hint={texts.dnsHint} {sending} bind:value={dns} />
-{#if canHaveNat}<Check label={texts.natOn} bind:checked={nat} />{/if}
+{#if canHaveNat}<Checkbox label={texts.natOn} bind:checked={nat} />{/if}

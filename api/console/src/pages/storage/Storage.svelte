@@ -5,7 +5,7 @@
   import { showsPast } from '../../state/past.svelte';
   import { Polled } from '../../state/polled.svelte';
   import { route } from '../../state/route.svelte';
-  import Head from '../../components/Head.svelte';
+  import PageHeader from '../../components/PageHeader.svelte';
   import Loading from '../../components/Loading.svelte';
   import type { HostStorage } from '../compute/dto';
   import { laterWithTexts } from '../guest/later';
@@ -25,10 +25,10 @@
   });
 </script>
 
-<Head title={words.titles.storage} />
+<PageHeader title={words.titles.storage} />
 
 {#if chosen !== undefined}
-  <Loading of={storage} />
+  <Loading resource={storage} />
   <HostPools row={chosen} />
   {#if pool !== undefined && !showsPast() && poolServers.Component !== null}<poolServers.Component
       host={chosen.host}
@@ -37,6 +37,6 @@
   <p><a href="/storage">{words.storage.showAll}</a></p>
 {:else}
   <Memory />
-  <Loading of={storage} />
+  <Loading resource={storage} />
   {#each all as row (row.host.id)}<HostPools {row} />{/each}
 {/if}

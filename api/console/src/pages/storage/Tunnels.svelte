@@ -4,8 +4,8 @@
   import * as api from '../../lib/api';
   import { Polled } from '../../state/polled.svelte';
   import { Sending } from '../../state/sending.svelte';
-  import Act from '../../components/Act.svelte';
-  import Check from '../../components/Check.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
+  import Checkbox from '../../components/Checkbox.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import HostText from '../../components/HostText.svelte';
   import Loading from '../../components/Loading.svelte';
@@ -38,10 +38,10 @@
 <Section title={texts.tunnels} about={tunnels.value === null ? '' : texts.encrypts[tunnels.value.encrypt]}>
   {#snippet actions()}
     {#if mayAct('storage.edit') && tunnels.value !== null}
-      <Act kind="small" onclick={edit}>{texts.changeEncryption}</Act>
+      <ActionButton kind="small" onclick={edit}>{texts.changeEncryption}</ActionButton>
     {/if}
   {/snippet}
-  <Loading of={tunnels} />
+  <Loading resource={tunnels} />
   {#if tunnels.value?.tunnels.length === 0}
     <p class="dim">{texts.noTunnels}</p>
   {:else if tunnels.value !== null}
@@ -74,7 +74,7 @@
     <Select label={texts.encryption} bind:value={encrypt}>
       {#each Object.entries(texts.encrypts) as [value, name] (value)}<option {value}>{name}</option>{/each}
     </Select>
-    <Check label={texts.rotateKeys} bind:checked={rotate} />
+    <Checkbox label={texts.rotateKeys} bind:checked={rotate} />
   </DialogForm>
 {/if}
 

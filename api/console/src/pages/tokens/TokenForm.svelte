@@ -7,8 +7,8 @@
   import { visible } from '../../lib/text';
   import { Sending } from '../../state/sending.svelte';
   import { sessions } from '../../state/session.svelte';
-  import Check from '../../components/Check.svelte';
-  import Checks from '../../components/Checks.svelte';
+  import Checkbox from '../../components/Checkbox.svelte';
+  import CheckboxGroup from '../../components/CheckboxGroup.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
@@ -75,12 +75,12 @@
     {onclose}
   >
     <Field name="name" label={words.access.name} hint={texts.nameHint} {sending} bind:value={draft.name} />
-    <Check label={texts.readOnly} bind:checked={draft.read_only} />
+    <Checkbox label={texts.readOnly} bind:checked={draft.read_only} />
     <Select label={texts.expires} bind:value={days}>
       <option value={0}>{words.access.never}</option>
       {#each DAYS as value (value)}<option {value}>{texts.after(value)}</option>{/each}
     </Select>
-    {#if customers.length > 1}<Checks
+    {#if customers.length > 1}<CheckboxGroup
         legend={texts.customers}
         hint={texts.customersHint}
         names={customers}

@@ -9,8 +9,8 @@
   import { attempt } from '../../state/attempt';
   import { questions } from '../../state/questions.svelte';
   import { toasts } from '../../state/toasts.svelte';
-  import Act from '../../components/Act.svelte';
-  import When from '../../components/When.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
+  import Timestamp from '../../components/Timestamp.svelte';
   import { tokenPath } from './paths';
 
   const {
@@ -64,9 +64,9 @@
                 {texts.onlyFrom(token.networks.join(', '))}
               </p>{/if}
           </td>
-          <td data-label={texts.created}><When at={token.created_at} /></td>
+          <td data-label={texts.created}><Timestamp at={token.created_at} /></td>
           <td data-label={texts.lastUsed}>
-            {#if used === null}{words.access.never}{:else}<When at={used.at} />
+            {#if used === null}{words.access.never}{:else}<Timestamp at={used.at} />
               <p class="dim small">{used.address} {visible(used.client)}</p>{/if}
           </td>
           <td class="first" data-label={texts.expires}>
@@ -75,9 +75,9 @@
               </time>{/if}
           </td>
           <td class="act">
-            <Act kind="small" label={texts.revokeNamed(visible(token.name))} onclick={() => revoke(token)}>
+            <ActionButton kind="small" label={texts.revokeNamed(visible(token.name))} onclick={() => revoke(token)}>
               {texts.revoke}
-            </Act>
+            </ActionButton>
           </td>
         </tr>
       {/each}

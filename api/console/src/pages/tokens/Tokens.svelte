@@ -4,7 +4,7 @@
   import type { ApiToken } from '../../lib/dto';
   import { Listing } from '../../state/listing.svelte';
   import { may, sessions } from '../../state/session.svelte';
-  import Head from '../../components/Head.svelte';
+  import PageHeader from '../../components/PageHeader.svelte';
   import ListEnd from '../../components/ListEnd.svelte';
   import Search from '../../components/Search.svelte';
   import Section from '../../components/Section.svelte';
@@ -23,7 +23,7 @@
   });
 </script>
 
-<Head title={words.titles.tokens} about={texts.about} />
+<PageHeader title={words.titles.tokens} about={texts.about} />
 
 {#if user === null}
   <p>{words.access.noAccount} <a href="/users">{texts.chooseUser}</a></p>

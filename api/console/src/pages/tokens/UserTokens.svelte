@@ -10,7 +10,7 @@
   import { questions } from '../../state/questions.svelte';
   import { Resource } from '../../state/resource.svelte';
   import { toasts } from '../../state/toasts.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
   import TokenForm from './TokenForm.svelte';
@@ -57,16 +57,16 @@
 
 <Section {title} about={known === null ? '' : (full ?? texts.used(known.total, known.limit))}>
   {#snippet actions()}
-    <Act refused={known?.total ? null : texts.none} onclick={revokeAll}>{texts.revokeAll}</Act>
-    <Act
+    <ActionButton refused={known?.total ? null : texts.none} onclick={revokeAll}>{texts.revokeAll}</ActionButton>
+    <ActionButton
       kind="main"
       refused={user.status === 'suspended' ? texts.suspended : full}
       onclick={() => (creating = true)}
     >
       <Plus size={16} strokeWidth={1.75} />{texts.create}
-    </Act>
+    </ActionButton>
   {/snippet}
-  <Loading of={list} />
+  <Loading resource={list} />
   <TokenTable tokens={known?.items ?? []} label={title} onchange={changed} />
   {#if known?.total === 0}<p class="dim">{texts.none}</p>{/if}
 </Section>

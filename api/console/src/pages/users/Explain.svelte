@@ -7,7 +7,7 @@
   import { Resource } from '../../state/resource.svelte';
   import { route } from '../../state/route.svelte';
   import { sessions } from '../../state/session.svelte';
-  import Choice from '../../components/Choice.svelte';
+  import QuerySelect from '../../components/QuerySelect.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
 
@@ -36,15 +36,15 @@
 
 <Section title={texts.explain}>
   <div class="filters">
-    <Choice name="action" label={texts.action} choices={ACTIONS} />
-    <Choice
+    <QuerySelect name="action" label={texts.action} choices={ACTIONS} />
+    <QuerySelect
       name="target"
       label={words.access.customer}
       shown
       choices={targets.map((value) => ({ value, text: value }))}
     />
   </div>
-  <Loading of={decision} />
+  <Loading resource={decision} />
   {#if decision.value !== null && decision.problem === null}
     {@const { allowed, steps } = decision.value}
     <p role="status"><strong class:passed={allowed}>{allowed ? texts.allowed : texts.denied}</strong></p>

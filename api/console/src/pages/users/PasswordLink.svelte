@@ -5,9 +5,9 @@
   import { shortTime } from '../../lib/format';
   import { visible } from '../../lib/text';
   import { clock } from '../../state/clock.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import ShownOnce from '../../components/ShownOnce.svelte';
-  import Message from '../../components/Message.svelte';
+  import ErrorMessage from '../../components/ErrorMessage.svelte';
   import type { LoginMail } from './login-mail.svelte';
 
   const { written, mail, onclose }: { written: UserWritten | null; mail: LoginMail; onclose: () => void } =
@@ -25,14 +25,14 @@
     <p>{words.users.linkHelp(shortTime(written.link.expires_at, clock.now))}</p>
     {#if mail.isPossible && written.user.status === 'active'}
       <div class="mail">
-        <Act
+        <ActionButton
           kind="small"
           refused={order !== null && order.state !== 'failed' ? order.text : null}
           onclick={() => mail.send(written)}
         >
           {words.users.mail.send}
-        </Act>
-        <p role="status" data-state={order?.state}><Message text={order?.text ?? ''} /></p>
+        </ActionButton>
+        <p role="status" data-state={order?.state}><ErrorMessage text={order?.text ?? ''} /></p>
       </div>
     {/if}
   </ShownOnce>

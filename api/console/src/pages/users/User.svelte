@@ -12,9 +12,9 @@
   import { route } from '../../state/route.svelte';
   import { may, sessions } from '../../state/session.svelte';
   import { toasts } from '../../state/toasts.svelte';
-  import Act from '../../components/Act.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
   import Facts from '../../components/Facts.svelte';
-  import Head from '../../components/Head.svelte';
+  import PageHeader from '../../components/PageHeader.svelte';
   import Loading from '../../components/Loading.svelte';
   import Explain from './Explain.svelte';
   import PasswordLink from './PasswordLink.svelte';
@@ -83,22 +83,22 @@
   }
 </script>
 
-<Head title={email || texts.user} about={visible(user?.name ?? '')}>
+<PageHeader title={email || texts.user} about={visible(user?.name ?? '')}>
   {#if user !== null && may('user.edit')}
-    <Act onclick={() => (editing = true)}>{accessTexts.edit}</Act>
+    <ActionButton onclick={() => (editing = true)}>{accessTexts.edit}</ActionButton>
     {#if !isOwn}
       {@const isActive = user.status === 'active'}
-      {#if isActive}<Act onclick={makeLink}>{texts.newLink}</Act>{/if}
-      {#if user.second_factor !== 'off'}<Act onclick={resetFactor}>{texts.reset}</Act>{/if}
-      <Act onclick={() => setStatus(isActive ? 'suspended' : 'active')}>
+      {#if isActive}<ActionButton onclick={makeLink}>{texts.newLink}</ActionButton>{/if}
+      {#if user.second_factor !== 'off'}<ActionButton onclick={resetFactor}>{texts.reset}</ActionButton>{/if}
+      <ActionButton onclick={() => setStatus(isActive ? 'suspended' : 'active')}>
         {isActive ? texts.suspend : texts.activate}
-      </Act>
-      <Act onclick={remove}>{accessTexts.remove}</Act>
+      </ActionButton>
+      <ActionButton onclick={remove}>{accessTexts.remove}</ActionButton>
     {/if}
   {/if}
-</Head>
+</PageHeader>
 
-<Loading of={found} />
+<Loading resource={found} />
 {#if user !== null}
   <Facts
     facts={[

@@ -11,8 +11,8 @@
   import { Resource } from '../../state/resource.svelte';
   import { Sending } from '../../state/sending.svelte';
   import { sessions } from '../../state/session.svelte';
-  import Check from '../../components/Check.svelte';
-  import Checks from '../../components/Checks.svelte';
+  import Checkbox from '../../components/Checkbox.svelte';
+  import CheckboxGroup from '../../components/CheckboxGroup.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import NewPassword from '../../components/NewPassword.svelte';
@@ -119,15 +119,15 @@
     </div>
   {/if}
   {#if tab === 'notifications'}
-    {#if mayChooseAlerts}<Check
+    {#if mayChooseAlerts}<Checkbox
         label={isOfCustomer(reach) ? accessTexts.mails.ownAlerts : accessTexts.mails.kinds.alerts}
         bind:checked={
           () => alerts ?? cluster.value?.defaults.chosen ?? false, (checked) => (alerts = checked)
         }
       />{/if}
     {#if mayChoose}
-      <Check label={accessTexts.mails.kinds.each_attack} bind:checked={mails.each_attack} />
-      <Check label={accessTexts.mails.kinds.daily_summary} bind:checked={mails.daily_summary} />
+      <Checkbox label={accessTexts.mails.kinds.each_attack} bind:checked={mails.each_attack} />
+      <Checkbox label={accessTexts.mails.kinds.daily_summary} bind:checked={mails.daily_summary} />
     {/if}
     <p class="dim">
       {role === undefined ? texts.roleEmpty : mayChoose ? accessTexts.mails.ofOwn : accessTexts.mails.mayNot}
@@ -160,7 +160,7 @@
     {#if isAdministrator}
       <p class="dim small">{texts.administratorHint}</p>
     {:else}
-      <Checks
+      <CheckboxGroup
         legend={words.titles.customers}
         hint="{texts.systemHint} {mayHaveAll ? texts.globalHint : ''}"
         names={sessions.me?.partitions ?? []}
@@ -176,7 +176,7 @@
     {/if}
     {#if mayMail}
       <div>
-        <Check label={texts.mail.wanted} bind:checked={byMail} />
+        <Checkbox label={texts.mail.wanted} bind:checked={byMail} />
         {#if byMail && !byLink}<p class="dim small">{texts.mail.noPassword}</p>{/if}
       </div>
     {/if}

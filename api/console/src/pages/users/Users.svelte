@@ -9,12 +9,12 @@
   import { route } from '../../state/route.svelte';
   import { may, sessions } from '../../state/session.svelte';
   import { toasts } from '../../state/toasts.svelte';
-  import Act from '../../components/Act.svelte';
-  import Choice from '../../components/Choice.svelte';
-  import Head from '../../components/Head.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
+  import QuerySelect from '../../components/QuerySelect.svelte';
+  import PageHeader from '../../components/PageHeader.svelte';
   import ListEnd from '../../components/ListEnd.svelte';
   import Search from '../../components/Search.svelte';
-  import When from '../../components/When.svelte';
+  import Timestamp from '../../components/Timestamp.svelte';
   import PasswordLink from './PasswordLink.svelte';
   import UserForm from './UserForm.svelte';
   import { LoginMail } from './login-mail.svelte';
@@ -53,15 +53,15 @@
   }
 </script>
 
-<Head title={words.titles.users} about={list.answer === null ? '' : accessTexts.users(list.answer.total)}>
-  {#if may('user.edit')}<Act kind="main" onclick={() => route.filter({ add: ANY })}>
+<PageHeader title={words.titles.users} about={list.answer === null ? '' : accessTexts.users(list.answer.total)}>
+  {#if may('user.edit')}<ActionButton kind="main" onclick={() => route.filter({ add: ANY })}>
       <Plus size={16} strokeWidth={1.75} />{texts.add}
-    </Act>{/if}
-</Head>
+    </ActionButton>{/if}
+</PageHeader>
 
 <search class="filters">
   <Search hint={texts.searchHint} />
-  <Choice
+  <QuerySelect
     name="role"
     label={accessTexts.role}
     choices={choices(
@@ -69,7 +69,7 @@
       roles.value?.items.map(({ name }) => name),
     )}
   />
-  <Choice
+  <QuerySelect
     name="partition"
     label={accessTexts.customer}
     choices={choices(accessTexts.allCustomers, sessions.me?.partitions)}
@@ -101,7 +101,7 @@
           </td>
           <td data-label={words.titles.tokens} class="tabular">{user.tokens}</td>
           <td data-label={texts.signedIn}>
-            {#if user.signed_in_at === null}{accessTexts.never}{:else}<When at={user.signed_in_at} />{/if}
+            {#if user.signed_in_at === null}{accessTexts.never}{:else}<Timestamp at={user.signed_in_at} />{/if}
           </td>
         </tr>
       {/each}

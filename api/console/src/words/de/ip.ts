@@ -161,11 +161,11 @@ export const ip: Words['ip'] = {
     'too-many-phones': 'Die Telefonliste eines Sensors ist voll, und diese Anlage belegt das meiste davon',
   },
 
-  story: 'Was geschah',
-  storyShows: 'Anzeigen',
-  storyAll: 'Alles',
-  storyDecisions: 'Ohne Angriffe',
-  storyNone: 'Noch nichts.',
+  timeline: 'Was geschah',
+  timelineShows: 'Anzeigen',
+  timelineAll: 'Alles',
+  timelineDecisions: 'Ohne Angriffe',
+  timelineNone: 'Noch nichts.',
   allEvents: 'Alle ihre Ereignisse',
   attacksInRow: (n, isCut) =>
     isCut ? `${count.format(n)} Angriffe und mehr` : many(n, 'Angriff', 'Angriffe'),

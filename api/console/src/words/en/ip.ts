@@ -96,11 +96,11 @@ export const ip = {
     'too-many-phones': 'A sensor’s list of phones is full, and this telephone system holds most of it',
   } satisfies Record<NoteKind, string>,
 
-  story: 'What happened',
-  storyShows: 'Show',
-  storyAll: 'Everything',
-  storyDecisions: 'Without attacks',
-  storyNone: 'Nothing yet.',
+  timeline: 'What happened',
+  timelineShows: 'Show',
+  timelineAll: 'Everything',
+  timelineDecisions: 'Without attacks',
+  timelineNone: 'Nothing yet.',
   allEvents: 'All its events',
   attacksInRow: (n: number, isCut: boolean) =>
     isCut ? `${count.format(n)} attacks and more` : many(n, 'attack', 'attacks'),

@@ -17,7 +17,7 @@ export const DECISIONS = [
 ];
 
 /** One entry of the log, or several with nothing but attacks. */
-export interface Scene {
+export interface TimelineItem {
   /** The newest entry. */
   index: number;
   at: string;
@@ -28,15 +28,15 @@ export interface Scene {
 }
 
 /** The entries with what is about the address; attacks without a decision between them are one scene. Newest first. */
-export function story(entries: readonly Entry[], address: string): Scene[] {
-  const scenes: Scene[] = [];
+export function timelineOf(entries: readonly Entry[], address: string): TimelineItem[] {
+  const timeline: TimelineItem[] = [];
   for (const entry of entries) {
     const events = eventsAbout(entry.events, address);
-    const last = scenes.at(-1);
+    const last = timeline.at(-1);
     if (last !== undefined && isAttack(last.events) && isAttack(events)) last.entries += 1;
-    else scenes.push({ index: entry.index, at: entry.at, host: entry.host.name, events, entries: 1 });
+    else timeline.push({ index: entry.index, at: entry.at, host: entry.host.name, events, entries: 1 });
   }
-  return scenes;
+  return timeline;
 }
 
 function isAttack(events: readonly Event[]): boolean {

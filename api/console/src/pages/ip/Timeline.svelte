@@ -8,9 +8,9 @@
   import { Resource } from '../../state/resource.svelte';
   import { route } from '../../state/route.svelte';
   import { Later } from '../dashboard/later.svelte';
-  import Choice from '../../components/Choice.svelte';
-  import When from '../../components/When.svelte';
-  import { DECISIONS, story, type Entry } from './story';
+  import QuerySelect from '../../components/QuerySelect.svelte';
+  import Timestamp from '../../components/Timestamp.svelte';
+  import { DECISIONS, timelineOf, type Entry } from './timeline';
   import { sentence } from './ticket';
 
   const { address, changedBy }: { address: string; changedBy: (event: LiveEvent) => boolean } = $props();
@@ -32,7 +32,7 @@
     }),
     changedBy: (event) => changedBy(event),
   });
-  const scenes = $derived(log.value === null ? null : story(log.value.items, address));
+  const timeline = $derived(log.value === null ? null : timelineOf(log.value.items, address));
 
   /** The host's sentences are English. Another language has its own among the texts of the page Events. */
   const teller = new Later(async () => {
@@ -53,39 +53,39 @@
 
 <section>
   <div class="head">
-    <h2>{ip.story}</h2>
-    <Choice
+    <h2>{ip.timeline}</h2>
+    <QuerySelect
       name="story"
-      label={ip.storyShows}
+      label={ip.timelineShows}
       choices={[
-        { value: 'all', text: ip.storyAll },
-        { value: 'decisions', text: ip.storyDecisions },
+        { value: 'all', text: ip.timelineAll },
+        { value: 'decisions', text: ip.timelineDecisions },
       ]}
     />
   </div>
-  {#if scenes !== null && scenes.length === 0}<p class="dim">{ip.storyNone}</p>{/if}
+  {#if timeline !== null && timeline.length === 0}<p class="dim">{ip.timelineNone}</p>{/if}
   <ol>
-    {#each scenes ?? [] as scene (scene.index)}
+    {#each timeline ?? [] as item (item.index)}
       <li>
-        {#each scene.events as event, place (place)}
+        {#each item.events as event, place (place)}
           <div class="event" data-tone={TONES[event.kind]}>
             <strong>
-              {scene.entries > 1
-                ? ip.attacksInRow(scene.entries, scene === scenes?.at(-1) && log.value?.next !== null)
+              {item.entries > 1
+                ? ip.attacksInRow(item.entries, item === timeline?.at(-1) && log.value?.next !== null)
                 : (ip.events[event.kind] ?? visible(event.kind))}
             </strong>
             <p class="small">{told(event) ?? forPage(sentence(event.sentence), clock.now)}</p>
           </div>
         {/each}
         <p class="dim small about">
-          <When at={scene.at} />
-          <a href={route.with({ at: scene.index })}>{ip.then}</a>
-          {#if scene.host !== ''}<span class="mono">{scene.host}</span>{/if}
+          <Timestamp at={item.at} />
+          <a href={route.with({ at: item.index })}>{ip.then}</a>
+          {#if item.host !== ''}<span class="mono">{item.host}</span>{/if}
         </p>
       </li>
     {/each}
   </ol>
-  {#if scenes !== null && scenes.length > 0}<p>
+  {#if timeline !== null && timeline.length > 0}<p>
       <a href="/events?source={encodeURIComponent(address)}">{ip.allEvents}</a>
     </p>{/if}
 </section>

@@ -3,7 +3,7 @@
   import { words } from '../words';
   import type { Block } from '../lib/dto';
   import { visible } from '../lib/text';
-  import Type from './Type.svelte';
+  import TypeBadge from './TypeBadge.svelte';
 
   const { block, short = false }: { block: Block; short?: boolean } = $props();
 
@@ -15,7 +15,7 @@
 {#if rule !== null}
   <span class="why">
     <span class="line">
-      {#if block.type !== null}<Type type={block.type} />{/if}
+      {#if block.type !== null}<TypeBadge type={block.type} />{/if}
       {#if !short}<span
           class="small"
           title={block.evidence === null ? undefined : words.evidenceTitle[block.evidence]}

@@ -3,7 +3,7 @@
   import { words } from '../../words';
   import type { SetupFacts } from '../../lib/dto';
   import { isNetwork, networksIn } from '../firewall/network';
-  import Options from '../../components/Options.svelte';
+  import RadioGroup from '../../components/RadioGroup.svelte';
   import type { Answers } from './plan';
 
   interface Props {
@@ -26,7 +26,7 @@
   {:else}
     <fieldset>
       <legend>{texts.self(caller)}</legend>
-      <Options
+      <RadioGroup
         options={[
           { value: 'yes', ...texts.yes },
           { value: 'no', ...texts.no },

@@ -4,7 +4,7 @@
   import { copyText } from '../lib/clipboard';
   import { scannerCommand } from '../lib/teach';
   import { hosts } from '../state/cluster.svelte';
-  import Mark from './Mark.svelte';
+  import Logo from './Logo.svelte';
 
   let copied = $state(false);
 
@@ -18,7 +18,7 @@
 </script>
 
 <section>
-  <Mark size={40} />
+  <Logo size={40} />
   <h2>{words.dashboard.quietTitle(all.length)}</h2>
   <p>{words.dashboard.quiet}</p>
   <pre><code>{command}</code></pre>

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { story, type Entry } from './story';
+import { timelineOf, type Entry } from './timeline';
 
 function entry(index: number, ...events: [kind: string, field: string, value: string][]): Entry {
   return {
@@ -23,11 +23,11 @@ function entry(index: number, ...events: [kind: string, field: string, value: st
 test('attacks without a decision between them are one scene', () => {
   const attack = ['AttackObserved', 'source', '203.0.113.9'] as [string, string, string];
   const block = ['AddressBlocked', 'source', '203.0.113.9'] as [string, string, string];
-  const scenes = story(
+  const timeline = timelineOf(
     [entry(9, attack), entry(8, attack), entry(7, attack, block), entry(6, attack)],
     '203.0.113.9',
   );
-  expect(scenes.map(({ index, entries }) => [index, entries])).toEqual([
+  expect(timeline.map(({ index, entries }) => [index, entries])).toEqual([
     [9, 2],
     [7, 1],
     [6, 1],
@@ -46,6 +46,6 @@ test('an entry about many addresses shows what is about this one, or about its n
     ['AddressDenied', 'network', '198.51.100.7/32'],
   );
   expect(
-    story([many, denied], '203.0.113.9').map(({ events }) => events.map(({ fields }) => fields[0]?.value)),
+    timelineOf([many, denied], '203.0.113.9').map(({ events }) => events.map(({ fields }) => fields[0]?.value)),
   ).toEqual([['203.0.113.9'], ['203.0.113.0/24']]);
 });

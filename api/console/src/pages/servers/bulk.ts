@@ -8,7 +8,7 @@ import { toasts } from '../../state/toasts.svelte';
 import type { Server } from '../compute/dto';
 
 /** Asks for each server in turn: a refusal does not keep the others back. Returns the refusals by the server's id. */
-export async function forEach(
+export async function writeEach(
   verb: keyof typeof words.servers.several,
   servers: readonly Server[],
   write: (server: Server) => Promise<unknown>,

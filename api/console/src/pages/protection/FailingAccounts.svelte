@@ -8,7 +8,7 @@
   import Address from '../../components/Address.svelte';
   import Section from '../../components/Section.svelte';
   import type { ForgottenLine } from '../compute/dto';
-  import Turn, { pageIn } from '../compute/Turn.svelte';
+  import Pagination, { pageIn } from '../compute/Pagination.svelte';
 
   const { customer }: { customer: string } = $props();
 
@@ -40,7 +40,7 @@
         {/each}
       </tbody>
     </table>
-    <Turn name="lines" total={lines.value.total} per={PER} />
+    <Pagination name="lines" total={lines.value.total} per={PER} />
   </Section>
 {/if}
 

@@ -2,7 +2,7 @@
 <script lang="ts">
   import { words } from '../words';
   import { formatNumber } from '../lib/format';
-  import Type from './Type.svelte';
+  import TypeBadge from './TypeBadge.svelte';
 
   const { byType }: { byType: Record<string, number> } = $props();
 
@@ -23,7 +23,7 @@
     {#each rows as [type, n] (type)}
       <li>
         <a href="/attacks?type={type}&range=24h">
-          <Type {type} />
+          <TypeBadge {type} />
           <svg viewBox="0 0 100 8" preserveAspectRatio="none" aria-hidden="true">
             <rect class="track" width="100" height="8" /><rect
               class="bar"

@@ -3,7 +3,7 @@
   import { words } from '../words';
   import { questions } from '../state/questions.svelte';
   import Dialog from './Dialog.svelte';
-  import Message from './Message.svelte';
+  import ErrorMessage from './ErrorMessage.svelte';
 
   const question = $derived(questions.open);
   let typed = $state('');
@@ -20,7 +20,7 @@
 {#if question !== null}
   <Dialog title={question.title} onclose={() => question.answer(false)}>
     <form onsubmit={go}>
-      <p><Message text={question.text} /></p>
+      <p><ErrorMessage text={question.text} /></p>
       {#if question.items?.length}<ul>
           {#each question.items as item, place (place)}<li>{item}</li>{/each}
         </ul>{/if}

@@ -11,5 +11,5 @@
   $effect(() => letter.follow());
 </script>
 
-<Loading of={letter} />
+<Loading resource={letter} />
 {#if letter.value !== null}<Sheet title={letter.value.subject} text={letter.value.text} />{/if}

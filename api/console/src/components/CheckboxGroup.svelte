@@ -2,7 +2,7 @@
 <script lang="ts" generics="Name extends string">
   import { words } from '../words';
   import { find } from '../lib/find';
-  import Check from './Check.svelte';
+  import Checkbox from './Checkbox.svelte';
 
   let {
     legend,
@@ -39,7 +39,7 @@
       onkeydown={(event) => event.key === 'Enter' && event.preventDefault()}
     />{/if}
   <div class:flow={texts === undefined}>
-    {#each find(names, hasSearch ? query : '', (name) => [name]) as name (name)}<Check
+    {#each find(names, hasSearch ? query : '', (name) => [name]) as name (name)}<Checkbox
         label={texts?.[name] ?? name}
         bind:checked={() => chosen.includes(name), (checked) => set(name, checked)}
       />{/each}

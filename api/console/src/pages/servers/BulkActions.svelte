@@ -5,8 +5,8 @@
   import { attempt } from '../../state/attempt';
   import { may } from '../../state/session.svelte';
   import { toasts } from '../../state/toasts.svelte';
-  import Act from '../../components/Act.svelte';
-  import Selected from '../../components/Selected.svelte';
+  import ActionButton from '../../components/ActionButton.svelte';
+  import SelectionBar from '../../components/SelectionBar.svelte';
   import type { Batch, Server, ServerName } from '../compute/dto';
   import { laterWithTexts } from '../guest/later';
   import { forms } from './asked.svelte';
@@ -59,19 +59,19 @@
   }
 </script>
 
-<Selected {selection} {count}>
+<SelectionBar {selection} {count}>
   {#if count < total}
-    <Act kind="small" onclick={() => attempt('selection', () => selection.allThatMatch())}>
+    <ActionButton kind="small" onclick={() => attempt('selection', () => selection.allThatMatch())}>
       <strong>{texts.selectAll(total)}</strong>
-    </Act>
+    </ActionButton>
   {/if}
   {#each ACTIONS.filter(([, privilege]) => may(privilege)) as [action] (action)}
     {@const fit = serversFor(action).length}
-    <Act kind="small" refused={fit === 0 ? texts.fitsNone : null} onclick={() => ask(action)}>
+    <ActionButton kind="small" refused={fit === 0 ? texts.fitsNone : null} onclick={() => ask(action)}>
       {texts.buttons[action]}{fit === count ? '' : ` (${fit})`}
-    </Act>
+    </ActionButton>
   {/each}
-</Selected>
+</SelectionBar>
 {#if asked !== null && form.Component !== null}
   <form.Component {...asked} onstarted={() => selection.clear()} onclose={() => (asked = null)} />
 {/if}
