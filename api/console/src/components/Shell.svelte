@@ -12,7 +12,7 @@
   import { route } from '../state/route.svelte';
   import { may } from '../state/session.svelte';
   import { silence } from '../state/silence.svelte';
-  import { Later } from '../pages/dashboard/later.svelte';
+  import { Lazy } from '../pages/dashboard/lazy.svelte';
   import Account from './Account.svelte';
   import Logo from './Logo.svelte';
   import Notices from './Notices.svelte';
@@ -41,7 +41,7 @@
     })),
   );
 
-  const pastBanner = new Later(() => import('./PastBanner.svelte'));
+  const pastBanner = new Lazy(() => import('./PastBanner.svelte'));
   $effect(() => {
     if (route.at !== null) void pastBanner.load();
   });

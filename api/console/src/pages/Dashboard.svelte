@@ -14,7 +14,7 @@
   import TimeRange from '../components/TimeRange.svelte';
   import Charts from './dashboard/Charts.svelte';
   import Totals from './dashboard/Totals.svelte';
-  import { Later } from './dashboard/later.svelte';
+  import { Lazy } from './dashboard/lazy.svelte';
   import { Trend } from './dashboard/trend.svelte';
 
   const page = new SummaryPage();
@@ -37,8 +37,8 @@
   const bounds = () => between(route.params, now(), USUAL);
   const isLastHour = $derived(chosen(route.params) === '1h');
   const trend = new Trend(bounds, now);
-  const details = new Later(() => import('./dashboard/Details.svelte'));
-  const empty = new Later(() => import('../components/NoAttacks.svelte'));
+  const details = new Lazy(() => import('./dashboard/Details.svelte'));
+  const empty = new Lazy(() => import('../components/NoAttacks.svelte'));
   $effect(() => void (quiet ? empty : details).load());
 
   $effect(() => {

@@ -10,7 +10,7 @@
   import type { PoolServer, HostStorage } from '../compute/dto';
   import EmptyState from '../compute/EmptyState.svelte';
   import { size } from '../compute/units';
-  import { Later } from '../dashboard/later.svelte';
+  import { Lazy } from '../dashboard/lazy.svelte';
   import AdoptServerForm from './AdoptServerForm.svelte';
 
   const { host, pool }: { host: HostStorage['host']; pool: string } = $props();
@@ -24,7 +24,7 @@
   $effect(() => poolServers.follow());
 
   const title = $derived(texts.contentsOf(pool, host.name));
-  const networkForm = new Later(() => import('../storage/NetworkForm.svelte'));
+  const networkForm = new Lazy(() => import('../storage/NetworkForm.svelte'));
   let adopting = $state.raw<PoolServer | null>(null);
   let network = $state.raw<PoolServer['networks'][number] | null>(null);
   $effect(() => {

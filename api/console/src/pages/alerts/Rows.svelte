@@ -8,7 +8,7 @@
   import { clock } from '../../state/clock.svelte';
   import { route } from '../../state/route.svelte';
   import { may } from '../../state/session.svelte';
-  import { laterWithTexts } from '../guest/later';
+  import { lazyWithTexts } from '../guest/lazy';
   import { hasFates } from './affected';
   import Affected from './Affected.svelte';
   import Dismiss from './Dismiss.svelte';
@@ -41,7 +41,7 @@
   );
   const offersTakeover = (alert: Alert) =>
     route.at === null && isMendedByTakeover(alert) && may('vps.takeover') && may('host.read');
-  const takeover = laterWithTexts(() => import('../failover/HostTakeover.svelte'), ['compute', 'failover']);
+  const takeover = lazyWithTexts(() => import('../failover/HostTakeover.svelte'), ['compute', 'failover']);
   $effect(() => {
     if (alerts.some(offersTakeover)) void takeover.load();
   });

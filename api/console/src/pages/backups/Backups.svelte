@@ -10,14 +10,14 @@
   import BackupList from '../compute/BackupList.svelte';
   import type { Dataset } from '../compute/dto';
   import { mayAct } from '../compute/writes';
-  import { Later } from '../dashboard/later.svelte';
+  import { Lazy } from '../dashboard/lazy.svelte';
   import DefaultsButton from '../replication/DefaultsButton.svelte';
 
   const datasets = new Polled<Page<Dataset>>(() => (may('host.read') ? '/datasets' : null));
   $effect(() => datasets.follow());
 
   /** Users of other partitions see their backups only. */
-  const setup = new Later(() => import('./Setup.svelte'));
+  const setup = new Lazy(() => import('./Setup.svelte'));
   $effect(() => {
     if (may('host.read')) void setup.load();
   });

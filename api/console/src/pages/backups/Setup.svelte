@@ -19,7 +19,7 @@
   import { reasonOf } from '../compute/reason';
   import Reason from '../compute/Reason.svelte';
   import { began, done, mayAct } from '../compute/writes';
-  import { laterWithTexts } from '../guest/later';
+  import { lazyWithTexts } from '../guest/lazy';
   import Jobs from '../replication/Jobs.svelte';
 
   let { datasets, adding = $bindable() }: { datasets: Polled<Page<Dataset>>; adding: boolean } = $props();
@@ -27,7 +27,7 @@
   const PERIODS = ['last', 'daily', 'weekly', 'monthly'] as const;
   const texts = words.backups;
   const computeTexts = words.compute;
-  const form = laterWithTexts(() => import('./DatasetForm.svelte'), 'repositories');
+  const form = lazyWithTexts(() => import('./DatasetForm.svelte'), 'repositories');
   /** The dataset of the open form; null for a new one. */
   let editing = $state.raw<Dataset | null>();
   $effect(() => {

@@ -3,7 +3,7 @@
   import { words } from '../../words';
   import { query } from '../../lib/api';
   import { route } from '../../state/route.svelte';
-  import { laterWithTexts } from '../guest/later';
+  import { lazyWithTexts } from '../guest/lazy';
   import Filters from './Filters.svelte';
   import type { Scope } from './links';
   import { filterOf } from './list';
@@ -11,10 +11,10 @@
 
   const { scope }: { scope: Scope } = $props();
 
-  const call = laterWithTexts(() => import('./Call.svelte'), 'calls');
-  const account = laterWithTexts(() => import('./Account.svelte'), 'service');
-  const quality = laterWithTexts(() => import('./Quality.svelte'), 'service');
-  const failing = laterWithTexts(() => import('./FailingAt.svelte'), 'service');
+  const call = lazyWithTexts(() => import('./Call.svelte'), 'calls');
+  const account = lazyWithTexts(() => import('./Account.svelte'), 'service');
+  const quality = lazyWithTexts(() => import('./Quality.svelte'), 'service');
+  const failing = lazyWithTexts(() => import('./FailingAt.svelte'), 'service');
   const views = { call, trace: account, quality };
   const isOfAll = $derived(scope.vps === undefined && scope.system === undefined);
   const view = $derived(

@@ -11,7 +11,7 @@
   import ActionButton from '../../components/ActionButton.svelte';
   import Menu from '../../components/Menu.svelte';
   import Timestamp from '../../components/Timestamp.svelte';
-  import { laterWithTexts } from '../guest/later';
+  import { lazyWithTexts } from '../guest/lazy';
   import type { Point, Started } from './dto';
   import { reasonOf } from './reason';
   import Reason from './Reason.svelte';
@@ -39,9 +39,9 @@
   );
   let restoring = $state.raw<Point | null>(null);
   let downloading = $state.raw<Point | null>(null);
-  const downloadForm = laterWithTexts(() => import('../guest/DownloadForm.svelte'));
+  const downloadForm = lazyWithTexts(() => import('../guest/DownloadForm.svelte'));
   let exporting = $state.raw<Point | null>(null);
-  const exportForm = laterWithTexts(() => import('../archives/ExportForm.svelte'), 'archives');
+  const exportForm = lazyWithTexts(() => import('../archives/ExportForm.svelte'), 'archives');
   $effect(() => {
     if (exporting !== null) void exportForm.load();
   });
@@ -69,7 +69,7 @@
     await act(server.name, texts.pointRemoved, () => api.write('DELETE', `/points/${id}`));
   }
 
-  const restoreForm = laterWithTexts(() => import('./RestoreForm.svelte'));
+  const restoreForm = lazyWithTexts(() => import('./RestoreForm.svelte'));
   $effect(() => {
     if (restoring !== null) void restoreForm.load();
   });

@@ -6,8 +6,8 @@
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
   import EmptyState from '../compute/EmptyState.svelte';
-  import { Later } from '../dashboard/later.svelte';
-  import { laterWithTexts } from '../guest/later';
+  import { Lazy } from '../dashboard/lazy.svelte';
+  import { lazyWithTexts } from '../guest/lazy';
   import { polledPhones } from '../service/phones';
 
   const { customer }: { customer: string } = $props();
@@ -16,12 +16,12 @@
   const phones = $derived(polledPhones(() => (showsPast() ? null : '/phones'), { partition: customer }));
   $effect(() => phones.follow());
 
-  const servers = new Later(() => import('../servers/Servers.svelte'));
-  const list = new Later(() => import('../service/Phones.svelte'));
-  const attacks = new Later(() => import('../protection/Attacks.svelte'));
-  const backups = new Later(() => import('../compute/BackupList.svelte'));
-  const users = new Later(() => import('./Users.svelte'));
-  const outages = laterWithTexts(() => import('../outages/Outages.svelte'), 'outages');
+  const servers = new Lazy(() => import('../servers/Servers.svelte'));
+  const list = new Lazy(() => import('../service/Phones.svelte'));
+  const attacks = new Lazy(() => import('../protection/Attacks.svelte'));
+  const backups = new Lazy(() => import('../compute/BackupList.svelte'));
+  const users = new Lazy(() => import('./Users.svelte'));
+  const outages = lazyWithTexts(() => import('../outages/Outages.svelte'), 'outages');
   $effect(() => [servers, outages, list, attacks, backups, users].forEach((part) => void part.load()));
 </script>
 

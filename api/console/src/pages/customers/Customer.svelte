@@ -16,8 +16,8 @@
   import type { Quotas } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
   import { mayAct } from '../compute/writes';
-  import { Later } from '../dashboard/later.svelte';
-  import { laterWithTexts } from '../guest/later';
+  import { Lazy } from '../dashboard/lazy.svelte';
+  import { lazyWithTexts } from '../guest/lazy';
   import Actions from './Actions.svelte';
   import Month from './Month.svelte';
   import Summary from './Summary.svelte';
@@ -55,20 +55,20 @@
     })),
   );
   const mayEdit = $derived(mayAct('partition.edit') && isCustomer);
-  const overview = laterWithTexts(
+  const overview = lazyWithTexts(
     () => import('../customer-panels/Overview.svelte'),
     ['alerts', 'own-protection', 'service', 'servers'],
   );
-  const protection = laterWithTexts(() => import('../protection/Parts.svelte'), 'own-protection');
-  const calls = laterWithTexts(() => import('../calls/Views.svelte'), 'calls');
-  const retention = laterWithTexts(() => import('../calls/Retention.svelte'), 'calls');
-  const timeline = laterWithTexts(() => import('../outages/Timeline.svelte'), ['events', 'outages']);
+  const protection = lazyWithTexts(() => import('../protection/Parts.svelte'), 'own-protection');
+  const calls = lazyWithTexts(() => import('../calls/Views.svelte'), 'calls');
+  const retention = lazyWithTexts(() => import('../calls/Retention.svelte'), 'calls');
+  const timeline = lazyWithTexts(() => import('../outages/Timeline.svelte'), ['events', 'outages']);
   $effect(() => void { overview, calls, protection, timeline, usage: retention }[part ?? 'usage'].load());
-  const names = laterWithTexts(() => import('../certificates/GivenNames.svelte'), 'certificates');
+  const names = lazyWithTexts(() => import('../certificates/GivenNames.svelte'), 'certificates');
   $effect(() => {
     if ((part ?? 'usage') === 'usage') void names.load();
   });
-  const tollFraud = laterWithTexts(() => import('../calls/TollFraud.svelte'), 'calls');
+  const tollFraud = lazyWithTexts(() => import('../calls/TollFraud.svelte'), 'calls');
   $effect(() => {
     if ((part ?? 'usage') === 'usage') void tollFraud.load();
   });
@@ -76,7 +76,7 @@
     visible(customer.value?.display_name ?? customer.value?.name ?? words.compute.customer),
   );
   let editing = $state(false);
-  const quotaForm = new Later(() => import('./QuotaForm.svelte'));
+  const quotaForm = new Lazy(() => import('./QuotaForm.svelte'));
   $effect(() => {
     if (mayEdit) void quotaForm.load();
   });

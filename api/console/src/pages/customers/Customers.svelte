@@ -15,7 +15,7 @@
   import { Searched } from '../compute/searched.svelte';
   import { mayAct } from '../compute/writes';
   import Pagination, { pageIn } from '../compute/Pagination.svelte';
-  import { laterWithTexts } from '../guest/later';
+  import { lazyWithTexts } from '../guest/lazy';
   import Row from './Row.svelte';
 
   const PER = 25;
@@ -33,11 +33,11 @@
       isBusy: ({ items }) => items.some(({ state }) => state === 'removing'),
     },
   ).show(({ name }) => name);
-  const form = laterWithTexts(
+  const form = lazyWithTexts(
     () => import('../customer-panels/NewCustomer.svelte'),
     ['readiness', 'safety', 'servers'],
   );
-  const removed = laterWithTexts(() => import('../deleted/Deleted.svelte'), 'deleted');
+  const removed = lazyWithTexts(() => import('../deleted/Deleted.svelte'), 'deleted');
   let adding = $state(false);
 
   $effect(() => {

@@ -7,7 +7,7 @@
   import type { Between } from '../../lib/range';
   import { route } from '../../state/route.svelte';
   import { Counts } from './counts.svelte';
-  import { Later } from './later.svelte';
+  import { Lazy } from './lazy.svelte';
   import Part from './Part.svelte';
   import Ranked from './Ranked.svelte';
 
@@ -48,7 +48,7 @@
   );
 
   /** The map is fetched once the numbers are there. */
-  const map = new Later(() => import('./WorldMap.svelte'));
+  const map = new Lazy(() => import('./WorldMap.svelte'));
   $effect(() => {
     if (counts.rows !== null) void map.load();
   });

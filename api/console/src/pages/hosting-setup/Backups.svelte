@@ -11,9 +11,9 @@
   import { placesOf } from '../compute/places';
   import Remark from '../compute/Remark.svelte';
   import { act } from '../compute/writes';
-  import { Later } from '../dashboard/later.svelte';
+  import { Lazy } from '../dashboard/lazy.svelte';
   import { whyNoDefaults } from '../safety/actions';
-  import { laterDefaults } from '../safety/later';
+  import { lazyDefaults } from '../safety/lazy';
   import { usableDatasets } from '../safety/settings';
   import Requirement from './Requirement.svelte';
 
@@ -32,11 +32,11 @@
   const best = $derived(usableDatasets(datasets.value?.items ?? [])[0]);
   let open = $state<'dataset' | 'defaults' | null>(null);
 
-  const datasetForm = new Later(() => import('../backups/DatasetForm.svelte'));
+  const datasetForm = new Lazy(() => import('../backups/DatasetForm.svelte'));
   $effect(() => {
     if (open === 'dataset') void datasetForm.load();
   });
-  const defaultsForm = laterDefaults();
+  const defaultsForm = lazyDefaults();
   $effect(() => {
     if (open === 'defaults') void defaultsForm.load();
   });

@@ -9,7 +9,7 @@
   import { lacking, whyNoDefaults } from '../safety/actions';
   import { replicaCounts, hasServers } from '../safety/answer';
   import Gaps from '../safety/Gaps.svelte';
-  import { laterDefaults } from '../safety/later';
+  import { lazyDefaults } from '../safety/lazy';
   import Lease from '../safety/Lease.svelte';
   import { capital, SAFE, summary } from '../safety/settings';
   import { forms } from '../servers/asked.svelte';
@@ -27,7 +27,7 @@
   const isDone = $derived(counts.copied > 0 && counts.lacking === 0);
   /** The other gaps belong to other steps. */
   const kinds = $derived(new Set(answer?.hosts.flatMap(({ servers }) => servers.map(({ gap }) => gap))));
-  const form = laterDefaults();
+  const form = lazyDefaults();
   let isAsked = $state(false);
   $effect(() => {
     if (isAsked) void form.load();

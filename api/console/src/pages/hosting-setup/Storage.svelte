@@ -10,7 +10,7 @@
   import type { HostStorage, Network } from '../compute/dto';
   import Missing from '../compute/Missing.svelte';
   import { lacksOnlyPool } from '../compute/readiness';
-  import { Later } from '../dashboard/later.svelte';
+  import { Lazy } from '../dashboard/lazy.svelte';
   import { whyNoPool } from '../storage/pool';
   import PoolForm from '../storage/PoolForm.svelte';
   import Requirement from './Requirement.svelte';
@@ -27,7 +27,7 @@
   const isReady = ({ missing }: HostStorage) => missing === null;
   let adding = $state.raw<HostStorage | 'network' | null>(null);
   const onclose = () => (adding = null);
-  const networkForm = new Later(() => import('../storage/NetworkForm.svelte'));
+  const networkForm = new Lazy(() => import('../storage/NetworkForm.svelte'));
   $effect(() => {
     if (adding === 'network') void networkForm.load();
   });

@@ -14,7 +14,7 @@
   import MoreMenu from '../../components/MoreMenu.svelte';
   import Section from '../../components/Section.svelte';
   import { openAlerts } from '../alerts/open';
-  import { laterWithTexts } from '../guest/later';
+  import { lazyWithTexts } from '../guest/lazy';
   import { remove } from './actions';
   import Bar from './Bar.svelte';
   import Exclude from './Exclude.svelte';
@@ -49,10 +49,10 @@
         (subject.type === 'host' ? subject.id === host?.id : subject.type === 'pool' && at?.id === host?.id),
     ),
   );
-  const rows = laterWithTexts(() => import('../alerts/Rows.svelte'), 'alerts');
-  const servers = laterWithTexts(() => import('../failover/HostServers.svelte'), ['compute', 'failover']);
-  const history = laterWithTexts(() => import('../service/History.svelte'), 'service');
-  const load = laterWithTexts(() => import('../service/HostLoad.svelte'), 'service');
+  const rows = lazyWithTexts(() => import('../alerts/Rows.svelte'), 'alerts');
+  const servers = lazyWithTexts(() => import('../failover/HostServers.svelte'), ['compute', 'failover']);
+  const history = lazyWithTexts(() => import('../service/History.svelte'), 'service');
+  const load = lazyWithTexts(() => import('../service/HostLoad.svelte'), 'service');
   $effect(() => {
     if (alerts.length > 0) void rows.load();
   });

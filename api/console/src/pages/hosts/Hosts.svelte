@@ -14,7 +14,7 @@
   import ResetFilters from '../../components/ResetFilters.svelte';
   import Search from '../../components/Search.svelte';
   import SortHead from '../../components/SortHead.svelte';
-  import { laterBalance } from '../safety/later';
+  import { lazyBalance } from '../safety/lazy';
   import AddHost from './AddHost.svelte';
   import HostRow from './HostRow.svelte';
   import { outdated, search } from './hosts';
@@ -27,7 +27,7 @@
 
   let adding = $state(false);
   let balancing = $state(false);
-  const balance = laterBalance();
+  const balance = lazyBalance();
   $effect(() => {
     if (balancing) void balance.load();
   });

@@ -16,8 +16,8 @@
   import ErrorMessage from '../../components/ErrorMessage.svelte';
   import type { AttackSource } from '../attacks/groups';
   import { term } from '../attacks/query';
-  import { Later } from '../dashboard/later.svelte';
-  import { laterWithTexts } from '../guest/later';
+  import { Lazy } from '../dashboard/lazy.svelte';
+  import { lazyWithTexts } from '../guest/lazy';
   import Attacks from './Attacks.svelte';
   import Chain from './Chain.svelte';
   import Enforced from './Enforced.svelte';
@@ -73,10 +73,10 @@
     it !== null &&
       (it.blocks.length > 1 || it.blocks.some(({ port, system }) => port !== null || system !== undefined)),
   );
-  const blocks = new Later(() => import('./Blocks.svelte'));
-  const notes = new Later(() => import('./Notes.svelte'));
-  const knownAt = new Later(() => import('./KnownAt.svelte'));
-  const phones = laterWithTexts(() => import('../service/AtAddress.svelte'), 'service');
+  const blocks = new Lazy(() => import('./Blocks.svelte'));
+  const notes = new Lazy(() => import('./Notes.svelte'));
+  const knownAt = new Lazy(() => import('./KnownAt.svelte'));
+  const phones = lazyWithTexts(() => import('../service/AtAddress.svelte'), 'service');
 
   $effect(() => {
     if (it !== null && route.at === null && may('vps.read')) void phones.load();

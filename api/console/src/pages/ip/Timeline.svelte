@@ -7,7 +7,7 @@
   import { clock } from '../../state/clock.svelte';
   import { Resource } from '../../state/resource.svelte';
   import { route } from '../../state/route.svelte';
-  import { Later } from '../dashboard/later.svelte';
+  import { Lazy } from '../dashboard/lazy.svelte';
   import QuerySelect from '../../components/QuerySelect.svelte';
   import Timestamp from '../../components/Timestamp.svelte';
   import { DECISIONS, timelineOf, type Entry } from './timeline';
@@ -35,7 +35,7 @@
   const timeline = $derived(log.value === null ? null : timelineOf(log.value.items, address));
 
   /** The host's sentences are English. Another language has its own among the texts of the page Events. */
-  const teller = new Later(async () => {
+  const teller = new Lazy(async () => {
     const [{ tell, whole }, { hostName }] = await Promise.all([
       import('../events/entries'),
       import('../events/names'),

@@ -10,7 +10,7 @@
   import PageHeader from '../../components/PageHeader.svelte';
   import Loading from '../../components/Loading.svelte';
   import { openAlerts } from '../alerts/open';
-  import { laterWithTexts } from '../guest/later';
+  import { lazyWithTexts } from '../guest/lazy';
   import { answersOf, isTrouble, type Overview } from './answers';
   import AttackLine from './AttackLine.svelte';
   import Card from './Card.svelte';
@@ -27,7 +27,7 @@
     idleMs: 10_000,
     fetch: (path, signal) => getAllBy<Endpoint>(({ network }) => network, path, signal, { external: 'true' }),
   });
-  const attention = laterWithTexts(() => import('../alerts/Attention.svelte'), 'alerts');
+  const attention = lazyWithTexts(() => import('../alerts/Attention.svelte'), 'alerts');
   $effect(() => {
     if (hasAlerts) return open.follow();
   });
@@ -38,7 +38,7 @@
   });
 
   const hasOutages = $derived(isNow && may('vps.read'));
-  const outages = laterWithTexts(() => import('../outages/Outages.svelte'), 'outages');
+  const outages = lazyWithTexts(() => import('../outages/Outages.svelte'), 'outages');
   $effect(() => {
     if (hasOutages) void outages.load();
   });
@@ -56,7 +56,7 @@
   const urgent = $derived(answers.find(isTrouble));
   const maySetUp = $derived(isNow && may('settings.edit'));
   const isYoung = $derived(maySetUp && hosts.cluster !== null && (hosts.cluster.applied ?? 0) < YOUNG);
-  const invitation = laterWithTexts(() => import('../setup/Invitation.svelte'), 'setup');
+  const invitation = lazyWithTexts(() => import('../setup/Invitation.svelte'), 'setup');
   $effect(() => {
     if (isYoung) void invitation.load();
   });

@@ -8,7 +8,7 @@
   import Section from '../../components/Section.svelte';
   import type { CustomerCountries } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
-  import { Later } from '../dashboard/later.svelte';
+  import { Lazy } from '../dashboard/lazy.svelte';
 
   const { customer }: { customer: string } = $props();
 
@@ -19,7 +19,7 @@
   });
   $effect(() => chosen.follow());
 
-  const form = new Later(() => import('./CountriesForm.svelte'));
+  const form = new Lazy(() => import('./CountriesForm.svelte'));
   let editing = $state(false);
   $effect(() => {
     if (editing) void form.load();

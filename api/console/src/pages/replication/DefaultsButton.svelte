@@ -4,9 +4,9 @@
   import { may, reachesAll } from '../../state/session.svelte';
   import ActionButton from '../../components/ActionButton.svelte';
   import { mayAct } from '../compute/writes';
-  import { laterDefaults } from '../safety/later';
+  import { lazyDefaults } from '../safety/lazy';
 
-  const form = laterDefaults();
+  const form = lazyDefaults();
   let isAsked = $state(false);
   $effect(() => {
     if (isAsked) void form.load();

@@ -10,8 +10,8 @@
   import type { Job } from '../compute/dto';
   import EmptyState from '../compute/EmptyState.svelte';
   import Pagination, { pageIn } from '../compute/Pagination.svelte';
-  import { Later } from '../dashboard/later.svelte';
-  import { laterWithTexts } from '../guest/later';
+  import { Lazy } from '../dashboard/lazy.svelte';
+  import { lazyWithTexts } from '../guest/lazy';
   import JobRow from './JobRow.svelte';
   import { jobsFound } from './jobs';
   import Runs from './Runs.svelte';
@@ -40,8 +40,8 @@
   const planned = $derived(all.value !== null && all.value.total <= PER ? all.value.items : shown);
   const chosen = $derived(jobs.find(({ name }) => name === route.params.get('job')) ?? shown[0]);
   const run = $derived(route.params.get('run'));
-  const form = new Later(() => import('./JobForm.svelte'));
-  const panel = laterWithTexts(() => import('./RunPanel.svelte'), 'tasks');
+  const form = new Lazy(() => import('./JobForm.svelte'));
+  const panel = lazyWithTexts(() => import('./RunPanel.svelte'), 'tasks');
   let editing = $state.raw<Job | null>(null);
 
   $effect(() => {

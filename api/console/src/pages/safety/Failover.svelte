@@ -10,12 +10,12 @@
   import type { Readiness } from '../compute/dto';
   import EmptyState from '../compute/EmptyState.svelte';
   import Remark from '../compute/Remark.svelte';
-  import { laterWithTexts } from '../guest/later';
+  import { lazyWithTexts } from '../guest/lazy';
   import { whyNoDefaults } from './actions';
   import { alertsInWords, backupsInWords, hasServers } from './answer';
   import ByHost from './ByHost.svelte';
   import Gaps from './Gaps.svelte';
-  import { laterBalance, laterDefaults } from './later';
+  import { lazyBalance, lazyDefaults } from './lazy';
   import Names from './Names.svelte';
   import { capital, summary } from './settings';
 
@@ -25,12 +25,12 @@
 
   const value = $derived(answer.value);
   const isHosting = $derived(value !== null && hasServers(value));
-  const dialogs = { defaults: laterDefaults(), balance: laterBalance() };
+  const dialogs = { defaults: lazyDefaults(), balance: lazyBalance() };
   let open = $state<keyof typeof dialogs | null>(null);
   $effect(() => {
     if (open !== null) void dialogs[open].load();
   });
-  const fraud = laterWithTexts(() => import('../calls/OpenToFraud.svelte'), 'calls');
+  const fraud = lazyWithTexts(() => import('../calls/OpenToFraud.svelte'), 'calls');
   $effect(() => {
     if (isHosting) void fraud.load();
   });

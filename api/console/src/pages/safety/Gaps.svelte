@@ -5,13 +5,13 @@
   import type { Gap } from '../compute/dto';
   import { runNowFor, lacking, resume, setOwn, testMail, whyNoDefaults } from './actions';
   import { remedyOf, told, type Remedy } from './answer';
-  import { laterBalance, laterDefaults } from './later';
+  import { lazyBalance, lazyDefaults } from './lazy';
   import Names from './Names.svelte';
 
   const { gaps }: { gaps: readonly Gap[] } = $props();
 
-  const defaults = laterDefaults();
-  const balance = laterBalance();
+  const defaults = lazyDefaults();
+  const balance = lazyBalance();
   /** The remedy whose dialog is open. It outlives its gap. */
   let asked = $state.raw<Remedy | null>(null);
   const onclose = () => (asked = null);

@@ -8,7 +8,7 @@
   import type { ServerWithUsage } from '../compute/dto';
   import { clock } from '../../state/clock.svelte';
   import { mayAct } from '../compute/writes';
-  import { Later } from '../dashboard/later.svelte';
+  import { Lazy } from '../dashboard/lazy.svelte';
   import FailoverSwitch from '../servers/FailoverSwitch.svelte';
   import { runNowFor } from './actions';
   import Fate from './Fate.svelte';
@@ -17,7 +17,7 @@
   const { server }: { server: ServerWithUsage } = $props();
 
   const texts = words.safety;
-  const form = new Later(() => import('./ServerForm.svelte'));
+  const form = new Lazy(() => import('./ServerForm.svelte'));
   const fence = $derived(
     server.fence &&
       (server.fence_reason

@@ -8,7 +8,7 @@
   import { route } from '../../state/route.svelte';
   import type { Batch } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
-  import { laterWithTexts } from '../guest/later';
+  import { lazyWithTexts } from '../guest/lazy';
 
   const { hasList }: { hasList: boolean } = $props();
 
@@ -24,7 +24,7 @@
   $effect(() => batches.follow());
 
   const id = $derived(route.params.get('batch'));
-  const progress = laterWithTexts(() => import('./BatchProgress.svelte'), 'errors');
+  const progress = lazyWithTexts(() => import('./BatchProgress.svelte'), 'errors');
   $effect(() => {
     if (id) void progress.load();
   });

@@ -8,7 +8,7 @@
   import ActionButton from '../../components/ActionButton.svelte';
   import SelectionBar from '../../components/SelectionBar.svelte';
   import type { Batch, Server, ServerName } from '../compute/dto';
-  import { laterWithTexts } from '../guest/later';
+  import { lazyWithTexts } from '../guest/lazy';
   import { forms } from './asked.svelte';
   import { fitting } from './health';
   import type { Ticked } from './ticked.svelte';
@@ -28,7 +28,7 @@
     ['takeOver', 'vps.takeover'],
   ];
   const texts = words.batches;
-  const form = laterWithTexts(() => import('./BatchForm.svelte'), 'failover');
+  const form = lazyWithTexts(() => import('./BatchForm.svelte'), 'failover');
   let asked = $state.raw<{
     action: Batch['action'];
     servers: readonly ServerName[];

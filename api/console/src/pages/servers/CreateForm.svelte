@@ -19,7 +19,7 @@
   import Remark from '../compute/Remark.svelte';
   import { bytes, given, refuse } from '../compute/fields';
   import { began } from '../compute/writes';
-  import { laterWithTexts } from '../guest/later';
+  import { lazyWithTexts } from '../guest/lazy';
   import Fields from '../safety/Fields.svelte';
   import { AS_DEFAULTS, differences } from '../safety/settings';
   import { forms } from './asked.svelte';
@@ -68,11 +68,11 @@
   });
   let safety = $state({ ...AS_DEFAULTS });
   let customer = $state(customers.includes('system') ? 'system' : (customers[0] ?? ''));
-  const later = laterWithTexts(() => import('../limits/NewLimits.svelte'), 'limits');
+  const lazy = lazyWithTexts(() => import('../limits/NewLimits.svelte'), 'limits');
   let limits = $state<{ request: () => object }>();
   let isUnfolded = $state(false);
   $effect(() => {
-    if (isUnfolded) void later.load();
+    if (isUnfolded) void lazy.load();
   });
 
   const template = $derived(
@@ -275,7 +275,7 @@
   {#if may('replication.edit')}<Fields isOfServer bind:draft={safety} />{/if}
   <details bind:open={isUnfolded}>
     <summary>{texts.parts.limits}</summary>
-    {#if later.Component !== null}<later.Component
+    {#if lazy.Component !== null}<lazy.Component
         engine={kind}
         memory={draft.memory}
         {sending}

@@ -1,6 +1,6 @@
 <!-- The form that is asked for, and the accounts of a new telephone system. -->
 <script lang="ts">
-  import { laterWithTexts } from '../guest/later';
+  import { lazyWithTexts } from '../guest/lazy';
   import Accounts from './Accounts.svelte';
   import AddressForm from './AddressForm.svelte';
   import { forms } from './asked.svelte';
@@ -10,13 +10,13 @@
   import StopForm from './StopForm.svelte';
 
   const onclose = () => (forms.open = null);
-  const create = laterWithTexts(() => import('./CreateForm.svelte'), ['readiness', 'safety']);
-  const move = laterWithTexts(() => import('./MoveForm.svelte'), 'failover');
-  const takeover = laterWithTexts(() => import('../failover/TakeoverForm.svelte'), 'failover');
-  const importing = laterWithTexts(() => import('../archives/ImportForm.svelte'), 'archives');
-  const exporting = laterWithTexts(() => import('../archives/ExportForm.svelte'), 'archives');
-  const password = laterWithTexts(() => import('../guest/PasswordForm.svelte'));
-  const fetchedLater: Record<string, { load: () => Promise<void> }> = {
+  const create = lazyWithTexts(() => import('./CreateForm.svelte'), ['readiness', 'safety']);
+  const move = lazyWithTexts(() => import('./MoveForm.svelte'), 'failover');
+  const takeover = lazyWithTexts(() => import('../failover/TakeoverForm.svelte'), 'failover');
+  const importing = lazyWithTexts(() => import('../archives/ImportForm.svelte'), 'archives');
+  const exporting = lazyWithTexts(() => import('../archives/ExportForm.svelte'), 'archives');
+  const password = lazyWithTexts(() => import('../guest/PasswordForm.svelte'));
+  const lazyForms: Record<string, { load: () => Promise<void> }> = {
     create,
     move,
     failback: move,
@@ -25,7 +25,7 @@
     import: importing,
     export: exporting,
   };
-  $effect(() => void fetchedLater[forms.open?.form ?? '']?.load());
+  $effect(() => void lazyForms[forms.open?.form ?? '']?.load());
 </script>
 
 {#each forms.open === null ? [] : [forms.open] as asked (asked)}

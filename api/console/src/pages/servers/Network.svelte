@@ -9,7 +9,7 @@
   import { ownNetworks } from '../compute/own-networks';
   import Remark from '../compute/Remark.svelte';
   import { mayAct } from '../compute/writes';
-  import { Later } from '../dashboard/later.svelte';
+  import { Lazy } from '../dashboard/lazy.svelte';
   import Forwards from '../routing/Forwards.svelte';
   import { forms, removeAddress } from './asked.svelte';
   import { addressesOf, MAX_ADDRESSES } from './nics';
@@ -21,7 +21,7 @@
   const computeTexts = words.compute;
   const networks = ownNetworks();
   $effect(() => networks.follow());
-  const inbound = new Later(() => import('../routing/Inbound.svelte'));
+  const inbound = new Lazy(() => import('../routing/Inbound.svelte'));
   $effect(() => void inbound.load());
 
   const count = $derived(addressesOf(server).length);

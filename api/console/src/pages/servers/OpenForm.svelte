@@ -1,14 +1,14 @@
 <!-- Fetches the forms when the first one is asked for. -->
 <script lang="ts">
-  import { laterWithTexts } from '../guest/later';
+  import { lazyWithTexts } from '../guest/lazy';
   import { forms } from './asked.svelte';
 
-  const later = laterWithTexts(() => import('./Forms.svelte'), ['guest', 'server-forms']);
+  const lazy = lazyWithTexts(() => import('./Forms.svelte'), ['guest', 'server-forms']);
 
   $effect(() => {
-    if (forms.open !== null || forms.accounts.length > 0) void later.load();
+    if (forms.open !== null || forms.accounts.length > 0) void lazy.load();
   });
   $effect(() => () => (forms.open = null));
 </script>
 
-{#if later.Component !== null}<later.Component />{/if}
+{#if lazy.Component !== null}<lazy.Component />{/if}

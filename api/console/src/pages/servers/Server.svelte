@@ -15,8 +15,8 @@
   import Reason from '../compute/Reason.svelte';
   import Remark from '../compute/Remark.svelte';
   import { mayAct } from '../compute/writes';
-  import { Later } from '../dashboard/later.svelte';
-  import { laterWithTexts } from '../guest/later';
+  import { Lazy } from '../dashboard/lazy.svelte';
+  import { lazyWithTexts } from '../guest/lazy';
   import { failoverMark } from './health';
   import { known } from './known';
   import OpenForm from './OpenForm.svelte';
@@ -65,24 +65,24 @@
       current: name === part,
     })),
   );
-  const overview = laterWithTexts(() => import('../service/Overview.svelte'), ['alerts', 'service']);
-  const phones = laterWithTexts(() => import('../service/Registrations.svelte'), 'service');
-  const settings = laterWithTexts(() => import('../service/Settings.svelte'), 'service');
-  const calls = laterWithTexts(() => import('../calls/Views.svelte'), 'calls');
-  const screen = laterWithTexts(() => import('../guest/Screen.svelte'));
-  const terminal = laterWithTexts(() => import('../guest/Terminal.svelte'));
-  const output = laterWithTexts(() => import('../guest/Output.svelte'));
-  const snapshots = laterWithTexts(() => import('../guest/Snapshots.svelte'));
-  const network = laterWithTexts(() => import('./Network.svelte'), 'routing');
-  const unreachable = laterWithTexts(() => import('../routing/Unreachable.svelte'), 'routing');
-  const limits = laterWithTexts(() => import('../limits/Limits.svelte'), 'limits');
-  const recovery = new Later(() => import('./Recovery.svelte'));
-  const fate = laterWithTexts(() => import('../safety/Fate.svelte'), 'safety');
-  const safety = laterWithTexts(() => import('../safety/OfServer.svelte'), 'safety');
-  const attacks = new Later(() => import('./Attacks.svelte'));
-  const tasks = laterWithTexts(() => import('../compute/Tasks.svelte'), 'tasks');
-  const timeline = laterWithTexts(() => import('../outages/Timeline.svelte'), ['events', 'outages']);
-  const fetchedLater: Record<string, { load: () => Promise<void> }> = {
+  const overview = lazyWithTexts(() => import('../service/Overview.svelte'), ['alerts', 'service']);
+  const phones = lazyWithTexts(() => import('../service/Registrations.svelte'), 'service');
+  const settings = lazyWithTexts(() => import('../service/Settings.svelte'), 'service');
+  const calls = lazyWithTexts(() => import('../calls/Views.svelte'), 'calls');
+  const screen = lazyWithTexts(() => import('../guest/Screen.svelte'));
+  const terminal = lazyWithTexts(() => import('../guest/Terminal.svelte'));
+  const output = lazyWithTexts(() => import('../guest/Output.svelte'));
+  const snapshots = lazyWithTexts(() => import('../guest/Snapshots.svelte'));
+  const network = lazyWithTexts(() => import('./Network.svelte'), 'routing');
+  const unreachable = lazyWithTexts(() => import('../routing/Unreachable.svelte'), 'routing');
+  const limits = lazyWithTexts(() => import('../limits/Limits.svelte'), 'limits');
+  const recovery = new Lazy(() => import('./Recovery.svelte'));
+  const fate = lazyWithTexts(() => import('../safety/Fate.svelte'), 'safety');
+  const safety = lazyWithTexts(() => import('../safety/OfServer.svelte'), 'safety');
+  const attacks = new Lazy(() => import('./Attacks.svelte'));
+  const tasks = lazyWithTexts(() => import('../compute/Tasks.svelte'), 'tasks');
+  const timeline = lazyWithTexts(() => import('../outages/Timeline.svelte'), ['events', 'outages']);
+  const lazyForms: Record<string, { load: () => Promise<void> }> = {
     overview,
     phones,
     settings,
@@ -101,7 +101,7 @@
   /** The server whose terminal was opened. Its shell goes on while another tab of that server shows. */
   let entered = $state<string | null>(null);
 
-  $effect(() => void fetchedLater[part]?.load());
+  $effect(() => void lazyForms[part]?.load());
   $effect(() =>
     part === 'overview' ? void fate.load() : part === 'recovery' ? void safety.load() : undefined,
   );

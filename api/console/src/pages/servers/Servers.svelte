@@ -16,8 +16,8 @@
   import { Searched } from '../compute/searched.svelte';
   import Pagination, { pageIn } from '../compute/Pagination.svelte';
   import { mayAct } from '../compute/writes';
-  import { Later } from '../dashboard/later.svelte';
-  import { laterWithTexts } from '../guest/later';
+  import { Lazy } from '../dashboard/lazy.svelte';
+  import { lazyWithTexts } from '../guest/lazy';
   import { forms } from './asked.svelte';
   import Filters from './Filters.svelte';
   import { getPage } from './known';
@@ -55,15 +55,15 @@
         ),
   );
 
-  const table = new Later(() => import('./Table.svelte'));
+  const table = new Lazy(() => import('./Table.svelte'));
   $effect(() => void table.load());
-  const tasks = laterWithTexts(() => import('../compute/Tasks.svelte'), 'tasks');
-  const none = laterWithTexts(() => import('./NoServers.svelte'), 'readiness');
-  const batches = laterWithTexts(() => import('./Batches.svelte'), 'batches');
-  const stranded = new Later(() => import('./Stranded.svelte'));
-  const deleted = laterWithTexts(() => import('../deleted/Deleted.svelte'), 'deleted');
-  const rows = laterWithTexts(() => import('../alerts/Rows.svelte'), 'alerts');
-  const outages = laterWithTexts(() => import('../outages/Outages.svelte'), 'outages');
+  const tasks = lazyWithTexts(() => import('../compute/Tasks.svelte'), 'tasks');
+  const none = lazyWithTexts(() => import('./NoServers.svelte'), 'readiness');
+  const batches = lazyWithTexts(() => import('./Batches.svelte'), 'batches');
+  const stranded = new Lazy(() => import('./Stranded.svelte'));
+  const deleted = lazyWithTexts(() => import('../deleted/Deleted.svelte'), 'deleted');
+  const rows = lazyWithTexts(() => import('../alerts/Rows.svelte'), 'alerts');
+  const outages = lazyWithTexts(() => import('../outages/Outages.svelte'), 'outages');
   $effect(() => {
     if (!isProvider() && !customer) void outages.load();
   });

@@ -8,7 +8,7 @@
   import SortHead from '../../components/SortHead.svelte';
   import type { Server, ServerList } from '../compute/dto';
   import { mayAct } from '../compute/writes';
-  import { laterWithTexts } from '../guest/later';
+  import { lazyWithTexts } from '../guest/lazy';
   import Row from './Row.svelte';
   import { Ticked } from './ticked.svelte';
 
@@ -25,7 +25,7 @@
 
   const texts = words.servers;
   const computeTexts = words.compute;
-  const bulkActions = laterWithTexts(() => import('./BulkActions.svelte'), 'batches');
+  const bulkActions = lazyWithTexts(() => import('./BulkActions.svelte'), 'batches');
 
   /** Another filter begins without ticks, since the ticked servers may be out of its sight. */
   const selection = $derived(new Ticked(filterQuery));

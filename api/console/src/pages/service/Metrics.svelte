@@ -4,7 +4,7 @@
   import type { FailingAccount } from '../../lib/dto';
   import Section from '../../components/Section.svelte';
   import type { Server, ServerWithUsage } from '../compute/dto';
-  import { Later } from '../dashboard/later.svelte';
+  import { Lazy } from '../dashboard/lazy.svelte';
   import History from './History.svelte';
   import Processes from './Processes.svelte';
 
@@ -16,7 +16,7 @@
 
   const texts = words.service;
   const own = $derived(failing.filter(({ stranger }) => !stranger));
-  const table = new Later(() => import('./Failing.svelte'));
+  const table = new Lazy(() => import('./Failing.svelte'));
   $effect(() => {
     if (own.length > 0) void table.load();
   });

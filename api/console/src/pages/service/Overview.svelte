@@ -7,8 +7,8 @@
   import { showsPast } from '../../state/past.svelte';
   import type { Server, ServerWithUsage } from '../compute/dto';
   import { missingOf, phonesBack } from '../compute/phones-back';
-  import { Later } from '../dashboard/later.svelte';
-  import { laterWithTexts } from '../guest/later';
+  import { Lazy } from '../dashboard/lazy.svelte';
+  import { lazyWithTexts } from '../guest/lazy';
   import Power from '../servers/Power.svelte';
   import { polledPhones } from './phones';
   import Recent from './Recent.svelte';
@@ -29,9 +29,9 @@
 
   const texts = words.service;
   const phones = polledPhones(() => (showsPast() ? null : `/vps/${reported.id}/phones`));
-  const troubles = new Later(() => import('./Troubles.svelte'));
-  const metrics = new Later(() => import('./Metrics.svelte'));
-  const outages = laterWithTexts(() => import('../outages/Outages.svelte'), 'outages');
+  const troubles = new Lazy(() => import('./Troubles.svelte'));
+  const metrics = new Lazy(() => import('./Metrics.svelte'));
+  const outages = lazyWithTexts(() => import('../outages/Outages.svelte'), 'outages');
   $effect(() => phones.follow());
   $effect(() => void troubles.load());
   $effect(() => void outages.load());

@@ -10,11 +10,11 @@
   import type { ServerWithUsage } from '../compute/dto';
   import { size, took } from '../compute/units';
   import { mayAct } from '../compute/writes';
-  import { Later } from '../dashboard/later.svelte';
+  import { Lazy } from '../dashboard/lazy.svelte';
   import { forms } from '../servers/asked.svelte';
   import { addressesOf } from '../servers/nics';
   import { shownCpus } from '../servers/cpus';
-  import { laterWithTexts } from '../guest/later';
+  import { lazyWithTexts } from '../guest/lazy';
   import { storageFacts } from '../servers/facts';
   import { isHeld } from '../servers/servers';
   import { shownCheck } from './check';
@@ -26,7 +26,7 @@
   const texts = words.service;
   const serverTexts = words.servers;
   const computeTexts = words.compute;
-  const form = new Later(() => import('./CheckForm.svelte'));
+  const form = new Lazy(() => import('./CheckForm.svelte'));
   let isAsked = $state(false);
   $effect(() => {
     if (isAsked) void form.load();
@@ -35,7 +35,7 @@
   const addresses = $derived(addressesOf(server));
   const { last_stop: stop, load } = $derived(server);
   const refused = $derived(isHeld(server) ? serverTexts.busy : null);
-  const dialling = laterWithTexts(() => import('../calls/Dialling.svelte'), 'calls');
+  const dialling = lazyWithTexts(() => import('../calls/Dialling.svelte'), 'calls');
   $effect(() => void dialling.load());
 </script>
 

@@ -18,8 +18,8 @@
   import { reasonOf } from '../compute/reason';
   import Reason from '../compute/Reason.svelte';
   import { mayAct } from '../compute/writes';
-  import { Later } from '../dashboard/later.svelte';
-  import { laterWithTexts } from '../guest/later';
+  import { Lazy } from '../dashboard/lazy.svelte';
+  import { lazyWithTexts } from '../guest/lazy';
   import { unblock as unblockOwn } from '../protection/unblock';
   import { forms } from '../servers/asked.svelte';
   import { isHeld } from '../servers/servers';
@@ -56,15 +56,15 @@
   const others = $derived(
     alerts.filter(({ kind }) => told[kind] !== true && !(kind === 'phones-blocked' && isUnblocked)),
   );
-  const rows = new Later(() => import('../alerts/Rows.svelte'));
+  const rows = new Lazy(() => import('../alerts/Rows.svelte'));
   $effect(() => {
     if (others.length > 0) void rows.load();
   });
-  const unreachable = laterWithTexts(() => import('../routing/Unreachable.svelte'), 'routing');
+  const unreachable = lazyWithTexts(() => import('../routing/Unreachable.svelte'), 'routing');
   $effect(() => {
     if (server.unreachable) void unreachable.load();
   });
-  const quiet = new Later(() => import('../alerts/Quiet.svelte'));
+  const quiet = new Lazy(() => import('../alerts/Quiet.svelte'));
   $effect(() => {
     if (alerts.length > 0) void quiet.load();
   });

@@ -12,7 +12,7 @@
   import type { Readiness } from '../compute/dto';
   import { keep, kept } from '../firewall/keep';
   import type { Settings } from '../firewall/settings';
-  import { laterWithTexts } from '../guest/later';
+  import { lazyWithTexts } from '../guest/lazy';
   import Devices from './Devices.svelte';
   import Done from './Done.svelte';
   import Mode from './Mode.svelte';
@@ -52,16 +52,16 @@
   );
 
   const further = {
-    storage: laterWithTexts(
+    storage: lazyWithTexts(
       () => import('../hosting-setup/Storage.svelte'),
       ['compute', 'readiness', 'storage'],
     ),
-    mail: laterWithTexts(() => import('../hosting-setup/Mail.svelte'), 'notifications'),
-    backups: laterWithTexts(
+    mail: lazyWithTexts(() => import('../hosting-setup/Mail.svelte'), 'notifications'),
+    backups: lazyWithTexts(
       () => import('../hosting-setup/Backups.svelte'),
       ['compute', 'jobs', 'backups', 'repositories', 'safety'],
     ),
-    copies: laterWithTexts(() => import('../hosting-setup/Replicas.svelte'), ['compute', 'safety', 'servers']),
+    copies: lazyWithTexts(() => import('../hosting-setup/Replicas.svelte'), ['compute', 'safety', 'servers']),
   };
   $effect(() => {
     if (isFurther(step)) void further[step].load();
@@ -69,7 +69,7 @@
 
   const isJudged = $derived(step === 'done' && may('host.read'));
   const readiness = new Polled<Readiness>(() => (isJudged ? '/readiness' : null));
-  const gaps = laterWithTexts(() => import('../safety/Gaps.svelte'), ['compute', 'safety']);
+  const gaps = lazyWithTexts(() => import('../safety/Gaps.svelte'), ['compute', 'safety']);
   $effect(() => readiness.follow());
   $effect(() => {
     if (isJudged) void gaps.load();

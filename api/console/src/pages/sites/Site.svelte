@@ -17,8 +17,8 @@
   import Reason from '../compute/Reason.svelte';
   import Remark from '../compute/Remark.svelte';
   import { mayAct } from '../compute/writes';
-  import { Later } from '../dashboard/later.svelte';
-  import { laterWithTexts } from '../guest/later';
+  import { Lazy } from '../dashboard/lazy.svelte';
+  import { lazyWithTexts } from '../guest/lazy';
   import type { Asked } from './asked';
   import Networks from './Networks.svelte';
   import Points from './Points.svelte';
@@ -48,9 +48,9 @@
       current: name === part,
     })),
   );
-  const forms = new Later(() => import('./Forms.svelte'));
-  const jobs = new Later(() => import('../replication/Jobs.svelte'));
-  const tasks = laterWithTexts(() => import('../compute/Tasks.svelte'), 'tasks');
+  const forms = new Lazy(() => import('./Forms.svelte'));
+  const jobs = new Lazy(() => import('../replication/Jobs.svelte'));
+  const tasks = lazyWithTexts(() => import('../compute/Tasks.svelte'), 'tasks');
   let asked = $state.raw<Asked | null>(null);
   let addsJob = $state(false);
   const ask = (next: Asked | null) => (asked = next);

@@ -15,8 +15,8 @@
   import Remark from '../compute/Remark.svelte';
   import { size } from '../compute/units';
   import { began, mayAct } from '../compute/writes';
-  import { Later } from '../dashboard/later.svelte';
-  import { laterWithTexts } from '../guest/later';
+  import { Lazy } from '../dashboard/lazy.svelte';
+  import { lazyWithTexts } from '../guest/lazy';
   import { whyNoPool } from './pool';
 
   const { row }: { row: HostStorage } = $props();
@@ -27,8 +27,8 @@
   const ready = $derived(abilities.filter(({ missing }) => missing === null).map(({ name }) => name));
   const lacking = $derived(abilities.filter(({ missing }) => missing !== null));
   const refused = $derived(whyNoPool(row));
-  const adoptForm = laterWithTexts(() => import('../adoption/AdoptForm.svelte'), 'adoption');
-  const poolForm = new Later(() => import('./PoolForm.svelte'));
+  const adoptForm = lazyWithTexts(() => import('../adoption/AdoptForm.svelte'), 'adoption');
+  const poolForm = new Lazy(() => import('./PoolForm.svelte'));
   let adding = $state(false);
   let adopting = $state(false);
   let growing = $state.raw<Pool | null>(null);
@@ -60,11 +60,11 @@
     if (started !== null) began(name, 'remove_pool', started);
   }
 
-  const growForm = new Later(() => import('./GrowForm.svelte'));
+  const growForm = new Lazy(() => import('./GrowForm.svelte'));
   $effect(() => {
     if (growing !== null) void growForm.load();
   });
-  const disksForm = new Later(() => import('./DisksForm.svelte'));
+  const disksForm = new Lazy(() => import('./DisksForm.svelte'));
   $effect(() => {
     if (repairing !== null) void disksForm.load();
   });

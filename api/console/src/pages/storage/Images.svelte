@@ -16,7 +16,7 @@
   import EmptyState from '../compute/EmptyState.svelte';
   import { size } from '../compute/units';
   import { act, mayAct } from '../compute/writes';
-  import { Later } from '../dashboard/later.svelte';
+  import { Lazy } from '../dashboard/lazy.svelte';
 
   const texts = words.storage;
   const computeTexts = words.compute;
@@ -40,7 +40,7 @@
     await act(name, computeTexts.removed(name), () => api.write('DELETE', `/images/${name}`));
   }
 
-  const form = new Later(() => import('./ImageForm.svelte'));
+  const form = new Lazy(() => import('./ImageForm.svelte'));
   $effect(() => {
     if (open !== null) void form.load();
   });

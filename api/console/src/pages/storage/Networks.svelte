@@ -22,7 +22,7 @@
   import Remark from '../compute/Remark.svelte';
   import Pagination, { pageIn } from '../compute/Pagination.svelte';
   import { act, mayAct } from '../compute/writes';
-  import { Later } from '../dashboard/later.svelte';
+  import { Lazy } from '../dashboard/lazy.svelte';
   import { hostsWith, troublesOf } from './paths';
 
   const PER = 25;
@@ -64,15 +64,15 @@
     await act(name, computeTexts.removed(name), () => api.write('DELETE', pathOf(name)));
   }
 
-  const addForm = new Later(() => import('./NetworkForm.svelte'));
+  const addForm = new Lazy(() => import('./NetworkForm.svelte'));
   $effect(() => {
     if (adding) void addForm.load();
   });
-  const changeForm = new Later(() => import('./ChangeNetworkForm.svelte'));
+  const changeForm = new Lazy(() => import('./ChangeNetworkForm.svelte'));
   $effect(() => {
     if (editing !== null) void changeForm.load();
   });
-  const tunnels = new Later(() => import('./Tunnels.svelte'));
+  const tunnels = new Lazy(() => import('./Tunnels.svelte'));
   $effect(() => {
     if (isProvider() && may('host.read')) void tunnels.load();
   });

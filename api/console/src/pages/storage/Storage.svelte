@@ -8,7 +8,7 @@
   import PageHeader from '../../components/PageHeader.svelte';
   import Loading from '../../components/Loading.svelte';
   import type { HostStorage } from '../compute/dto';
-  import { laterWithTexts } from '../guest/later';
+  import { lazyWithTexts } from '../guest/lazy';
   import HostPools from './HostPools.svelte';
   import Memory from './Memory.svelte';
 
@@ -19,7 +19,7 @@
   /** An alert leads to the pools of one host. */
   const chosen = $derived(all.find(({ host }) => host.id === route.params.get('host')));
   const pool = $derived(chosen?.pools.find(({ name }) => name === route.params.get('pool'))?.name);
-  const poolServers = laterWithTexts(() => import('../adoption/PoolServers.svelte'), 'adoption');
+  const poolServers = lazyWithTexts(() => import('../adoption/PoolServers.svelte'), 'adoption');
   $effect(() => {
     if (pool !== undefined) void poolServers.load();
   });

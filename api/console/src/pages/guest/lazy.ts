@@ -1,10 +1,10 @@
 import { loadWords, type Part } from '../../words';
-import { Later } from '../dashboard/later.svelte';
+import { Lazy } from '../dashboard/lazy.svelte';
 
 /** A component that is fetched together with its texts: by default, those of this folder. */
-export function laterWithTexts<Kind>(
+export function lazyWithTexts<Kind>(
   fetch: () => Promise<{ default: Kind }>,
   texts: Part | Part[] = 'guest',
-): Later<Kind> {
-  return new Later(async () => (await Promise.all([fetch(), loadWords([texts].flat())]))[0]);
+): Lazy<Kind> {
+  return new Lazy(async () => (await Promise.all([fetch(), loadWords([texts].flat())]))[0]);
 }

@@ -2,7 +2,7 @@
 
 import { live } from '../../state/live.svelte';
 
-export class Later<Kind> {
+export class Lazy<Kind> {
   Component = $state.raw<Kind | null>(null);
 
   constructor(readonly fetch: () => Promise<{ default: Kind }>) {}
