@@ -65,13 +65,13 @@ test('the provider adds a customer with a working telephone system in one form',
 
 test('two clicks lead to a customer’s bad calls of today', async ({ watch }) => {
   const page = await watch.open('/', { timezoneId: 'Asia/Tokyo' });
-  const asked = page.waitForResponse(/\/api\/v1\/calls\?/);
+  const response = page.waitForResponse(/\/api\/v1\/calls\?/);
   await page
     .getByRole('navigation', { name: 'Pages', exact: true })
     .getByRole('link', { name: 'Customers' })
     .click();
   await page.getByRole('link', { name: 'See today’s bad calls: Dental Care' }).click();
-  const answer = await asked;
+  const answer = await response;
   expect(answer.status()).toBe(200);
   expect(Object.fromEntries(new URL(answer.url()).searchParams)).toEqual({
     partition: 'dental-care',

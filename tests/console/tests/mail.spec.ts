@@ -250,11 +250,11 @@ test('the link in a summary shows its day after signing in', EXTRA, async ({ wat
   const session = await read(request, '/session');
   await page.context().addCookies(JSON.parse(readFileSync(SESSION_FILE, 'utf8')).cookies);
   await page.route('**/api/v1/session', (route) => route.fulfill({ json: session }));
-  const asked = page.waitForResponse(
+  const response = page.waitForResponse(
     /\/api\/v1\/attacks\?.*since=2026-12-24T00%3A00%3A00%2B01%3A00&until=2026-12-25T00/,
   );
   await press(page, 'Sign in');
-  expect((await asked).status()).toBe(200);
+  expect((await response).status()).toBe(200);
   await expect(page.getByLabel('From', { exact: true })).toHaveValue('2026-12-24T00:00');
 });
 

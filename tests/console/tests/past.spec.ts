@@ -29,7 +29,7 @@ test('the page shows how far the host has read its log, and then the alerts of t
 test('users and tokens have a past, and the sessions say that they have none', EXTRA, async ({ watch }) => {
   const page = await watch.open('/account');
   const { as_of: at } = await read(page, '/summary');
-  const asked = ['users', 'tokens'].map((list) =>
+  const responses = ['users', 'tokens'].map((list) =>
     page.waitForResponse((answer) => answer.url().includes(`/${list}?at=${at}`) && answer.ok()),
   );
   await page.goto(`/users?at=${at}`);
@@ -41,7 +41,7 @@ test('users and tokens have a past, and the sessions say that they have none', E
   );
   await checkLooks(page, 'past-users');
   await openTab(page, 'Settings', 'API tokens');
-  await Promise.all(asked);
+  await Promise.all(responses);
   await openTab(page, 'Settings', 'Sessions');
   await loaded(page);
   await expect(banner).toContainText('This page shows the present');

@@ -10,9 +10,9 @@
   import Menu from './Menu.svelte';
 
   const address = $derived(addresses.chosen ?? '');
-  const said = $derived(addresses.explanation);
+  const explanation = $derived(addresses.explanation);
   const isNetwork = $derived(address.includes('/'));
-  const blocked = $derived(said !== null && ['blocked', 'soft-blocked', 'denied'].includes(said.decision));
+  const blocked = $derived(explanation !== null && ['blocked', 'soft-blocked', 'denied'].includes(explanation.decision));
 
   async function copy(): Promise<void> {
     if (await copyText(address)) toasts.show(address, words.addressMenu.copied(address));
@@ -21,13 +21,13 @@
 
 <Menu id="address-menu" label={words.addressMenu.open(address)}>
   <p class="mono strong">{address}</p>
-  {#if !isNetwork}<p class="dim small said">{said === null ? '…' : visible(said.sentence)}</p>{/if}
+  {#if !isNetwork}<p class="dim small said">{explanation === null ? '…' : visible(explanation.sentence)}</p>{/if}
   {#if !isNetwork}<a class="item" href="/ip/{address}">{words.addressMenu.why}</a>{/if}
   {#if !isNetwork && may('sip.block')}
     <button
       type="button"
       class="item"
-      aria-disabled={hosts.writesRefused !== null || (said !== null && !blocked)}
+      aria-disabled={hosts.writesRefused !== null || (explanation !== null && !blocked)}
       onclick={() => addresses.unblock(address)}
     >
       {words.blocks.unblock}

@@ -4,13 +4,13 @@
 
   const { text }: { text: string } = $props();
 
-  let isAsked = $state(false);
+  let isFormOpen = $state(false);
 </script>
 
-{#if isAsked || words.original === '' || text === ''}<bdi lang="en">{text}</bdi>{:else}<button
+{#if isFormOpen || words.original === '' || text === ''}<bdi lang="en">{text}</bdi>{:else}<button
     type="button"
     class="link"
-    onclick={() => (isAsked = true)}
+    onclick={() => (isFormOpen = true)}
   >
     {words.original}
   </button>{/if}

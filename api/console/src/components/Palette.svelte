@@ -28,7 +28,7 @@
   const typed = $derived(text.trim());
   const wanted = $derived(typed.toLowerCase());
   /** What the browser finds by itself. */
-  const known = $derived.by((): Target[] => {
+  const localResults = $derived.by((): Target[] => {
     if (may('sip.read') && isAddress(wanted))
       return [{ name: wanted, about: words.addressMenu.why, href: `/ip/${wanted}` }];
     const pages = entries().flatMap((entry) =>
@@ -54,7 +54,7 @@
       href: `/attacks?q=${encodeURIComponent(typed)}`,
     };
     return [
-      ...known,
+      ...localResults,
       ...answers.flat(),
       ...(may('sip.read') && typed !== '' && !isAddress(wanted) ? [log] : []),
     ];
@@ -80,19 +80,19 @@
   }
 
   async function ask(signal: AbortSignal): Promise<void> {
-    const asked = await import('../state/searches').then(
+    const requests = await import('../state/searches').then(
       ({ searches }) => searches(typed, signal),
       () => null,
     );
-    if (!signal.aborted) answers = asked?.map(() => []) ?? [];
+    if (!signal.aborted) answers = requests?.map(() => []) ?? [];
     const ends = await Promise.allSettled(
-      (asked ?? []).map(async (answer, kind) => {
+      (requests ?? []).map(async (answer, kind) => {
         const targets = await answer;
         if (!signal.aborted) answers[kind] = targets;
       }),
     );
     if (signal.aborted) return;
-    search = asked === null || ends.some(({ status }) => status === 'rejected') ? 'failed' : 'done';
+    search = requests === null || ends.some(({ status }) => status === 'rejected') ? 'failed' : 'done';
     if (isAwaited && dialog?.open) go(found[0]);
   }
 
@@ -110,7 +110,7 @@
       document.getElementById(`palette-${at}`)?.scrollIntoView({ block: 'nearest' });
     } else if (event.key === 'Enter') {
       event.preventDefault();
-      isAwaited = search === 'asking' && known.length + answers.flat().length === 0;
+      isAwaited = search === 'asking' && localResults.length + answers.flat().length === 0;
       if (!isAwaited) go(found[at]);
     }
   }

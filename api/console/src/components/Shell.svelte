@@ -24,7 +24,7 @@
 
   let sheet: HTMLElement | undefined;
   const isSilent = $derived(silence.since !== null);
-  const said = $derived.by(() => {
+  const liveStatus = $derived.by(() => {
     if (isSilent) return words.live.silent;
     if (live.status === 'lost') return words.live.lost;
     if (live.status === 'connecting') return words.live.connecting;
@@ -86,7 +86,7 @@
     <span class="space"></span>
     {#if may('sip.read') && route.at === null}
       <span class="live nowrap" data-status={isSilent ? 'lost' : live.paused ? 'paused' : live.status}>
-        <span class="lamp" aria-hidden="true"></span><span class="said">{said}</span>
+        <span class="lamp" aria-hidden="true"></span><span class="said">{liveStatus}</span>
       </span>
       <button
         type="button"

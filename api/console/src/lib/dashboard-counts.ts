@@ -12,13 +12,13 @@ export interface Count {
 export function ticked(rows: readonly Count[], keys: readonly string[], complete: boolean): Count[] {
   const more = new Map<string, number>();
   for (const key of keys) more.set(key, (more.get(key) ?? 0) + 1);
-  const known = rows.map((row) => {
+  const updated = rows.map((row) => {
     const n = row.n + (more.get(row.key) ?? 0);
     more.delete(row.key);
     return { ...row, n };
   });
   const fresh = complete ? [...more].map(([key, n]) => ({ key, n, name: null, customer: null })) : [];
-  return [...known, ...fresh].sort((a, b) => b.n - a.n);
+  return [...updated, ...fresh].sort((a, b) => b.n - a.n);
 }
 
 /** The rows of `order` in that order, as long as they exist. */

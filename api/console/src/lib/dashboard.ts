@@ -53,7 +53,7 @@ export function wantsRefresh(event: LiveEvent): boolean {
 function withAttack(summary: Summary, attack: Attack): Summary {
   // The stream repeats it after a reconnection; the fetched summary has it already.
   if (attack.log_index <= summary.as_of) return summary;
-  if (summary.latest_attacks.some((known) => known.id === attack.id)) return summary;
+  if (summary.latest_attacks.some((listed) => listed.id === attack.id)) return summary;
   const minutes = [...summary.attacks_per_minute];
   minutes.push((minutes.pop() ?? 0) + 1);
   return {
@@ -71,6 +71,6 @@ function withAttack(summary: Summary, attack: Attack): Summary {
 
 function withBlock(summary: Summary, block: Block): Summary {
   if (block.log_index <= summary.as_of) return summary;
-  const others = summary.latest_blocks.filter((known) => blockKey(known) !== blockKey(block));
+  const others = summary.latest_blocks.filter((listed) => blockKey(listed) !== blockKey(block));
   return { ...summary, latest_blocks: [block, ...others].slice(0, LATEST) };
 }

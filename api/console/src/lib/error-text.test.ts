@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import openapi from '../../../golden/openapi.json?raw';
 import { common } from '../words/de/common';
 import { errors as german } from '../words/de/errors';
-import { errorText, worded } from './error-text';
+import { errorText, translateError } from './error-text';
 import { readProblem } from './problem';
 
 test('German has words for every code of the API', () => {
@@ -10,13 +10,13 @@ test('German has words for every code of the API', () => {
   expect(codes.length).toBeGreaterThan(100);
   expect(
     codes.filter(
-      (code) => common.failure.byCode[code] === undefined && worded(german, code, 'English') === 'English',
+      (code) => common.failure.byCode[code] === undefined && translateError(german, code, 'English') === 'English',
     ),
   ).toEqual([]);
 });
 
 test('the words of the host stay where they have the figures', async () => {
-  expect(worded(german, 'quota_exceeded', '3 of 2 servers')).toBe(
+  expect(translateError(german, 'quota_exceeded', '3 of 2 servers')).toBe(
     'Das Kontingent reicht nicht. Der Host meldet auf Englisch: 3 of 2 servers',
   );
   expect(await errorText('quota_exceeded', '3 of 2 servers')).toBe('Over quota: 3 of 2 servers');

@@ -7,10 +7,10 @@ import { forPage } from './host-sentence';
 /** `detail` is the host's own text. */
 export async function errorText(code: string, detail: string): Promise<string> {
   await loadWords(['errors']);
-  return worded(words.errors, code, forPage(detail, Date.now()));
+  return translateError(words.errors, code, forPage(detail, Date.now()));
 }
 
-export function worded({ whole, leads, withDetail }: Words['errors'], code: string, detail: string): string {
+export function translateError({ whole, leads, withDetail }: Words['errors'], code: string, detail: string): string {
   const find = (texts: Record<string, string>) =>
     Object.entries(texts).find(([codes]) => codes.split(' ').includes(code))?.[1];
   const lead = find(leads);

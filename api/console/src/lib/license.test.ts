@@ -22,23 +22,23 @@ function licensing(state: NonNullable<Licensing['license']>['state'], hosts = 4)
   };
 }
 
-const said = (given: Licensing | null) => licenseWarnings(given).map(({ what, why }) => `${what} ${why}`);
+const warningsOf = (given: Licensing | null) => licenseWarnings(given).map(({ what, why }) => `${what} ${why}`);
 
 test('no licence and a valid one need no attention', () => {
-  expect([null, { hosts: 31, license: null }, licensing('valid')].flatMap(said)).toEqual([]);
+  expect([null, { hosts: 31, license: null }, licensing('valid')].flatMap(warningsOf)).toEqual([]);
 });
 
 test('a warning says when hosts can no longer join, and that protection goes on', () => {
-  expect(said(licensing('expiring'))).toEqual([
+  expect(warningsOf(licensing('expiring'))).toEqual([
     expect.stringMatching(/^The licence expires on .*11.* join until .*25.* Protection goes on\.$/),
   ]);
-  expect(said(licensing('grace'))).toEqual([
+  expect(warningsOf(licensing('grace'))).toEqual([
     expect.stringMatching(/^The licence expired on .*11.* join until .*25/),
   ]);
-  expect(said(licensing('expired'))).toEqual([
+  expect(warningsOf(licensing('expired'))).toEqual([
     expect.stringMatching(/^The licence expired on .* No host can join\./),
   ]);
-  expect(said(licensing('valid', 5))).toEqual([
+  expect(warningsOf(licensing('valid', 5))).toEqual([
     'The cluster has 5 hosts, and its licence allows 4. No host can join. Protection goes on.',
   ]);
 });

@@ -146,15 +146,15 @@ function withBlock(list: BlockList, block: Block, filter: BlocksFilter): BlockLi
       ),
     };
   }
-  const known = block.log_index <= list.asOf || list.fresh.includes(key);
-  if (known || !matches(block, filter)) return list;
+  const isKnown = block.log_index <= list.asOf || list.fresh.includes(key);
+  if (isKnown || !matches(block, filter)) return list;
   return { ...list, fresh: [...list.fresh, key] };
 }
 
 function withRelease(list: BlockList, address: string, how: Gone['how'], now: number): BlockList {
   return {
     ...list,
-    fresh: list.fresh.filter((known) => known !== address && !known.startsWith(`${address} `)),
+    fresh: list.fresh.filter((freshKey) => freshKey !== address && !freshKey.startsWith(`${address} `)),
     rows: list.rows.map((row) =>
       row.block.address === address && row.gone === null ? { ...row, gone: { how, at: now } } : row,
     ),

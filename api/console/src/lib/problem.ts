@@ -26,14 +26,14 @@ export async function readProblem(response: Response): Promise<Problem> {
   const own = text('brief') ?? text('detail') ?? text('title') ?? `HTTP ${response.status}`;
   // These two are answers that no page shows, so they fetch no words.
   const isQuiet = code === 'unauthenticated' || code === 'still_folding';
-  const word = async (english: string) =>
+  const translate = async (english: string) =>
     words.failure.byCode[code] ??
     (isQuiet
       ? english
       : await import('./error-text').then(({ errorText }) => errorText(code, english)).catch(() => english));
-  const [said, reason] = await Promise.all([word(own), word(text('reason') ?? own)]);
+  const [message, reason] = await Promise.all([translate(own), translate(text('reason') ?? own)]);
   const id = text('request_id');
   // The id of an internal error leads to the host's log.
-  const detail = response.status === 500 && id !== null ? `${said} (${words.failure.requestId(id)})` : said;
+  const detail = response.status === 500 && id !== null ? `${message} (${words.failure.requestId(id)})` : message;
   return new Problem(response.status, code, detail, retryAfter > 0 ? retryAfter : null, body, reason);
 }

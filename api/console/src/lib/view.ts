@@ -23,8 +23,8 @@ export interface BlocksView extends BlocksFilter {
 
 /** Invalid values become the default. */
 export function readView(params: URLSearchParams): BlocksView {
-  const among = (name: string, known: readonly string[]) =>
-    known.find((value) => value === params.get(name)) ?? '';
+  const among = (name: string, allowed: readonly string[]) =>
+    allowed.find((value) => value === params.get(name)) ?? '';
   const per = Number(params.get('per'));
   const page = Number(params.get('page'));
   return {

@@ -91,7 +91,7 @@ export class BlocklistPage {
 
   /** Undoes a manual block, even if its row is not visible. */
   async unblockAddress(address: string): Promise<void> {
-    const row = this.list?.rows.find((known) => known.block.address === address);
+    const row = this.list?.rows.find((candidate) => candidate.block.address === address);
     if (row !== undefined) await this.unblock(row.block);
     else await releases.release(address);
   }
@@ -140,7 +140,7 @@ export class BlocklistPage {
     if (this.list === null || live.paused) return;
     try {
       const view = this.view;
-      const { page: all, later } = await this.#ask({ ...filterOf(view), page: 1, per: MOST_PER_REQUEST });
+      const { page: all, later } = await this.#fetchPage({ ...filterOf(view), page: 1, per: MOST_PER_REQUEST });
       if (this.view !== view || this.list === null || all.as_of < this.list.asOf) return;
       if (all.items.length === all.total) this.#set(catchUp(this.list, all, view, clock.read()), later);
       else await this.#fetch(view);
@@ -157,7 +157,7 @@ export class BlocklistPage {
     this.#request = request;
     this.turning = true;
     try {
-      const { page, later } = await this.#ask({ ...view, as_of: asOf }, request.signal);
+      const { page, later } = await this.#fetchPage({ ...view, as_of: asOf }, request.signal);
       live.heard(page.as_of);
       // New blocks stay new on another page of the same log index.
       this.#set({ ...fromPage(page), fresh: asOf === undefined ? [] : (this.list?.fresh ?? []) }, later);
@@ -175,7 +175,7 @@ export class BlocklistPage {
   }
 
   /** Fetches a page, with the events that overtook it: without them an unblocked row would come back. */
-  async #ask(
+  async #fetchPage(
     query: api.BlocksQuery,
     signal?: AbortSignal,
   ): Promise<{ page: Page<Block>; later: LiveEvent[] }> {

@@ -39,7 +39,7 @@ class Toasts {
   }
 
   #add(toast: Toast): void {
-    this.items = [...this.items.filter((known) => known.about !== toast.about), toast].slice(-MOST);
+    this.items = [...this.items.filter((shown) => shown.about !== toast.about), toast].slice(-MOST);
   }
 
   #tick(): void {

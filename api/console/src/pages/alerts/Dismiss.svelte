@@ -15,21 +15,21 @@
   const { alerts, what }: { alerts: readonly Alert[]; what: string } = $props();
 
   const texts = words.alerts;
-  const able = $derived(alerts.filter(({ dismissible }) => dismissible));
+  const dismissibleAlerts = $derived(alerts.filter(({ dismissible }) => dismissible));
 
   async function dismiss(): Promise<void> {
     // An alert that opens while the question is shown stays open.
-    const asked = able;
+    const confirmed = dismissibleAlerts;
     const about = what;
-    const items = [...new Set(asked.map(({ subject }) => visible(subject.name)))];
+    const items = [...new Set(confirmed.map(({ subject }) => visible(subject.name)))];
     const question = {
-      title: texts.dismissTitle(asked.length),
+      title: texts.dismissTitle(confirmed.length),
       text: texts.dismissHelp,
       items,
       yes: texts.dismiss,
     };
     if (!(await questions.ask(question))) return;
-    for (const { id } of asked) {
+    for (const { id } of confirmed) {
       const path = `/alerts/${encodeURIComponent(id)}/dismissal`;
       if ((await attempt(about, () => api.write('POST', path))) === null) break;
     }
@@ -37,6 +37,6 @@
   }
 </script>
 
-{#if able.length > 0 && may('host.operate') && route.at === null}
+{#if dismissibleAlerts.length > 0 && may('host.operate') && route.at === null}
   <ActionButton kind="small" label="{texts.dismiss}: {what}" onclick={dismiss}>{texts.dismiss}</ActionButton>
 {/if}

@@ -15,7 +15,7 @@
   import Pagination, { pageIn } from '../compute/Pagination.svelte';
   import { affectedBy } from './affected';
   import Affected from './Affected.svelte';
-  import { detailOf, matching, told } from './rows';
+  import { detailOf, matching, describeAlerts } from './rows';
 
   const { query }: { query: string } = $props();
 
@@ -42,7 +42,7 @@
       <thead><tr><th>{texts.alert}</th><th>{texts.began}</th><th>{texts.end}</th><th>{texts.lasted}</th></tr></thead>
       <tbody>
         {#each ended.slice((pageIn('ended') - 1) * PER, pageIn('ended') * PER) as { alert, end } (`${alert.id} ${end}`)}
-          {@const { what } = told([alert])}
+          {@const { what } = describeAlerts([alert])}
           {@const detail = detailOf(alert)}
           <tr>
             <th scope="row" class="wide">

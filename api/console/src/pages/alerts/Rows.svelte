@@ -30,8 +30,8 @@
 
   const texts = words.alerts;
   const rows = $derived(rowsOf(alerts));
-  let isAsked = $state(false);
-  const hasDetails = $derived(isAsked || (!isBrief && words.original === ''));
+  let isFormOpen = $state(false);
+  const hasDetails = $derived(isFormOpen || (!isBrief && words.original === ''));
   const shown = $derived(
     Math.max(
       most,
@@ -115,7 +115,7 @@
   </details>
 {/if}
 {#if !hasDetails && alerts.some((alert) => detailOf(alert) !== null)}
-  <button type="button" class="link small" onclick={() => (isAsked = true)}>{texts.details}</button>
+  <button type="button" class="link small" onclick={() => (isFormOpen = true)}>{texts.details}</button>
 {/if}
 
 <style>

@@ -12,7 +12,7 @@
   const own = $derived(
     (open.value ?? []).filter(({ kind, subject }) => kind === 'host-inactive' && hosts.includes(subject.id)),
   );
-  const said = $derived(tally(affectedBy(own)));
+  const summary = $derived(tally(affectedBy(own)));
 </script>
 
-{#if said !== ''}<strong>{said}</strong>{/if}
+{#if summary !== ''}<strong>{summary}</strong>{/if}

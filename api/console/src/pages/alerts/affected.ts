@@ -5,7 +5,7 @@ import type { Affected, Alert, Fate } from '../../lib/dto';
 import { visible } from '../../lib/text';
 
 /** In the order of a headline. */
-const TOLD: readonly Fate[] = [
+const HEADLINE_ORDER: readonly Fate[] = [
   'moved',
   'being_taken_over',
   'failing_over',
@@ -41,7 +41,7 @@ export function affectedBy(alerts: readonly Alert[]): Affected[] {
 /** `1 server is back, 2 wait for you, 26 have no copy.` Empty without fates. */
 export function tally(affected: readonly Affected[]): string {
   const texts = words.alerts;
-  const parts = TOLD.map((fate) => ({ fate, n: affected.filter((one) => one.fate === fate).length }))
+  const parts = HEADLINE_ORDER.map((fate) => ({ fate, n: affected.filter((one) => one.fate === fate).length }))
     .filter(({ n }) => n > 0)
     .map(({ fate, n }, place) => `${texts.counted(n, place === 0)} ${texts.tally[fate][n === 1 ? 0 : 1]}`);
   return parts.length === 0 ? '' : `${parts.join(', ')}.`;
@@ -49,6 +49,6 @@ export function tally(affected: readonly Affected[]): string {
 
 export function fateOf({ fate, to, hold }: Affected): string {
   if (fate === null) return '';
-  const said = words.alerts.fates[fate](to === null ? null : visible(to.name));
-  return hold === null ? said : `${said}: ${words.alerts.holds[hold]}`;
+  const sentence = words.alerts.fates[fate](to === null ? null : visible(to.name));
+  return hold === null ? sentence : `${sentence}: ${words.alerts.holds[hold]}`;
 }

@@ -1,7 +1,7 @@
 /** Alerts as rows of a list: their words in the reader's language, and the page that mends them. Pure. */
 
 import { words } from '../../words';
-import type { Worded } from '../../words/en/alerts';
+import type { HeadlineAndAdvice } from '../../words/en/alerts';
 import { isAddress } from '../../lib/address';
 import type { Affected, Alert } from '../../lib/dto';
 import { find } from '../../lib/find';
@@ -76,7 +76,7 @@ const TABS: Record<string, [text: Place[0], part: string]> = {
   'server-disk-full': ['storage', 'storage'],
 };
 
-function wordsOf({ kind, subject }: Alert): Worded | undefined {
+function wordsOf({ kind, subject }: Alert): HeadlineAndAdvice | undefined {
   if (kind === 'system-silent' && subject.type === 'server') return words.alerts.serverUnheard;
   return new Map(Object.entries(words.alerts.kinds)).get(kind);
 }
@@ -98,7 +98,7 @@ export function rowsOf(alerts: readonly Alert[]): Row[] {
   const rows = [...groups].map(([key, group]): Row => ({
     key,
     alerts: group,
-    ...told(group),
+    ...describeAlerts(group),
     link: linkOf(group),
     affected:
       group[0].subject.type === 'server' && group.length <= DETAILED && !hasFates(group[0])
@@ -111,18 +111,18 @@ export function rowsOf(alerts: readonly Alert[]): Row[] {
 }
 
 /** A kind that this console does not know has the host's headline. */
-export function told(alerts: Row['alerts']): Pick<Row, 'what' | 'advice'> {
-  const worded = wordsOf(alerts[0]);
-  if (worded === undefined) return { what: escapeInvisible(alerts[0].headline), advice: '' };
+export function describeAlerts(alerts: Row['alerts']): Pick<Row, 'what' | 'advice'> {
+  const texts = wordsOf(alerts[0]);
+  if (texts === undefined) return { what: escapeInvisible(alerts[0].headline), advice: '' };
   const names = [...new Set(alerts.map(nameOf))];
   const shown =
     names.length > MAX_NAMES
       ? [...names.slice(0, MAX_NAMES), words.alerts.more(names.length - MAX_NAMES)]
       : names;
-  const what = worded[0](new Intl.ListFormat(words.locale).format(shown), names.length);
+  const what = texts[0](new Intl.ListFormat(words.locale).format(shown), names.length);
   return {
     what: `${what} ${tally(affectedBy(alerts))}`.trimEnd(),
-    advice: worded[1],
+    advice: texts[1],
   };
 }
 
@@ -136,7 +136,7 @@ export function detailOf(alert: Alert): string | null {
 
 export const matching = (alerts: readonly Alert[], text: string): Alert[] =>
   find(alerts, text, (alert) => [
-    told([alert]).what,
+    describeAlerts([alert]).what,
     alert.text,
     alert.partition,
     alert.host?.name,

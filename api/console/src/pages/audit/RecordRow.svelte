@@ -8,7 +8,7 @@
   import { clock } from '../../state/clock.svelte';
   import { route } from '../../state/route.svelte';
   import RecordDetails from './RecordDetails.svelte';
-  import { told } from './told';
+  import { describeRecord } from './describe';
 
   /** With the weekday: people ask what happened on Sunday. */
   const day = new Intl.DateTimeFormat(words.locale, {
@@ -26,9 +26,9 @@
   const texts = words.audit;
   const { seq, at, actor, result } = $derived(record);
   const open = $derived(route.params.get('open') === String(seq));
-  const what = $derived(told(record, texts.actions));
-  const who = $derived(actor.email ?? actor.name);
-  const how = $derived(actor.kind === 'user' ? '' : `${texts.kinds[actor.kind]} ${actor.token_name ?? ''}`);
+  const what = $derived(describeRecord(record, texts.actions));
+  const actorName = $derived(actor.email ?? actor.name);
+  const actorKind = $derived(actor.kind === 'user' ? '' : `${texts.kinds[actor.kind]} ${actor.token_name ?? ''}`);
 </script>
 
 <tr>
@@ -45,10 +45,10 @@
     <p class="dim small">{timeOfDay(instant(at))}, {ago(at, clock.now)}</p>
   </th>
   <td class="wide who">
-    {#if who !== ''}<a href={route.with({ user: who, upto: null })}><bdi>{visible(who)}</bdi></a>{/if}
+    {#if actorName !== ''}<a href={route.with({ user: actorName, upto: null })}><bdi>{visible(actorName)}</bdi></a>{/if}
     <p class="dim small">
       <bdi>
-        {visible([actor.name === who ? '' : actor.name, how].filter((text) => text !== '').join(', '))}
+        {visible([actor.name === actorName ? '' : actor.name, actorKind].filter((text) => text !== '').join(', '))}
       </bdi>
     </p>
   </td>

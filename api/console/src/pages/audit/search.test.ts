@@ -4,10 +4,10 @@ import { MOST_REQUESTS, ROWS, search, type Found } from './search';
 
 /** Each answer is a number of records and `next`; the last one repeats. */
 async function check(...answers: [number, number | null][]) {
-  const asked: unknown[] = [];
+  const requests: unknown[] = [];
   const ask = async (...request: unknown[]): Promise<Found> => {
-    const [length, next] = answers[Math.min(asked.length, answers.length - 1)] ?? [0, null];
-    asked.push(request);
+    const [length, next] = answers[Math.min(requests.length, answers.length - 1)] ?? [0, null];
+    requests.push(request);
     return {
       items: Array.from({ length }, (_, seq) => ({ seq }) as AuditRecord),
       next,
@@ -18,7 +18,7 @@ async function check(...answers: [number, number | null][]) {
   };
   let last: Found | undefined;
   for await (const found of search(null, ask)) last = found;
-  return { asked, rows: last?.items.length, next: last?.next };
+  return { asked: requests, rows: last?.items.length, next: last?.next };
 }
 
 test('an empty answer with next is not the end', async () => {

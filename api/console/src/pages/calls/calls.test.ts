@@ -17,18 +17,18 @@ const PHONE = {
 } as Leg;
 const CARRIER = { call_id: 'b', inbound: false, side: 'carrier', address: '192.0.2.9', port: 5060 } as Leg;
 
-const said = (call: Partial<Call>) =>
+const verdictText = (call: Partial<Call>) =>
   Object.values(verdictOf({ blame: null, legs: [PHONE], ...call } as Call))
     .join(' ')
     .replaceAll('\u00a0', ' ');
 
 test('a failed call names who refused it, with the status that began it', () => {
   expect([
-    said({ state: 'failed', status: 404, ended_by: 'server' }),
-    said({ state: 'failed', status: 499, ended_by: 'server' }),
-    said({ state: 'failed', status: 503, ended_by: 'callee', legs: [PHONE, { ...CARRIER, status: 402 }] }),
-    said({ state: 'failed', status: 503, ended_by: 'server', legs: [PHONE, { ...CARRIER, status: null }] }),
-    said({ state: 'failed', status: null }),
+    verdictText({ state: 'failed', status: 404, ended_by: 'server' }),
+    verdictText({ state: 'failed', status: 499, ended_by: 'server' }),
+    verdictText({ state: 'failed', status: 503, ended_by: 'callee', legs: [PHONE, { ...CARRIER, status: 402 }] }),
+    verdictText({ state: 'failed', status: 503, ended_by: 'server', legs: [PHONE, { ...CARRIER, status: null }] }),
+    verdictText({ state: 'failed', status: null }),
   ]).toEqual([
     'Failed with SIP 404. Refused by the telephone system: the number is unknown.',
     'Failed with SIP 499. Refused by the telephone system.',
@@ -41,8 +41,8 @@ test('a failed call names who refused it, with the status that began it', () => 
 test('a failed leg is named, also behind an answer', () => {
   const legs = [PHONE, { ...CARRIER, side_is_guess: true }];
   expect([
-    said({ state: 'completed', legs, failure: { code: 'no_response', leg: 1, by_peer: true, status: null } }),
-    said({ state: 'dropped', failure: { code: 'no_acknowledgement', leg: 0, by_peer: true, status: null } }),
+    verdictText({ state: 'completed', legs, failure: { code: 'no_response', leg: 1, by_peer: true, status: null } }),
+    verdictText({ state: 'dropped', failure: { code: 'no_acknowledgement', leg: 0, by_peer: true, status: null } }),
   ]).toEqual([
     'Answered by the telephone system. No response came from the peer 192.0.2.9.',
     'Dropped. No ACK came from phone 101 (2001:db8::7). Look at NAT and SIP ALG.',
@@ -72,14 +72,14 @@ test('bad sound has its side, its evidence and its cause', () => {
     comes_from: null,
     round_trip_ms: null,
   } as const;
-  expect(said({ blame: 'server', finding })).toMatch(
+  expect(verdictText({ blame: 'server', finding })).toMatch(
     /^Bad sound: .* server .* phone 101 .* 7 % .* 30 ms .* from 0:05 to 1:05.* throttled .* 1,200 ms\.$/,
   );
 });
 
 test('a number is found however it is written', () => {
-  const asked = (number: string) => filterOf(new URLSearchParams({ number }))['number'];
-  expect(['+49 (0)30 1234-56', '030/123456', '104', '*97', 'desk-1'].map(asked)).toEqual([
+  const numberFilter = (number: string) => filterOf(new URLSearchParams({ number }))['number'];
+  expect(['+49 (0)30 1234-56', '030/123456', '104', '*97', 'desk-1'].map(numberFilter)).toEqual([
     '30123456',
     '30123456',
     '104',

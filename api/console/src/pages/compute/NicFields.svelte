@@ -43,7 +43,7 @@
   const all = new Polled<Network[]>(() => '/networks', { fetch: getAll });
   $effect(() => all.follow());
 
-  const known = $derived(
+  const networks = $derived(
     (all.value ?? []).filter(
       (one) => one.partition === customer || one.partition === 'system' || usual.includes(one.name),
     ),
@@ -52,14 +52,14 @@
     all.value === null
       ? []
       : usual
-          .filter((name) => !known.some((one) => one.name === name))
+          .filter((name) => !networks.some((one) => one.name === name))
           .map((name) => ({ name, range: null, next_free_address: null })),
   );
-  const offered = $derived([...known, ...unlisted]);
+  const offered = $derived([...networks, ...unlisted]);
   const free = $derived(offered.find(({ name }) => name === network)?.next_free_address ?? '');
   /** In a network of the provider a customer gets the next free address. */
   const mayChoose = $derived(
-    isProvider() || known.some((one) => one.name === network && one.partition !== 'system'),
+    isProvider() || networks.some((one) => one.name === network && one.partition !== 'system'),
   );
   let proposed = '';
 
@@ -67,7 +67,7 @@
     if (all.value !== null && !offered.some(({ name }) => name === network)) network = offered[0]?.name ?? '';
   });
   $effect(() => {
-    link = linkOf(network, known);
+    link = linkOf(network, networks);
   });
   $effect(() => {
     if (!mayChoose) address = '';
@@ -87,7 +87,7 @@
         {range === null ? name : `${name} - ${range}`}
       </option>{/each}
   </Select>
-  {#if known.some(({ name, follows }) => name === network && follows === 'no')}
+  {#if networks.some(({ name, follows }) => name === network && follows === 'no')}
     <Remark>{texts.addressStays}</Remark>
   {/if}
   {#if mayChoose}<Field

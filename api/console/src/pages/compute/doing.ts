@@ -4,7 +4,7 @@ import { words } from '../../words';
 import { duration } from '../../lib/countdown';
 import { shortTime } from '../../lib/format';
 import type { Task } from './dto';
-import { worded, type Reason } from './reason';
+import { translateReason, type Reason } from './reason';
 import { size, speed } from './units';
 
 type Step = Task['steps'][number];
@@ -70,7 +70,7 @@ const WAITS = {
 export function waitOf({ wait, waits_for }: Pick<Task, 'wait' | 'waits_for'>, now: number): Reason {
   const texts = words.tasks.waits;
   const kind = wait && WAITS[wait.code];
-  if (!wait || !kind) return worded(null, null, waits_for ?? '');
+  if (!wait || !kind) return translateReason(null, null, waits_for ?? '');
   const cause = texts[kind](wait.host);
   if (wait.lease_seconds === null) return { text: cause, detail: '' };
   const left = duration(wait.lease_seconds * 1000);
@@ -91,5 +91,5 @@ export function fallbackOf({
     no_base: labels.full,
     at_target: labels.there,
   };
-  return worded(fallback && texts[fallback.code], fallback?.error, fallback_reason ?? '');
+  return translateReason(fallback && texts[fallback.code], fallback?.error, fallback_reason ?? '');
 }

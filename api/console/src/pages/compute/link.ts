@@ -11,12 +11,12 @@ export interface Link {
 /** Null if the network is not among those that the user can list. */
 export function linkOf(
   network: string,
-  known: readonly Pick<Network, 'name' | 'bridge' | 'vlan'>[],
+  networks: readonly Pick<Network, 'name' | 'bridge' | 'vlan'>[],
 ): Link | null {
-  const own = known.find(({ name }) => name === network);
+  const own = networks.find(({ name }) => name === network);
   return own === undefined
     ? null
-    : { bridge: own.bridge, apart: known.filter(({ vlan }) => vlan !== own.vlan).map(({ name }) => name) };
+    : { bridge: own.bridge, apart: networks.filter(({ vlan }) => vlan !== own.vlan).map(({ name }) => name) };
 }
 
 export const isOnLink = (nic: Nic, { bridge, apart }: Link): boolean =>

@@ -2,7 +2,7 @@
 
 import { words } from '../../words';
 import type { HostStorage, Lack, Templates, Server } from './dto';
-import { worded, type Reason } from './reason';
+import { translateReason, type Reason } from './reason';
 
 /** A pool is added in a form, so this lack needs no command. */
 export const lacksOnlyPool = ({ cause }: Lack): boolean => cause?.code === 'no_pool';
@@ -20,7 +20,7 @@ export function lackOf({ what, cause }: Lack): Reason {
     zfs_off: labels.zfsOff,
     no_zfs_module: labels.noZfsModule,
   };
-  return worded(cause && texts[cause.code], cause?.error, what);
+  return translateReason(cause && texts[cause.code], cause?.error, what);
 }
 
 /** Empty if virtual machines run at full speed, or if the host has not reported. */

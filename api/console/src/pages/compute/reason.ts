@@ -19,7 +19,7 @@ export interface Failure {
 }
 
 /** The console's text for a code, with the error that the host quotes; without a text, the host's sentence. */
-export function worded(
+export function translateReason(
   text: string | null | undefined,
   error: string | null | undefined,
   sentence: string,
@@ -29,7 +29,7 @@ export function worded(
 
 export function reasonOf({ code = '', detail, brief = detail, cause }: Failure): Reason {
   const texts = words.compute;
-  if (cause?.code === 'not_live') return worded(texts.notLive, cause.error, brief);
+  if (cause?.code === 'not_live') return translateReason(texts.notLive, cause.error, brief);
   if (cause?.code === 'needs_uefi') return { text: texts.needsUefi, detail: '' };
   // The detail of `fenced` only compares two epochs.
   return { text: texts.problems[code] ?? '', detail: code === 'fenced' ? '' : escapeInvisible(brief) };

@@ -33,10 +33,10 @@ export function began(
   done(about, words.compute.began(name));
   if (dropped.length > 0)
     toasts.complain(`settings of ${about}`, words.compute.dropped(about, dropped.join(', ')));
-  if (task !== null) void tellEnding(about, name, task);
+  if (task !== null) void announceEnd(about, name, task);
 }
 
-async function tellEnding(about: string, name: string, task: string): Promise<void> {
+async function announceEnd(about: string, name: string, task: string): Promise<void> {
   // A host with a newer console lacks this file. The list of tasks still shows the end.
   const ending = await import('./ending').catch(() => null);
   await ending?.watch(about, name, task);

@@ -7,7 +7,7 @@
   import { may } from '../../state/session.svelte';
   import ShownOnce from '../../components/ShownOnce.svelte';
   import type { CustomerAdded, ServerWithUsage } from '../compute/dto';
-  import { worded } from '../compute/reason';
+  import { translateReason } from '../compute/reason';
   import Reason from '../compute/Reason.svelte';
   import Remark from '../compute/Remark.svelte';
   import Fate from '../safety/Fate.svelte';
@@ -31,7 +31,7 @@
 
   function noteOf(note: string, place: number) {
     const cause = added.note_causes[place];
-    return worded(cause && texts.notes[cause.code], cause?.error, note);
+    return translateReason(cause && texts.notes[cause.code], cause?.error, note);
   }
 
   function close(): void {

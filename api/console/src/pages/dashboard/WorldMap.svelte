@@ -30,7 +30,7 @@
   const legend = $derived(shades(lands.map(({ n }) => n)));
   const total = $derived(lands.reduce((sum, land) => sum + land.n, 0));
   const reached = $derived(stop !== null && byCode.has(stop) ? stop : lands[0]?.code);
-  const said = $derived.by(() => {
+  const caption = $derived.by(() => {
     const land = pointed === null ? undefined : byCode.get(pointed);
     return land === undefined ? words.dashboard.inCountries(total, lands.length) : describe(land.n, land.name);
   });
@@ -95,7 +95,7 @@ pointed = code;
       )}{/each}
   </svg>
   <figcaption>
-    <span class="tabular" aria-hidden="true">{said}</span>
+    <span class="tabular" aria-hidden="true">{caption}</span>
     <ul class="legend small dim" aria-label={words.dashboard.heatLegend}>
       {#each legend as { least, most, heat } (least)}
         <li>

@@ -20,14 +20,14 @@ export class Trend {
   #later = $state.raw<readonly number[]>([]);
 
   /** What the last request asked for, in milliseconds. */
-  #asked = { since: 0, until: 0, step: 1 };
+  #requested = { since: 0, until: 0, step: 1 };
 
   constructor(bounds: () => Between, now: () => number) {
     const params = (): Record<string, string | number | null> => {
       const between = bounds();
       const seconds = stepOf(route.params, between, now());
       const { since, until } = between;
-      this.#asked = {
+      this.#requested = {
         since: since === null ? 0 : instant(since),
         until: until === null ? now() : instant(until),
         step: seconds * 1000,
@@ -41,7 +41,7 @@ export class Trend {
   shown = $derived.by((): { since: number; bars: number[]; step: number } | null => {
     const rate = this.#rate.value;
     if (rate === null) return null;
-    const { since, until, step } = this.#asked;
+    const { since, until, step } = this.#requested;
     const first = rate.items[0];
     const filled = fill(
       rate.items,

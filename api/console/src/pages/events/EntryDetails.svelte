@@ -8,7 +8,7 @@
   import Address from '../../components/Address.svelte';
   import AttackedSystem from '../../components/AttackedSystem.svelte';
   import { hostName } from './names';
-  import { asText, tell, whole, type Entry } from './entries';
+  import { asText, describeEvent, escapeWords, type Entry } from './entries';
 
   const { entry }: { entry: Entry } = $props();
 
@@ -26,12 +26,12 @@
   <button type="button" class="button small" onclick={copy}>{texts.copy}</button>
 </div>
 {#each entry.events as event, place (place)}
-  {@const told = tell(event, hostName)}
+  {@const sentence = describeEvent(event, hostName)}
   <section>
     <h3>
       <code>{event.kind}</code> <span class="dim small">{texts.observed} {fullTime(event.observed_at)}</span>
     </h3>
-    {#if entry.events.length > 1 || told.length > SHOWN_CHARACTERS}<p>{whole(told)}</p>{/if}
+    {#if entry.events.length > 1 || sentence.length > SHOWN_CHARACTERS}<p>{escapeWords(sentence)}</p>{/if}
     <dl>
       {#each event.fields as { name, value }, place (place)}
         {#if value !== ''}

@@ -3,11 +3,11 @@
   import { visible } from '../../lib/text';
   import Address from '../../components/Address.svelte';
   import { hostName } from './names';
-  import { around, tell, type EntryEvent } from './entries';
+  import { splitAtSubject, describeEvent, type EntryEvent } from './entries';
 
   const { event }: { event: EntryEvent } = $props();
 
-  const parts = $derived(around(event, tell(event, hostName)));
+  const parts = $derived(splitAtSubject(event, describeEvent(event, hostName)));
 </script>
 
 <bdi>{visible(parts.before)}</bdi>{#if parts.subject !== null}<Address address={parts.subject} /><bdi>

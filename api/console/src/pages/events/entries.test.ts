@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { events as german } from '../../words/de/events';
-import { around, asText, author, field, isSource, matching, type Entry, type EntryEvent } from './entries';
+import { splitAtSubject, asText, author, field, isSource, matching, type Entry, type EntryEvent } from './entries';
 
 function event(kind: string, sentence: string, fields: Record<string, string>): EntryEvent {
   return {
@@ -34,33 +34,33 @@ const ATTACK = event('AttackObserved', '203.0.113.9 sent the User-Agent of an at
 });
 
 test('the address of a sentence is found where the sentence has it', () => {
-  expect(around(DENIED)).toEqual({
+  expect(splitAtSubject(DENIED)).toEqual({
     before: 'Administrator "ana" denied ',
     subject: '198.51.100.7',
     after: ' ("fraud").',
   });
-  expect(around(ATTACK)).toMatchObject({ before: '', subject: '203.0.113.9' });
+  expect(splitAtSubject(ATTACK)).toMatchObject({ before: '', subject: '203.0.113.9' });
   const network = event('AddressDenied', '203.0.113.0/24 is blocked.', { network: '203.0.113.0/24' });
-  expect(around(network).subject).toBe('203.0.113.0/24');
+  expect(splitAtSubject(network).subject).toBe('203.0.113.0/24');
   expect(
-    around(event('AddressBlocked', 'Network 203.0.113.0/24 is blocked.', { source: '203.0.113.0' })).subject,
+    splitAtSubject(event('AddressBlocked', 'Network 203.0.113.0/24 is blocked.', { source: '203.0.113.0' })).subject,
   ).toBeNull();
-  expect(around(event('HostActive', 'Host "a" answers again.', { host: '1' })).subject).toBeNull();
+  expect(splitAtSubject(event('HostActive', 'Host "a" answers again.', { host: '1' })).subject).toBeNull();
 });
 
 test('other languages tell the events that they have words for', () => {
-  const told = (about: EntryEvent) =>
+  const describeInGerman = (about: EntryEvent) =>
     german.sentences[about.kind]?.({
-      of: (name) => field(about, name) ?? '',
+      field: (name) => field(about, name) ?? '',
       host: (id) => `host${id}`,
       rule: (name) => name,
     });
   expect(
-    told(
+    describeInGerman(
       event('AddressDenied', '', { network: '198.51.100.7/32', by: 'ana', note: 'Betrug', until: 'removed' }),
     ),
   ).toBe('ana sperrte 198.51.100.7 auf Dauer („Betrug“).');
-  expect(told(event('HostActive', '', { host: '2' }))).toBe('host2 antwortet wieder.');
+  expect(describeInGerman(event('HostActive', '', { host: '2' }))).toBe('host2 antwortet wieder.');
 });
 
 test('German has a whole sentence for every sample of every kind of event', () => {
@@ -74,18 +74,18 @@ test('German has a whole sentence for every sample of every kind of event', () =
   expect(samples.length).toBeGreaterThan(300);
   for (const [name, sample] of samples) {
     const fields = [...sample.matchAll(/(\w+)=(?:"([^"]*)"|\[([^\]]*)\]|(\S*))/g)];
-    const of = (wanted: string) =>
+    const fieldOf = (wanted: string) =>
       fields
         .find(([, field]) => field === wanted)
         ?.slice(2)
         .join('') ?? '';
-    const said = german.sentences[sample.split(/\s/)[0] ?? '']?.({
-      of,
+    const sentence = german.sentences[sample.split(/\s/)[0] ?? '']?.({
+      field: fieldOf,
       host: (id) => `host${id}`,
       rule: (rule) => rule,
     });
-    expect(said, name).toMatch(/\.$/);
-    expect(said, name).not.toMatch(/undefined|NaN/);
+    expect(sentence, name).toMatch(/\.$/);
+    expect(sentence, name).not.toMatch(/undefined|NaN/);
   }
 });
 
@@ -106,8 +106,8 @@ test.each([
   ['203.0.113', false],
   ['203.0.113.0/33', false],
   ['203.0.113.0/', false],
-])('%s is an address or network: %s', (text, is) => {
-  expect(isSource(text)).toBe(is);
+])('%s is an address or network: %s', (text, expected) => {
+  expect(isSource(text)).toBe(expected);
 });
 
 test('as text, an entry has its number, time, host, sentences and fields', () => {

@@ -259,18 +259,18 @@ export function subject(event: EntryEvent): string | null {
 }
 
 /** An event in the reader's language where that has words for it; `host` names a host. */
-export function tell(event: EntryEvent, host: (id: string) => string): string {
+export function describeEvent(event: EntryEvent, host: (id: string) => string): string {
   const rule = (name: string) => (words.rules as Record<string, string>)[name] ?? name;
-  const of = (name: string) => [event.fields.find((one) => one.name === name)?.value ?? ''].flat().join(', ');
+  const fieldText = (name: string) => [event.fields.find((one) => one.name === name)?.value ?? ''].flat().join(', ');
   if (event.fields.length === 0) return words.events.erased;
   return (
-    words.events.sentences[event.kind]?.({ of, host, rule }) ??
+    words.events.sentences[event.kind]?.({ field: fieldText, host, rule }) ??
     forPage(event.sentence, Date.parse(event.observed_at))
   );
 }
 
 /** The sentence around its subject, which is shown as a link; without one it is all `before`. */
-export function around(
+export function splitAtSubject(
   event: EntryEvent,
   sentence = event.sentence,
 ): { before: string; subject: string | null; after: string } {
@@ -284,7 +284,7 @@ export function around(
 }
 
 /** A whole sentence: only its single words are cut. */
-export const whole = (sentence: string) =>
+export const escapeWords = (sentence: string) =>
   sentence
     .split(/(?<=\s)/)
     .map(visible)

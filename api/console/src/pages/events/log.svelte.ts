@@ -108,11 +108,11 @@ export class LogPage {
 
   /** Counts the new entries that the filters let through, while the newest page is shown. */
   async #count(): Promise<void> {
-    const known = this.answer?.as_of;
+    const shownIndex = this.answer?.as_of;
     if (
-      known === undefined ||
+      shownIndex === undefined ||
       live.paused ||
-      live.index <= known ||
+      live.index <= shownIndex ||
       this.last !== null ||
       route.params.has('until')
     )
@@ -120,10 +120,10 @@ export class LogPage {
     try {
       const { items } = await api.get<Answer>('/log', {
         ...this.#filters(),
-        since: known + 1,
+        since: shownIndex + 1,
         per: MOST_FRESH,
       });
-      if (this.answer?.as_of === known) this.fresh = items.length;
+      if (this.answer?.as_of === shownIndex) this.fresh = items.length;
     } catch (problem) {
       // The stream shows that the host does not answer.
       if (!(problem instanceof Problem)) throw problem;

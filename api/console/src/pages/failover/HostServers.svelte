@@ -26,8 +26,8 @@
   $effect(() => own.follow());
   $effect(() => alerts.follow());
 
-  let asked = $state<Offer | null>(null);
-  const onclose = () => (asked = null);
+  let openOffer = $state<Offer | null>(null);
+  const onclose = () => (openOffer = null);
   const isDown = $derived(
     !isHeard(host) ||
       (alerts.value ?? []).some(({ kind, subject }) => kind === 'engines-down' && subject.id === host.id),
@@ -63,7 +63,7 @@
         <div class="buttons">
           {#each offered as offer, place (offer)}<ActionButton
               {...place === 0 && { kind: 'main' }}
-              onclick={() => (asked = offer)}
+              onclick={() => (openOffer = offer)}
             >
               {texts[offer]}
             </ActionButton>{/each}
@@ -71,9 +71,9 @@
       {/if}
     </section>
   {/if}
-  {#if asked === 'takeOverAll'}<HostTakeoverForm {host} {onclose} />
-  {:else if asked === 'failBackAll'}<HostFailbackForm {host} count={away} {onclose} />
-  {:else if asked !== null}<DrainForm {host} verb={asked} {onclose} />{/if}
+  {#if openOffer === 'takeOverAll'}<HostTakeoverForm {host} {onclose} />
+  {:else if openOffer === 'failBackAll'}<HostFailbackForm {host} count={away} {onclose} />
+  {:else if openOffer !== null}<DrainForm {host} verb={openOffer} {onclose} />{/if}
 {/if}
 
 <style>

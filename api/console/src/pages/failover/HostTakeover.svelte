@@ -11,10 +11,10 @@
   const own = new Polled<HostServers>(() => `/hosts/${host.id}/servers`);
   $effect(() => own.follow());
 
-  let isAsked = $state(false);
+  let isFormOpen = $state(false);
 </script>
 
-{#if own.value?.here !== 0}<ActionButton kind="main" onclick={() => (isAsked = true)}>
+{#if own.value?.here !== 0}<ActionButton kind="main" onclick={() => (isFormOpen = true)}>
     {words.failover.takeOverAll}
   </ActionButton>{/if}
-{#if isAsked}<HostTakeoverForm {host} onclose={() => (isAsked = false)} />{/if}
+{#if isFormOpen}<HostTakeoverForm {host} onclose={() => (isFormOpen = false)} />{/if}

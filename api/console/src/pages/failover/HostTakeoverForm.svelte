@@ -25,7 +25,7 @@
 
   const servers = $derived((all.value ?? []).toSorted((a, b) => b.priority - a.priority));
   const on = $derived(servers.filter(({ wanted }) => wanted === 'running'));
-  const able = $derived(on.filter(canBeTakenOver));
+  const eligible = $derived(on.filter(canBeTakenOver));
   let draft = $state(newDraft());
 
   async function request(): Promise<HostTasks> {
@@ -40,16 +40,16 @@
 <WholeHostForm
   title={texts.takeOverAllOf(host.name)}
   submit={texts.takeOver}
-  refused={able.length === 0 ? texts.noneLeft : null}
+  refused={eligible.length === 0 ? texts.noneLeft : null}
   {sending}
   {request}
   {onclose}
 >
   <Loading resource={all} />
-  {#if able.length > 0}
+  {#if eligible.length > 0}
     <Targets servers={on} off={servers.filter((server) => !on.includes(server))} />
-    <Warnings servers={able} />
-    <TakeoverFields servers={able} word={host.name} {sending} bind:draft />
+    <Warnings servers={eligible} />
+    <TakeoverFields servers={eligible} word={host.name} {sending} bind:draft />
   {:else if all.value !== null}
     <p>{servers.length === 0 ? texts.here(0) : texts.noPoints}</p>
   {/if}

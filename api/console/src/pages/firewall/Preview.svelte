@@ -30,10 +30,10 @@
     void ask(values, back.ms);
   });
 
-  let asked = 0;
+  let lastRequest = 0;
 
   async function ask(values: object, ms: number): Promise<void> {
-    const turn = ++asked;
+    const requestNumber = ++lastRequest;
     busy = true;
     try {
       const since = new Date(clock.read() - ms).toISOString();
@@ -42,14 +42,14 @@
         `/settings/firewall/preview${api.query({ since })}`,
         values,
       );
-      if (turn !== asked) return;
+      if (requestNumber !== lastRequest) return;
       result = answer;
       problem = null;
     } catch (cause) {
       if (!(cause instanceof Problem)) throw cause;
-      if (turn === asked) problem = visible(cause.message);
+      if (requestNumber === lastRequest) problem = visible(cause.message);
     } finally {
-      if (turn === asked) busy = false;
+      if (requestNumber === lastRequest) busy = false;
     }
   }
 

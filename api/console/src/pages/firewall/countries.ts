@@ -28,9 +28,9 @@ export function findCountries(text: string): readonly Country[] {
   const wanted = plain(text.trim());
   const rank = ({ code, name }: Country): number => {
     if (code.toLowerCase() === wanted) return 0;
-    const known = plain(name);
-    if (known.startsWith(wanted)) return 1;
-    return known.split(/[\s(-]+/).some((word) => word.startsWith(wanted)) ? 2 : 3;
+    const plainName = plain(name);
+    if (plainName.startsWith(wanted)) return 1;
+    return plainName.split(/[\s(-]+/).some((word) => word.startsWith(wanted)) ? 2 : 3;
   };
   const ranked = COUNTRIES.map((country) => ({ country, at: rank(country) })).filter(({ at }) => at < 3);
   return ranked.sort((one, other) => one.at - other.at).map(({ country }) => country);

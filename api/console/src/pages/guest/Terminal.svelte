@@ -7,7 +7,7 @@
   import Checkbox from '../../components/Checkbox.svelte';
   import type { Server } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
-  import { forms } from '../servers/asked.svelte';
+  import { forms } from '../servers/open-form.svelte';
   import { isUp } from '../servers/servers';
   import { Shell, type ShellState } from './shell.svelte';
   import { openTerminal } from './xterm';

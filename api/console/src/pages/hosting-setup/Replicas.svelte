@@ -12,7 +12,7 @@
   import { lazyDefaults } from '../safety/lazy';
   import Lease from '../safety/Lease.svelte';
   import { capital, SAFE, summary } from '../safety/settings';
-  import { forms } from '../servers/asked.svelte';
+  import { forms } from '../servers/open-form.svelte';
   import OpenForm from '../servers/OpenForm.svelte';
   import Requirement from './Requirement.svelte';
 
@@ -28,9 +28,9 @@
   /** The other gaps belong to other steps. */
   const kinds = $derived(new Set(answer?.hosts.flatMap(({ servers }) => servers.map(({ gap }) => gap))));
   const form = lazyDefaults();
-  let isAsked = $state(false);
+  let isFormOpen = $state(false);
   $effect(() => {
-    if (isAsked) void form.load();
+    if (isFormOpen) void form.load();
   });
 </script>
 
@@ -42,7 +42,7 @@
   {@const isOn = defaults.copy_every !== 'off'}
   <Requirement name={words.safety.defaults} isDone={isOn} isChangeable>
     <p class="dim">{capital(summary(defaults))}.</p>
-    {#snippet action()}<ActionButton refused={whyNoDefaults()} onclick={() => (isAsked = true)}>
+    {#snippet action()}<ActionButton refused={whyNoDefaults()} onclick={() => (isFormOpen = true)}>
         {isOn ? words.safety.changeDefaults : words.safety.switchOn.copies}
       </ActionButton>{/snippet}
   </Requirement>
@@ -58,9 +58,9 @@
     {/snippet}
   </Requirement>
   <Gaps gaps={answer.gaps.filter(({ kind }) => kinds.has(kind))} />
-  {#if isAsked && form.Component !== null}<form.Component
+  {#if isFormOpen && form.Component !== null}<form.Component
       proposed={isOn ? {} : SAFE}
-      onclose={() => (isAsked = false)}
+      onclose={() => (isFormOpen = false)}
     />{/if}
 {/if}
 {@render buttons(isDone)}

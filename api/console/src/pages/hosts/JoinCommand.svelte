@@ -21,7 +21,7 @@
   const texts = words.hosts;
   let copied = $state<string | null>(null);
 
-  const via = $derived(hosts.cluster?.hosts.find((known) => known.this)?.address ?? '');
+  const via = $derived(hosts.cluster?.hosts.find((member) => member.this)?.address ?? '');
   const command = $derived(`${joinCommand(host, via)} &&\n${texts.then}`);
   const joined = $derived(hosts.cluster?.hosts.some(({ name }) => name === host.name) ?? false);
   const left = $derived(until - clock.now);

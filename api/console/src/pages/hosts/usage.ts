@@ -22,10 +22,10 @@ const share = (one: Fill | null): number | null => one && one.used / one.most;
 
 /** The pool with the least room for its size. */
 export function fullestPool({ pools }: Usage): (Fill & { name: string }) | null {
-  const known = pools.flatMap(({ name, total_bytes: most, free_bytes: free }) =>
+  const measured = pools.flatMap(({ name, total_bytes: most, free_bytes: free }) =>
     most && free !== null ? [{ name, used: most - free, most }] : [],
   );
-  return known.sort((a, b) => b.used / b.most - a.used / a.most)[0] ?? null;
+  return measured.sort((a, b) => b.used / b.most - a.used / a.most)[0] ?? null;
 }
 
 export const FILLS = {

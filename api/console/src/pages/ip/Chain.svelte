@@ -5,28 +5,28 @@
   import { visible } from '../../lib/text';
   import { decisive } from './verdict';
 
-  const { told }: { told: Explanation } = $props();
+  const { explanation }: { explanation: Explanation } = $props();
 
   type Step = Explanation['step'];
   const { ip } = words;
   const STEPS = Object.keys(ip.steps) as Step[];
 
-  const block = $derived(decisive(told));
-  const allowed = $derived(told.decision === 'allowed' ? told.allowed : null);
+  const block = $derived(decisive(explanation));
+  const allowed = $derived(explanation.decision === 'allowed' ? explanation.allowed : null);
   const steps = $derived([
-    ...told.passed.map(({ step, reason, reason_code, ports }) => ({
+    ...explanation.passed.map(({ step, reason, reason_code, ports }) => ({
       step,
       says: ip.passed[reason_code]?.(ports ?? 0) ?? visible(reason),
     })),
-    { step: told.step, says: why() },
+    { step: explanation.step, says: why() },
   ]);
-  const later = $derived(STEPS.slice(STEPS.indexOf(told.step) + 1));
+  const later = $derived(STEPS.slice(STEPS.indexOf(explanation.step) + 1));
   const links = $derived.by((): Partial<Record<Step, string>> => {
-    const own = encodeURIComponent(told.address);
+    const own = encodeURIComponent(explanation.address);
     const listed = allowed?.network ?? block?.address;
     return {
       lists:
-        told.step === 'lists' && listed !== undefined
+        explanation.step === 'lists' && listed !== undefined
           ? `${allowed === null ? '/deny' : '/allow'}?q=${encodeURIComponent(listed)}`
           : '/deny',
       'narrow-block': `/blocks?q=${own}`,
@@ -40,7 +40,7 @@
   /** What the deciding step found. */
   function why(): string {
     const found = [allowed?.network, allowed?.by, allowed?.note, ...(block === null ? [] : reasons(block))];
-    if (told.step === 'feeds') found.push(...(told.feeds ?? []).map(({ feed }) => feed));
+    if (explanation.step === 'feeds') found.push(...(explanation.feeds ?? []).map(({ feed }) => feed));
     const said = found
       .filter((text) => typeof text === 'string' && text !== '')
       .map((text) => visible(String(text)));
@@ -63,8 +63,8 @@
   <p class="dim small">{ip.chainLead}</p>
   <ol>
     {#each steps as { step, says } (step)}
-      {@const decides = step === told.step}
-      <li class:decides data-decision={told.decision}>
+      {@const decides = step === explanation.step}
+      <li class:decides data-decision={explanation.decision}>
         <svg viewBox="0 0 12 12" width="12" height="12" aria-hidden="true">
           {#if decides}<rect x="1" y="1" width="10" height="10" rx="2" />{:else}<path
               d="M2 6.5 5 9.5 10.5 3"

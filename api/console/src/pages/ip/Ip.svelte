@@ -27,30 +27,30 @@
   import Verdict from './Verdict.svelte';
 
   // The page is made again for each address, and outlives a change of the path for a moment.
-  const asked = addressIn(route.path);
+  const typedAddress = addressIn(route.path);
   const names = new Intl.DisplayNames(words.locale, { type: 'region' });
 
-  const told = new Resource<Explanation>(() => `/ip/${encodeURIComponent(asked)}`, {
+  const polledExplanation = new Resource<Explanation>(() => `/ip/${encodeURIComponent(typedAddress)}`, {
     params: () => ({ port: route.params.get('port') }),
     changedBy,
   });
   const seen = new Resource<Page<AttackSource>>(() => '/attacks/sources', {
-    params: () => ({ q: term('from', asked) }),
+    params: () => ({ q: term('from', typedAddress) }),
     changedBy,
   });
 
-  const isRight = isAddress(asked);
-  const it = $derived(told.value);
-  const address = $derived(it?.address ?? asked);
+  const isRight = isAddress(typedAddress);
+  const explanation = $derived(polledExplanation.value);
+  const address = $derived(explanation?.address ?? typedAddress);
   const history = $derived(seen.value?.items.find(({ source }) => source === address));
-  const country = $derived(it?.country ?? history?.country ?? null);
+  const country = $derived(explanation?.country ?? history?.country ?? null);
   const about = $derived(
     [
-      it === null || it.port === null ? null : words.ip.port(it.port),
-      it?.server
-        ? words.ip.server(visible(it.server.name))
-        : it?.system_name
-          ? words.ip.system(visible(it.system_name))
+      explanation === null || explanation.port === null ? null : words.ip.port(explanation.port),
+      explanation?.server
+        ? words.ip.server(visible(explanation.server.name))
+        : explanation?.system_name
+          ? words.ip.system(visible(explanation.system_name))
           : null,
       country === null ? null : (names.of(country) ?? country),
       history === undefined
@@ -60,18 +60,18 @@
   );
   let hasPhones = $state(false);
   const isUnknown = $derived(
-    it !== null &&
+    explanation !== null &&
       !hasPhones &&
-      it.decision === 'free' &&
-      it.server === null &&
-      it.system_name === null &&
-      it.attacks_total + it.notes_total + it.standing_total + it.blocks.length === 0,
+      explanation.decision === 'free' &&
+      explanation.server === null &&
+      explanation.system_name === null &&
+      explanation.attacks_total + explanation.notes_total + explanation.standing_total + explanation.blocks.length === 0,
   );
 
   // Few addresses have these parts.
   const hasBlocks = $derived(
-    it !== null &&
-      (it.blocks.length > 1 || it.blocks.some(({ port, system }) => port !== null || system !== undefined)),
+    explanation !== null &&
+      (explanation.blocks.length > 1 || explanation.blocks.some(({ port, system }) => port !== null || system !== undefined)),
   );
   const blocks = new Lazy(() => import('./Blocks.svelte'));
   const notes = new Lazy(() => import('./Notes.svelte'));
@@ -79,13 +79,13 @@
   const phones = lazyWithTexts(() => import('../service/AtAddress.svelte'), 'service');
 
   $effect(() => {
-    if (it !== null && route.at === null && may('vps.read')) void phones.load();
+    if (explanation !== null && route.at === null && may('vps.read')) void phones.load();
     if (hasBlocks) void blocks.load();
-    if (it?.notes.length) void notes.load();
-    if (it?.standing.length) void knownAt.load();
+    if (explanation?.notes.length) void notes.load();
+    if (explanation?.standing.length) void knownAt.load();
   });
   $effect(() => {
-    if (isRight) return told.follow();
+    if (isRight) return polledExplanation.follow();
   });
   $effect(() => {
     if (isRight) return seen.follow();
@@ -107,61 +107,61 @@
 </script>
 
 {#if !isRight}
-  <PageHeader title={words.ip.wrong(visible(asked))} />
+  <PageHeader title={words.ip.wrong(visible(typedAddress))} />
   <div class="wrong">
     <p>{words.ip.wrongHelp}</p>
-    <p><a href="/attacks?q={encodeURIComponent(asked)}">{words.ip.searchInstead(visible(asked))}</a></p>
+    <p><a href="/attacks?q={encodeURIComponent(typedAddress)}">{words.ip.searchInstead(visible(typedAddress))}</a></p>
   </div>
 {:else}
   <div class="address">
     <PageHeader title={address} about={about.join(' · ')}>
-      {#if it !== null}
-        {#if it.port !== null}<a class="button" href={route.with({ port: null })}>{words.ip.allPorts}</a>{/if}
-        {#if it.server !== null && route.at === null && may('vps.read')}<a
+      {#if explanation !== null}
+        {#if explanation.port !== null}<a class="button" href={route.with({ port: null })}>{words.ip.allPorts}</a>{/if}
+        {#if explanation.server !== null && route.at === null && may('vps.read')}<a
             class="button"
-            href="/servers/{encodeURIComponent(it.server.name)}"
+            href="/servers/{encodeURIComponent(explanation.server.name)}"
           >
             {words.ip.openServer}
           </a>{/if}
         {#if may('audit.read')}<a class="button" href="/audit?q={encodeURIComponent(address)}&automatic=true">
             {words.ip.audit}
           </a>{/if}
-        <button type="button" class="button" onclick={() => void copy(it)}>
+        <button type="button" class="button" onclick={() => void copy(explanation)}>
           <Copy size={16} strokeWidth={1.75} />{words.ip.copy}
         </button>
       {/if}
     </PageHeader>
   </div>
-  {#if told.problem !== null}
+  {#if polledExplanation.problem !== null}
     <p class="failed" role="alert">
       {words.ip.failed}
-      <ErrorMessage text={visible(told.problem.message)} />
-      <button type="button" class="button small" onclick={() => void told.load()}>
+      <ErrorMessage text={visible(polledExplanation.problem.message)} />
+      <button type="button" class="button small" onclick={() => void polledExplanation.load()}>
         {words.blocks.retry}
       </button>
     </p>
   {/if}
-  {#if it === null}
-    {#if told.problem === null}<div class="skeleton" aria-busy="true"></div>{/if}
+  {#if explanation === null}
+    {#if polledExplanation.problem === null}<div class="skeleton" aria-busy="true"></div>{/if}
   {:else}
-    {@const block = decisive(it)}
-    <Verdict told={it} {isUnknown} onchange={() => void told.load()} />
+    {@const block = decisive(explanation)}
+    <Verdict {explanation} {isUnknown} onchange={() => void polledExplanation.load()} />
     {#if phones.Component !== null}<phones.Component
         {address}
-        isSystem={it.server !== null || it.system_name !== null}
+        isSystem={explanation.server !== null || explanation.system_name !== null}
         bind:hasPhones
       />{/if}
     <div class="columns">
       <div class="parts">
-        <Chain told={it} />
+        <Chain {explanation} />
         {#if block !== null && route.at === null && may('host.read')}<Enforced
             {block}
-            isSparedHere={it.never_dropped_here !== null}
+            isSparedHere={explanation.never_dropped_here !== null}
           />{/if}
-        {#if hasBlocks && blocks.Component !== null}<blocks.Component blocks={it.blocks} />{/if}
-        {#if it.standing.length > 0 && knownAt.Component !== null}<knownAt.Component told={it} />{/if}
-        {#if it.attacks.length > 0}<Attacks {address} attacks={it.attacks} total={it.attacks_total} />{/if}
-        {#if it.notes.length > 0 && notes.Component !== null}<notes.Component notes={it.notes} />{/if}
+        {#if hasBlocks && blocks.Component !== null}<blocks.Component blocks={explanation.blocks} />{/if}
+        {#if explanation.standing.length > 0 && knownAt.Component !== null}<knownAt.Component {explanation} />{/if}
+        {#if explanation.attacks.length > 0}<Attacks {address} attacks={explanation.attacks} total={explanation.attacks_total} />{/if}
+        {#if explanation.notes.length > 0 && notes.Component !== null}<notes.Component notes={explanation.notes} />{/if}
       </div>
       {#if may('log.read')}<Timeline {address} {changedBy} />{/if}
     </div>

@@ -7,13 +7,13 @@
   import AttackedSystem from '../../components/AttackedSystem.svelte';
   import { reasonOf } from '../known-sources/reason';
 
-  const { told }: { told: Explanation } = $props();
+  const { explanation }: { explanation: Explanation } = $props();
 </script>
 
 <section>
   <h2>{words.knownSources.knownSource}</h2>
   <ul>
-    {#each told.standing as row (row.system)}
+    {#each explanation.standing as row (row.system)}
       <li>
         <span>{reasonOf(row)}</span>
         {#if row.system !== null}<AttackedSystem
@@ -27,7 +27,7 @@
       </li>
     {/each}
   </ul>
-  <p class="small"><a href="/partners?q={encodeURIComponent(told.address)}">{words.knownSources.showList}</a></p>
+  <p class="small"><a href="/partners?q={encodeURIComponent(explanation.address)}">{words.knownSources.showList}</a></p>
 </section>
 
 <style>

@@ -35,19 +35,19 @@
   const timeline = $derived(log.value === null ? null : timelineOf(log.value.items, address));
 
   /** The host's sentences are English. Another language has its own among the texts of the page Events. */
-  const teller = new Lazy(async () => {
-    const [{ tell, whole }, { hostName }] = await Promise.all([
+  const translator = new Lazy(async () => {
+    const [{ describeEvent, escapeWords }, { hostName }] = await Promise.all([
       import('../events/entries'),
       import('../events/names'),
       loadWords(['events']),
     ]);
-    return { default: (event: Entry['events'][number]) => whole(tell(event, hostName)) };
+    return { default: (event: Entry['events'][number]) => escapeWords(describeEvent(event, hostName)) };
   });
-  const told = (event: Entry['events'][number]) => teller.Component?.(event);
+  const translate = (event: Entry['events'][number]) => translator.Component?.(event);
 
   $effect(() => log.follow());
   $effect(() => {
-    if (words.locale !== 'en') void teller.load();
+    if (words.locale !== 'en') void translator.load();
   });
 </script>
 
@@ -74,7 +74,7 @@
                 ? ip.attacksInRow(item.entries, item === timeline?.at(-1) && log.value?.next !== null)
                 : (ip.events[event.kind] ?? visible(event.kind))}
             </strong>
-            <p class="small">{told(event) ?? forPage(sentence(event.sentence), clock.now)}</p>
+            <p class="small">{translate(event) ?? forPage(sentence(event.sentence), clock.now)}</p>
           </div>
         {/each}
         <p class="dim small about">

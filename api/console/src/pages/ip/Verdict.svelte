@@ -13,17 +13,17 @@
   import { sentence, verdictText } from './ticket';
   import { decisive, isDropped, keeper } from './verdict';
 
-  const { told, isUnknown, onchange }: { told: Explanation; isUnknown: boolean; onchange: () => void } =
+  const { explanation, isUnknown, onchange }: { explanation: Explanation; isUnknown: boolean; onchange: () => void } =
     $props();
 
   let busy = $state(false);
 
   const { ip } = words;
-  const address = $derived(told.address);
-  const block = $derived(decisive(told));
+  const address = $derived(explanation.address);
+  const block = $derived(decisive(explanation));
   const left = $derived(block === null ? null : remaining(block.since, block.until, clock.now));
-  const tone = $derived(isDropped(told) ? 'bad' : told.decision === 'free' ? 'plain' : 'good');
-  const reason = $derived(isUnknown ? null : ip.reason(told));
+  const tone = $derived(isDropped(explanation) ? 'bad' : explanation.decision === 'free' ? 'plain' : 'good');
+  const reason = $derived(isUnknown ? null : ip.reason(explanation));
 
   interface Action {
     name: string;
@@ -35,16 +35,16 @@
 
   /** What would still keep the address out. */
   const kept = $derived.by(() => {
-    const by = keeper(told);
+    const by = keeper(explanation);
     if (by === null) return null;
     return by.by === 'network' ? ip.kept.network(by.network) : ip.kept[by.by];
   });
   const actions = $derived.by((): Action[] => {
-    const isNever = told.decision === 'never-block';
-    const isAllowed = told.decision === 'allowed' && told.until === null;
-    const isDenied = told.decision === 'denied' && told.step === 'lists';
+    const isNever = explanation.decision === 'never-block';
+    const isAllowed = explanation.decision === 'allowed' && explanation.until === null;
+    const isDenied = explanation.decision === 'denied' && explanation.step === 'lists';
     const refused = hosts.writesRefused ?? (isNever ? ip.protected : null);
-    const hasBlocks = isDropped(told) || (told.decision === 'free' && told.blocks.length > 0);
+    const hasBlocks = isDropped(explanation) || (explanation.decision === 'free' && explanation.blocks.length > 0);
     return [
       {
         name: hasBlocks ? ip.unblock : ip.isFree,
@@ -74,11 +74,11 @@
 
   /** An allowance of the same address would win: it goes first, and comes back with the undo. */
   async function deny(): Promise<void> {
-    if (told.allowed?.network !== address) {
+    if (explanation.allowed?.network !== address) {
       await addresses.list('deny', address);
       return;
     }
-    const { network, note, until } = told.allowed;
+    const { network, note, until } = explanation.allowed;
     const allowance: Entry = { network, note, expires: until };
     const denial: Entry = { network, note: '', expires: null };
     if ((await delist('allow', [allowance], 'nothing')) === 0) return;
@@ -103,12 +103,12 @@
 
 <section data-tone={tone}>
   <div class="text">
-    <h2 class="tabular">{verdictText(told, clock.now)}</h2>
+    <h2 class="tabular">{verdictText(explanation, clock.now)}</h2>
     {#if isUnknown}<p>{ip.unknown}</p>
     {:else if reason !== null}<p>{reason}</p>
-    {:else}<p lang="en">{forPage(sentence(told.sentence), clock.now)}</p>{/if}
+    {:else}<p lang="en">{forPage(sentence(explanation.sentence), clock.now)}</p>{/if}
     {#if kept !== null}<p>{kept}</p>{/if}
-    {#if told.behind !== null}<p class="behind">{ip.behind}</p>{/if}
+    {#if explanation.behind !== null}<p class="behind">{ip.behind}</p>{/if}
   </div>
   <div class="actions" role="group" aria-label={ip.actions}>
     {#each actions.filter(({ needs }) => may(needs)) as action, place (place)}

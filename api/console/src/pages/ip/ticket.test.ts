@@ -8,14 +8,14 @@ test('a ticket has the verdict, the reason, the newest attacks and a link', () =
     sampleAttack({ user_agent: 'a\u202eb' }),
     ...Array.from({ length: 9 }, () => sampleAttack()),
   ];
-  const told = {
+  const explanation = {
     address: '203.0.113.9',
     port: null,
     now: '2026-01-02T03:00:00.000000Z',
     sentence: 'It is blocked.',
     attacks,
   } as unknown as Explanation;
-  expect(ticket(told, 'Blocked', 'https://host/ip/203.0.113.9').split('\n')).toEqual([
+  expect(ticket(explanation, 'Blocked', 'https://host/ip/203.0.113.9').split('\n')).toEqual([
     '203.0.113.9: Blocked (2026-01-02 03:00:00 UTC)',
     'It is blocked.',
     '',

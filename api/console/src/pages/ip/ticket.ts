@@ -8,15 +8,15 @@ import { words } from '../../words';
 /** More would bury the reason. */
 const MOST_ATTACKS = 5;
 
-export function ticket(told: Explanation, verdict: string, link: string): string {
-  const port = told.port === null ? '' : `, ${words.ip.port(told.port)}`;
-  const attacks = told.attacks.slice(0, MOST_ATTACKS).map((attack) => {
+export function ticket(explanation: Explanation, verdict: string, link: string): string {
+  const port = explanation.port === null ? '' : `, ${words.ip.port(explanation.port)}`;
+  const attacks = explanation.attacks.slice(0, MOST_ATTACKS).map((attack) => {
     const agent = attack.user_agent === '' ? words.userAgent.none : visible(attack.user_agent);
     return `${utc(attack.at)}  ${attack.type}  ${attack.victim}  ${words.rules[attack.rule]}  ${agent}`;
   });
   return [
-    `${told.address}${port}: ${verdict} (${utc(told.now)})`,
-    words.ip.reason(told) ?? sentence(told.sentence),
+    `${explanation.address}${port}: ${verdict} (${utc(explanation.now)})`,
+    words.ip.reason(explanation) ?? sentence(explanation.sentence),
     ...(attacks.length === 0 ? [] : ['', `${words.ip.attacks}:`, ...attacks]),
     '',
     link,
@@ -38,9 +38,9 @@ function utc(time: string): string {
 }
 
 /** The verdict in a few words, with the time that is left. */
-export function verdictText(told: Explanation, now: number): string {
-  const verdict = words.ip.verdicts[told.decision];
-  if (told.until === null) return verdict;
-  const left = remaining(told.now, told.until, now);
+export function verdictText(explanation: Explanation, now: number): string {
+  const verdict = words.ip.verdicts[explanation.decision];
+  if (explanation.until === null) return verdict;
+  const left = remaining(explanation.now, explanation.until, now);
   return left.state === 'running' ? words.ip.forAnother(verdict, left.text) : words.ip.ending(verdict);
 }

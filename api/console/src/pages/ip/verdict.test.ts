@@ -5,7 +5,7 @@ import { addressIn, decisive, keeper } from './verdict';
 
 const UNTIL = '2026-01-02T03:30:00.000000Z';
 
-function told(change: Partial<Explanation>): Explanation {
+function sampleExplanation(change: Partial<Explanation>): Explanation {
   return {
     decision: 'blocked',
     step: 'block',
@@ -19,21 +19,21 @@ function told(change: Partial<Explanation>): Explanation {
 test('the block that decides is the one that ends with the verdict', () => {
   const whole = sampleBlock({ until: UNTIL });
   const port = sampleBlock({ until: UNTIL, port: 5062 });
-  expect(decisive(told({ blocks: [port, sampleBlock({ until: null }), whole] }))).toBe(whole);
-  expect(decisive(told({ port: 5062, blocks: [port] }))).toBe(port);
-  expect(decisive(told({ decision: 'free', blocks: [port] }))).toBeNull();
+  expect(decisive(sampleExplanation({ blocks: [port, sampleBlock({ until: null }), whole] }))).toBe(whole);
+  expect(decisive(sampleExplanation({ port: 5062, blocks: [port] }))).toBe(port);
+  expect(decisive(sampleExplanation({ decision: 'free', blocks: [port] }))).toBeNull();
 });
 
 test('an own denial can be lifted, that of a network around it cannot', () => {
   const network = sampleBlock({ address: '203.0.113.0/24', until: null });
   const own = sampleBlock({ until: null });
   const denied = { decision: 'denied', step: 'lists', until: null } as const;
-  expect(keeper(told({ ...denied, blocks: [network] }))).toEqual({
+  expect(keeper(sampleExplanation({ ...denied, blocks: [network] }))).toEqual({
     by: 'network',
     network: '203.0.113.0/24',
   });
-  expect(keeper(told({ ...denied, blocks: [network, own] }))).toBeNull();
-  expect(keeper(told({ step: 'countries' }))).toEqual({ by: 'countries' });
+  expect(keeper(sampleExplanation({ ...denied, blocks: [network, own] }))).toBeNull();
+  expect(keeper(sampleExplanation({ step: 'countries' }))).toEqual({ by: 'countries' });
 });
 
 test('the address of a page is read from its path', () => {

@@ -4,15 +4,15 @@ import type { Block, Explanation } from '../../lib/dto';
 
 const DROPPED: readonly Explanation['decision'][] = ['denied', 'blocked', 'soft-blocked'];
 
-export function isDropped(told: Explanation): boolean {
-  return DROPPED.includes(told.decision);
+export function isDropped(explanation: Explanation): boolean {
+  return DROPPED.includes(explanation.decision);
 }
 
 /** The block that decides; null if there is none, or if a feed or the country does. */
-export function decisive(told: Explanation): Block | null {
-  if (!isDropped(told) || told.step === 'feeds' || told.step === 'countries') return null;
-  const fits = told.blocks.filter(
-    (block) => block.until === told.until && (block.port === null || block.port === told.port),
+export function decisive(explanation: Explanation): Block | null {
+  if (!isDropped(explanation) || explanation.step === 'feeds' || explanation.step === 'countries') return null;
+  const fits = explanation.blocks.filter(
+    (block) => block.until === explanation.until && (block.port === null || block.port === explanation.port),
   );
   // The narrowest network is what the lists go by.
   return fits.toSorted((a, b) => prefix(b.address) - prefix(a.address))[0] ?? null;
@@ -24,10 +24,10 @@ function prefix(network: string): number {
 
 /** What would keep the address out after its own blocks have ended; null: nothing. */
 export function keeper(
-  told: Explanation,
+  explanation: Explanation,
 ): { by: 'network'; network: string } | { by: 'feeds' | 'countries' } | null {
-  if (told.step === 'feeds' || told.step === 'countries') return { by: told.step };
-  const block = decisive(told);
+  if (explanation.step === 'feeds' || explanation.step === 'countries') return { by: explanation.step };
+  const block = decisive(explanation);
   return block !== null && block.until === null && block.address.includes('/')
     ? { by: 'network', network: block.address }
     : null;

@@ -22,7 +22,7 @@
   let set = $state('');
   let doubtful = $state(false);
   /** Counts comparisons, so that a late answer is dropped. */
-  let asked = 0;
+  let lastRequest = 0;
 
   const effective = $derived((found?.new ?? 0) + (found?.changed ?? 0));
 
@@ -39,18 +39,18 @@
   }
 
   async function compare(): Promise<void> {
-    const own = ++asked;
+    const own = ++lastRequest;
     found = null;
     problem = '';
     if (file === null) return;
     try {
       const answer = await compareFile(list, file, { set, doubtful });
-      if (own !== asked) return;
+      if (own !== lastRequest) return;
       if (answer.form === null) problem = visible(answer.left_out[0]?.reason ?? '');
       else found = answer;
     } catch (cause) {
       if (!(cause instanceof Problem)) throw cause;
-      if (own === asked) problem = cause.message;
+      if (own === lastRequest) problem = cause.message;
     }
   }
 

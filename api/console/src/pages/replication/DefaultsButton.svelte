@@ -7,13 +7,13 @@
   import { lazyDefaults } from '../safety/lazy';
 
   const form = lazyDefaults();
-  let isAsked = $state(false);
+  let isFormOpen = $state(false);
   $effect(() => {
-    if (isAsked) void form.load();
+    if (isFormOpen) void form.load();
   });
 </script>
 
-{#if mayAct('replication.edit') && may('host.read') && reachesAll()}<ActionButton onclick={() => (isAsked = true)}>
+{#if mayAct('replication.edit') && may('host.read') && reachesAll()}<ActionButton onclick={() => (isFormOpen = true)}>
     {words.jobs.changeDefaults}
   </ActionButton>{/if}
-{#if isAsked && form.Component !== null}<form.Component onclose={() => (isAsked = false)} />{/if}
+{#if isFormOpen && form.Component !== null}<form.Component onclose={() => (isFormOpen = false)} />{/if}

@@ -4,7 +4,7 @@
   import ActionButton from '../../components/ActionButton.svelte';
   import type { Gap } from '../compute/dto';
   import { runNowFor, lacking, resume, setOwn, testMail, whyNoDefaults } from './actions';
-  import { remedyOf, told, type Remedy } from './answer';
+  import { remedyOf, describeGap, type Remedy } from './answer';
   import { lazyBalance, lazyDefaults } from './lazy';
   import Names from './Names.svelte';
 
@@ -13,10 +13,10 @@
   const defaults = lazyDefaults();
   const balance = lazyBalance();
   /** The remedy whose dialog is open. It outlives its gap. */
-  let asked = $state.raw<Remedy | null>(null);
-  const onclose = () => (asked = null);
+  let openRemedy = $state.raw<Remedy | null>(null);
+  const onclose = () => (openRemedy = null);
   $effect(() => {
-    if (asked !== null) void (asked.is === 'balance' ? balance : defaults).load();
+    if (openRemedy !== null) void (openRemedy.is === 'balance' ? balance : defaults).load();
   });
 
   function whyNot({ is }: Remedy): string | null {
@@ -32,14 +32,14 @@
     else if (remedy.is === 'replicate' || remedy.is === 'backup') await runNowFor(remedy.is, servers);
     else if (remedy.is === 'resume') await resume(remedy.job);
     else if (remedy.is === 'test-mail') await testMail();
-    else asked = remedy;
+    else openRemedy = remedy;
   }
 </script>
 
 {#if gaps.length > 0}
   <ul aria-label={words.safety.gapList}>
     {#each gaps as gap (gap.kind)}
-      {@const { what, advice } = told(gap)}
+      {@const { what, advice } = describeGap(gap)}
       {@const remedy = remedyOf(gap)}
       <li>
         <div>
@@ -59,10 +59,10 @@
   </ul>
 {/if}
 
-{#if asked?.is === 'defaults' && defaults.Component !== null}<defaults.Component
-    proposed={asked.change}
+{#if openRemedy?.is === 'defaults' && defaults.Component !== null}<defaults.Component
+    proposed={openRemedy.change}
     {onclose}
-  />{:else if asked?.is === 'balance' && balance.Component !== null}<balance.Component {onclose} />{/if}
+  />{:else if openRemedy?.is === 'balance' && balance.Component !== null}<balance.Component {onclose} />{/if}
 
 <style>
   ul {

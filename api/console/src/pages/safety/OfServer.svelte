@@ -24,9 +24,9 @@
         ? `${texts.fences[server.fence]}. ${texts.fenceReasons[server.fence_reason]}`
         : texts.fences[server.fence]),
   );
-  let isAsked = $state(false);
+  let isFormOpen = $state(false);
   $effect(() => {
-    if (isAsked) void form.load();
+    if (isFormOpen) void form.load();
   });
 </script>
 
@@ -47,11 +47,11 @@
       >
         {texts.backUpNow}
       </ActionButton>
-      {#if mayAct('vps.edit')}<ActionButton kind="small" onclick={() => (isAsked = true)}>{texts.change}</ActionButton>{/if}
+      {#if mayAct('vps.edit')}<ActionButton kind="small" onclick={() => (isFormOpen = true)}>{texts.change}</ActionButton>{/if}
     {/if}
   {/snippet}
   {#if mayAct('replication.edit') && mayAct('vps.edit')}<FailoverSwitch {server} />{/if}
   <Fate {server} withCause={isProvider()} />
   <Facts facts={[...factsOf(server.safety, clock.now), [texts.fence, fence]]} />
 </Section>
-{#if isAsked && form.Component !== null}<form.Component {server} onclose={() => (isAsked = false)} />{/if}
+{#if isFormOpen && form.Component !== null}<form.Component {server} onclose={() => (isFormOpen = false)} />{/if}

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import source from '../../../../../projections/src/readiness.rs?raw';
 import { safety as german } from '../../words/de/safety';
 import type { Gap, HostReadiness, Readiness, Survival } from '../compute/dto';
-import { alertsInWords, backupsInWords, replicaCounts, fateInWords, remedyOf, told, worstFirst } from './answer';
+import { alertsInWords, backupsInWords, replicaCounts, fateInWords, remedyOf, describeGap, worstFirst } from './answer';
 
 const gap = (kind: string, command = '', servers = ['pbx1']) =>
   ({ kind, servers, reason: 'a reason', command: `palisade ${command}` }) as Gap;
@@ -21,14 +21,14 @@ test('every gap that a host can name has words in both languages, and a remedy',
   expect(kinds.length).toBeGreaterThan(15);
   expect(Object.keys(german.gaps)).toEqual(kinds);
   for (const kind of kinds) {
-    expect(told(gap(kind)).what, kind).not.toBe('a reason');
+    expect(describeGap(gap(kind)).what, kind).not.toBe('a reason');
     expect(remedyOf(gap(kind, 'server set pbx1 --failover automatic')), kind).not.toBeNull();
   }
 });
 
 test('a gap of a newer host has its words and its command', () => {
   const unknown = gap('constructor', 'mend it');
-  expect([told(unknown), remedyOf(unknown)]).toEqual([
+  expect([describeGap(unknown), remedyOf(unknown)]).toEqual([
     { what: 'a reason', advice: 'palisade mend it' },
     null,
   ]);

@@ -40,7 +40,7 @@ export function replicaCounts({ hosts }: Pick<Readiness, 'hosts'>): { copied: nu
 }
 
 /** A kind that this console does not know has the host's words. */
-export function told({ kind, servers, reason, command }: Gap): { what: string; advice: string } {
+export function describeGap({ kind, servers, reason, command }: Gap): { what: string; advice: string } {
   if (!Object.hasOwn(words.safety.gaps, kind))
     return { what: escapeInvisible(reason), advice: escapeInvisible(command) };
   const [what, advice] = words.safety.gaps[kind];

@@ -4,7 +4,7 @@
   import { Resource } from '../../state/resource.svelte';
   import ShownOnce from '../../components/ShownOnce.svelte';
   import type { Server } from '../compute/dto';
-  import type { NewAccounts } from './asked.svelte';
+  import type { NewAccounts } from './open-form.svelte';
 
   const { name, server, accounts, echo, onclose }: NewAccounts & { onclose: () => void } = $props();
 

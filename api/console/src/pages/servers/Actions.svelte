@@ -5,7 +5,7 @@
   import MoreMenu from '../../components/MoreMenu.svelte';
   import type { Server } from '../compute/dto';
   import { mayAct } from '../compute/writes';
-  import { eject, forms, remove, start } from './asked.svelte';
+  import { eject, forms, remove, start } from './open-form.svelte';
   import { fits, lampOf, mainVerb } from './health';
   import { isHeld } from './servers';
 

@@ -12,7 +12,7 @@
   import Remark from '../compute/Remark.svelte';
   import { given, refuse } from '../compute/fields';
   import { done } from '../compute/writes';
-  import { pathOf } from './asked.svelte';
+  import { pathOf } from './open-form.svelte';
   import { MAX_NICS, networksOf, placement } from './nics';
   import { flawOf, readMac } from './mac';
 

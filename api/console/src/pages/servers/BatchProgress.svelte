@@ -2,7 +2,7 @@
 <script lang="ts">
   import { words } from '../../words';
   import * as api from '../../lib/api';
-  import { worded } from '../../lib/error-text';
+  import { translateError } from '../../lib/error-text';
   import { Polled } from '../../state/polled.svelte';
   import { may } from '../../state/session.svelte';
   import ActionButton from '../../components/ActionButton.svelte';
@@ -49,7 +49,7 @@
   /** In English, the host's own text says all. */
   const refusalOf = (refusal: Failure) => ({
     ...reasonOf(refusal),
-    text: worded({ ...words.errors, withDetail: (lead) => lead }, refusal.code ?? '', ''),
+    text: translateError({ ...words.errors, withDetail: (lead) => lead }, refusal.code ?? '', ''),
   });
 </script>
 

@@ -9,7 +9,7 @@
   import SelectionBar from '../../components/SelectionBar.svelte';
   import type { Batch, Server, ServerName } from '../compute/dto';
   import { lazyWithTexts } from '../guest/lazy';
-  import { forms } from './asked.svelte';
+  import { forms } from './open-form.svelte';
   import { fitting } from './health';
   import type { Ticked } from './ticked.svelte';
 
@@ -29,7 +29,7 @@
   ];
   const texts = words.batches;
   const form = lazyWithTexts(() => import('./BatchForm.svelte'), 'failover');
-  let asked = $state.raw<{
+  let request = $state.raw<{
     action: Batch['action'];
     servers: readonly ServerName[];
     moved: readonly Server[];
@@ -52,9 +52,9 @@
     const changesHost = action === 'move' || action === 'takeOver';
     const moved = !changesHost ? [] : isInSight ? picked : await attempt(action, () => selection.fetch());
     if (moved === null) return;
-    const able = fitting('takeOver', moved);
-    if (action !== 'takeOver') asked = { action, servers: serversFor(action), moved };
-    else if (able.length > 0) forms.open = { form: 'takeover', servers: able };
+    const eligible = fitting('takeOver', moved);
+    if (action !== 'takeOver') request = { action, servers: serversFor(action), moved };
+    else if (eligible.length > 0) forms.open = { form: 'takeover', servers: eligible };
     else toasts.complain(action, texts.fitsNone);
   }
 </script>
@@ -72,6 +72,6 @@
     </ActionButton>
   {/each}
 </SelectionBar>
-{#if asked !== null && form.Component !== null}
-  <form.Component {...asked} onstarted={() => selection.clear()} onclose={() => (asked = null)} />
+{#if request !== null && form.Component !== null}
+  <form.Component {...request} onstarted={() => selection.clear()} onclose={() => (request = null)} />
 {/if}

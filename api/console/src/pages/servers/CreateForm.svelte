@@ -22,7 +22,7 @@
   import { lazyWithTexts } from '../guest/lazy';
   import Fields from '../safety/Fields.svelte';
   import { AS_DEFAULTS, differences } from '../safety/settings';
-  import { forms } from './asked.svelte';
+  import { forms } from './open-form.svelte';
   import { readCpus } from './cpus';
   import ZoneField from './ZoneField.svelte';
 
@@ -87,9 +87,9 @@
   const isIso = $derived(draft.source.startsWith('iso '));
   const kind = $derived(draft.source.startsWith('qemu ') || isIso || draft.source === BY_DISK ? 'qemu' : 'lxc');
   /** Null for a user who cannot list the hosts. */
-  const able = $derived(storage.value?.items.filter((row) => canRun(row, kind)) ?? null);
+  const eligibleHosts = $derived(storage.value?.items.filter((row) => canRun(row, kind)) ?? null);
   const lack = $derived(kind === 'lxc' ? (templates.value?.missing ?? template?.missing) : null);
-  const candidates = $derived(able?.filter(({ host }) => draft.host === '' || host.name === draft.host) ?? []);
+  const candidates = $derived(eligibleHosts?.filter(({ host }) => draft.host === '' || host.name === draft.host) ?? []);
   const needsEmulation = $derived(
     kind === 'qemu' &&
       candidates.length > 0 &&
@@ -98,7 +98,7 @@
   const refused = $derived(
     lack
       ? texts.notReady
-      : able?.length === 0
+      : eligibleHosts?.length === 0
         ? readinessTexts.noHostFor[kind]
         : needsEmulation && !draft.emulate
           ? readinessTexts.needsEmulation
@@ -106,7 +106,7 @@
   );
 
   $effect(() => {
-    if (able !== null && !able.some(({ host }) => host.name === draft.host)) draft.host = '';
+    if (eligibleHosts !== null && !eligibleHosts.some(({ host }) => host.name === draft.host)) draft.host = '';
   });
 
   function request() {
@@ -191,7 +191,7 @@
   {#if lack}<Missing {lack} about={texts.notReady} />
   {:else if refused !== null}<Remark>
       {refused}
-      {#if able?.length === 0}<a href="/storage">{texts.seeStorage}</a>{/if}
+      {#if eligibleHosts?.length === 0}<a href="/storage">{texts.seeStorage}</a>{/if}
     </Remark>{/if}
   {#if draft.source === BY_PATH}<Field
       name="image"

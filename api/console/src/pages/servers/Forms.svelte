@@ -3,7 +3,7 @@
   import { lazyWithTexts } from '../guest/lazy';
   import Accounts from './Accounts.svelte';
   import AddressForm from './AddressForm.svelte';
-  import { forms } from './asked.svelte';
+  import { forms } from './open-form.svelte';
   import ChangeForm from './ChangeForm.svelte';
   import CloneForm from './CloneForm.svelte';
   import MacForm from './MacForm.svelte';
@@ -28,36 +28,36 @@
   $effect(() => void lazyForms[forms.open?.form ?? '']?.load());
 </script>
 
-{#each forms.open === null ? [] : [forms.open] as asked (asked)}
-  {#if asked.form === 'create'}{#if create.Component !== null}<create.Component {onclose} />{/if}
-  {:else if asked.form === 'takeover'}{#if takeover.Component !== null}<takeover.Component
-        servers={asked.servers}
-        point={asked.point}
+{#each forms.open === null ? [] : [forms.open] as request (request)}
+  {#if request.form === 'create'}{#if create.Component !== null}<create.Component {onclose} />{/if}
+  {:else if request.form === 'takeover'}{#if takeover.Component !== null}<takeover.Component
+        servers={request.servers}
+        point={request.point}
         {onclose}
       />{/if}
-  {:else if asked.form === 'import'}{#if importing.Component !== null}<importing.Component {onclose} />{/if}
-  {:else if asked.form === 'export'}{#if exporting.Component !== null}<exporting.Component
-        server={asked.server}
+  {:else if request.form === 'import'}{#if importing.Component !== null}<importing.Component {onclose} />{/if}
+  {:else if request.form === 'export'}{#if exporting.Component !== null}<exporting.Component
+        server={request.server}
         {onclose}
       />{/if}
-  {:else if asked.form === 'password'}{#if password.Component !== null}<password.Component
-        server={asked.server}
+  {:else if request.form === 'password'}{#if password.Component !== null}<password.Component
+        server={request.server}
         {onclose}
       />{/if}
-  {:else if asked.form === 'clone'}<CloneForm server={asked.server} {onclose} />
-  {:else if asked.form === 'move' || asked.form === 'failback'}{#if move.Component !== null}<move.Component
-        server={asked.server}
-        verb={asked.form}
+  {:else if request.form === 'clone'}<CloneForm server={request.server} {onclose} />
+  {:else if request.form === 'move' || request.form === 'failback'}{#if move.Component !== null}<move.Component
+        server={request.server}
+        verb={request.form}
         {onclose}
       />{/if}
-  {:else if asked.form === 'stop' || asked.form === 'restart'}<StopForm
-      server={asked.server}
-      verb={asked.form}
+  {:else if request.form === 'stop' || request.form === 'restart'}<StopForm
+      server={request.server}
+      verb={request.form}
       {onclose}
     />
-  {:else if asked.form === 'mac'}<MacForm server={asked.server} {onclose} />
-  {:else if asked.form === 'address'}<AddressForm server={asked.server} old={asked.old} {onclose} />
-  {:else}<ChangeForm server={asked.server} onlyName={asked.form === 'rename'} {onclose} />{/if}
+  {:else if request.form === 'mac'}<MacForm server={request.server} {onclose} />
+  {:else if request.form === 'address'}<AddressForm server={request.server} old={request.old} {onclose} />
+  {:else}<ChangeForm server={request.server} onlyName={request.form === 'rename'} {onclose} />{/if}
 {/each}
 {#each forms.accounts.slice(0, 1) as first (first)}<Accounts
     {...first}

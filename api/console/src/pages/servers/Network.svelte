@@ -11,7 +11,7 @@
   import { mayAct } from '../compute/writes';
   import { Lazy } from '../dashboard/lazy.svelte';
   import Forwards from '../routing/Forwards.svelte';
-  import { forms, removeAddress } from './asked.svelte';
+  import { forms, removeAddress } from './open-form.svelte';
   import { addressesOf, MAX_ADDRESSES } from './nics';
   import { isHeld } from './servers';
 

@@ -1,7 +1,7 @@
 <!-- Fetches the forms when the first one is asked for. -->
 <script lang="ts">
   import { lazyWithTexts } from '../guest/lazy';
-  import { forms } from './asked.svelte';
+  import { forms } from './open-form.svelte';
 
   const lazy = lazyWithTexts(() => import('./Forms.svelte'), ['guest', 'server-forms']);
 

@@ -7,7 +7,7 @@
   import { showsPast } from '../../state/past.svelte';
   import type { Server } from '../compute/dto';
   import State from '../compute/State.svelte';
-  import { forms } from './asked.svelte';
+  import { forms } from './open-form.svelte';
   import { lampOf } from './health';
 
   const { server, alerts }: { server: Server; alerts: readonly Alert[] } = $props();

@@ -17,7 +17,7 @@
   import Points from '../compute/Points.svelte';
   import { mayAct } from '../compute/writes';
   import Age from './Age.svelte';
-  import { testRestore, forms } from './asked.svelte';
+  import { testRestore, forms } from './open-form.svelte';
 
   const { server }: { server: Server } = $props();
 

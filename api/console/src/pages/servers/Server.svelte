@@ -18,7 +18,7 @@
   import { Lazy } from '../dashboard/lazy.svelte';
   import { lazyWithTexts } from '../guest/lazy';
   import { failoverMark } from './health';
-  import { known } from './known';
+  import { cachedServer } from './cache';
   import OpenForm from './OpenForm.svelte';
   import ServerHead from './ServerHead.svelte';
   import { isAtWork, isHeld } from './servers';
@@ -36,7 +36,7 @@
 
   const server = $derived(polledServer.value);
   /** Until the server's own answer comes, what the list knew of it. */
-  const shown = $derived(server ?? (polledServer.problem === null ? known(typed) : null));
+  const shown = $derived(server ?? (polledServer.problem === null ? cachedServer(typed) : null));
   const site = $derived(shown?.taken_over_by ?? shown?.from_site);
   const mayEnter = $derived(mayAct('vps.enter'));
   const alerts = $derived((open.value ?? []).filter((alert) => shown !== null && concerns(alert, shown)));

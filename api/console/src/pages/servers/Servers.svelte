@@ -18,9 +18,9 @@
   import { mayAct } from '../compute/writes';
   import { Lazy } from '../dashboard/lazy.svelte';
   import { lazyWithTexts } from '../guest/lazy';
-  import { forms } from './asked.svelte';
+  import { forms } from './open-form.svelte';
   import Filters from './Filters.svelte';
-  import { getPage } from './known';
+  import { getPage } from './cache';
   import OpenForm from './OpenForm.svelte';
   import { filterOf, isAtWork, PER } from './servers';
 
@@ -47,7 +47,7 @@
   const isPlain = $derived(!isProvider() && isWhole && (list?.total ?? 0) <= FEW);
   const alerts = $derived(open.value ?? []);
   /** The provider has all alerts on the overview, and here those of one customer. A dead host has its own remark. */
-  const told = $derived(
+  const shownAlerts = $derived(
     may('sip.read') && !customer && !route.params.has('customer')
       ? []
       : alerts.filter(
@@ -73,7 +73,7 @@
     if (isEmpty) void none.load();
     if (list !== null) void deleted.load();
     if (list?.counts.down) void stranded.load();
-    if (told.length > 0) void rows.load();
+    if (shownAlerts.length > 0) void rows.load();
   });
 </script>
 
@@ -105,7 +105,7 @@
     />{/if}
   {#if batches.Component !== null && !showsPast()}<batches.Component hasList={!customer} />{/if}
   {#if open.problem !== null}<Loading resource={open} />{/if}
-  {#if rows.Component !== null}<rows.Component alerts={told} isBrief />{/if}
+  {#if rows.Component !== null}<rows.Component alerts={shownAlerts} isBrief />{/if}
   <div aria-busy={servers.isStale || table.Component === null}>
     {#if list.total === 0}<p>{words.blocks.nothing}</p>
     {:else if table.Component !== null}<table.Component

@@ -12,7 +12,7 @@
   import WhenIdle from '../compute/WhenIdle.svelte';
   import { whole } from '../compute/fields';
   import { began, done } from '../compute/writes';
-  import { forms } from './asked.svelte';
+  import { forms } from './open-form.svelte';
   import { mayHaveCalls } from './servers';
 
   const { server, verb, onclose }: { server: Server; verb: 'stop' | 'restart'; onclose: () => void } = $props();

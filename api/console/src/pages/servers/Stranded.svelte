@@ -8,7 +8,7 @@
   import type { Server } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
   import { mayAct } from '../compute/writes';
-  import { forms } from './asked.svelte';
+  import { forms } from './open-form.svelte';
   import { fits, fitting, stranded } from './health';
 
   const { filter, down }: { filter: Params; down: number } = $props();
@@ -25,7 +25,7 @@
 
 {#if down > MAX_DOWN}<Remark tone="bad"><a href="/">{texts.manyDown(down)}</a></Remark>{/if}
 {#each stranded(lost.value ?? []) as { host, servers } (host.id)}
-  {@const able = fitting('takeOver', servers)}
+  {@const eligible = fitting('takeOver', servers)}
   {@const without = servers.filter((server) => !fits('takeOver', server)).length}
   <Remark tone="bad">
     <div>
@@ -35,11 +35,11 @@
         </strong>
         {without > 0 ? texts.withoutPoint(without) : ''}
       </p>
-      {#if able.length > 0 && mayAct('vps.takeover')}<ActionButton
+      {#if eligible.length > 0 && mayAct('vps.takeover')}<ActionButton
           kind="main"
-          onclick={() => (forms.open = { form: 'takeover', servers: able })}
+          onclick={() => (forms.open = { form: 'takeover', servers: eligible })}
         >
-          {texts.several.takeOver(able.length)}
+          {texts.several.takeOver(eligible.length)}
         </ActionButton>{/if}
     </div>
   </Remark>

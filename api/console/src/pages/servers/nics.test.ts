@@ -56,13 +56,13 @@ test('a changed address keeps its card where it can', () => {
 });
 
 test('a network in another VLAN of the same bridge needs a new card', () => {
-  const known = [
+  const networks = [
     { name: 'WAN', bridge: 'br1', vlan: null },
     { name: 'WAN6', bridge: 'br1', vlan: null },
     { name: 'VOICE', bridge: 'br1', vlan: 20 },
   ];
   expect(
-    ['WAN6', 'VOICE'].map((network) => placement(nics, network, linkOf(network, known), null).nic?.name),
+    ['WAN6', 'VOICE'].map((network) => placement(nics, network, linkOf(network, networks), null).nic?.name),
   ).toEqual(['eth1', undefined]);
-  expect(linkOf('unlisted', known)).toBeNull();
+  expect(linkOf('unlisted', networks)).toBeNull();
 });

@@ -11,7 +11,7 @@
   import { size, took } from '../compute/units';
   import { mayAct } from '../compute/writes';
   import { Lazy } from '../dashboard/lazy.svelte';
-  import { forms } from '../servers/asked.svelte';
+  import { forms } from '../servers/open-form.svelte';
   import { addressesOf } from '../servers/nics';
   import { shownCpus } from '../servers/cpus';
   import { lazyWithTexts } from '../guest/lazy';
@@ -27,9 +27,9 @@
   const serverTexts = words.servers;
   const computeTexts = words.compute;
   const form = new Lazy(() => import('./CheckForm.svelte'));
-  let isAsked = $state(false);
+  let isFormOpen = $state(false);
   $effect(() => {
-    if (isAsked) void form.load();
+    if (isFormOpen) void form.load();
   });
 
   const addresses = $derived(addressesOf(server));
@@ -43,7 +43,7 @@
   {#snippet actions()}
     {#if mayAct('vps.edit')}
       <ActionButton kind="small" {refused} onclick={() => (forms.open = { form: 'edit', server })}>{computeTexts.edit}</ActionButton>
-      <ActionButton kind="small" {refused} onclick={() => (isAsked = true)}>{texts.changeCheck}</ActionButton>
+      <ActionButton kind="small" {refused} onclick={() => (isFormOpen = true)}>{texts.changeCheck}</ActionButton>
     {/if}
   {/snippet}
   <Facts
@@ -81,7 +81,7 @@
     ]}
   />
 </Section>
-{#if isAsked && form.Component !== null}<form.Component {server} onclose={() => (isAsked = false)} />{/if}
+{#if isFormOpen && form.Component !== null}<form.Component {server} onclose={() => (isFormOpen = false)} />{/if}
 
 {#if !showsPast()}
   {#if server.nics.length > 0}<TestCall {server} />{/if}

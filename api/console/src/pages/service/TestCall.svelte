@@ -20,7 +20,7 @@
   $effect(() => calls.follow());
 
   let isCalling = $state(false);
-  let isAsked = $state(false);
+  let isFormOpen = $state(false);
 
   async function call(): Promise<void> {
     isCalling = true;
@@ -55,7 +55,7 @@
         {#if mode !== 'off' && server.state === 'running'}
           <ActionButton kind="small" refused={isCalling ? texts.calling : null} onclick={call}>{texts.call}</ActionButton>
         {/if}
-        <ActionButton kind="small" onclick={() => (isAsked = true)}>{texts.change}</ActionButton>
+        <ActionButton kind="small" onclick={() => (isFormOpen = true)}>{texts.change}</ActionButton>
       {/if}
     {/snippet}
     <p class="dim">{mode === 'off' ? texts.isOff : texts.about}</p>
@@ -63,7 +63,7 @@
     {#if ofCopy !== null}<p class:warn={!ofCopy.works}>{verdict(ofCopy)}</p>{/if}
     <Facts facts={[...(last === null ? [] : metrics(last)), [texts.account, account], [texts.echo, echo]]} />
   </Section>
-  {#if isAsked}<TestCallForm {server} before={calls.value} onclose={() => (isAsked = false)} />{/if}
+  {#if isFormOpen}<TestCallForm {server} before={calls.value} onclose={() => (isFormOpen = false)} />{/if}
 {/if}
 
 <style>

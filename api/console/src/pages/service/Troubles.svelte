@@ -21,7 +21,7 @@
   import { Lazy } from '../dashboard/lazy.svelte';
   import { lazyWithTexts } from '../guest/lazy';
   import { unblock as unblockOwn } from '../protection/unblock';
-  import { forms } from '../servers/asked.svelte';
+  import { forms } from '../servers/open-form.svelte';
   import { isHeld } from '../servers/servers';
   import { blockedAddresses, causeOf, trunkTroubles } from './verdict';
 
@@ -40,7 +40,7 @@
   /** `unreachable` says more about a missing route, which no restart mends. */
   const offNetwork = $derived(server.off_network === 'not_routed' ? null : server.off_network);
   /** The kinds of alerts that an item below tells, with more to it. */
-  const told = $derived<Record<string, boolean>>({
+  const hasOwnItem = $derived<Record<string, boolean>>({
     'host-inactive': server.state === 'unknown',
     'server-silent': server.state === 'not_answering',
     'server-off-network': server.state === 'off_network' && offNetwork !== null,
@@ -54,7 +54,7 @@
 
   const isUnblocked = $derived(server.service.blocked_addresses === 0 && !server.service.failing.includes('block'));
   const others = $derived(
-    alerts.filter(({ kind }) => told[kind] !== true && !(kind === 'phones-blocked' && isUnblocked)),
+    alerts.filter(({ kind }) => hasOwnItem[kind] !== true && !(kind === 'phones-blocked' && isUnblocked)),
   );
   const rows = new Lazy(() => import('../alerts/Rows.svelte'));
   $effect(() => {
@@ -80,9 +80,9 @@
   {#if quiet.Component !== null}<quiet.Component alerts={own} {what} />{/if}
 {/snippet}
 
-{#if Object.values(told).includes(true)}
+{#if Object.values(hasOwnItem).includes(true)}
   <ul>
-    {#if told['host-inactive']}
+    {#if hasOwnItem['host-inactive']}
       {@const what = (isHostDown ? texts.hostDown : texts.hostSilent)(server.host.name)}
       {@const { host, site, taken_at: at } = server.recovery ?? { host: null, site: null, taken_at: null }}
       <Item
@@ -117,7 +117,7 @@
       </Item>
     {/if}
     {#if unreachable.Component !== null}<unreachable.Component {server} {silence} />{/if}
-    {#if told['server-silent']}
+    {#if hasOwnItem['server-silent']}
       <Item
         severity="critical"
         what={texts.silent}
@@ -135,7 +135,7 @@
         {/snippet}
       </Item>
     {/if}
-    {#if told['server-off-network'] && offNetwork !== null}
+    {#if hasOwnItem['server-off-network'] && offNetwork !== null}
       {@const { what, advice } = texts.offNetwork[offNetwork]}
       {@const isOfHost = server.off_network === 'lease_ended' || server.off_network === 'uplink_down'}
       <Item severity="critical" {what} {advice}>
@@ -169,7 +169,7 @@
         {/snippet}
       </Item>
     {/if}
-    {#if told['server-paused']}
+    {#if hasOwnItem['server-paused']}
       <Item severity="critical" what={texts.paused} advice={texts.pausedHelp(server.pool)}>
         {#if server.problem !== null}<p class="dim small"><Reason {...reasonOf(server.problem)} /></p>{/if}
         {#snippet actions()}
@@ -180,7 +180,7 @@
         {/snippet}
       </Item>
     {/if}
-    {#if told['server-keeps-ending'] && server.endings !== null}
+    {#if hasOwnItem['server-keeps-ending'] && server.endings !== null}
       {@const { count, cause_code: code, at, last_output: lines } = server.endings}
       {@const what = texts.keepsEnding(count, shortTime(at, clock.now))}
       <Item severity="critical" {what} advice={texts.cause(causeOf(server.endings))}>
@@ -203,7 +203,7 @@
         {/snippet}
       </Item>
     {/if}
-    {#if told['server-failed'] && server.problem !== null}
+    {#if hasOwnItem['server-failed'] && server.problem !== null}
       {@const what = words.alerts.kinds['server-failed'][0](server.name, 1)}
       <Item severity="critical" {what} advice="">
         <p><Reason {...reasonOf(server.problem)} /></p>

@@ -42,9 +42,9 @@ test('what is unknown has its likely reason', () => {
 
 test('a backup is called checked only after it has passed', () => {
   const at = '2026-01-02T02:41:00Z';
-  const said = (passed: boolean | null) =>
+  const backupText = (passed: boolean | null) =>
     copies(server({ backup: { taken_at: at, checked_at: passed === null ? null : at, passed } }), NOW);
-  expect([true, false, null].map(said)).toEqual([
+  expect([true, false, null].map(backupText)).toEqual([
     {
       text: expect.stringMatching(/^No recovery point on another host, backup passed a restore test at /),
       isBad: false,

@@ -6,10 +6,10 @@
   import DialogForm from '../../components/DialogForm.svelte';
   import Select from '../../components/Select.svelte';
   import type { Site } from '../compute/dto';
-  import type { Ask } from './asked';
+  import type { OpenForm } from './open-form';
   import { report, startTasks } from './tasks';
 
-  const { site, servers, ask }: { site: Site; servers: Site['servers']; ask: Ask } = $props();
+  const { site, servers, openForm }: { site: Site; servers: Site['servers']; openForm: OpenForm } = $props();
 
   const texts = words.sites;
   const sending = new Sending();
@@ -18,7 +18,7 @@
 
   async function send(): Promise<void> {
     const answer = await sending.run(() => startTasks('failback', site, servers, to === '' ? {} : { to }));
-    if (answer !== null) report('failback', title, answer, ask);
+    if (answer !== null) report('failback', title, answer, openForm);
   }
 </script>
 
@@ -28,7 +28,7 @@
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}
-  onclose={() => ask(null)}
+  onclose={() => openForm(null)}
 >
   <p><strong>{servers.map(({ name }) => name).join(', ')}</strong></p>
   <p>{texts.failBackHelp(site.name)}</p>

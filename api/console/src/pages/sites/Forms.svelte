@@ -2,7 +2,7 @@
 <script lang="ts">
   import type { Site } from '../compute/dto';
   import AddForm from './AddForm.svelte';
-  import type { Ask, Asked } from './asked';
+  import type { OpenForm, FormRequest } from './open-form';
   import FailbackForm from './FailbackForm.svelte';
   import InviteForm from './InviteForm.svelte';
   import MapForm from './MapForm.svelte';
@@ -11,18 +11,18 @@
   import TakeoverForm from './TakeoverForm.svelte';
   import TermsForm from './TermsForm.svelte';
 
-  const { site, asked, ask }: { site: Site; asked: Asked; ask: Ask } = $props();
+  const { site, request, openForm }: { site: Site; request: FormRequest; openForm: OpenForm } = $props();
 
-  const onclose = () => ask(null);
+  const onclose = () => openForm(null);
 </script>
 
-{#if asked.form === 'pair'}{#if site.role === 'target'}<AddForm {site} {onclose} />{:else}<InviteForm
+{#if request.form === 'pair'}{#if site.role === 'target'}<AddForm {site} {onclose} />{:else}<InviteForm
       {site}
       {onclose}
     />{/if}
-{:else if asked.form === 'terms'}<TermsForm {site} {onclose} />
-{:else if asked.form === 'remove'}<RemoveForm {site} {onclose} />
-{:else if asked.form === 'map'}<MapForm {site} mapping={asked.mapping} {onclose} />
-{:else if asked.form === 'takeover'}<TakeoverForm {site} servers={asked.servers} point={asked.point} {ask} />
-{:else if asked.form === 'failback'}<FailbackForm {site} servers={asked.servers} {ask} />
-{:else if asked.form === 'outcome'}<Outcome title={asked.title} answer={asked.answer} {onclose} />{/if}
+{:else if request.form === 'terms'}<TermsForm {site} {onclose} />
+{:else if request.form === 'remove'}<RemoveForm {site} {onclose} />
+{:else if request.form === 'map'}<MapForm {site} mapping={request.mapping} {onclose} />
+{:else if request.form === 'takeover'}<TakeoverForm {site} servers={request.servers} point={request.point} {openForm} />
+{:else if request.form === 'failback'}<FailbackForm {site} servers={request.servers} {openForm} />
+{:else if request.form === 'outcome'}<Outcome title={request.title} answer={request.answer} {onclose} />{/if}

@@ -9,10 +9,10 @@
   import EmptyState from '../compute/EmptyState.svelte';
   import Remark from '../compute/Remark.svelte';
   import { act, mayAct } from '../compute/writes';
-  import type { Ask } from './asked';
+  import type { OpenForm } from './open-form';
   import { unmapped } from './sites';
 
-  const { site, ask }: { site: Site; ask: Ask } = $props();
+  const { site, openForm }: { site: Site; openForm: OpenForm } = $props();
 
   const texts = words.sites;
   const { named } = words.compute;
@@ -23,7 +23,7 @@
 </script>
 
 <Section title={texts.networks}>
-  {#snippet actions()}{#if mayAct('replication.edit')}<ActionButton kind="small" onclick={() => ask({ form: 'map' })}>
+  {#snippet actions()}{#if mayAct('replication.edit')}<ActionButton kind="small" onclick={() => openForm({ form: 'map' })}>
         {texts.mapNetwork}
       </ActionButton>{/if}{/snippet}
   {#if unmapped(site).length > 0}<Remark>{texts.mapFirst(visible(unmapped(site).join(', ')))}</Remark>{/if}
@@ -48,7 +48,7 @@
             </td>
             <td class="act wide">
               {#if mayAct('replication.edit')}
-                <ActionButton kind="small" label={named(texts.map, name)} onclick={() => ask({ form: 'map', mapping })}>
+                <ActionButton kind="small" label={named(texts.map, name)} onclick={() => openForm({ form: 'map', mapping })}>
                   {texts.map}
                 </ActionButton>
                 {#if mapping.to !== null}<ActionButton

@@ -15,11 +15,11 @@
   import EmptyState from '../compute/EmptyState.svelte';
   import State from '../compute/State.svelte';
   import Pagination, { pageIn } from '../compute/Pagination.svelte';
-  import type { Ask } from './asked';
+  import type { OpenForm } from './open-form';
   import { mayTakeOver } from './rights';
   import { space } from './sites';
 
-  const { site, ask }: { site: Site; ask: Ask } = $props();
+  const { site, openForm }: { site: Site; openForm: OpenForm } = $props();
 
   const PER = 25;
   const texts = words.sites;
@@ -74,7 +74,7 @@
                   <ActionButton
                     kind="small"
                     label={computeTexts.named(texts.takeOver, `${name}, ${fullTime(point.taken_at)}`)}
-                    onclick={() => ask({ form: 'takeover', servers, point })}
+                    onclick={() => openForm({ form: 'takeover', servers, point })}
                   >
                     {texts.takeOver}
                   </ActionButton>

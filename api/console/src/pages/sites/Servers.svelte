@@ -13,12 +13,12 @@
   import Remark from '../compute/Remark.svelte';
   import { mayAct } from '../compute/writes';
   import State from '../compute/State.svelte';
-  import type { Ask } from './asked';
+  import type { OpenForm } from './open-form';
   import { mayTakeOver } from './rights';
   import { takenOver } from './sites';
   import { report, startTasks } from './tasks';
 
-  const { site, ask }: { site: Site; ask: Ask } = $props();
+  const { site, openForm }: { site: Site; openForm: OpenForm } = $props();
 
   const texts = words.sites;
   const computeTexts = words.compute;
@@ -31,7 +31,7 @@
 
   async function testRestore(servers: Site['servers']): Promise<void> {
     const answer = await attempt(site.name, () => startTasks('drill', site, servers));
-    if (answer !== null) report('drill', texts.restoreTest, answer, ask);
+    if (answer !== null) report('drill', texts.restoreTest, answer, openForm);
   }
 </script>
 
@@ -41,12 +41,12 @@
       {#if mayAct('vps.edit')}<ActionButton kind="small" onclick={() => testRestore(standingBy)}>{texts.testAll}</ActionButton>{/if}
       {#if mayTakeOver() && meantToRun.length > 0}<ActionButton
           kind="small"
-          onclick={() => ask({ form: 'takeover', servers: meantToRun })}
+          onclick={() => openForm({ form: 'takeover', servers: meantToRun })}
         >
           {texts.takeOverAll}
         </ActionButton>{/if}
     {:else if !isSource && away.length > 1 && mayAct('vps.takeover')}
-      <ActionButton kind="small" onclick={() => ask({ form: 'failback', servers: away })}>{texts.failBackAll}</ActionButton>
+      <ActionButton kind="small" onclick={() => openForm({ form: 'failback', servers: away })}>{texts.failBackAll}</ActionButton>
     {/if}
   {/snippet}
   {#if !isSource && away.length > 0}<Remark>
@@ -116,7 +116,7 @@
                 {#if mayTakeOver()}<ActionButton
                     kind="small"
                     label={computeTexts.named(texts.takeOver, name)}
-                    onclick={() => ask({ form: 'takeover', servers: [server] })}
+                    onclick={() => openForm({ form: 'takeover', servers: [server] })}
                   >
                     {texts.takeOver}
                   </ActionButton>{/if}
@@ -124,7 +124,7 @@
                 <ActionButton
                   kind="small"
                   label={computeTexts.named(texts.failBack, name)}
-                  onclick={() => ask({ form: 'failback', servers: [server] })}
+                  onclick={() => openForm({ form: 'failback', servers: [server] })}
                 >
                   {texts.failBack}
                 </ActionButton>

@@ -19,7 +19,7 @@
   import { mayAct } from '../compute/writes';
   import { Lazy } from '../dashboard/lazy.svelte';
   import { lazyWithTexts } from '../guest/lazy';
-  import type { Asked } from './asked';
+  import type { FormRequest } from './open-form';
   import Networks from './Networks.svelte';
   import Points from './Points.svelte';
   import { mayPair } from './rights';
@@ -51,12 +51,12 @@
   const forms = new Lazy(() => import('./Forms.svelte'));
   const jobs = new Lazy(() => import('../replication/Jobs.svelte'));
   const tasks = lazyWithTexts(() => import('../compute/Tasks.svelte'), 'tasks');
-  let asked = $state.raw<Asked | null>(null);
+  let request = $state.raw<FormRequest | null>(null);
   let addsJob = $state(false);
-  const ask = (next: Asked | null) => (asked = next);
+  const openForm = (next: FormRequest | null) => (request = next);
 
   $effect(() => {
-    if (asked !== null) void forms.load();
+    if (request !== null) void forms.load();
   });
   $effect(() => {
     if (part === 'replication') void jobs.load();
@@ -71,11 +71,11 @@
 </nav>
 <PageHeader title={site?.name ?? texts.site} about={site === null ? '' : texts.roles[site.role]}>
   {#if site !== null && mayPair()}
-    {#if site.role === 'source'}<ActionButton onclick={() => ask({ form: 'terms' })}>{computeTexts.edit}</ActionButton>{/if}
-    <ActionButton onclick={() => ask({ form: 'pair' })}>
+    {#if site.role === 'source'}<ActionButton onclick={() => openForm({ form: 'terms' })}>{computeTexts.edit}</ActionButton>{/if}
+    <ActionButton onclick={() => openForm({ form: 'pair' })}>
       {site.role === 'source' ? texts.inviteAgain : texts.pairAgain}
     </ActionButton>
-    <ActionButton label={computeTexts.named(computeTexts.remove, site.name)} onclick={() => ask({ form: 'remove' })}>
+    <ActionButton label={computeTexts.named(computeTexts.remove, site.name)} onclick={() => openForm({ form: 'remove' })}>
       {computeTexts.remove}
     </ActionButton>
   {/if}
@@ -110,14 +110,14 @@
         [texts.keepDays, site.keep_days?.toString()],
       ]}
     />
-    <Servers {site} {ask} />
-    {#if site.role === 'source'}<Networks {site} {ask} />{/if}
+    <Servers {site} {openForm} />
+    {#if site.role === 'source'}<Networks {site} {openForm} />{/if}
     {#if tasks.Component !== null && site.servers.length > 0}<tasks.Component per={5} />{/if}
-  {:else if part === 'points'}<Points {site} {ask} />
+  {:else if part === 'points'}<Points {site} {openForm} />
   {:else if jobs.Component !== null}<jobs.Component
       kind="replication"
       site={site.name}
       bind:adding={addsJob}
     />{/if}
-  {#if asked !== null && forms.Component !== null}<forms.Component {site} {asked} {ask} />{/if}
+  {#if request !== null && forms.Component !== null}<forms.Component {site} {request} {openForm} />{/if}
 {/if}

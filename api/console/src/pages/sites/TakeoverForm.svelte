@@ -11,7 +11,7 @@
   import type { Site, SitePoint } from '../compute/dto';
   import { refuse } from '../compute/fields';
   import Remark from '../compute/Remark.svelte';
-  import type { Ask } from './asked';
+  import type { OpenForm } from './open-form';
   import { unmapped } from './sites';
   import { report, startTasks } from './tasks';
 
@@ -20,8 +20,8 @@
     site,
     servers,
     point,
-    ask,
-  }: { site: Site; servers: Site['servers']; point: SitePoint | undefined; ask: Ask } = $props();
+    openForm,
+  }: { site: Site; servers: Site['servers']; point: SitePoint | undefined; openForm: OpenForm } = $props();
 
   const texts = words.sites;
   const sending = new Sending();
@@ -35,7 +35,7 @@
       if (typed.trim() !== site.name) refuse('typed', words.ask.type(site.name));
       return startTasks('takeover', site, servers, { source_is_off: true, point: point?.id });
     });
-    if (answer !== null) report('takeover', title, answer, ask);
+    if (answer !== null) report('takeover', title, answer, openForm);
   }
 </script>
 
@@ -45,7 +45,7 @@
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}
-  onclose={() => ask(null)}
+  onclose={() => openForm(null)}
 >
   <Remark tone="bad"><strong>{texts.mustBeOff(site.name)}</strong> {texts.mustBeOffHelp}</Remark>
   <ul>

@@ -5,7 +5,7 @@ import * as api from '../../lib/api';
 import { visible } from '../../lib/text';
 import type { Site, SiteTasks } from '../compute/dto';
 import { began, done } from '../compute/writes';
-import type { Ask } from './asked';
+import type { OpenForm } from './open-form';
 import { hasRemarks } from './sites';
 
 const KINDS = { drill: 'drill', takeover: 'takeover', failback: 'site_failback' } as const;
@@ -26,10 +26,10 @@ export function startTasks(
 }
 
 /** Says what has started, and replaces the open form by the remarks of the answer if it has any. */
-export function report(verb: Verb, title: string, answer: SiteTasks, ask: Ask): void {
+export function report(verb: Verb, title: string, answer: SiteTasks, openForm: OpenForm): void {
   const [first, second] = answer.tasks;
   if (first !== undefined && second === undefined)
     began(visible(first.vps?.name ?? ''), KINDS[verb], { task: first.id });
   else done(title, `${title}: ${words.sites.begun(answer.tasks.length)}`);
-  ask(hasRemarks(answer) ? { form: 'outcome', title, answer } : null);
+  openForm(hasRemarks(answer) ? { form: 'outcome', title, answer } : null);
 }

@@ -29,8 +29,8 @@
 
   $effect(() => list.follow());
 
-  const known = $derived(list.value);
-  const full = $derived(known !== null && known.total >= known.limit ? texts.full(known.limit) : null);
+  const tokens = $derived(list.value);
+  const full = $derived(tokens !== null && tokens.total >= tokens.limit ? texts.full(tokens.limit) : null);
 
   export const reload = () => list.load();
 
@@ -55,9 +55,9 @@
   }
 </script>
 
-<Section {title} about={known === null ? '' : (full ?? texts.used(known.total, known.limit))}>
+<Section {title} about={tokens === null ? '' : (full ?? texts.used(tokens.total, tokens.limit))}>
   {#snippet actions()}
-    <ActionButton refused={known?.total ? null : texts.none} onclick={revokeAll}>{texts.revokeAll}</ActionButton>
+    <ActionButton refused={tokens?.total ? null : texts.none} onclick={revokeAll}>{texts.revokeAll}</ActionButton>
     <ActionButton
       kind="main"
       refused={user.status === 'suspended' ? texts.suspended : full}
@@ -67,8 +67,8 @@
     </ActionButton>
   {/snippet}
   <Loading resource={list} />
-  <TokenTable tokens={known?.items ?? []} label={title} onchange={changed} />
-  {#if known?.total === 0}<p class="dim">{texts.none}</p>{/if}
+  <TokenTable tokens={tokens?.items ?? []} label={title} onchange={changed} />
+  {#if tokens?.total === 0}<p class="dim">{texts.none}</p>{/if}
 </Section>
 
 {#if creating}<TokenForm {user} onchange={changed} onclose={() => (creating = false)} />{/if}

@@ -35,18 +35,18 @@ function whyFree({
 }
 
 /** Only plain cases: everything else keeps the sentence of the API. */
-function reason(told: Explanation): string | null {
-  if (told.decision === 'never-block')
+function reason(explanation: Explanation): string | null {
+  if (explanation.decision === 'never-block')
     return 'Die Adresse gehört einem Host oder ist eine besondere, etwa Loopback oder Multicast.';
-  if (told.decision === 'free') return whyFree(told);
-  if (told.mode === 'watch' || told.opened !== null) return null;
-  if (told.step === 'feeds') return 'Gesperrt, weil Feeds die Adresse enthalten.';
-  if (told.step === 'countries')
-    return `Gesperrt wegen ihres Landes${told.country === null ? '' : ` (${told.country})`}.`;
-  if (told.allowed !== null && told.decision === 'allowed') {
-    return `${visible(told.allowed.by)} hat ${told.allowed.network} erlaubt${noted(told.allowed.note)}. Angriffe von dort werden nur aufgezeichnet.`;
+  if (explanation.decision === 'free') return whyFree(explanation);
+  if (explanation.mode === 'watch' || explanation.opened !== null) return null;
+  if (explanation.step === 'feeds') return 'Gesperrt, weil Feeds die Adresse enthalten.';
+  if (explanation.step === 'countries')
+    return `Gesperrt wegen ihres Landes${explanation.country === null ? '' : ` (${explanation.country})`}.`;
+  if (explanation.allowed !== null && explanation.decision === 'allowed') {
+    return `${visible(explanation.allowed.by)} hat ${explanation.allowed.network} erlaubt${noted(explanation.allowed.note)}. Angriffe von dort werden nur aufgezeichnet.`;
   }
-  const block = decisive(told);
+  const block = decisive(explanation);
   if (block === null) return null;
   const network = block.address.includes('/') ? ` mit ihrem Netz ${block.address}` : '';
   if (block.rule === null)

@@ -3,7 +3,7 @@ import type { Fate } from '../../lib/dto';
 import { count, many } from './counts';
 
 /** The headline of some alerts of one kind, from the names of their `n` subjects, and the advice. */
-export type Worded = [what: (names: string, n: number) => string, advice: string];
+export type HeadlineAndAdvice = [what: (names: string, n: number) => string, advice: string];
 
 const verb = (n: number, one: string, several: string): string => (n === 1 ? one : several);
 
@@ -396,7 +396,7 @@ const kinds = {
     () => 'The licence needs renewing.',
     'Without a valid one, no host can join. Protection goes on.',
   ],
-} satisfies Record<string, Worded>;
+} satisfies Record<string, HeadlineAndAdvice>;
 
 export const alerts = {
   title: 'Needs attention',
@@ -414,12 +414,12 @@ export const alerts = {
   since: (time: string) => `since ${time}`,
   details: 'Show the details',
   severities: { critical: 'Critical', warning: 'Warning', notice: 'Notice' },
-  kinds: kinds as Record<keyof typeof kinds, Worded>,
+  kinds: kinds as Record<keyof typeof kinds, HeadlineAndAdvice>,
   /** `system-silent` about a server. */
   serverUnheard: [
     (names) => `Phones of ${names} get no response.`,
     'The server passes its health check. Look at the firewall inside it, and at its route.',
-  ] as Worded,
+  ] as HeadlineAndAdvice,
   see: {
     server: 'See the server',
     recovery: 'See its replicas and backups',

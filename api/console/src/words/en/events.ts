@@ -2,8 +2,8 @@
 import { count, many } from './counts';
 
 /** An event to be told: its fields, and the names of hosts and rules. */
-export interface Told {
-  of: (field: string) => string;
+export interface EventContext {
+  field: (field: string) => string;
   host: (id: string) => string;
   rule: (name: string) => string;
 }
@@ -60,7 +60,7 @@ export const events = {
   command: 'Command',
 
   /** Sentences by kind of event. The hosts write English; what another language lacks stays English. */
-  sentences: {} as Partial<Record<string, (event: Told) => string | null>>,
+  sentences: {} as Partial<Record<string, (event: EventContext) => string | null>>,
 
   older: 'Older',
   newest: 'Back to the newest',

@@ -29,7 +29,7 @@ export const ip = {
   forAnother: (verdict: string, left: string) => `${verdict} for another ${left}`,
   ending: (verdict: string) => `${verdict}, about to end`,
   /** The reason for the verdict; null: the API's own sentence, which is English. */
-  reason: (_told: Explanation): string | null => null,
+  reason: (_explanation: Explanation): string | null => null,
   /** Other texts for reasons that the API gives. */
   passed: {} as Record<string, ((ports: number) => string) | undefined>,
   unknown: 'Nothing is known of this address: no host has seen an attack from it.',

@@ -3,7 +3,7 @@ import type { GapKind } from '../../pages/compute/dto';
 import { count, many } from './counts';
 
 /** The headline of a gap that concerns `n` servers, and its cause or what closes it. */
-type Worded = [what: (n: number) => string, advice: string];
+type HeadlineAndAdvice = [what: (n: number) => string, advice: string];
 
 const have = (n: number) => many(n, 'server has', 'servers have');
 const are = (n: number) => many(n, 'server is', 'servers are');
@@ -132,7 +132,7 @@ export const safety = {
       () => 'Alerts may not arrive.',
       'The webhook has accepted no message yet, or none since one failed.',
     ],
-  } as Record<GapKind, Worded>,
+  } as Record<GapKind, HeadlineAndAdvice>,
   see: {
     networks: 'See the networks',
     forwards: 'See the forwards',

@@ -19,7 +19,7 @@ const NAMELESS = [
 const SHOWN = 3;
 
 /** The action with its targets, or the host's own sentence if `actions` lacks it. */
-export function told(
+export function describeRecord(
   record: AuditRecord,
   actions: Partial<Record<string, string>>,
 ): { text: string; lang?: 'en' } {

@@ -17,7 +17,7 @@ export async function getPage(path: string, signal: AbortSignal): Promise<Server
   return list;
 }
 
-export function known(id: string | undefined): Server | null {
+export function cachedServer(id: string | undefined): Server | null {
   if (last.session !== sessions.csrfToken || last.moment !== route.at || Date.now() - last.at > FRESH_MS)
     return null;
   return last.servers.find((server) => server.id === id) ?? null;

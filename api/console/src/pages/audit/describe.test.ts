@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import source from '../../../../../projections/src/action.rs?raw';
 import type { AuditRecord } from '../../lib/dto';
 import { audit as german } from '../../words/de/audit';
-import { told } from './told';
+import { describeRecord } from './describe';
 
 test('German has words for every action that a host records', () => {
   const actions = [...source.matchAll(/"([a-z-]+\.[a-z-]+)"/g)].map(([, action = '']) => action);
@@ -21,6 +21,6 @@ test('a record names its targets, and keeps the sentence of the host without wor
     at: '2026-01-02T03:04:05Z',
     targets,
   } as AuditRecord;
-  expect(told(record, german.actions)).toEqual({ text: 'Server umziehen: pbx1' });
-  expect(told(record, {})).toEqual({ text: 'It moves.', lang: 'en' });
+  expect(describeRecord(record, german.actions)).toEqual({ text: 'Server umziehen: pbx1' });
+  expect(describeRecord(record, {})).toEqual({ text: 'It moves.', lang: 'en' });
 });

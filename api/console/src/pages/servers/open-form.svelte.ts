@@ -9,7 +9,7 @@ import type { Created, Point, Started, Server, ServerAddress } from '../compute/
 import { act, began } from '../compute/writes';
 import { addressesOf, nicWithOnly } from './nics';
 
-export type Asked =
+export type FormRequest =
   | { form: 'create' }
   | { form: 'import' }
   | {
@@ -40,7 +40,7 @@ export interface NewAccounts {
 class Forms {
   /** Accounts that the user has not confirmed yet. They outlive their form and their page, since the host cannot repeat them. */
   accounts = $state.raw<NewAccounts[]>([]);
-  open = $state.raw<Asked | null>(null);
+  open = $state.raw<FormRequest | null>(null);
   /** When the grace time ends of each server that this browser has stopped. */
   deadlines = $state<Record<string, number>>({});
 }
