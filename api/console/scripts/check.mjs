@@ -29,10 +29,10 @@ const formatAndLint = (paths) => [run('prettier', '--check', ...paths), run('esl
 function quick(names) {
   const files = names.map((name) => resolve(ROOT, name));
   // A deleted file, or one that the console reads from elsewhere, matters only to types and tests.
-  const own = files.filter((file) => existsSync(file) && (isIn(CONSOLE, file) || isIn(BROWSER_TESTS, file)));
+  const checked = files.filter((file) => existsSync(file) && (isIn(CONSOLE, file) || isIn(BROWSER_TESTS, file)));
   const isConsoleTouched = files.some((file) => !isIn(BROWSER_TESTS, file));
   return [
-    ...(own.length > 0 ? formatAndLint(own) : []),
+    ...(checked.length > 0 ? formatAndLint(checked) : []),
     // All tests: `vitest related` loads as many modules to choose some, and misses those that read a file as text.
     ...(isConsoleTouched ? [run('svelte-check'), run('test')] : []),
   ];

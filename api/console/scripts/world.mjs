@@ -98,7 +98,7 @@ function areaOf(ring) {
 
 /** The middle of the largest island: that of all of them may be far out at sea. */
 function middleOf(rings) {
-  const largest = rings.reduce((one, other) => (areaOf(other) > areaOf(one) ? other : one));
+  const largest = rings.reduce((best, ring) => (areaOf(ring) > areaOf(best) ? ring : best));
   return [0, 1].map((axis) =>
     Math.round(largest.reduce((sum, point) => sum + point[axis], 0) / largest.length),
   );

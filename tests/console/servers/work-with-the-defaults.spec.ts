@@ -28,22 +28,22 @@ test('the page Failover switches copies on, and a server then says what the deat
     .toBe('fails_over');
 
   await page.goto('/servers/pbx1?part=recovery');
-  const own = page.getByRole('region', { name: 'If its host dies' });
-  await expect(own).toContainText(
+  const section = page.getByRole('region', { name: 'If its host dies' });
+  await expect(section).toContainText(
     /If host\d dies now, this server starts by itself on host\d.*Every 15 minutes/s,
   );
   await loaded(page);
-  await own.getByRole('button', { name: 'Replicate now' }).click();
+  await section.getByRole('button', { name: 'Replicate now' }).click();
   await expect(page.getByText('The replication of pbx1 has begun.')).toBeVisible();
   await expect.poll(async () => (await read(page, '/vps/pbx1')).task).toBeNull();
-  await own.getByRole('button', { name: 'Change these settings' }).click();
+  await section.getByRole('button', { name: 'Change these settings' }).click();
   await dialog.getByLabel('Failover', { exact: true }).selectOption('Manual');
   await checkLooks(page, 'server-safety');
   await submit('Save');
-  await expect(own).toContainText(/is down until you start it.*Manual \(own setting\)/s);
-  await own.getByRole('switch', { name: 'Automatic failover', checked: false }).click();
-  await expect(own.getByRole('switch')).toBeChecked();
-  await expect(own).toContainText('starts by itself');
+  await expect(section).toContainText(/is down until you start it.*Manual \(own setting\)/s);
+  await section.getByRole('switch', { name: 'Automatic failover', checked: false }).click();
+  await expect(section.getByRole('switch')).toBeChecked();
+  await expect(section).toContainText('starts by itself');
 
   await page.goto('/replication');
   const job = page.getByRole('table', { name: 'Jobs' }).getByRole('row', { name: /^default_copies/ });

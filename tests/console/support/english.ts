@@ -8,14 +8,14 @@ const ENGLISH =
 export async function englishOn(page: Page): Promise<string[]> {
   const texts = await page
     .locator('body *')
-    .evaluateAll((all) =>
-      all
+    .evaluateAll((elements) =>
+      elements
         .filter(
-          (one) => (one.closest('select') ?? one).checkVisibility() && one.closest('pre, code') === null,
+          (element) => (element.closest('select') ?? element).checkVisibility() && element.closest('pre, code') === null,
         )
-        .flatMap((one) => [
-          ...Array.from(one.childNodes, (node) => (node instanceof Text ? node.data : '')),
-          ...['title', 'aria-label', 'placeholder'].map((name) => one.getAttribute(name) ?? ''),
+        .flatMap((element) => [
+          ...Array.from(element.childNodes, (node) => (node instanceof Text ? node.data : '')),
+          ...['title', 'aria-label', 'placeholder'].map((name) => element.getAttribute(name) ?? ''),
         ]),
     );
   // A word alone may be the code of a country.

@@ -37,7 +37,7 @@ export async function checkFitsPhone(page: Page, name: string): Promise<void> {
   const tooWide = () =>
     page
       .locator('html, dialog[open]')
-      .evaluateAll((all) => Math.max(...all.map((one) => one.scrollWidth - one.clientWidth)));
+      .evaluateAll((elements) => Math.max(...elements.map((element) => element.scrollWidth - element.clientWidth)));
   await expect.poll(tooWide, { message: `${name} is wider than a phone` }).toBe(0);
   await picture(page, `${name}-phone`);
   if (size !== null) await page.setViewportSize(size);

@@ -25,9 +25,9 @@ export async function openEveryPage(page: Page, visit?: (name: string) => Promis
       .getByRole('navigation', { name: await entry.innerText(), exact: true })
       .locator('xpath=a[not(ancestor::main)]')
       .all();
-    for (const [place, link] of (tabs.length === 0 ? [entry] : tabs).entries()) {
+    for (const [index, link] of (tabs.length === 0 ? [entry] : tabs).entries()) {
       const name = await link.innerText();
-      if (place > 0) await link.click();
+      if (index > 0) await link.click();
       await expect(page.getByRole('heading', { level: 1 })).toHaveText(name);
       await loaded(page);
       await visit?.(name);

@@ -46,7 +46,7 @@ export const test = base.extend<{ watch: Watch }>({
     });
     // Closing takes the prepared answers away first, so a page that polls may then get an error.
     const unexpected = problems.filter((problem) => !expected.some((text) => text.test(problem)));
-    for (const one of close) await one();
+    for (const closeContext of close) await closeContext();
     expect(unexpected).toEqual([]);
   },
 });

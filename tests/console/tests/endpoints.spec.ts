@@ -38,7 +38,7 @@ test('an attacked system without a name is named by typing it', EXTRA, async ({ 
 
 test('a system beyond the first page is counted, listed and found', EXTRA, async ({ watch }) => {
   const page = await watch.open('/settings/endpoints?q=branch');
-  const numbers = Array.from({ length: 51 }, (_, place) => 100 + place);
+  const numbers = Array.from({ length: 51 }, (_, index) => 100 + index);
   for (const n of numbers)
     await write(page, 'PUT', `/endpoints/198.51.100.${n}`, { name: `Branch ${n}`, customer: '' });
   await expect(page.getByText('51 names')).toBeVisible();

@@ -30,9 +30,9 @@ async function withOtherHost(page: Page, change: object): Promise<void> {
   await page.route('**/api/v1/cluster', async (route) => {
     const response = await forward(route);
     const cluster = (await response.json()) as { hosts: { this: boolean }[] };
-    const own = cluster.hosts.find((host) => host.this);
-    const other = { ...own, role: 'follower', this: false, ...change };
-    await route.fulfill({ response, json: { ...cluster, hosts: [own, other] } });
+    const thisHost = cluster.hosts.find((host) => host.this);
+    const other = { ...thisHost, role: 'follower', this: false, ...change };
+    await route.fulfill({ response, json: { ...cluster, hosts: [thisHost, other] } });
   });
 }
 

@@ -116,8 +116,8 @@ test('a script gets a read-only token for a week, even if an answer is lost; ten
 }) => {
   watch.expectError(/ERR_FAILED|status of 409/);
   const page = await watch.open('/account/tokens', asAna);
-  const own = page.getByRole('region', { name: 'Your tokens' });
-  await expect(own).toContainText('0 of 10');
+  const ownTokens = page.getByRole('region', { name: 'Your tokens' });
+  await expect(ownTokens).toContainText('0 of 10');
   await press(page, 'Create a token');
   await fill(page, { Name: 'monitoring', 'Only from these networks': '127.0.0.0/8, 10.0.0.0/8' });
   await page.getByLabel('Read-only').check();
@@ -132,7 +132,7 @@ test('a script gets a read-only token for a week, even if an answer is lost; ten
   await press(page, 'Create');
   await press(page, 'Revoke and create again');
   const headers = { authorization: `Bearer ${await takeSecret(page, 'token')}` };
-  await expect(own).toContainText('1 of 10');
+  await expect(ownTokens).toContainText('1 of 10');
   const [token] = (await (await get(request, '/api/v1/me/tokens', headers)).json()).items;
   expect(token).toMatchObject({ name: 'monitoring', read_only: true, networks: { length: 2 } });
   expect((Date.parse(token.expires_at) - Date.parse(token.created_at)) / 86_400_000).toBeCloseTo(7);
@@ -141,16 +141,16 @@ test('a script gets a read-only token for a week, even if an answer is lost; ten
   for (let more = 2; more <= 10; more += 1)
     await write(page, 'POST', '/me/tokens', { name: `script ${more}` });
   await page.reload();
-  await expect(own).toContainText('10 of 10');
+  await expect(ownTokens).toContainText('10 of 10');
   await expect(button(page, 'Create a token')).toBeDisabled();
-  await press(own, 'Revoke monitoring');
+  await press(ownTokens, 'Revoke monitoring');
   await press(dialog(page), 'Revoke');
-  await expect(own).toContainText('9 of 10');
+  await expect(ownTokens).toContainText('9 of 10');
   expect((await get(request, '/api/v1/me', headers)).status()).toBe(401);
-  await press(own, 'Revoke all');
+  await press(ownTokens, 'Revoke all');
   await dialog(page).getByRole('textbox').fill(ANA);
   await press(dialog(page), 'Revoke all');
-  await expect(own).toContainText('No token is active.');
+  await expect(ownTokens).toContainText('No token is active.');
 });
 
 test('a viewer sees no Unblock, and no page asks for what the role lacks', async ({ watch }) => {

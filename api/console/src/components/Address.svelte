@@ -13,7 +13,7 @@
   const isNetwork = $derived(address.includes('/'));
 </script>
 
-{#snippet text()}{#each parts as part, place (place)}{part}<wbr />{/each}{/snippet}
+{#snippet text()}{#each parts as part, index (index)}{part}<wbr />{/each}{/snippet}
 
 <span class="address">
   {#if isNetwork || !may('sip.read')}<span class="mono" class:strong>{@render text()}</span>

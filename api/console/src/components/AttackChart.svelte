@@ -36,10 +36,10 @@
   const top = $derived(axisTop(peak));
   const total = $derived(bars.reduce((sum, n) => sum + n, 0));
   let pointed = $state<number | null>(null);
-  const place = $derived(pointed === null ? null : Math.min(pointed, bars.length - 1));
+  const index = $derived(pointed === null ? null : Math.min(pointed, bars.length - 1));
   const link = $derived.by(() => {
-    if (place === null) return href;
-    const from = since + place * step;
+    if (index === null) return href;
+    const from = since + index * step;
     return `/attacks${query({ since: new Date(from).toISOString(), until: new Date(from + step).toISOString() })}`;
   });
 
@@ -57,7 +57,7 @@
   <figcaption>
     <h2>{title}</h2>
     <span class="dim tabular" aria-hidden="true">
-      {place === null ? most(peak) : words.dashboard.barAt(bars[place] ?? 0, at(since + place * step))}
+      {index === null ? most(peak) : words.dashboard.barAt(bars[index] ?? 0, at(since + index * step))}
     </span>
   </figcaption>
   <div class="scale dim small tabular" aria-hidden="true">
@@ -77,7 +77,7 @@
     >
       {#each bars as n, number (number)}
         <rect
-          class:pointed={number === place}
+          class:pointed={number === index}
           x={number * STEP}
           y={HEIGHT - height(n)}
           width={BAR}

@@ -22,7 +22,7 @@
     <form onsubmit={go}>
       <p><ErrorMessage text={question.text} /></p>
       {#if question.items?.length}<ul>
-          {#each question.items as item, place (place)}<li>{item}</li>{/each}
+          {#each question.items as item, index (index)}<li>{item}</li>{/each}
         </ul>{/if}
       {#if question.typed !== undefined}
         <label>

@@ -4,10 +4,10 @@
 
   const { code }: { code: string } = $props();
 
-  const names = new Intl.DisplayNames(words.locale, { type: 'region' });
+  const regionNames = new Intl.DisplayNames(words.locale, { type: 'region' });
 </script>
 
-<abbr class="dim small" title={names.of(code)}>{code}</abbr>
+<abbr class="dim small" title={regionNames.of(code)}>{code}</abbr>
 
 <style>
   abbr {

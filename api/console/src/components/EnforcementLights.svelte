@@ -8,17 +8,17 @@
   const { block }: { block: Block } = $props();
 
   const on = $derived(new Set(enforcedOn(block, hosts.cluster)));
-  const all = $derived(hosts.cluster?.hosts ?? []);
-  const names = $derived(all.filter((host) => on.has(host.id)).map((host) => host.name));
+  const allHosts = $derived(hosts.cluster?.hosts ?? []);
+  const names = $derived(allHosts.filter((host) => on.has(host.id)).map((host) => host.name));
 </script>
 
 <span class="lamps" title={words.blocks.onHostsTitle(names.join(', '))}>
-  <svg width={all.length * 8} height="10" viewBox="0 0 {all.length * 8} 10" aria-hidden="true">
-    {#each all as host, place (host.id)}
-      <rect class:lit={on.has(host.id)} x={place * 8 + 0.5} y="0.5" width="5" height="9" rx="1" />
+  <svg width={allHosts.length * 8} height="10" viewBox="0 0 {allHosts.length * 8} 10" aria-hidden="true">
+    {#each allHosts as host, index (host.id)}
+      <rect class:lit={on.has(host.id)} x={index * 8 + 0.5} y="0.5" width="5" height="9" rx="1" />
     {/each}
   </svg>
-  <span class="tabular nowrap">{words.blocks.onHosts(on.size, Math.max(all.length, on.size))}</span>
+  <span class="tabular nowrap">{words.blocks.onHosts(on.size, Math.max(allHosts.length, on.size))}</span>
 </span>
 
 <style>

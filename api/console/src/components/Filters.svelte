@@ -11,16 +11,16 @@
 
   const { countries }: { countries: readonly BlockedCountry[] } = $props();
 
-  const names = new Intl.DisplayNames(words.locale, { type: 'region' });
+  const regionNames = new Intl.DisplayNames(words.locale, { type: 'region' });
   const wanted = $derived(route.params.get('country'));
   /** The chosen country stays a choice when its last address is free. */
   const codes = $derived([
     ...new Set([...(wanted === null ? [] : [wanted]), ...countries.flatMap(({ country }) => country ?? [])]),
   ]);
-  const addresses = $derived(new Map(countries.map((one) => [one.country, one.addresses])));
+  const addresses = $derived(new Map(countries.map((count) => [count.country, count.addresses])));
 
   function nameOf(code: string): string {
-    const name = /^[A-Z]{2}$/.test(code) ? (names.of(code) ?? code) : code;
+    const name = /^[A-Z]{2}$/.test(code) ? (regionNames.of(code) ?? code) : code;
     return words.lists.blocks.countryChoice(name, addresses.get(code) ?? 0);
   }
 </script>

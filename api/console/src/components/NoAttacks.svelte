@@ -8,8 +8,8 @@
 
   let copied = $state(false);
 
-  const all = $derived(hosts.cluster?.hosts ?? []);
-  const target = $derived((all.find((host) => host.this) ?? all[0])?.address ?? null);
+  const allHosts = $derived(hosts.cluster?.hosts ?? []);
+  const target = $derived((allHosts.find((host) => host.this) ?? allHosts[0])?.address ?? null);
   const command = $derived(scannerCommand(target));
 
   async function copy(): Promise<void> {
@@ -19,7 +19,7 @@
 
 <section>
   <Logo size={40} />
-  <h2>{words.dashboard.quietTitle(all.length)}</h2>
+  <h2>{words.dashboard.quietTitle(allHosts.length)}</h2>
   <p>{words.dashboard.quiet}</p>
   <pre><code>{command}</code></pre>
   <p>

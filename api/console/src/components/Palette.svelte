@@ -38,12 +38,12 @@
         href: path,
       })),
     );
-    const all = (hosts.cluster?.hosts ?? []).map(({ id, name }) => ({
+    const allHosts = (hosts.cluster?.hosts ?? []).map(({ id, name }) => ({
       name,
       about: words.palette.host,
       href: `/hosts/${id}`,
     }));
-    return [...pages, ...all]
+    return [...pages, ...allHosts]
       .filter(({ name, about }) => `${name} ${about}`.toLowerCase().includes(wanted))
       .slice(0, MOST);
   });
@@ -175,14 +175,14 @@
     onkeydown={choose}
   />
   <ul id="palette-found" role="listbox" aria-label={words.palette.found}>
-    {#each found as target, place (`${target.href} ${target.name}`)}
+    {#each found as target, index (`${target.href} ${target.name}`)}
       <!-- svelte-ignore a11y_click_events_have_key_events (the keys belong to the field above) -->
       <li
-        id="palette-{place}"
+        id="palette-{index}"
         role="option"
-        aria-selected={place === at}
+        aria-selected={index === at}
         onclick={() => go(target)}
-        onpointermove={() => (at = place)}
+        onpointermove={() => (at = index)}
       >
         <span>{target.name}</span><span class="dim small">{target.about}</span>
       </li>

@@ -19,11 +19,11 @@
   <span class="strikes" title={words.lists.blocks.strikesTitle(strikes, threshold)}>
     {#if pips > 0}
       <svg width={pips * 9} height="8" viewBox="0 0 {pips * 9} 8" aria-hidden="true">
-        {#each { length: pips }, place (place)}
+        {#each { length: pips }, index (index)}
           <circle
-            class:struck={place < strikes}
+            class:struck={index < strikes}
             class:last={strikes >= threshold}
-            cx={place * 9 + 4}
+            cx={index * 9 + 4}
             cy="4"
             r="3"
           />

@@ -7,12 +7,12 @@
   /** `usual` applies when the address bar has no range; 'all' has no bounds. */
   const { usual }: { usual: Range | 'all' } = $props();
 
-  const OWN = 'own';
-  const own = $derived(route.params.has('since') || route.params.has('until'));
-  const value = $derived(own ? OWN : (route.params.get('range') ?? usual));
+  const CUSTOM = 'own';
+  const isCustom = $derived(route.params.has('since') || route.params.has('until'));
+  const value = $derived(isCustom ? CUSTOM : (route.params.get('range') ?? usual));
 
   function choose(chosen: string): void {
-    if (chosen === OWN) route.filter({ range: null, since: new Date(Date.now() - 86_400_000).toISOString() });
+    if (chosen === CUSTOM) route.filter({ range: null, since: new Date(Date.now() - 86_400_000).toISOString() });
     else route.filter({ since: null, until: null, range: chosen === usual ? null : chosen });
   }
 
@@ -33,10 +33,10 @@
   <select class="field" {value} onchange={({ currentTarget }) => choose(currentTarget.value)}>
     {#if usual === 'all'}<option value="all">{words.range.all}</option>{/if}
     {#each RANGES as range (range)}<option value={range}>{words.range.last[range]}</option>{/each}
-    <option value={OWN}>{words.range.own}</option>
+    <option value={CUSTOM}>{words.range.own}</option>
   </select>
 </label>
-{#if own}
+{#if isCustom}
   <label>
     <span class="dim">{words.range.from}</span><input
       class="field"

@@ -3,7 +3,7 @@
 import { words } from '../words';
 import type { Count } from './dashboard-counts';
 
-const names = new Intl.DisplayNames(words.locale, { type: 'region', fallback: 'none' });
+const regionNames = new Intl.DisplayNames(words.locale, { type: 'region', fallback: 'none' });
 
 export interface Land {
   code: string;
@@ -14,7 +14,7 @@ export interface Land {
 /** Null for codes without a country. Withdrawn codes have a name too, but stand for another code. */
 export function countryName(code: string): string | null {
   if (!/^[A-Z]{2}$/.test(code) || Intl.getCanonicalLocales(`und-${code}`)[0] !== `und-${code}`) return null;
-  return names.of(code) ?? null;
+  return regionNames.of(code) ?? null;
 }
 
 /** Countries in their order, and the sum of all places that are none. */
@@ -49,9 +49,9 @@ export function shades(numbers: readonly number[]): Shade[] {
     Math.round(Number((from * ((max + 1) / from) ** ((step + 1) / HEATS)).toPrecision(2))),
   );
   const bounds = [min, ...new Set(steps.filter((step) => min < step && step <= max))];
-  return bounds.map((least, place) => ({
+  return bounds.map((least, index) => ({
     least,
-    most: (bounds[place + 1] ?? max + 1) - 1,
-    heat: 1 + Math.round((HEATS - 1) * (bounds.length === 1 ? 0.5 : place / (bounds.length - 1))),
+    most: (bounds[index + 1] ?? max + 1) - 1,
+    heat: 1 + Math.round((HEATS - 1) * (bounds.length === 1 ? 0.5 : index / (bounds.length - 1))),
   }));
 }

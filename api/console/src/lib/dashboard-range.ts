@@ -42,8 +42,8 @@ export function fill(
   const first = Math.floor(since / step);
   const bars = Array<number>(Math.max(1, Math.ceil(until / step) - first)).fill(0);
   for (const bucket of buckets) {
-    const place = Math.floor(Date.parse(bucket.since) / step) - first;
-    if (place >= 0 && place < bars.length) bars[place] = bucket.attacks;
+    const index = Math.floor(Date.parse(bucket.since) / step) - first;
+    if (index >= 0 && index < bars.length) bars[index] = bucket.attacks;
   }
   return { since: first * step, bars };
 }

@@ -20,8 +20,8 @@ function list(...addresses: string[]): BlockList {
   return fromPage({ items, total: items.length, as_of: 20, now: '2026-01-02T03:00:00Z' });
 }
 
-function shown(of: BlockList): string[] {
-  return of.rows.map((row) =>
+function shown(blockList: BlockList): string[] {
+  return blockList.rows.map((row) =>
     row.gone === null ? row.block.address : `${row.block.address} ${row.gone.how}`,
   );
 }

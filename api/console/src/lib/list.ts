@@ -58,8 +58,8 @@ export function hidesAll(list: BlockList): boolean {
 
 /** Whether an event is newer than a page of this log index. */
 export function isAfter({ data }: LiveEvent, index: number): boolean {
-  const { log_index: own, as_of: asOf } = data as { log_index?: number; as_of?: number };
-  return (own ?? asOf ?? 0) > index;
+  const { log_index: logIndex, as_of: asOf } = data as { log_index?: number; as_of?: number };
+  return (logIndex ?? asOf ?? 0) > index;
 }
 
 /** The list after one event. */

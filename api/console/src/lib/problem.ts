@@ -23,7 +23,7 @@ export async function readProblem(response: Response): Promise<Problem> {
   const body = (await response.json().catch(() => ({}))) as Record<string, unknown>;
   const text = (name: string): string | null => (typeof body[name] === 'string' ? body[name] : null);
   const code = text('code') ?? `http_${response.status}`;
-  const own = text('brief') ?? text('detail') ?? text('title') ?? `HTTP ${response.status}`;
+  const hostText = text('brief') ?? text('detail') ?? text('title') ?? `HTTP ${response.status}`;
   // These two are answers that no page shows, so they fetch no words.
   const isQuiet = code === 'unauthenticated' || code === 'still_folding';
   const translate = async (english: string) =>
@@ -31,7 +31,7 @@ export async function readProblem(response: Response): Promise<Problem> {
     (isQuiet
       ? english
       : await import('./error-text').then(({ errorText }) => errorText(code, english)).catch(() => english));
-  const [message, reason] = await Promise.all([translate(own), translate(text('reason') ?? own)]);
+  const [message, reason] = await Promise.all([translate(hostText), translate(text('reason') ?? hostText)]);
   const id = text('request_id');
   // The id of an internal error leads to the host's log.
   const detail = response.status === 500 && id !== null ? `${message} (${words.failure.requestId(id)})` : message;

@@ -26,7 +26,7 @@ test('an account leads to its phone, and an address to the system that its phone
 
 test('an account that fails is found, but a stranger’s only by its whole name', () => {
   const failing = [false, true].map(
-    (stranger, place) => ({ ...phone({ account: `10${place}` }), stranger }) as Phone & FailingAccount,
+    (stranger, index) => ({ ...phone({ account: `10${index}` }), stranger }) as Phone & FailingAccount,
   );
   expect(['10', '101'].map((wanted) => failingFound(failing, wanted).map(({ name }) => name))).toEqual([
     ['100 cannot register'],

@@ -26,7 +26,7 @@ export const customerFound = ({
 
 /** With the address that is being typed, or else with its primary one. `wanted` is in lower case. */
 export function serverFound({ id, name, partition: customer, address, nics }: Server, wanted: string): Target {
-  const typed = nics.flatMap((nic) => nic.addresses).find((own) => own.address.includes(wanted));
+  const typed = nics.flatMap((nic) => nic.addresses).find((entry) => entry.address.includes(wanted));
   return {
     name,
     about: [customer, typed?.address ?? address].filter(Boolean).join(' · '),
@@ -87,11 +87,11 @@ export function callsFound(
   wanted: string,
 ): Target[] {
   const found = new Map<string, Target>();
-  const add = (whose: string, about: string, href: string) =>
-    found.set(href, { name: words.palette.calls(visible(whose)), about, href });
-  for (const one of [...failing, ...items])
-    if (one.account.toLowerCase() === wanted && found.size < MAX_SYSTEMS)
-      add(one.account, one.server?.name ?? one.system, callsPage(scopeOf(one), { account: one.account }));
+  const add = (owner: string, about: string, href: string) =>
+    found.set(href, { name: words.palette.calls(visible(owner)), about, href });
+  for (const item of [...failing, ...items])
+    if (item.account.toLowerCase() === wanted && found.size < MAX_SYSTEMS)
+      add(item.account, item.server?.name ?? item.system, callsPage(scopeOf(item), { account: item.account }));
   if (isNumber(wanted)) add(wanted, words.palette.allSystems, callsPage({}, { number: wanted }));
   return [...found.values()];
 }

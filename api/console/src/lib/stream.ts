@@ -36,18 +36,18 @@ export function openStream(url: string, listener: StreamListener): Stream {
   const stopped = new AbortController();
   let status: StreamStatus | null = null;
   /** The connection, while this tab has it. */
-  let own: Stream | null = null;
+  let connection: Stream | null = null;
   channel.onmessage = ({ data }: MessageEvent<Told>) => {
     if ('ask' in data) {
-      if (own !== null && status !== null) channel.postMessage({ status } satisfies Told);
-    } else if ('renew' in data) own?.renew();
+      if (connection !== null && status !== null) channel.postMessage({ status } satisfies Told);
+    } else if ('renew' in data) connection?.renew();
     else if ('event' in data) listener.onEvent(data.event);
     else listener.onStatus(data.status);
   };
   channel.postMessage({ ask: true } satisfies Told);
   const lead = (): Promise<void> =>
     new Promise((release) => {
-      own = connectStream(url, {
+      connection = connectStream(url, {
         onEvent: (event) => {
           listener.onEvent(event);
           channel.postMessage({ event } satisfies Told);
@@ -60,7 +60,7 @@ export function openStream(url: string, listener: StreamListener): Stream {
         onRefused: listener.onRefused,
       });
       stopped.signal.addEventListener('abort', () => {
-        own?.close();
+        connection?.close();
         release();
       });
     });
@@ -68,7 +68,7 @@ export function openStream(url: string, listener: StreamListener): Stream {
     // Stopped while another tab held the lock: nothing to close.
   });
   return {
-    renew: () => (own === null ? channel.postMessage({ renew: true } satisfies Told) : own.renew()),
+    renew: () => (connection === null ? channel.postMessage({ renew: true } satisfies Told) : connection.renew()),
     close: () => {
       stopped.abort();
       channel.close();

@@ -23,7 +23,7 @@
   $effect(() => void page.load());
 
   const summary = $derived(page.summary);
-  const all = $derived(hosts.cluster?.hosts ?? []);
+  const allHosts = $derived(hosts.cluster?.hosts ?? []);
   const blocked = $derived.by(() => {
     if (summary === null) return 0;
     const { dynamic, soft, denied } = summary.blocked_now;
@@ -48,7 +48,7 @@
 
 <PageHeader
   title={words.dashboard.title}
-  about={route.at === null && all.length > 0 ? words.cluster.sentence(...blockers(all)) : ''}
+  about={route.at === null && allHosts.length > 0 ? words.cluster.sentence(...blockers(allHosts)) : ''}
 >
   <TimeRange usual={USUAL} />
 </PageHeader>
@@ -65,9 +65,9 @@
   {:else}
     <div class="skeleton" aria-busy="true"></div>
   {/if}
-  {#if route.at === null && all.length > 0}
+  {#if route.at === null && allHosts.length > 0}
     <ul class="hosts" aria-label={words.cluster.hosts}>
-      {#each all as host (host.id)}<HostChip {host} />{/each}
+      {#each allHosts as host (host.id)}<HostChip {host} />{/each}
     </ul>
   {/if}
 </div>
@@ -76,7 +76,7 @@
   {#if empty.Component !== null}<empty.Component />{/if}
 {:else if ready}
   {#if summary !== null}<Charts {summary} trend={isLastHour ? null : trend} />{/if}
-  {#if details.Component !== null}<details.Component {summary} {blocked} {bounds} hosts={all} />{/if}
+  {#if details.Component !== null}<details.Component {summary} {blocked} {bounds} hosts={allHosts} />{/if}
 {/if}
 
 <style>

@@ -13,7 +13,7 @@ const followed = new Set<{ load: () => Promise<void> }>();
 
 /** Fetches all that the page shows: after a write. */
 export async function refresh(): Promise<void> {
-  await Promise.all([...followed].map((one) => one.load()));
+  await Promise.all([...followed].map((polled) => polled.load()));
 }
 
 interface Options<Document> {

@@ -26,16 +26,16 @@ class Releases {
     if (release === undefined) return null;
     if (release.index === null) return words.blocks.unblockingFirst;
     if (!may('host.read')) return words.blocks.unblocked;
-    const all = hosts.cluster?.hosts ?? [];
-    return words.blocks.unblocking(caughtUp(all, release.index).length, all.length);
+    const allHosts = hosts.cluster?.hosts ?? [];
+    return words.blocks.unblocking(caughtUp(allHosts, release.index).length, allHosts.length);
   }
 
   /** Whether every host that answers has carried it out. */
   isDone(address: string): boolean {
     const index = this.#open.get(address)?.index ?? null;
     if (!may('host.read')) return index !== null;
-    const all = (hosts.cluster?.hosts ?? []).filter(isHeard);
-    return index !== null && all.length > 0 && caughtUp(all, index).length === all.length;
+    const allHosts = (hosts.cluster?.hosts ?? []).filter(isHeard);
+    return index !== null && allHosts.length > 0 && caughtUp(allHosts, index).length === allHosts.length;
   }
 
   forget(address: string): void {

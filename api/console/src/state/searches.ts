@@ -39,13 +39,13 @@ export function searches(q: string, signal: AbortSignal): Promise<Target[]>[] {
     // In "Park 103", the words before the account name its server or its customer. A number may have spaces.
     const parts = /\p{L}/u.test(wanted) ? wanted.split(/\s+/) : [wanted];
     const account = parts.pop() ?? '';
-    const whose = parts;
+    const ownerWords = parts;
     const all =
       may('vps.read') && account.length > 1
         ? await api.get<PhoneList>('/phones', { q: account, per: MAX_PHONES }, signal)
         : { items: [], failing: [] };
     const isMeant = ({ server, partition: customer = '' }: { server: { name: string } | null; partition?: string }) =>
-      whose.every((word) => `${server?.name ?? ''} ${customer}`.toLowerCase().includes(word));
+      ownerWords.every((word) => `${server?.name ?? ''} ${customer}`.toLowerCase().includes(word));
     const phones = { items: all.items.filter(isMeant), failing: all.failing.filter(isMeant) };
     return [
       ...[...failingFound(phones.failing, account), ...phonesFound(phones.items, account)].slice(0, MOST),

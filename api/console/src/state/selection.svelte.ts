@@ -13,10 +13,10 @@ export class Selection {
 
   /** Ticks a row or takes its tick away; `toHere`: also all rows between it and the last one, as `keys` has them. */
   pick(key: string, on: boolean, keys: readonly string[], toHere: boolean): void {
-    const place = keys.indexOf(key);
+    const index = keys.indexOf(key);
     const from = toHere && this.#last !== null ? keys.indexOf(this.#last) : -1;
-    const start = from === -1 ? place : from;
-    this.all(keys.slice(Math.min(start, place), Math.max(start, place) + 1), on);
+    const start = from === -1 ? index : from;
+    this.all(keys.slice(Math.min(start, index), Math.max(start, index) + 1), on);
     this.#last = key;
   }
 

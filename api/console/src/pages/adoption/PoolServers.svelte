@@ -61,11 +61,11 @@
             </th>
             <td class="wide">{texts.states[server.known ? 'known' : isNew ? 'new' : 'copies']}</td>
             <td class="wide">
-              {#each server.networks as own, place (place)}
+              {#each server.networks as poolNetwork, index (index)}
                 <div>
-                  {own.name} <span class="dim tabular">{own.range}</span>
-                  {#if isNew && !own.exists}<span class="small warn">{texts.missing}</span>
-                    <ActionButton kind="small" onclick={() => (network = own)}>{texts.addNetwork(own.name)}</ActionButton>{/if}
+                  {poolNetwork.name} <span class="dim tabular">{poolNetwork.range}</span>
+                  {#if isNew && !poolNetwork.exists}<span class="small warn">{texts.missing}</span>
+                    <ActionButton kind="small" onclick={() => (network = poolNetwork)}>{texts.addNetwork(poolNetwork.name)}</ActionButton>{/if}
                 </div>
               {/each}
             </td>

@@ -12,7 +12,7 @@
   const texts = words.alerts;
   let isOpen = $state(false);
   const isFated = $derived(hasFates({ affected }));
-  const hasPoints = $derived(isFated && affected.some((one) => one.point_age_seconds !== null));
+  const hasPoints = $derived(isFated && affected.some((item) => item.point_age_seconds !== null));
   const first = $derived(isFated ? FIRST : 0);
   const shown = $derived(isOpen ? affected : affected.slice(0, first));
 </script>
@@ -28,15 +28,15 @@
         </tr>
       </thead>
       <tbody>
-        {#each shown as one (one.server.id)}
+        {#each shown as item (item.server.id)}
           <tr>
-            <th scope="row"><a href="/servers/{one.server.id}">{one.server.name}</a></th>
-            <td class="dim side">{visible(one.partition_display_name ?? one.partition)}</td>
-            {#if isFated}<td data-fate={one.fate}>{fateOf(one)}</td>{/if}
+            <th scope="row"><a href="/servers/{item.server.id}">{item.server.name}</a></th>
+            <td class="dim side">{visible(item.partition_display_name ?? item.partition)}</td>
+            {#if isFated}<td data-fate={item.fate}>{fateOf(item)}</td>{/if}
             {#if hasPoints}
               <td class="dim tabular side">
-                {#if one.point_age_seconds !== null}<span class="label">{texts.columns.point}</span>
-                  <span class="nowrap">{texts.old(duration(one.point_age_seconds * 1000))}</span>{/if}
+                {#if item.point_age_seconds !== null}<span class="label">{texts.columns.point}</span>
+                  <span class="nowrap">{texts.old(duration(item.point_age_seconds * 1000))}</span>{/if}
               </td>
             {/if}
           </tr>

@@ -52,11 +52,11 @@
   {@const isFated = hasFates(first)}
   {#snippet details()}
     <div class:line={!hasDetails}>
-      {#each alerts.slice(0, DETAILED) as alert, place (alert.id)}
-        {@const own = linkOf([alert])}
+      {#each alerts.slice(0, DETAILED) as alert, index (alert.id)}
+        {@const alertLink = linkOf([alert])}
         {@const detail = detailOf(alert)}
         <p class="dim small">
-          {#if own !== null && own.href !== link?.href}<a href={own.href}>{nameOf(alert)}</a>{/if}
+          {#if alertLink !== null && alertLink.href !== link?.href}<a href={alertLink.href}>{nameOf(alert)}</a>{/if}
           {#if alert.partition !== null && alert.partition !== 'system' && ['/', '/alerts'].includes(route.path) && (hasDetails || alerts.length === 1)}<a
               href="/servers?customer={encodeURIComponent(alert.partition)}"
             >
@@ -66,7 +66,7 @@
           {#if detail !== null && hasDetails}<bdi lang="en">
               {escapeInvisible(forPage(detail, clock.now))}
             </bdi>{/if}
-          {#if alert.since !== null && (hasDetails || place === 0 || own?.href !== link?.href)}<time
+          {#if alert.since !== null && (hasDetails || index === 0 || alertLink?.href !== link?.href)}<time
               class="nowrap"
               datetime={alert.since}
             >

@@ -9,10 +9,10 @@
   const open = openAlerts(() => ({ kind: 'host-inactive' }));
   $effect(() => open.follow());
 
-  const own = $derived(
+  const hostAlerts = $derived(
     (open.value ?? []).filter(({ kind, subject }) => kind === 'host-inactive' && hosts.includes(subject.id)),
   );
-  const summary = $derived(tally(affectedBy(own)));
+  const summary = $derived(tally(affectedBy(hostAlerts)));
 </script>
 
 {#if summary !== ''}<strong>{summary}</strong>{/if}

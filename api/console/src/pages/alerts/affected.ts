@@ -31,7 +31,7 @@ export const hasFates = ({ affected }: Pick<Alert, 'affected'>): boolean =>
 
 /** Each server once. */
 export function affectedBy(alerts: readonly Alert[]): Affected[] {
-  const all = new Map(alerts.flatMap(({ affected }) => affected.map((one) => [one.server.id, one] as const)));
+  const all = new Map(alerts.flatMap(({ affected }) => affected.map((item) => [item.server.id, item] as const)));
   const { compare } = new Intl.Collator(words.locale, { numeric: true });
   return [...all.values()].sort(
     (a, b) => URGENT.indexOf(a.fate) - URGENT.indexOf(b.fate) || compare(a.server.name, b.server.name),
@@ -41,9 +41,9 @@ export function affectedBy(alerts: readonly Alert[]): Affected[] {
 /** `1 server is back, 2 wait for you, 26 have no copy.` Empty without fates. */
 export function tally(affected: readonly Affected[]): string {
   const texts = words.alerts;
-  const parts = HEADLINE_ORDER.map((fate) => ({ fate, n: affected.filter((one) => one.fate === fate).length }))
+  const parts = HEADLINE_ORDER.map((fate) => ({ fate, n: affected.filter((item) => item.fate === fate).length }))
     .filter(({ n }) => n > 0)
-    .map(({ fate, n }, place) => `${texts.counted(n, place === 0)} ${texts.tally[fate][n === 1 ? 0 : 1]}`);
+    .map(({ fate, n }, index) => `${texts.counted(n, index === 0)} ${texts.tally[fate][n === 1 ? 0 : 1]}`);
   return parts.length === 0 ? '' : `${parts.join(', ')}.`;
 }
 

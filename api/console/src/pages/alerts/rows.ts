@@ -140,7 +140,7 @@ export const matching = (alerts: readonly Alert[], text: string): Alert[] =>
     alert.text,
     alert.partition,
     alert.host?.name,
-    ...alert.affected.flatMap((one) => [one.server.name, one.partition, one.partition_display_name]),
+    ...alert.affected.flatMap((item) => [item.server.name, item.partition, item.partition_display_name]),
   ]);
 
 export function nameOf({ subject, host }: Alert): string {

@@ -13,11 +13,11 @@
 
 <Dialog title={texts.arrived(name)} {onclose}>
   {#if moved.test_boot !== null}<p>{texts.staysStopped}</p>{/if}
-  {#each moved.notes as note, place (place)}<Remark>{visible(note)}</Remark>{/each}
+  {#each moved.notes as note, index (index)}<Remark>{visible(note)}</Remark>{/each}
   {#if moved.changes.length > 0}
     <p>{texts.changed}</p>
     <ul class="small">
-      {#each moved.changes as change, place (place)}<li>{visible(change)}</li>{/each}
+      {#each moved.changes as change, index (index)}<li>{visible(change)}</li>{/each}
     </ul>
   {/if}
   <button type="button" class="button" onclick={onclose}>{texts.close}</button>

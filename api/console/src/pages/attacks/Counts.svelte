@@ -23,7 +23,7 @@
 
   /** How the search text finds what has no country or no customer. */
   const NONE = 'none';
-  const names = new Intl.DisplayNames(words.locale, { type: 'region' });
+  const regionNames = new Intl.DisplayNames(words.locale, { type: 'region' });
   const { attackLog } = words;
 
   const query = $derived(route.params.get('q') ?? '');
@@ -49,7 +49,7 @@
     return countries.map(({ country, attacks }) => ({
       field: 'country',
       value: country ?? NONE,
-      name: country === null ? attackLog.noCountry : (names.of(country) ?? country),
+      name: country === null ? attackLog.noCountry : (regionNames.of(country) ?? country),
       about: country ?? '',
       of: '',
       attacks,

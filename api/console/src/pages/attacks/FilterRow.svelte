@@ -20,7 +20,7 @@
   const MOST = 200;
   const NOWHERE = 'none';
 
-  const names = new Intl.DisplayNames(words.locale, { type: 'region' });
+  const regionNames = new Intl.DisplayNames(words.locale, { type: 'region' });
   const found = new Resource<Page<CountryCount>>(() => '/stats/countries', {
     params: () => ({ ...between(route.params, clock.read()), per: MOST }),
   });
@@ -30,7 +30,7 @@
     (found.value?.items ?? []).map(({ country, attacks }) => ({
       value: country ?? NOWHERE,
       text: words.attackLog.countryWith(
-        country === null ? words.attackLog.noCountry : (names.of(country) ?? country),
+        country === null ? words.attackLog.noCountry : (regionNames.of(country) ?? country),
         attacks,
       ),
     })),

@@ -62,7 +62,7 @@
         </tr>
       </thead>
       <tbody>
-        {#each found.items as record, place (place)}<RecordRow {record} />{/each}
+        {#each found.items as record, index (index)}<RecordRow {record} />{/each}
       </tbody>
     </table>
   {/if}

@@ -21,7 +21,7 @@
           {name}
         </span>{/each}
     </div>
-    {#each record.changes.slice(0, SHOWN) as { field, before, after }, place (place)}
+    {#each record.changes.slice(0, SHOWN) as { field, before, after }, index (index)}
       <div role="row" class="mono">
         {#each [field, before, after] as text, column (column)}<bdi role="cell">
             {text

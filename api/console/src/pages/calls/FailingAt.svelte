@@ -18,7 +18,7 @@
   });
 
   const accounts = $derived(
-    phones.value?.failing.filter((one) => account === undefined || one.account === account) ?? [],
+    phones.value?.failing.filter((failure) => account === undefined || failure.account === account) ?? [],
   );
 </script>
 

@@ -12,7 +12,7 @@
   const texts = words.calls;
 </script>
 
-{#each gaps as { code, host, since, until, count }, place (place)}
+{#each gaps as { code, host, since, until, count }, index (index)}
   {@const isChosen = code === 'off' || code === 'messages_off'}
   <Remark tone={isChosen ? 'plain' : 'warn'}>
     {texts.gaps[code](host || texts.aHost, count)}

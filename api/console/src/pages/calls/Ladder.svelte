@@ -37,9 +37,9 @@
     {#if heads.right !== undefined}{@render head(heads.right)}{/if}
   </div>
   <ol>
-    {#each rungs as { key, message, peer, side }, place (key)}
+    {#each rungs as { key, message, peer, side }, index (key)}
       <li>
-        {#if days[place] !== days[place - 1]}<p class="dim small">{days[place]}</p>{/if}
+        {#if days[index] !== days[index - 1]}<p class="dim small">{days[index]}</p>{/if}
         <details>
           <summary>
             <time class="dim small tabular" datetime={message.at}>{time.format(message.micros / 1000)}</time>

@@ -52,7 +52,7 @@
       <tr><th>{texts.peer}</th><th>{texts.address}</th><th>{words.blocks.userAgent}</th><th>{texts.result}</th></tr>
     </thead>
     <tbody>
-      {#each call.legs as leg, place (place)}
+      {#each call.legs as leg, index (index)}
         <tr>
           <th scope="row" class="wide">
             <span class="dim">{leg.inbound ? texts.enders.caller : texts.enders.callee}:</span>
@@ -79,7 +79,7 @@
         </tr>
       </thead>
       <tbody>
-        {#each streams as { leg, stream }, place (place)}
+        {#each streams as { leg, stream }, index (index)}
           <tr>
             <th scope="row" class="wide">
               {stream.inbound ? texts.from : texts.to}
@@ -88,7 +88,7 @@
                 {stream.source} → {stream.destination} · <bdi>{visible(stream.codec)}</bdi>
               </div>
             </th>
-            {#each METRICS as [name, of] (name)}<td class="number" data-label={name}>{of(stream)}</td>{/each}
+            {#each METRICS as [name, valueOf] (name)}<td class="number" data-label={name}>{valueOf(stream)}</td>{/each}
           </tr>
         {/each}
       </tbody>

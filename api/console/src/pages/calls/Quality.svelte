@@ -30,7 +30,7 @@
   const { stepMs, steps } = $derived(SPANS[step]);
   const to = $derived(Math.floor(clock.now / stepMs) * stepMs);
   const from = $derived(to - steps * stepMs);
-  const times = $derived(Array.from({ length: steps + 1 }, (_, place) => from + place * stepMs));
+  const times = $derived(Array.from({ length: steps + 1 }, (_, index) => from + index * stepMs));
   const series = $derived(quality.value?.series.filter(({ points }) => points.length > 0) ?? []);
 
   const graphsOf = ({ side, points }: Quality['series'][number]) => [
@@ -59,14 +59,14 @@
     />{/snippet}
   <Loading resource={quality} />
   <Gaps gaps={quality.value?.gaps.filter(({ code }) => !code.startsWith('messages_')) ?? []} />
-  {#each series as one (`${one.side} ${one.address}`)}
+  {#each series as peerSeries (`${peerSeries.side} ${peerSeries.address}`)}
     <h3>
-      {one.side === null
+      {peerSeries.side === null
         ? texts.wholeSystem
-        : `${one.side === 'phone' ? texts.office : texts.trunk} ${visible(one.address)}`}
+        : `${peerSeries.side === 'phone' ? texts.office : texts.trunk} ${visible(peerSeries.address)}`}
     </h3>
     <div>
-      {#each graphsOf(one) as graph (graph.title)}<Graph
+      {#each graphsOf(peerSeries) as graph (graph.title)}<Graph
           {...graph}
           shown={decimal}
           base={10}

@@ -19,7 +19,7 @@
 {#if lanes.length > 0}
   <Section title={texts.timeline}>
     <ul>
-      {#each lanes as { leg, inbound, stretches }, place (place)}
+      {#each lanes as { leg, inbound, stretches }, index (index)}
         <li>
           <span>{inbound ? texts.from : texts.to} <bdi>{visible(leg.account) || leg.address}</bdi></span>
           <svg

@@ -79,23 +79,23 @@
       </tr>
     </thead>
     <tbody>
-      {#each list.shown.items.flatMap( (own) => own.names.map( (name) => ({ name, own }) ) ) as { name, own } (name)}
+      {#each list.shown.items.flatMap( (certificate) => certificate.names.map( (name) => ({ name, certificate }) ) ) as { name, certificate } (name)}
         <tr>
           <th scope="row" class="wide">
             <strong>{name}</strong>
-            {#if own.problem !== null}<div class="dim small"><HostText text={own.problem} /></div>{/if}
+            {#if certificate.problem !== null}<div class="dim small"><HostText text={certificate.problem} /></div>{/if}
           </th>
           <td data-label={texts.owner}>
-            {#if own.vps === null}{texts.console}{:else}<a class="nowrap" href="/servers/{own.vps}">
-                {own.vps}
+            {#if certificate.vps === null}{texts.console}{:else}<a class="nowrap" href="/servers/{certificate.vps}">
+                {certificate.vps}
               </a>{/if}
           </td>
-          <td data-label={computeTexts.state}><State state={COLOURS[own.state]} text={texts.states[own.state]} /></td>
+          <td data-label={computeTexts.state}><State state={COLOURS[certificate.state]} text={texts.states[certificate.state]} /></td>
           <td data-label={texts.expires}>
-            {#if own.expires_at !== null}{fullTime(own.expires_at)}{/if}
+            {#if certificate.expires_at !== null}{fullTime(certificate.expires_at)}{/if}
           </td>
           <td data-label={texts.nextOrder}>
-            {#if own.next_order_at !== null}{fullTime(own.next_order_at)}{/if}
+            {#if certificate.next_order_at !== null}{fullTime(certificate.next_order_at)}{/if}
           </td>
           <td class="act wide">
             {#if mayAct('vps.edit')}

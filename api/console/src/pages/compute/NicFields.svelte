@@ -40,31 +40,31 @@
   }: Props = $props();
 
   const texts = words.compute;
-  const all = new Polled<Network[]>(() => '/networks', { fetch: getAll });
-  $effect(() => all.follow());
+  const allNetworks = new Polled<Network[]>(() => '/networks', { fetch: getAll });
+  $effect(() => allNetworks.follow());
 
   const networks = $derived(
-    (all.value ?? []).filter(
-      (one) => one.partition === customer || one.partition === 'system' || usual.includes(one.name),
+    (allNetworks.value ?? []).filter(
+      (candidate) => candidate.partition === customer || candidate.partition === 'system' || usual.includes(candidate.name),
     ),
   );
   const unlisted = $derived(
-    all.value === null
+    allNetworks.value === null
       ? []
       : usual
-          .filter((name) => !networks.some((one) => one.name === name))
+          .filter((name) => !networks.some((candidate) => candidate.name === name))
           .map((name) => ({ name, range: null, next_free_address: null })),
   );
   const offered = $derived([...networks, ...unlisted]);
   const free = $derived(offered.find(({ name }) => name === network)?.next_free_address ?? '');
   /** In a network of the provider a customer gets the next free address. */
   const mayChoose = $derived(
-    isProvider() || networks.some((one) => one.name === network && one.partition !== 'system'),
+    isProvider() || networks.some((candidate) => candidate.name === network && candidate.partition !== 'system'),
   );
   let proposed = '';
 
   $effect(() => {
-    if (all.value !== null && !offered.some(({ name }) => name === network)) network = offered[0]?.name ?? '';
+    if (allNetworks.value !== null && !offered.some(({ name }) => name === network)) network = offered[0]?.name ?? '';
   });
   $effect(() => {
     link = linkOf(network, networks);
@@ -80,7 +80,7 @@
   });
 </script>
 
-<Loading resource={all} />
+<Loading resource={allNetworks} />
 {#if offered.length > 0}
   <Select label={texts.network} {hint} bind:value={network}>
     {#each offered as { name, range } (name)}<option value={name}>
@@ -97,7 +97,7 @@
       {sending}
       bind:value={address}
     />{:else}<p>{texts.sharedNetwork}</p>{/if}
-{:else if all.value !== null}
+{:else if allNetworks.value !== null}
   <Remark>
     {#if isProvider()}{texts.noNetwork}
       <a href="/networks">{words.titles.networks}</a>{:else}{texts.noneOffered}{/if}

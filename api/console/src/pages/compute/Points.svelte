@@ -84,7 +84,7 @@
     </tr>
   </thead>
   <tbody>
-    {#each points as point, place (`${point.id} ${point.host.id} ${point.pool} ${point.kind} ${point.keeper}`)}
+    {#each points as point, index (`${point.id} ${point.host.id} ${point.pool} ${point.kind} ${point.keeper}`)}
       {@const name = `${point.vps.name}, ${fullTime(point.taken_at)}`}
       <tr>
         {#if isMixed}
@@ -129,13 +129,13 @@
               <button
                 type="button"
                 class="button small plain"
-                popovertarget="{id}-{place}"
+                popovertarget="{id}-{index}"
                 aria-label={texts.menu(name)}
                 title={texts.menu(name)}
               >
                 <Ellipsis size={16} strokeWidth={1.75} />
               </button>
-              <Menu id="{id}-{place}" label={name}>
+              <Menu id="{id}-{index}" label={name}>
                 {#if mayAct('vps.edit')}<ActionButton
                     kind="item"
                     label={texts.named(restoreTest.run, name)}

@@ -13,10 +13,10 @@ export function linkOf(
   network: string,
   networks: readonly Pick<Network, 'name' | 'bridge' | 'vlan'>[],
 ): Link | null {
-  const own = networks.find(({ name }) => name === network);
-  return own === undefined
+  const match = networks.find(({ name }) => name === network);
+  return match === undefined
     ? null
-    : { bridge: own.bridge, apart: networks.filter(({ vlan }) => vlan !== own.vlan).map(({ name }) => name) };
+    : { bridge: match.bridge, apart: networks.filter(({ vlan }) => vlan !== match.vlan).map(({ name }) => name) };
 }
 
 export const isOnLink = (nic: Nic, { bridge, apart }: Link): boolean =>

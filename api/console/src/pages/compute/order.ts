@@ -4,7 +4,7 @@ export function steadyOrder<Row>(keyOf: (row: Row) => string): (rows: readonly R
   const placeOf = (row: Row) => places.get(keyOf(row)) ?? places.size;
   return (rows) => {
     const sorted = rows.toSorted((a, b) => placeOf(a) - placeOf(b));
-    places = new Map(sorted.map((row, place) => [keyOf(row), place]));
+    places = new Map(sorted.map((row, index) => [keyOf(row), index]));
     return sorted;
   };
 }

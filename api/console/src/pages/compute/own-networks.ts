@@ -8,10 +8,10 @@ import type { Network } from './dto';
 /** The provider may choose in all. A customer may only in those that the customer's partitions own. */
 export function ownNetworks() {
   const listed = new Polled<Network[]>(() => (isProvider() ? null : '/networks'), { fetch: getAll });
-  const own = () => (listed.value ?? []).filter(({ partition: customer }) => customer !== 'system');
+  const owned = () => (listed.value ?? []).filter(({ partition: customer }) => customer !== 'system');
   return {
     follow: () => listed.follow(),
-    owns: (network: string | null) => isProvider() || own().some(({ name }) => name === network),
-    ownsAny: () => isProvider() || own().length > 0,
+    owns: (network: string | null) => isProvider() || owned().some(({ name }) => name === network),
+    ownsAny: () => isProvider() || owned().length > 0,
   };
 }

@@ -26,16 +26,16 @@ const host = (pools: Pool[], more: Partial<HostStorage> = {}): HostStorage => ({
 });
 
 test('a lack is worded, and only further facts stay in English', () => {
-  const of = (cause: Lack['cause']) => lackOf({ what: 'something new', remedy: '', cause });
-  expect(of({ code: 'not_installed', name: 'lxc-start', error: null })).toEqual({
+  const lackFor = (cause: Lack['cause']) => lackOf({ what: 'something new', remedy: '', cause });
+  expect(lackFor({ code: 'not_installed', name: 'lxc-start', error: null })).toEqual({
     text: 'lxc-start is not installed.',
     detail: '',
   });
-  expect(of({ code: 'pool_closed', name: 'fast', error: 'bad superblock' })).toEqual({
+  expect(lackFor({ code: 'pool_closed', name: 'fast', error: 'bad superblock' })).toEqual({
     text: 'The pool fast does not open.',
     detail: 'bad superblock',
   });
-  expect(of(null)).toEqual({ text: '', detail: 'something new' });
+  expect(lackFor(null)).toEqual({ text: '', detail: 'something new' });
 });
 
 test('the warning about virtualization shows no code', () => {

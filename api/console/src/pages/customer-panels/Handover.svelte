@@ -29,8 +29,8 @@
     ...(created?.echo_number ? [words.servers.echoNumber(created.echo_number)] : []),
   ]);
 
-  function noteOf(note: string, place: number) {
-    const cause = added.note_causes[place];
+  function noteOf(note: string, index: number) {
+    const cause = added.note_causes[index];
     return translateReason(cause && texts.notes[cause.code], cause?.error, note);
   }
 
@@ -44,5 +44,5 @@
   {#if admin !== null}<p>{admin.mailed ? texts.linkMailed : texts.linkNotMailed}</p>{/if}
   {#if jobs.length > 0}<p>{texts.copiedBy(jobs.join(', '))}</p>{/if}
   {#if polledServer.value !== null}<Fate server={polledServer.value} withCause />{/if}
-  {#each notes as note, place (note)}<Remark><Reason {...noteOf(note, place)} /></Remark>{/each}
+  {#each notes as note, index (note)}<Remark><Reason {...noteOf(note, index)} /></Remark>{/each}
 </ShownOnce>

@@ -55,7 +55,7 @@
 {#snippet line(name: string, row: UsageRow)}
   <tr>
     <th scope="row" class="first wide">{name}</th>
-    {#each cells(row) as cell, place (place)}<td class="number tabular" data-label={texts.columns[place]}>
+    {#each cells(row) as cell, index (index)}<td class="number tabular" data-label={texts.columns[index]}>
         {cell}
       </td>{/each}
   </tr>

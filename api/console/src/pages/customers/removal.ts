@@ -14,12 +14,12 @@ const NAMED = 5;
 
 function whatGoes({ copies, ...named }: NonNullable<Quotas['contents']>): string[] {
   const texts = words.customers.contents;
-  const some = (names: string[]) =>
+  const firstNames = (names: string[]) =>
     names.slice(0, NAMED).map(visible).join(', ') +
     (names.length > NAMED ? ` (+${names.length - NAMED})` : '');
   const kinds = (Object.keys(named) as (keyof typeof named)[]).filter((kind) => named[kind].length > 0);
   return [
-    ...kinds.map((kind) => `${texts[kind]}: ${some(named[kind])}.`),
+    ...kinds.map((kind) => `${texts[kind]}: ${firstNames(named[kind])}.`),
     ...(copies > 0 ? [`${texts.copies}: ${copies}.`] : []),
   ];
 }

@@ -39,8 +39,8 @@
     const step = STEPS[press.key];
     if (step === undefined) return;
     press.preventDefault();
-    const place = lands.findIndex((land) => land.code === code) + step;
-    const next = lands[(place + lands.length) % lands.length];
+    const index = lands.findIndex((land) => land.code === code) + step;
+    const next = lands[(index + lands.length) % lands.length];
     map.querySelector<SVGElement>(`[data-code="${next?.code}"]`)?.focus();
   }
 

@@ -13,27 +13,27 @@
   import { act, mayAct } from '../compute/writes';
   import UndeleteForm from './UndeleteForm.svelte';
 
-  type Kept = DeletedServer | RemovedCustomer;
+  type Deleted = DeletedServer | RemovedCustomer;
 
   const { kind, customer }: { kind: 'servers' | 'customers'; customer?: string | undefined } = $props();
 
   const texts = words.deleted;
   const path = $derived(kind === 'servers' ? '/deleted-vps' : '/removed-partitions');
-  const kept = new Polled<Kept[]>(() => path, { fetch: getAll });
-  $effect(() => kept.follow());
+  const deleted = new Polled<Deleted[]>(() => path, { fetch: getAll });
+  $effect(() => deleted.follow());
 
-  const isShown = (own: Kept) =>
-    customer === undefined || ('partition' in own && own.partition === customer && !own.partition_removed);
-  const rows = $derived((kept.value ?? []).filter(isShown));
-  let returning = $state.raw<Kept | null>(null);
+  const isShown = (item: Deleted) =>
+    customer === undefined || ('partition' in item && item.partition === customer && !item.partition_removed);
+  const rows = $derived((deleted.value ?? []).filter(isShown));
+  let returning = $state.raw<Deleted | null>(null);
 
-  function remark(own: Kept): string {
-    if ('servers' in own) return own.servers.join(', ');
-    if (own.partition_removed) return texts.withCustomer(own.partition);
-    return own.data_from === null ? texts.hostAway(own.host.name) : `${own.partition}, ${own.host.name}`;
+  function remark(item: Deleted): string {
+    if ('servers' in item) return item.servers.join(', ');
+    if (item.partition_removed) return texts.withCustomer(item.partition);
+    return item.data_from === null ? texts.hostAway(item.host.name) : `${item.partition}, ${item.host.name}`;
   }
 
-  async function erase({ id, name }: Kept): Promise<void> {
+  async function erase({ id, name }: Deleted): Promise<void> {
     const question = { title: texts.eraseNamed(name), text: texts.erases[kind], yes: texts.erase, typed: name };
     if (await questions.ask(question))
       await act(name, texts.erased(name), () => api.write('DELETE', `${path}/${id}`));
@@ -51,23 +51,23 @@
         </tr>
       </thead>
       <tbody>
-        {#each rows as own (own.id)}
+        {#each rows as item (item.id)}
           <tr>
             <th scope="row" class="wide">
-              <strong>{own.name}</strong>
-              <div class="dim small">{remark(own)}</div>
+              <strong>{item.name}</strong>
+              <div class="dim small">{remark(item)}</div>
             </th>
-            <td data-label={texts.since}><Timestamp at={'servers' in own ? own.removed_at : own.deleted_at} /></td>
-            <td class="tabular" data-label={texts.until}>{fullTime(own.until)}</td>
+            <td data-label={texts.since}><Timestamp at={'servers' in item ? item.removed_at : item.deleted_at} /></td>
+            <td class="tabular" data-label={texts.until}>{fullTime(item.until)}</td>
             <td class="act wide">
               {#if mayAct(kind === 'servers' ? 'vps.edit' : 'partition.edit')}
                 <div class="buttons">
-                  {#if 'servers' in own || !own.partition_removed}
-                    <ActionButton kind="small" label={texts.undeleteNamed(own.name)} onclick={() => (returning = own)}>
+                  {#if 'servers' in item || !item.partition_removed}
+                    <ActionButton kind="small" label={texts.undeleteNamed(item.name)} onclick={() => (returning = item)}>
                       {texts.undelete}
                     </ActionButton>
                   {/if}
-                  <ActionButton kind="small" label={texts.eraseNamed(own.name)} onclick={() => erase(own)}>
+                  <ActionButton kind="small" label={texts.eraseNamed(item.name)} onclick={() => erase(item)}>
                     {texts.erase}
                   </ActionButton>
                 </div>

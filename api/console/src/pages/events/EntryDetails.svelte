@@ -25,7 +25,7 @@
   <a class="button small" href="/dashboard?at={entry.index}">{texts.after}</a>
   <button type="button" class="button small" onclick={copy}>{texts.copy}</button>
 </div>
-{#each entry.events as event, place (place)}
+{#each entry.events as event, index (index)}
   {@const sentence = describeEvent(event, hostName)}
   <section>
     <h3>
@@ -33,7 +33,7 @@
     </h3>
     {#if entry.events.length > 1 || sentence.length > SHOWN_CHARACTERS}<p>{escapeWords(sentence)}</p>{/if}
     <dl>
-      {#each event.fields as { name, value }, place (place)}
+      {#each event.fields as { name, value }, index (index)}
         {#if value !== ''}
           <div>
             <dt class="dim">{name.replaceAll('_', ' ')}</dt>

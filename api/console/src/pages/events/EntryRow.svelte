@@ -41,7 +41,7 @@
   </th>
   <td class="time"><Timestamp at={entry.at} stacked /></td>
   <td class="wide happened">
-    {#each events.slice(0, SHOWN) as event, place (place)}<p><Sentence {event} /></p>{/each}
+    {#each events.slice(0, SHOWN) as event, index (index)}<p><Sentence {event} /></p>{/each}
     {#if more > 0 && !open}<p>
         <button type="button" class="link small" onclick={toggle}>{texts.more(more)}</button>
       </p>{/if}

@@ -248,7 +248,7 @@ export function isSource(text: string): boolean {
 }
 
 export function field(event: EntryEvent, name: string): string | null {
-  const value = event.fields.find((one) => one.name === name)?.value;
+  const value = event.fields.find((candidate) => candidate.name === name)?.value;
   return typeof value === 'string' ? value : null;
 }
 
@@ -261,7 +261,7 @@ export function subject(event: EntryEvent): string | null {
 /** An event in the reader's language where that has words for it; `host` names a host. */
 export function describeEvent(event: EntryEvent, host: (id: string) => string): string {
   const rule = (name: string) => (words.rules as Record<string, string>)[name] ?? name;
-  const fieldText = (name: string) => [event.fields.find((one) => one.name === name)?.value ?? ''].flat().join(', ');
+  const fieldText = (name: string) => [event.fields.find((candidate) => candidate.name === name)?.value ?? ''].flat().join(', ');
   if (event.fields.length === 0) return words.events.erased;
   return (
     words.events.sentences[event.kind]?.({ field: fieldText, host, rule }) ??

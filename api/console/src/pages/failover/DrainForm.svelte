@@ -23,17 +23,17 @@
   const texts = words.failover;
   const computeTexts = words.compute;
   const sending = new Sending();
-  const all = new Polled<Server[]>(() => '/vps', {
+  const allServers = new Polled<Server[]>(() => '/vps', {
     fetch: (path, signal) =>
       getAllBy<Server>(({ id }) => id, path, signal, { host: verb === 'undrain' ? null : host.id }),
   });
-  $effect(() => all.follow());
+  $effect(() => allServers.follow());
   let deadline = $state(DEFAULT_DEADLINE);
   const moving = $derived(
-    (all.value ?? []).filter((server) => (verb === 'undrain' ? server.former_host : server.host)?.id === host.id),
+    (allServers.value ?? []).filter((server) => (verb === 'undrain' ? server.former_host : server.host)?.id === host.id),
   );
   /** Nobody is to confirm before the warnings show. */
-  const isLoading = $derived(all.value === null && all.problem === null);
+  const isLoading = $derived(allServers.value === null && allServers.problem === null);
 
   async function send(): Promise<void> {
     const isBack = verb === 'undrain';
@@ -60,7 +60,7 @@
   {onclose}
 >
   <p>{texts[`${verb}Help`]}</p>
-  <Loading resource={all} />
+  <Loading resource={allServers} />
   <Warnings servers={moving} />
   <Field
     name="deadline_seconds"

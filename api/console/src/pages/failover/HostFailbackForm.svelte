@@ -16,8 +16,8 @@
 
   const texts = words.failover;
   const sending = new Sending();
-  const all = new Polled<Server[]>(() => '/vps', { fetch: getAll });
-  $effect(() => all.follow());
+  const allServers = new Polled<Server[]>(() => '/vps', { fetch: getAll });
+  $effect(() => allServers.follow());
   /** The servers work where they are, so there is no hurry that is worth a call. */
   let deadline = $state<string | null>(DEFAULT_DEADLINE);
 
@@ -27,13 +27,13 @@
 <WholeHostForm
   title={texts.failBackAllTo(host.name)}
   submit={texts.failBack}
-  refused={all.value === null && all.problem === null ? '' : null}
+  refused={allServers.value === null && allServers.problem === null ? '' : null}
   {sending}
   {request}
   {onclose}
 >
   <p>{texts.failBackHelp(count)}</p>
-  <Loading resource={all} />
-  <Warnings servers={(all.value ?? []).filter((server) => server.former_host?.id === host.id)} />
+  <Loading resource={allServers} />
+  <Warnings servers={(allServers.value ?? []).filter((server) => server.former_host?.id === host.id)} />
   <WhenIdle {sending} bind:deadline />
 </WholeHostForm>

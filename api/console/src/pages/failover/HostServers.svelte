@@ -21,9 +21,9 @@
 
   const texts = words.failover;
   const id = $props.id();
-  const own = new Polled<HostServers>(() => `/hosts/${host.id}/servers`, { isBusy: isDrainAtWork });
+  const hostServers = new Polled<HostServers>(() => `/hosts/${host.id}/servers`, { isBusy: isDrainAtWork });
   const alerts = openAlerts(() => ({ host: host.id, kind: 'engines-down' }));
-  $effect(() => own.follow());
+  $effect(() => hostServers.follow());
   $effect(() => alerts.follow());
 
   let openOffer = $state<Offer | null>(null);
@@ -34,10 +34,10 @@
   );
 </script>
 
-{#if own.problem !== null}<Loading resource={own} />{/if}
-{#if own.value !== null}
-  {@const { lease, draining, deadline, drain, here, dependents, moved_away: away } = own.value}
-  {@const offered = offers(own.value, isDown)}
+{#if hostServers.problem !== null}<Loading resource={hostServers} />{/if}
+{#if hostServers.value !== null}
+  {@const { lease, draining, deadline, drain, here, dependents, moved_away: away } = hostServers.value}
+  {@const offered = offers(hostServers.value, isDown)}
   {#if here + away > 0 || offered.length > 0}
     <section aria-labelledby={id}>
       <h2 {id}>{texts.title}</h2>
@@ -46,7 +46,7 @@
         {#if here > 0}<a href="/servers?host={host.id}">{texts.seeThem}</a>.{/if}
         {#if away > 0 && !draining}{texts.movedAway(away)}{/if}
         {#if draining}{here + dependents.length > 0 ? texts.draining : texts.drained}{/if}
-        {#if deadline !== null && isDrainAtWork(own.value)}{texts.movesBy(shortTime(deadline, clock.now))}{/if}
+        {#if deadline !== null && isDrainAtWork(hostServers.value)}{texts.movesBy(shortTime(deadline, clock.now))}{/if}
       </p>
       {#each draining ? dependents : [] as { vps: server, name, code, address } (server)}
         <p><a href="/servers/{server}/network">{name}</a> {texts.depends[code](address)}</p>
@@ -61,8 +61,8 @@
         />{/if}
       {#if may('vps.takeover') && offered.length > 0}
         <div class="buttons">
-          {#each offered as offer, place (offer)}<ActionButton
-              {...place === 0 && { kind: 'main' }}
+          {#each offered as offer, index (offer)}<ActionButton
+              {...index === 0 && { kind: 'main' }}
               onclick={() => (openOffer = offer)}
             >
               {texts[offer]}

@@ -8,13 +8,13 @@
 
   const { host }: { host: Server['host'] } = $props();
 
-  const own = new Polled<HostServers>(() => `/hosts/${host.id}/servers`);
-  $effect(() => own.follow());
+  const hostServers = new Polled<HostServers>(() => `/hosts/${host.id}/servers`);
+  $effect(() => hostServers.follow());
 
   let isFormOpen = $state(false);
 </script>
 
-{#if own.value?.here !== 0}<ActionButton kind="main" onclick={() => (isFormOpen = true)}>
+{#if hostServers.value?.here !== 0}<ActionButton kind="main" onclick={() => (isFormOpen = true)}>
     {words.failover.takeOverAll}
   </ActionButton>{/if}
 {#if isFormOpen}<HostTakeoverForm {host} onclose={() => (isFormOpen = false)} />{/if}

@@ -18,12 +18,12 @@
 
   const texts = words.failover;
   const sending = new Sending();
-  const all = new Polled<Server[]>(() => '/vps', {
+  const allServers = new Polled<Server[]>(() => '/vps', {
     fetch: (path, signal) => getAllBy<Server>(({ id }) => id, path, signal, { host: host.id }),
   });
-  $effect(() => all.follow());
+  $effect(() => allServers.follow());
 
-  const servers = $derived((all.value ?? []).toSorted((a, b) => b.priority - a.priority));
+  const servers = $derived((allServers.value ?? []).toSorted((a, b) => b.priority - a.priority));
   const on = $derived(servers.filter(({ wanted }) => wanted === 'running'));
   const eligible = $derived(on.filter(canBeTakenOver));
   let draft = $state(newDraft());
@@ -45,12 +45,12 @@
   {request}
   {onclose}
 >
-  <Loading resource={all} />
+  <Loading resource={allServers} />
   {#if eligible.length > 0}
     <Targets servers={on} off={servers.filter((server) => !on.includes(server))} />
     <Warnings servers={eligible} />
     <TakeoverFields servers={eligible} word={host.name} {sending} bind:draft />
-  {:else if all.value !== null}
+  {:else if allServers.value !== null}
     <p>{servers.length === 0 ? texts.here(0) : texts.noPoints}</p>
   {/if}
 </WholeHostForm>

@@ -28,7 +28,7 @@
 
   const attacks = $derived(new Map((stats.value?.items ?? []).map((item) => [item.country, item.attacks])));
   const busiest = $derived(
-    COUNTRIES.toSorted((one, other) => (attacks.get(other.code) ?? 0) - (attacks.get(one.code) ?? 0)),
+    COUNTRIES.toSorted((a, b) => (attacks.get(b.code) ?? 0) - (attacks.get(a.code) ?? 0)),
   );
   const found = $derived(text.trim() === '' ? busiest : findCountries(text));
   const shown = $derived(found.slice(0, SHOWN));

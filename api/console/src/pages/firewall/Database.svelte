@@ -31,11 +31,11 @@
   let wrong = $state<string | null>(null);
   let input: HTMLInputElement | undefined;
 
-  const all = $derived(hosts.cluster?.hosts ?? []);
+  const allHosts = $derived(hosts.cluster?.hosts ?? []);
   const built = $derived(
-    geo.value?.database?.built_at ?? all.find((host) => host.this)?.geo?.built_at ?? null,
+    geo.value?.database?.built_at ?? allHosts.find((host) => host.this)?.geo?.built_at ?? null,
   );
-  const failing = $derived(all.filter((host) => host.geo !== null && host.geo.problem !== ''));
+  const failing = $derived(allHosts.filter((host) => host.geo !== null && host.geo.problem !== ''));
   const refused = $derived(hosts.writesRefused);
 
   async function replace(source: Source): Promise<void> {

@@ -40,9 +40,9 @@
   async function save(): Promise<void> {
     const wrong = form?.querySelector<HTMLElement>('[aria-invalid="true"]:not(.apart)');
     if (!wrong) return draft.save();
-    const of = wrong.closest<HTMLElement>('[data-part]')?.dataset['part'];
-    if (of !== undefined && of !== part)
-      route.go(route.with({ part: of === 'blocking' ? null : of, back: null }));
+    const partName = wrong.closest<HTMLElement>('[data-part]')?.dataset['part'];
+    if (partName !== undefined && partName !== part)
+      route.go(route.with({ part: partName === 'blocking' ? null : partName, back: null }));
     await tick();
     wrong.focus();
   }

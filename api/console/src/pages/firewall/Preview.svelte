@@ -53,8 +53,8 @@
     }
   }
 
-  const penalty = (of: Penalty | null) =>
-    of === null ? texts.notBlocked : `${words.sanctions[of.sanction]}, ${words.rules[of.rule as Rule]}`;
+  const penalty = (imposed: Penalty | null) =>
+    imposed === null ? texts.notBlocked : `${words.sanctions[imposed.sanction]}, ${words.rules[imposed.rule as Rule]}`;
 </script>
 
 <div class="filters">

@@ -11,14 +11,14 @@ export interface Country {
   name: string;
 }
 
-const names = new Intl.DisplayNames(words.locale, { type: 'region' });
+const regionNames = new Intl.DisplayNames(words.locale, { type: 'region' });
 const order = new Intl.Collator(words.locale);
 
-export const countryName = (code: string) => names.of(code) ?? code;
+export const countryName = (code: string) => regionNames.of(code) ?? code;
 
 export const COUNTRIES: readonly Country[] = CODES.split(' ')
   .map((code) => ({ code, name: countryName(code) }))
-  .sort((one, other) => order.compare(one.name, other.name));
+  .sort((a, b) => order.compare(a.name, b.name));
 
 /** Without accents and case, as people type names. */
 const plain = (text: string) => text.normalize('NFD').replace(/\p{M}/gu, '').toLowerCase();
@@ -33,5 +33,5 @@ export function findCountries(text: string): readonly Country[] {
     return plainName.split(/[\s(-]+/).some((word) => word.startsWith(wanted)) ? 2 : 3;
   };
   const ranked = COUNTRIES.map((country) => ({ country, at: rank(country) })).filter(({ at }) => at < 3);
-  return ranked.sort((one, other) => one.at - other.at).map(({ country }) => country);
+  return ranked.sort((a, b) => a.at - b.at).map(({ country }) => country);
 }

@@ -75,11 +75,11 @@ export function presetOf(settings: Settings): Preset | null {
 }
 
 /** Whether two values mean the same; the order of an object's members is of no importance. */
-export function same(one: unknown, other: unknown): boolean {
-  if (typeof one !== 'object' || typeof other !== 'object' || one === null || other === null)
-    return one === other;
-  const left = one as Record<string, unknown>;
-  const right = other as Record<string, unknown>;
+export function same(a: unknown, b: unknown): boolean {
+  if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null)
+    return a === b;
+  const left = a as Record<string, unknown>;
+  const right = b as Record<string, unknown>;
   const names = Object.keys(left);
   return names.length === Object.keys(right).length && names.every((name) => same(left[name], right[name]));
 }

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { inputFrames, MAX_BODY, readFrame, resizeFrame } from './frames';
 
 test('a paste longer than one message is split, and no byte is lost', () => {
-  const input = Uint8Array.from({ length: MAX_BODY + 2 }, (_, place) => place % 251);
+  const input = Uint8Array.from({ length: MAX_BODY + 2 }, (_, index) => index % 251);
   const frames = inputFrames(input);
   expect(frames.map((frame) => [frame[0], frame.length])).toEqual([
     [0, MAX_BODY + 1],

@@ -16,8 +16,8 @@ export type Received = { kind: 'output'; bytes: Bytes } | Ending;
 
 /** The messages that carry this input. A long paste needs several. */
 export function inputFrames(input: Uint8Array): Bytes[] {
-  return Array.from({ length: Math.ceil(input.length / MAX_BODY) }, (_, place) => {
-    const body = input.subarray(place * MAX_BODY, (place + 1) * MAX_BODY);
+  return Array.from({ length: Math.ceil(input.length / MAX_BODY) }, (_, index) => {
+    const body = input.subarray(index * MAX_BODY, (index + 1) * MAX_BODY);
     const frame = new Uint8Array(1 + body.length);
     frame[0] = DATA;
     frame.set(body, 1);

@@ -13,7 +13,7 @@
     quorum.is !== 'led' ? 'bad' : quorum.silent.length + quorum.behind.length > 0 || quorum.hosts === 1 ? 'warn' : 'good',
   );
 
-  const names = (some: readonly Host[]) => list.format(some.map((host) => host.name));
+  const names = (members: readonly Host[]) => list.format(members.map((host) => host.name));
 
   const lead = $derived.by(() => {
     const { hosts, silent, behind } = quorum;

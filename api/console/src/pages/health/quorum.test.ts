@@ -3,12 +3,12 @@ import { sampleHost } from '../../lib/samples';
 import { authorities, cannotLead, quorumOf } from './quorum';
 
 const SILENT = { status: 'inactive', role: 'unknown', unknown_since: '2026-01-02T02:50:00.000000Z' } as const;
-const hosts = (silent: number, of: number) =>
-  Array.from({ length: of }, (_, place) =>
+const hosts = (silent: number, total: number) =>
+  Array.from({ length: total }, (_, index) =>
     sampleHost({
-      id: String(place + 1),
-      role: place === 0 ? 'leader' : 'follower',
-      ...(place < of - silent ? {} : SILENT),
+      id: String(index + 1),
+      role: index === 0 ? 'leader' : 'follower',
+      ...(index < total - silent ? {} : SILENT),
     }),
   );
 
@@ -20,8 +20,8 @@ test.each([
   [1, 5, 1],
   // The fourth host has no vote.
   [1, 4, 1],
-])('with %i of %i hosts silent, %i more may fail', (silent, of, spare) => {
-  expect(quorumOf({ hosts: hosts(silent, of), leader: '1' })).toMatchObject({ is: 'led', spare });
+])('with %i of %i hosts silent, %i more may fail', (silent, total, spare) => {
+  expect(quorumOf({ hosts: hosts(silent, total), leader: '1' })).toMatchObject({ is: 'led', spare });
 });
 
 test('without a leader it is an election or a missing majority', () => {

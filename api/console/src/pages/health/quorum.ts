@@ -59,9 +59,9 @@ export function authorities({
   authorities: hashes,
   hosts,
 }: Pick<Cluster, 'authorities' | 'hosts'>): Authority[] {
-  return hashes.map((hash, place) => ({
+  return hashes.map((hash, index) => ({
     hash,
-    signs: place === hashes.length - 1,
+    signs: index === hashes.length - 1,
     hosts: hosts.filter((host) => host.authority === hash).map((host) => host.name),
   }));
 }

@@ -31,15 +31,15 @@
   /** The page stays as it is until the next one is loaded. */
   let last = '';
   const wanted = $derived.by(() => (last = /^\/hosts\/(.+)/.exec(route.path)?.[1] ?? last));
-  const all = $derived(hosts.cluster?.hosts ?? []);
-  const host = $derived(all.find(({ id }) => id === wanted) ?? all.find(({ name }) => name === wanted));
+  const allHosts = $derived(hosts.cluster?.hosts ?? []);
+  const host = $derived(allHosts.find(({ id }) => id === wanted) ?? allHosts.find(({ name }) => name === wanted));
   const isNow = $derived(route.at === null);
   const usages = new Polled<Page<Usage>>(() => (isNow ? '/host-usage' : null));
   const open = openAlerts(() => (host === undefined ? null : { host: host.id }));
   $effect(() => usages.follow());
   $effect(() => open.follow());
 
-  const usage = $derived(usages.value?.items.find((one) => one.host.id === host?.id));
+  const usage = $derived(usages.value?.items.find((item) => item.host.id === host?.id));
   /** The frame's banner tells of a host that is down. */
   const alerts = $derived(
     (open.value ?? []).filter(

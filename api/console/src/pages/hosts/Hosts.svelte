@@ -31,15 +31,15 @@
   $effect(() => {
     if (balancing) void balance.load();
   });
-  const all = $derived(hosts.cluster?.hosts ?? null);
+  const allHosts = $derived(hosts.cluster?.hosts ?? null);
   const query = $derived(route.params.get('q') ?? '');
   const usages = new Polled<Page<Usage>>(() => (route.at === null ? '/host-usage' : null));
   $effect(() => usages.follow());
   const rows = $derived(
     sorted(
-      search(all ?? [], query).map((host) => ({
+      search(allHosts ?? [], query).map((host) => ({
         host,
-        usage: usages.value?.items.find((one) => one.host.id === host.id),
+        usage: usages.value?.items.find((item) => item.host.id === host.id),
       })),
       route.params.get('sort'),
     ),
@@ -50,17 +50,17 @@
     { value: '-dies', text: texts.ifItDies },
     ...MEASURES.map((measure) => ({ value: `-${measure}`, text: texts.measures[measure] })),
   ];
-  const older = $derived(outdated(all ?? []));
+  const older = $derived(outdated(allHosts ?? []));
   const about = $derived.by(() => {
     if (route.at !== null) return texts.pastNote;
-    if (all === null) return '';
+    if (allHosts === null) return '';
     if (query !== '') return texts.found(rows.length);
-    return words.cluster.sentence(...blockers(all));
+    return words.cluster.sentence(...blockers(allHosts));
   });
 </script>
 
 <PageHeader title={texts.title} {about}>
-  {#if may('vps.takeover') && (all?.length ?? 0) > 1}<ActionButton onclick={() => (balancing = true)}>
+  {#if may('vps.takeover') && (allHosts?.length ?? 0) > 1}<ActionButton onclick={() => (balancing = true)}>
       {texts.balance}
     </ActionButton>{/if}
   {#if may('host.members')}
@@ -87,7 +87,7 @@
 
 {#if route.at !== null}
   <PastHosts {query} />
-{:else if all === null}
+{:else if allHosts === null}
   <div class="skeleton" aria-busy="true"></div>
 {:else if rows.length === 0}
   <p class="state">{words.blocks.nothing} <a href={route.with({ q: null })}>{words.blocks.clear}</a></p>

@@ -26,8 +26,8 @@ export async function setMode(host: Host, mode: 'watch' | 'block'): Promise<void
 
 /** What lies on a host or names it. A user who may only remove hosts gets no list. */
 async function tiesOf(host: Host): Promise<string[]> {
-  const own = await api.get<HostServers>(`/hosts/${host.id}/servers`).catch(() => null);
-  return (own?.ties ?? []).map(({ kind, name, count }) => texts.ties[kind](name, count));
+  const hostServers = await api.get<HostServers>(`/hosts/${host.id}/servers`).catch(() => null);
+  return (hostServers?.ties ?? []).map(({ kind, name, count }) => texts.ties[kind](name, count));
 }
 
 export async function remove(host: Host): Promise<void> {

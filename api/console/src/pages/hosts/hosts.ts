@@ -23,7 +23,7 @@ export function outdated(hosts: readonly Host[]): Set<string> {
   return new Set(older.map((host) => host.id));
 }
 
-const compareVersions = (one: string, other: string) => one.localeCompare(other, 'en', { numeric: true });
+const compareVersions = (first: string, second: string) => first.localeCompare(second, 'en', { numeric: true });
 
 export const unprotected = (tests: readonly Protection[]) =>
   tests.filter((test) => test.outcome === 'unprotected');
@@ -58,12 +58,12 @@ const PORT = '7100';
 /** The command that makes a machine join the cluster of the host `via`. */
 export function joinCommand({ name, address, device }: NewHost, via: string): string {
   const port = /:(\d+)$/.exec(via)?.[1] ?? PORT;
-  const own = address.includes(':') ? `[${address}]` : address;
+  const bracketed = address.includes(':') ? `[${address}]` : address;
   return [
     'palisade cluster join',
     `--via ${via}`,
     `--name ${name}`,
-    `--address ${own}:${port}`,
+    `--address ${bracketed}:${port}`,
     `--device ${device}`,
   ].join(' ');
 }

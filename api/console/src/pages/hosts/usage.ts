@@ -18,7 +18,7 @@ export interface Fill {
 
 const fill = (used: number | null, most: number | null): Fill | null =>
   used === null || !most ? null : { used, most };
-const share = (one: Fill | null): number | null => one && one.used / one.most;
+const share = (fill: Fill | null): number | null => fill && fill.used / fill.most;
 
 /** The pool with the least room for its size. */
 export function fullestPool({ pools }: Usage): (Fill & { name: string }) | null {
@@ -41,7 +41,7 @@ export const MEASURES = Object.keys(FILLS) as Measure[];
 function metricOf(usage: Usage, by: string): number | null {
   if (by === 'servers') return usage.health.servers;
   if (by === 'dies') return usage.if_it_dies.no_copy + usage.if_it_dies.need_a_person;
-  const measure = MEASURES.find((one) => one === by);
+  const measure = MEASURES.find((candidate) => candidate === by);
   return measure === undefined ? null : share(FILLS[measure](usage));
 }
 

@@ -17,10 +17,10 @@
   const LATEST = 8;
   const MOST_VICTIMS = 6;
 
-  const own = $derived(term('from', address));
+  const sourceTerm = $derived(term('from', address));
   const link = (q: string) => `/attacks?q=${encodeURIComponent(q)}`;
   const victims = new Resource<Page<EndpointCount>>(() => '/stats/endpoints', {
-    params: () => ({ q: own, per: MOST_VICTIMS }),
+    params: () => ({ q: sourceTerm, per: MOST_VICTIMS }),
     changedBy: (event) => event.kind === 'attack' && event.data.source === address,
   });
   const bars = $derived(
@@ -29,7 +29,7 @@
       name: visible(name ?? endpoint),
       about: name == null ? '' : endpoint,
       value: attacks,
-      href: link(`${own} ${term('to', endpoint)}`),
+      href: link(`${sourceTerm} ${term('to', endpoint)}`),
       title: customer == null ? endpoint : `${visible(customer)}, ${endpoint}`,
     })),
   );
@@ -40,7 +40,7 @@
 <section>
   <div class="head">
     <h2 id="its-attacks">{words.ip.attacks}</h2>
-    <a href={link(own)}>{words.ip.allAttacks(total)}</a>
+    <a href={link(sourceTerm)}>{words.ip.allAttacks(total)}</a>
   </div>
   <table class="rows" aria-labelledby="its-attacks">
     <thead class="unseen">
@@ -62,7 +62,7 @@
           </td>
           <td><TypeBadge type={attack.type} /></td>
           <td class="cut"><UserAgent text={attack.user_agent} known={attack.known_user_agent} /></td>
-          <td class="act"><a class="when" href="{link(own)}&open={attack.id}"><Timestamp at={attack.at} /></a></td>
+          <td class="act"><a class="when" href="{link(sourceTerm)}&open={attack.id}"><Timestamp at={attack.at} /></a></td>
         </tr>
       {/each}
     </tbody>

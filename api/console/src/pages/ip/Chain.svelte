@@ -22,16 +22,16 @@
   ]);
   const later = $derived(STEPS.slice(STEPS.indexOf(explanation.step) + 1));
   const links = $derived.by((): Partial<Record<Step, string>> => {
-    const own = encodeURIComponent(explanation.address);
+    const encodedAddress = encodeURIComponent(explanation.address);
     const listed = allowed?.network ?? block?.address;
     return {
       lists:
         explanation.step === 'lists' && listed !== undefined
           ? `${allowed === null ? '/deny' : '/allow'}?q=${encodeURIComponent(listed)}`
           : '/deny',
-      'narrow-block': `/blocks?q=${own}`,
-      block: `/blocks?q=${own}`,
-      permanent: `/deny?q=${own}`,
+      'narrow-block': `/blocks?q=${encodedAddress}`,
+      block: `/blocks?q=${encodedAddress}`,
+      permanent: `/deny?q=${encodedAddress}`,
       feeds: '/settings/feeds',
       countries: '/settings/firewall?part=countries',
     };
@@ -78,7 +78,7 @@
   {#if later.length > 0}
     <p class="dim small later">
       {ip.notReached}
-      {#each later as step, place (step)}{place > 0 ? ', ' : ''}{@render name(step)}{/each}
+      {#each later as step, index (step)}{index > 0 ? ', ' : ''}{@render name(step)}{/each}
     </p>
   {/if}
 </section>

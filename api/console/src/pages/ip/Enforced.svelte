@@ -9,7 +9,7 @@
   /** `isSparedHere`: the host of this console never blocks the address, such as its own gateway. */
   const { block, isSparedHere }: { block: Block; isSparedHere: boolean } = $props();
 
-  const all = $derived(hosts.cluster?.hosts ?? []);
+  const allHosts = $derived(hosts.cluster?.hosts ?? []);
   const on = $derived(new Set(enforcedOn(block, hosts.cluster)));
 
   function state(host: Host): keyof typeof words.ip.enforcedBy {
@@ -21,11 +21,11 @@
   }
 </script>
 
-{#if all.length > 0}
+{#if allHosts.length > 0}
   <section>
     <h2 id="enforced">{words.ip.enforced}</h2>
     <ul aria-labelledby="enforced">
-      {#each all as host (host.id)}
+      {#each allHosts as host (host.id)}
         {@const how = state(host)}
         <li
           data-how={how}

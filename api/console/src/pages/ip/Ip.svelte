@@ -28,7 +28,7 @@
 
   // The page is made again for each address, and outlives a change of the path for a moment.
   const typedAddress = addressIn(route.path);
-  const names = new Intl.DisplayNames(words.locale, { type: 'region' });
+  const regionNames = new Intl.DisplayNames(words.locale, { type: 'region' });
 
   const polledExplanation = new Resource<Explanation>(() => `/ip/${encodeURIComponent(typedAddress)}`, {
     params: () => ({ port: route.params.get('port') }),
@@ -52,7 +52,7 @@
         : explanation?.system_name
           ? words.ip.system(visible(explanation.system_name))
           : null,
-      country === null ? null : (names.of(country) ?? country),
+      country === null ? null : (regionNames.of(country) ?? country),
       history === undefined
         ? null
         : words.ip.attacksSince(history.attacks, shortTime(history.first_at, clock.now)),

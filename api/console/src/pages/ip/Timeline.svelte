@@ -67,7 +67,7 @@
   <ol>
     {#each timeline ?? [] as item (item.index)}
       <li>
-        {#each item.events as event, place (place)}
+        {#each item.events as event, index (index)}
           <div class="event" data-tone={TONES[event.kind]}>
             <strong>
               {item.entries > 1

@@ -111,7 +111,7 @@
     {#if explanation.behind !== null}<p class="behind">{ip.behind}</p>{/if}
   </div>
   <div class="actions" role="group" aria-label={ip.actions}>
-    {#each actions.filter(({ needs }) => may(needs)) as action, place (place)}
+    {#each actions.filter(({ needs }) => may(needs)) as action, index (index)}
       <button
         type="button"
         class="button"

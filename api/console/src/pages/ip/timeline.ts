@@ -45,12 +45,12 @@ function isAttack(events: readonly Event[]): boolean {
 
 /** An entry may block many addresses at once. Without an event about this one, its network is meant. */
 function eventsAbout(events: readonly Event[], address: string): Event[] {
-  const own = events.filter(({ fields }) =>
+  const aboutAddress = events.filter(({ fields }) =>
     fields.some(({ value }) =>
       [value].flat().some((text) => text === address || text.startsWith(`${address}/`)),
     ),
   );
-  return own.length > 0
-    ? own
+  return aboutAddress.length > 0
+    ? aboutAddress
     : events.filter(({ fields }) => fields.some(({ name }) => name === 'network')).slice(0, 1);
 }

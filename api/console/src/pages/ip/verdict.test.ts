@@ -26,13 +26,13 @@ test('the block that decides is the one that ends with the verdict', () => {
 
 test('an own denial can be lifted, that of a network around it cannot', () => {
   const network = sampleBlock({ address: '203.0.113.0/24', until: null });
-  const own = sampleBlock({ until: null });
+  const permanent = sampleBlock({ until: null });
   const denied = { decision: 'denied', step: 'lists', until: null } as const;
   expect(keeper(sampleExplanation({ ...denied, blocks: [network] }))).toEqual({
     by: 'network',
     network: '203.0.113.0/24',
   });
-  expect(keeper(sampleExplanation({ ...denied, blocks: [network, own] }))).toBeNull();
+  expect(keeper(sampleExplanation({ ...denied, blocks: [network, permanent] }))).toBeNull();
   expect(keeper(sampleExplanation({ step: 'countries' }))).toEqual({ by: 'countries' });
 });
 

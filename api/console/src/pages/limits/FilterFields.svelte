@@ -22,7 +22,7 @@
 
 {#if modes.length > 1}
   <Select label={texts.filter} hint="{texts.modesHelp[mode]} {isProvider() ? '' : texts.staysOn}" bind:value={mode}>
-    {#each modes as one (one)}<option value={one}>{texts.modes[one]}</option>{/each}
+    {#each modes as choice (choice)}<option value={choice}>{texts.modes[choice]}</option>{/each}
   </Select>
 {/if}
 {#if hasAddresses}<LinesField

@@ -29,7 +29,7 @@
     {#if missing > found.left_out.length}<p class="dim small">{texts.first(found.left_out.length)}</p>{/if}
     <!-- svelte-ignore a11y_no_noninteractive_tabindex (the keyboard scrolls it) -->
     <ul tabindex="0" aria-label={texts.leftOut(missing)}>
-      {#each found.left_out as { line, reason }, place (place)}<li>
+      {#each found.left_out as { line, reason }, index (index)}<li>
           <span class="dim nowrap">{texts.line(line)}</span> <span>{visible(reason)}</span>
         </li>{/each}
     </ul>

@@ -33,24 +33,24 @@
     void compare();
   }
 
-  function takeDoubtful(is: boolean): void {
-    doubtful = is;
+  function takeDoubtful(isTaken: boolean): void {
+    doubtful = isTaken;
     void compare();
   }
 
   async function compare(): Promise<void> {
-    const own = ++lastRequest;
+    const requestNumber = ++lastRequest;
     found = null;
     problem = '';
     if (file === null) return;
     try {
       const answer = await compareFile(list, file, { set, doubtful });
-      if (own !== lastRequest) return;
+      if (requestNumber !== lastRequest) return;
       if (answer.form === null) problem = visible(answer.left_out[0]?.reason ?? '');
       else found = answer;
     } catch (cause) {
       if (!(cause instanceof Problem)) throw cause;
-      if (own === lastRequest) problem = cause.message;
+      if (requestNumber === lastRequest) problem = cause.message;
     }
   }
 

@@ -42,7 +42,7 @@
     rows = entries.answer?.items ?? [];
     untrack(() => selection.clear());
   });
-  $effect(() => live.listen((event) => live.paused || take(event)));
+  $effect(() => live.listen((event) => live.paused || applyEvent(event)));
 
   const refused = $derived(hosts.writesRefused);
   const total = $derived(entries.answer?.total ?? null);
@@ -52,7 +52,7 @@
   const keys = $derived(rows.filter((row) => !row.gone).map(({ network }) => network));
   const picked = $derived(rows.filter((row) => !row.gone && selection.has(row.network)));
 
-  function take(event: LiveEvent): void {
+  function applyEvent(event: LiveEvent): void {
     rows = reduceRows(rows, list, event);
   }
 
@@ -66,11 +66,11 @@
     );
   }
 
-  async function remove(some: Row[]): Promise<void> {
-    if (refused !== null || some.length === 0) return;
-    if ((await delist(list, some)) === 0) return;
-    for (const { network } of some)
-      take({ kind: 'delisted', data: { list, network, cause: 'manual', log_index: 0 } });
+  async function remove(removed: Row[]): Promise<void> {
+    if (refused !== null || removed.length === 0) return;
+    if ((await delist(list, removed)) === 0) return;
+    for (const { network } of removed)
+      applyEvent({ kind: 'delisted', data: { list, network, cause: 'manual', log_index: 0 } });
     selection.clear();
   }
 

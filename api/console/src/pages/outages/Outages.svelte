@@ -64,7 +64,7 @@
         <tbody>
           {#each groups.slice(first, first + PER) as group (`${group[0].server_id} ${group[0].from}`)}
             {@const { cause, host, planned } = group[0]}
-            {@const servers = [...new Map(group.map((own) => [own.server_id, own.server]))]}
+            {@const servers = [...new Map(group.map((outage) => [outage.server_id, outage.server]))]}
             <tr>
               <th scope="row" class="first">
                 {texts.causes[cause]}

@@ -48,7 +48,7 @@
             <tr>
               <th scope="row" class="first"><Timestamp {at} /></th>
               <td class="wide">
-                {#each events as event, place (place)}<p><Sentence {event} /></p>{/each}
+                {#each events as event, index (index)}<p><Sentence {event} /></p>{/each}
               </td>
               <td>
                 {#if by !== null}<bdi>{visible(by)}</bdi>

@@ -17,7 +17,7 @@ export function byCause(all: readonly Outage[]): Group[] {
   for (const outage of all) {
     const isNear = (other: Outage) => instant(other.from) - instant(outage.from) <= TOGETHER_MS;
     const group = groups.find(
-      (own) => own[0].cause === outage.cause && own[0].host.id === outage.host.id && own.some(isNear),
+      (candidate) => candidate[0].cause === outage.cause && candidate[0].host.id === outage.host.id && candidate.some(isNear),
     );
     if (group === undefined) groups.push([outage]);
     else group.push(outage);
@@ -34,7 +34,7 @@ export function lengthOf(group: Group): string {
 export function costOf(group: Group, now: number): string {
   const texts = words.outages;
   const sum = (metric: (outage: Outage) => number | null) =>
-    group.reduce((all, outage) => all + (metric(outage) ?? 0), 0);
+    group.reduce((total, outage) => total + (metric(outage) ?? 0), 0);
   const losses = group.flatMap(({ lost_seconds: seconds }) => seconds ?? []);
   const since = group.length === 1 ? group[0].lost_since : null;
   const calls = sum((outage) => outage.calls_cut);

@@ -55,8 +55,8 @@ function phones(
   const broken = health.down + health.failing;
   const unchecked = on - health.answering - broken + systems.length - checked;
   const unknown = health.unknown + systems.filter(({ phones }) => phones === null).length;
-  const registered = health.phones + sum(systems.map((one) => one.phones ?? one.at_least_phones));
-  const calls = health.calls + sum(systems.map((one) => one.calls));
+  const registered = health.phones + sum(systems.map((system) => system.phones ?? system.at_least_phones));
+  const calls = health.calls + sum(systems.map((system) => system.calls));
   const cutOff = new Set(open.filter(({ kind }) => CUT_OFF.test(kind)).map(({ subject }) => subject.id));
   const troubles = [
     ...counted(health.down, texts.down, '/servers?only=down'),

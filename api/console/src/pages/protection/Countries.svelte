@@ -13,7 +13,7 @@
   const { customer }: { customer: string } = $props();
 
   const texts = words.ownProtection;
-  const names = new Intl.DisplayNames(words.locale, { type: 'region' });
+  const regionNames = new Intl.DisplayNames(words.locale, { type: 'region' });
   const chosen = new Polled<CustomerCountries>(() => `/partitions/${customer}/countries`, {
     idleMs: 30_000,
   });
@@ -38,7 +38,7 @@
     <p>
       {texts.policies[policy]}{policy === 'off'
         ? ''
-        : `: ${countries.map((code) => names.of(code)).join(', ')}`}.
+        : `: ${countries.map((code) => regionNames.of(code)).join(', ')}`}.
     </p>
     {#if !has_database && policy !== 'off'}<Remark>{texts.noDatabase}</Remark>{/if}
     {#if editing && form.Component !== null}<form.Component

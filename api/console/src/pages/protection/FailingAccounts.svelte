@@ -30,7 +30,7 @@
         </tr>
       </thead>
       <tbody>
-        {#each lines.value.items as { account, source, system, user_agent, at }, place (place)}
+        {#each lines.value.items as { account, source, system, user_agent, at }, index (index)}
           <tr>
             <th scope="row" class="first mono">{account}</th>
             <td class="wide"><Address address={source} /> <span class="dim small">{user_agent}</span></td>

@@ -40,7 +40,7 @@
     );
 </script>
 
-{#snippet one(task: Task)}
+{#snippet taskItem(task: Task)}
   {@const rate = rateOf(job, task)}
   <li>
     <div class="line">
@@ -111,7 +111,7 @@
         {texts.routine}
       </p>{/if}
     <ul>
-      {#each tasks as task (task.id)}{@render one(task)}{/each}
+      {#each tasks as task (task.id)}{@render taskItem(task)}{/each}
     </ul>
   {/if}
 </dialog>

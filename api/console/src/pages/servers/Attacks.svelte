@@ -22,7 +22,7 @@
   const texts = words.servers;
   const addresses = $derived(addressesOf(server));
   // The search of the attack log has no "or", so the page shows one address at a time.
-  const address = $derived(addresses.find((own) => own === route.params.get('to')) ?? server.address);
+  const address = $derived(addresses.find((candidate) => candidate === route.params.get('to')) ?? server.address);
   const attacks = new Resource<Page<Attack>>(() => '/attacks', {
     params: () => ({ q: `to:${address}`, per: 10 }),
     changedBy: (event) => event.kind === 'attack' && event.data.victim === address,
@@ -31,7 +31,7 @@
     if (address !== null) return attacks.follow();
   });
 
-  const own = $derived(
+  const ownRules = $derived(
     Object.entries(server.rules).map(([rule, mode]): [string, string] => [
       words.rules[rule as Rule],
       texts.modes[mode],
@@ -72,10 +72,10 @@
         {texts.changeRules}
       </ActionButton>{/if}
   {/snippet}
-  {#if own.length === 0 && server.bad_registrations_per_minute === null}
+  {#if ownRules.length === 0 && server.bad_registrations_per_minute === null}
     <EmptyState text={texts.noRules} help={texts.noRulesHelp} />
   {:else}
-    <Facts facts={[[texts.badRegistrations, server.bad_registrations_per_minute?.toString()], ...own]} />
+    <Facts facts={[[texts.badRegistrations, server.bad_registrations_per_minute?.toString()], ...ownRules]} />
   {/if}
 </Section>
 

@@ -31,10 +31,10 @@
   const page = $derived(route.params.get('page'));
   const shown = $derived(
     (batches.value?.items ?? []).filter(
-      ({ ended_at: at, failed, action }, place) =>
+      ({ ended_at: at, failed, action }, index) =>
         !at ||
-        (place === 0 && failed > 0 && clock.now - instant(at) < FAILED_SHOWN_MS) ||
-        (action === 'update' && place < UPDATES_SHOWN.most && clock.now - instant(at) < UPDATES_SHOWN.ms),
+        (index === 0 && failed > 0 && clock.now - instant(at) < FAILED_SHOWN_MS) ||
+        (action === 'update' && index < UPDATES_SHOWN.most && clock.now - instant(at) < UPDATES_SHOWN.ms),
     ),
   );
 </script>

@@ -39,23 +39,23 @@
       </tr>
     </thead>
     <tbody>
-      {#each nic.addresses as own (own.address)}
+      {#each nic.addresses as entry (entry.address)}
         <tr>
           <th scope="row" class="wide">
-            <span class="mono">{own.address}</span>
-            {#if count > 1 && own.address === server.address}<span class="dim small">{texts.primary}</span>{/if}
+            <span class="mono">{entry.address}</span>
+            {#if count > 1 && entry.address === server.address}<span class="dim small">{texts.primary}</span>{/if}
           </th>
-          <td class="network" data-label={computeTexts.network}>{own.network}</td>
+          <td class="network" data-label={computeTexts.network}>{entry.network}</td>
           <td class="act">
             {#if mayAct('vps.edit')}
-              <ActionButton kind="small" label={texts.changeAddress(own.address)} {refused} onclick={ask(own)}>
+              <ActionButton kind="small" label={texts.changeAddress(entry.address)} {refused} onclick={ask(entry)}>
                 {texts.change}
               </ActionButton>
               <ActionButton
                 kind="small"
-                label={texts.removeAddress(own.address)}
+                label={texts.removeAddress(entry.address)}
                 {refused}
-                onclick={() => removeAddress(server, own.address)}
+                onclick={() => removeAddress(server, entry.address)}
               >
                 {computeTexts.remove}
               </ActionButton>
@@ -68,12 +68,12 @@
 {/snippet}
 
 <div class="cards">
-  {#each server.nics as nic, place (nic.name)}
+  {#each server.nics as nic, index (nic.name)}
     <!-- The host reads back and changes the MAC address of the first card only. -->
-    {@const running = place === 0 ? server.running_mac : null}
+    {@const running = index === 0 ? server.running_mac : null}
     <Section title={texts.nic(nic.name)}>
       {#snippet actions()}
-        {#if place === 0 && mayAct('vps.edit') && networks.owns(server.network)}<ActionButton
+        {#if index === 0 && mayAct('vps.edit') && networks.owns(server.network)}<ActionButton
             kind="small"
             onclick={() => (forms.open = { form: 'mac', server })}
           >

@@ -25,7 +25,7 @@ test('only a server that answers and has no trouble is green', () => {
     service({ blocked_addresses: 1 }),
     service({ trunks }),
   ];
-  expect(services.map((one) => Object.values(lampOf(server({ service: one }), [])).join(' '))).toEqual([
+  expect(services.map((service) => Object.values(lampOf(server({ service }), [])).join(' '))).toEqual([
     'answering',
     'running',
     'not_answering bad',

@@ -28,8 +28,8 @@ const DOWN: readonly Server['state'][] = ['not_answering', 'off_network', 'pause
 
 /** What can keep phones from working while the server runs. */
 export function marksOf(server: Server, alerts: readonly Alert[]): Mark[] {
-  const own = alerts.filter((alert) => concerns(alert, server));
-  const has = (kind: string) => own.some((alert) => alert.kind === kind);
+  const serverAlerts = alerts.filter((alert) => concerns(alert, server));
+  const has = (kind: string) => serverAlerts.some((alert) => alert.kind === kind);
   const { failing, blocked_addresses: blocked, trunks, recent_calls: recent } = server.service;
   const isTrunkDown = trunks.some(({ state }) => state !== 'registered');
   const marks: (Mark | false)[] = [
@@ -44,7 +44,7 @@ export function marksOf(server: Server, alerts: readonly Alert[]): Mark[] {
     has('certificate-expired') && 'certificate',
     has('server-disk-full') && 'disk',
     has('processes-at-limit') && 'processes',
-    own.some(({ subject }) => subject.type === 'pool') && 'pool',
+    serverAlerts.some(({ subject }) => subject.type === 'pool') && 'pool',
   ];
   return server.wanted === 'running' ? marks.filter((mark) => mark !== false) : [];
 }

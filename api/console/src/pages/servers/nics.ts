@@ -29,7 +29,7 @@ export interface Placement {
 export function placement(nics: Nic[], network: string, link: Link | null, old: string | null): Placement {
   const onLink = nics.find(
     (nic) =>
-      (link !== null && isOnLink(nic, link)) || nic.addresses.some((own) => own.network === network),
+      (link !== null && isOnLink(nic, link)) || nic.addresses.some((entry) => entry.network === network),
   );
   const emptied = nicWithOnly(nics, old) ?? null;
   // A card follows its only address to a new link, so that it keeps its MAC address.

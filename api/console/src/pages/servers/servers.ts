@@ -26,7 +26,7 @@ export function addressesInRow(server: Server, search: string): { shown: string[
   const all = addressesOf(server);
   const sought = search.toLowerCase().match(/\S+/g) ?? [];
   const shown = all.filter(
-    (address, place) => place < ADDRESSES_IN_ROW || sought.some((word) => address.includes(word)),
+    (address, index) => index < ADDRESSES_IN_ROW || sought.some((word) => address.includes(word)),
   );
   return { shown, more: all.length - shown.length };
 }

@@ -19,29 +19,29 @@
 
   const texts = words.service;
   // The page is made again for each address.
-  const own = untrack(() => address);
-  const from = polledPhones(() => '/phones', { q: own });
-  const served = polledPhones(() => (isSystem ? '/phones' : null), { system: own });
+  const pageAddress = untrack(() => address);
+  const from = polledPhones(() => '/phones', { q: pageAddress });
+  const served = polledPhones(() => (isSystem ? '/phones' : null), { system: pageAddress });
   $effect(() => from.follow());
   $effect(() => served.follow());
 
   /** The search also finds accounts that contain the address. */
-  const here = $derived(from.value?.items.filter((phone) => phone.address === own) ?? []);
-  const failingHere = $derived(from.value?.failing.filter((one) => one.address === own) ?? []);
-  $effect(() => void (hasPhones = here.length + failingHere.length > 0));
+  const phonesAtAddress = $derived(from.value?.items.filter((phone) => phone.address === pageAddress) ?? []);
+  const failingHere = $derived(from.value?.failing.filter((account) => account.address === pageAddress) ?? []);
+  $effect(() => void (hasPhones = phonesAtAddress.length + failingHere.length > 0));
 </script>
 
 <Failing accounts={[...failingHere, ...(served.value?.failing ?? [])]} namesSystem={failingHere.length > 0} />
-{#if here.length > 0 || from.problem !== null}
+{#if phonesAtAddress.length > 0 || from.problem !== null}
   <Section title={texts.phonesHere}>
     <Loading resource={from} />
-    {#if here.length > 0}<Phones phones={here} label={texts.phonesHere} isOfAddress />{/if}
+    {#if phonesAtAddress.length > 0}<Phones phones={phonesAtAddress} label={texts.phonesHere} isOfAddress />{/if}
   </Section>
 {/if}
 {#if isSystem}
   <Section title={texts.phonesOfSystem}>
     {#snippet actions()}
-      {#if may('calls.read')}<a class="button small" href={callsPage({ system: own })}>
+      {#if may('calls.read')}<a class="button small" href={callsPage({ system: pageAddress })}>
           {words.titles.calls}
         </a>{/if}
     {/snippet}

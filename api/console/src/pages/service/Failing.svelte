@@ -43,32 +43,32 @@
         </tr>
       </thead>
       <tbody>
-        {#each sorted.slice((pageIn('failing') - 1) * PER, pageIn('failing') * PER) as one, place (place)}
+        {#each sorted.slice((pageIn('failing') - 1) * PER, pageIn('failing') * PER) as failure, index (index)}
           <tr>
             <th scope="row" class="text">
-              <bdi class="mono">{visible(one.account)}</bdi>
-              {#if namesSystem}<div class="dim small">{one.server?.name ?? one.system}</div>{/if}
+              <bdi class="mono">{visible(failure.account)}</bdi>
+              {#if namesSystem}<div class="dim small">{failure.server?.name ?? failure.system}</div>{/if}
             </th>
             <td class="wide">
-              <div class:own={!one.stranger}>{texts.failures[one.cause]}</div>
-              {#if one.blocked && !one.stranger}<div>{texts.blockedByNow}</div>{/if}
+              <div class:own={!failure.stranger}>{texts.failures[failure.cause]}</div>
+              {#if failure.blocked && !failure.stranger}<div>{texts.blockedByNow}</div>{/if}
               <div class="dim small">
-                {one.status === null ? '' : `SIP ${one.status}.`}
-                {texts.attempts(one.count, shortTime(one.since, clock.now), shortTime(one.last, clock.now))}
-                {one.stranger ? texts.stranger : ''}
-                {one.stranger && one.blocked ? texts.strangerBlocked : ''}
+                {failure.status === null ? '' : `SIP ${failure.status}.`}
+                {texts.attempts(failure.count, shortTime(failure.since, clock.now), shortTime(failure.last, clock.now))}
+                {failure.stranger ? texts.stranger : ''}
+                {failure.stranger && failure.blocked ? texts.strangerBlocked : ''}
               </div>
             </td>
             <td class="cut">
-              <Address address={one.address} /><br />
-              <bdi class="dim small">{visible(one.user_agent)}</bdi>
+              <Address address={failure.address} /><br />
+              <bdi class="dim small">{visible(failure.user_agent)}</bdi>
             </td>
             <td class="act">
               {#if may('calls.read') && !isOfAccount}<a
                   class="button small"
-                  href={callsPage(scopeOf(one), { trace: one.account })}
+                  href={callsPage(scopeOf(failure), { trace: failure.account })}
                 >
-                  {texts.messages}<span class="unseen">: {visible(one.account)}</span>
+                  {texts.messages}<span class="unseen">: {visible(failure.account)}</span>
                 </a>{/if}
             </td>
           </tr>

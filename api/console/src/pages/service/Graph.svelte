@@ -60,9 +60,9 @@
 <figure bind:clientWidth={width}>
   <figcaption>
     <strong>{title}</strong>
-    {#each lines as one, place (place)}<span class="tabular nowrap" class:second={place > 0}>
-        {one.name}
-        {reading(one)}
+    {#each lines as series, index (index)}<span class="tabular nowrap" class:second={index > 0}>
+        {series.name}
+        {reading(series)}
       </span>{/each}
   </figcaption>
   <svg
@@ -83,8 +83,8 @@
         {axis.areDays ? day.format(at) : minuteOfDay(at)}
       </text>
     {/each}
-    {#each lines as { points }, place (place)}<path
-        class:second={place > 0}
+    {#each lines as { points }, index (index)}<path
+        class:second={index > 0}
         d={line(points, stepMs, x, y)}
       />{/each}
     {#if ceiling !== undefined}<path class="dots" d={line(lines[0]?.points ?? [], 0, x, y)} />{/if}

@@ -28,29 +28,29 @@
   const stepMs = $derived((history.value?.step_seconds ?? 60) * 1000);
   const to = $derived(Math.ceil(clock.now / stepMs) * stepMs);
   const from = $derived(Math.min(items[0]?.at ?? to, to - LEAST_STEPS * stepMs));
-  const of = (metric: Exclude<keyof History['items'][number], 'at'>, unit = 1) => ({
+  const seriesOf = (metric: Exclude<keyof History['items'][number], 'at'>, unit = 1) => ({
     points: items.map(({ at, [metric]: value }) => ({ at, value: value === null ? null : value / unit })),
   });
   const graphs = $derived([
-    { title: texts.graphs.phones, lines: [of('phones')], shown: decimal, base: 10 },
-    { title: texts.graphs.calls, lines: [of('calls')], shown: decimal, base: 10 },
+    { title: texts.graphs.phones, lines: [seriesOf('phones')], shown: decimal, base: 10 },
+    { title: texts.graphs.calls, lines: [seriesOf('calls')], shown: decimal, base: 10 },
     {
       title: texts.graphs.traffic,
       lines: [
-        { name: texts.received, ...of('received_bits_per_second', 1000) },
-        { name: texts.sent, ...of('sent_bits_per_second', 1000) },
+        { name: texts.received, ...seriesOf('received_bits_per_second', 1000) },
+        { name: texts.sent, ...seriesOf('sent_bits_per_second', 1000) },
       ],
       shown: (kbps: number) => speed(kbps / 1000),
       base: 10,
     },
     {
       title: texts.graphs.processor,
-      lines: [of('cpu_percent')],
+      lines: [seriesOf('cpu_percent')],
       shown: (percent: number) => `${decimal(percent)}\u00a0%`,
       base: 10,
     },
-    { title: texts.graphs.memory, lines: [of('memory_bytes')], shown: size, base: 2 },
-    { title: texts.graphs.disk, lines: [of('disk_bytes')], shown: size, base: 2 },
+    { title: texts.graphs.memory, lines: [seriesOf('memory_bytes')], shown: size, base: 2 },
+    { title: texts.graphs.disk, lines: [seriesOf('disk_bytes')], shown: size, base: 2 },
   ] as const);
 </script>
 

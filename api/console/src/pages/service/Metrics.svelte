@@ -15,14 +15,14 @@
   }: { server: Server; failing: readonly FailingAccount[]; load: ServerWithUsage['load'] | undefined } = $props();
 
   const texts = words.service;
-  const own = $derived(failing.filter(({ stranger }) => !stranger));
+  const knownFailing = $derived(failing.filter(({ stranger }) => !stranger));
   const table = new Lazy(() => import('./Failing.svelte'));
   $effect(() => {
-    if (own.length > 0) void table.load();
+    if (knownFailing.length > 0) void table.load();
   });
 </script>
 
-{#if table.Component !== null}<table.Component accounts={own} />{/if}
+{#if table.Component !== null}<table.Component accounts={knownFailing} />{/if}
 <History id={server.id} />
 {#if load !== undefined && server.state !== 'unknown'}
   <Section title={texts.processes}>

@@ -28,21 +28,21 @@
     isCalling = false;
   }
 
-  function verdict(made: TestCall): string {
-    const when = `${shortTime(made.at, clock.now)}, ${texts.occasions[made.occasion]}`;
-    if (made.fault === null) return texts.worked(when);
-    return [texts.failed(when), texts.faults[made.fault], made.status && `(SIP ${made.status})`]
+  function verdict(call: TestCall): string {
+    const when = `${shortTime(call.at, clock.now)}, ${texts.occasions[call.occasion]}`;
+    if (call.fault === null) return texts.worked(when);
+    return [texts.failed(when), texts.faults[call.fault], call.status && `(SIP ${call.status})`]
       .filter(Boolean)
       .join(' ');
   }
 
-  function metrics(made: TestCall): [string, string | null][] {
-    if (made.setup_ms === null) return [];
+  function metrics(call: TestCall): [string, string | null][] {
+    if (call.setup_ms === null) return [];
     return [
-      [texts.setup, `${made.setup_ms}\u00a0ms`],
-      [texts.toServer, texts.cameBack(made.packets_echoed, made.packets_sent)],
-      [texts.fromServer, texts.packets(made.packets_received)],
-      ['MOS', made.mos === null ? words.service.unknown : texts.score(made.mos)],
+      [texts.setup, `${call.setup_ms}\u00a0ms`],
+      [texts.toServer, texts.cameBack(call.packets_echoed, call.packets_sent)],
+      [texts.fromServer, texts.packets(call.packets_received)],
+      ['MOS', call.mos === null ? words.service.unknown : texts.score(call.mos)],
     ];
   }
 </script>

@@ -76,8 +76,8 @@
 </script>
 
 {#snippet silence(kind: string, what: string)}
-  {@const own = alerts.filter((alert) => alert.kind === kind)}
-  {#if quiet.Component !== null}<quiet.Component alerts={own} {what} />{/if}
+  {@const ofKind = alerts.filter((alert) => alert.kind === kind)}
+  {#if quiet.Component !== null}<quiet.Component alerts={ofKind} {what} />{/if}
 {/snippet}
 
 {#if Object.values(hasOwnItem).includes(true)}
@@ -234,7 +234,7 @@
         {/snippet}
       </Item>
     {/each}
-    {#each trunks as { what, advice }, place (place)}
+    {#each trunks as { what, advice }, index (index)}
       <Item severity="critical" {what} {advice}>
         {#snippet actions()}{@render silence('trunk-unregistered', what)}{/snippet}
       </Item>

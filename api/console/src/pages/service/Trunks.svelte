@@ -17,7 +17,7 @@
       <tr><th>{texts.registrar}</th><th>{texts.account}</th><th>{texts.state}</th><th>{texts.since}</th></tr>
     </thead>
     <tbody>
-      {#each trunks as { registrar, account, state, status, since }, place (place)}
+      {#each trunks as { registrar, account, state, status, since }, index (index)}
         <tr>
           <th scope="row" class="mono wide"><bdi>{visible(registrar)}</bdi></th>
           <td class="mono"><bdi>{visible(account)}</bdi></td>

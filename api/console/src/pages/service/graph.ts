@@ -30,7 +30,7 @@ export function ticks(from: number, to: number, offset: number): { times: number
   const step = TICKS.find((step) => (to - from) / step <= MAX_TICKS) ?? 28 * DAY;
   const first = Math.ceil((from + offset) / step) * step - offset;
   const count = Math.min(Math.floor((to - first) / step) + 1, MAX_TICKS + 1);
-  return { times: Array.from({ length: count }, (_, place) => first + place * step), areDays: step >= DAY };
+  return { times: Array.from({ length: count }, (_, index) => first + index * step), areDays: step >= DAY };
 }
 
 /** An SVG path. It breaks where a value is unknown or a step is missing; a point alone is a dot. */
@@ -40,9 +40,9 @@ export function line(
   x: (at: number) => number,
   y: (value: number) => number,
 ): string {
-  const parts = points.map(({ at, value }, place) => {
+  const parts = points.map(({ at, value }, index) => {
     if (value === null) return '';
-    const before = points[place - 1];
+    const before = points[index - 1];
     const to = `${x(at).toFixed(1)} ${y(value).toFixed(1)}`;
     return before !== undefined && before.value !== null && at - before.at < 1.5 * stepMs
       ? `L${to}`

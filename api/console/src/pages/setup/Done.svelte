@@ -6,13 +6,13 @@
 
   const { mode }: { mode: Settings['mode'] } = $props();
 
-  const own = $derived(hosts.cluster?.hosts.find((host) => host.this)?.id ?? '');
+  const hostId = $derived(hosts.cluster?.hosts.find((host) => host.this)?.id ?? '');
 </script>
 
 <p>{words.setup.done[mode]}</p>
 <p class="ways">
   <a class="button main" href="/">{words.setup.done.overview}</a>
-  <a class="button" href="/hosts/{own}">{words.setup.done.test}</a>
+  <a class="button" href="/hosts/{hostId}">{words.setup.done.test}</a>
 </p>
 <p class="dim">{words.setup.done.testAbout}</p>
 

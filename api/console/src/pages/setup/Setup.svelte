@@ -40,7 +40,7 @@
   const ready = $derived(settings !== null && (facts !== null || found.problem !== null));
   const steps = $derived(stepsWith(facts, may));
   const step = $derived(steps.find((name) => name === route.params.get('step')) ?? 'phones');
-  const place = $derived(steps.indexOf(step));
+  const index = $derived(steps.indexOf(step));
   const wanted = $derived(
     settings === null
       ? null
@@ -95,7 +95,7 @@
     event.preventDefault();
     const wrong = page?.querySelector<HTMLElement>('[aria-invalid="true"]');
     if (wrong) return wrong.focus();
-    await open(steps[place + 1]);
+    await open(steps[index + 1]);
   }
 
   async function open(to: Step | undefined): Promise<void> {
@@ -108,11 +108,11 @@
     skipSetup();
     answers = UNANSWERED;
     keep(KEY, null);
-    void open(steps[place + 1]);
+    void open(steps[index + 1]);
   }
 </script>
 
-<PageHeader title={words.setup.title} about={step === 'done' ? '' : words.setup.step(place + 1, steps.length - 1)}>
+<PageHeader title={words.setup.title} about={step === 'done' ? '' : words.setup.step(index + 1, steps.length - 1)}>
   {#if step !== 'done'}<a class="button plain" href="/" onclick={skipSetup}>
       {isFurther(step) ? words.setup.done.overview : words.setup.skip}
     </a>{/if}
@@ -130,11 +130,11 @@
     {#if step !== 'done'}
       <ol aria-label={words.setup.steps}>
         {#each steps.slice(0, -1) as name, at (name)}
-          <li class:reached={at <= place}>
-            {#if at < place || (at > place && isFurther(name) && isFurther(step))}<a href={pathOf(name)}>
+          <li class:reached={at <= index}>
+            {#if at < index || (at > index && isFurther(name) && isFurther(step))}<a href={pathOf(name)}>
                 {words.setup.names[name]}
               </a>
-            {:else}<span class:dim={at > place} aria-current={at === place ? 'step' : undefined}>
+            {:else}<span class:dim={at > index} aria-current={at === index ? 'step' : undefined}>
                 {words.setup.names[name]}
               </span>{/if}
           </li>
@@ -156,8 +156,8 @@
         <Component>
           {#snippet buttons(isDone: boolean)}
             <div class="buttons">
-              <a class="button" href={pathOf(steps[place - 1])}>{words.setup.back}</a>
-              <button type="button" class="button" class:main={isDone} onclick={() => open(steps[place + 1])}>
+              <a class="button" href={pathOf(steps[index - 1])}>{words.setup.back}</a>
+              <button type="button" class="button" class:main={isDone} onclick={() => open(steps[index + 1])}>
                 {isDone ? words.setup.next : words.setup.skipStep}
               </button>
             </div>
@@ -187,7 +187,7 @@
 
         {#if step !== 'done' && step !== 'summary'}
           <div class="buttons">
-            {#if place > 0}<a class="button" href={pathOf(steps[place - 1])}>{words.setup.back}</a>{/if}
+            {#if index > 0}<a class="button" href={pathOf(steps[index - 1])}>{words.setup.back}</a>{/if}
             <button type="submit" class="button main">{words.setup.next}</button>
           </div>
         {/if}

@@ -40,19 +40,19 @@ export const UNANSWERED: Answers = { ports: null, self: true, networks: '', mode
 /** The ports that are watched now, and those on which a program listens. SIP over TLS and WebSocket has ports of its own. */
 export function suggestedPorts(watched: readonly Ports[], listeners: SetupFacts['listeners']): Ports[] {
   const covers = (port: number) => watched.some(({ first, last }) => first <= port && port <= last);
-  const heard = new Set(
+  const listening = new Set(
     listeners.filter(({ protocol, port }) => protocol === 'udp' && !covers(port)).map(({ port }) => port),
   );
   return [
     ...watched,
-    ...[...heard].sort((one, other) => one - other).map((port) => ({ first: port, last: port })),
+    ...[...listening].sort((a, b) => a - b).map((port) => ({ first: port, last: port })),
   ];
 }
 
 /** What goes on the allowlist. */
 export function allowed({ self, networks }: Answers, facts: SetupFacts | null): string[] {
-  const own = self && facts !== null && facts.caller !== null && !facts.caller_spared ? [facts.caller] : [];
-  return [...new Set([...own, ...networksIn(networks)])];
+  const callerAddresses = self && facts !== null && facts.caller !== null && !facts.caller_spared ? [facts.caller] : [];
+  return [...new Set([...callerAddresses, ...networksIn(networks)])];
 }
 
 /** The line of `palisade.toml` that watches every device. A bridge shows the packets of its ports, so these are left out. */

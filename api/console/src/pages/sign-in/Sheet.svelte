@@ -17,9 +17,9 @@
     {@render children()}
   </div>
   <svg class="fence" viewBox="0 0 1200 120" preserveAspectRatio="none" aria-hidden="true">
-    {#each { length: 60 }, place (place)}
-      {@const top = 34 + ((place * 37) % 41) + (place % 7 === 3 ? -16 : 0)}
-      <path d="M{place * 20 + 2} {top}l8 -12 8 12V120h-16z" />
+    {#each { length: 60 }, index (index)}
+      {@const top = 34 + ((index * 37) % 41) + (index % 7 === 3 ? -16 : 0)}
+      <path d="M{index * 20 + 2} {top}l8 -12 8 12V120h-16z" />
     {/each}
   </svg>
 </main>

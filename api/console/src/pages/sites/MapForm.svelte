@@ -25,12 +25,12 @@
 
   const texts = words.sites;
   const sending = new Sending();
-  const all = new Polled<Network[]>(() => '/networks', { fetch: getAll });
-  $effect(() => all.follow());
+  const allNetworks = new Polled<Network[]>(() => '/networks', { fetch: getAll });
+  $effect(() => allNetworks.follow());
 
   const draft = $state(untrack(() => ({ network: mapping?.network ?? '', to: mapping?.to ?? '' })));
   const offered = $derived(
-    (all.value ?? []).filter(({ partition: customer }) => customer === site.partition || customer === 'system'),
+    (allNetworks.value ?? []).filter(({ partition: customer }) => customer === site.partition || customer === 'system'),
   );
   $effect(() => {
     if (draft.to === '')
@@ -65,12 +65,12 @@
     {sending}
     bind:value={draft.network}
   />
-  <Loading resource={all} />
+  <Loading resource={allNetworks} />
   {#if offered.length > 0}
     <Select label={texts.ownNetwork} hint={texts.networksHelp} bind:value={draft.to}>
       {#each offered as { name, range } (name)}<option value={name}>{name} - {range}</option>{/each}
     </Select>
-  {:else if all.value !== null}
+  {:else if allNetworks.value !== null}
     <Remark>{texts.noOwnNetwork} <a href="/networks">{words.titles.networks}</a></Remark>
   {/if}
 </DialogForm>

@@ -39,7 +39,7 @@
         </tr>
       </thead>
       <tbody>
-        {#each site.networks as mapping, place (place)}
+        {#each site.networks as mapping, index (index)}
           {@const name = visible(mapping.network)}
           <tr>
             <th scope="row"><strong><bdi>{name}</bdi></strong></th>

@@ -51,7 +51,7 @@
         </tr>
       </thead>
       <tbody>
-        {#each points.value.items as point, place (place)}
+        {#each points.value.items as point, index (index)}
           {@const name = visible(point.vps.name)}
           {@const servers = site.servers.filter(
             ({ id, taken_over: isTaken }) => id === point.vps.id && !isTaken,

@@ -37,11 +37,11 @@
         <tr><th>{computeTexts.host}</th><th>{computeTexts.memory}</th><th>{texts.booked}</th><th>{texts.left}</th></tr>
       </thead>
       <tbody>
-        {#each capacity.value.hosts as { host, memory_bytes: own, booked_memory_bytes: booked, bookable_memory_bytes: bookable } (host.id)}
+        {#each capacity.value.hosts as { host, memory_bytes: physical, booked_memory_bytes: booked, bookable_memory_bytes: bookable } (host.id)}
           <tr>
             <th scope="row" class="first"><strong>{host.name}</strong></th>
             <td>
-              {#if own === null}{@render unknown()}{:else}{size(own)}{/if}
+              {#if physical === null}{@render unknown()}{:else}{size(physical)}{/if}
             </td>
             <td class="wide" data-label={texts.booked}>
               {#if bookable === null}{size(booked)}{:else}<Meter

@@ -35,7 +35,7 @@ export const placesFor = (kind: string): Place[] => PLACES[kind] ?? ['loop', 'ex
 
 /** The kind's name, with a number if the host has such a pool. */
 export function freeName({ pools }: Pick<HostStorage, 'pools'>, kind: string): string {
-  const names = [kind, ...pools.map((_, place) => `${kind}-${place + 2}`)];
+  const names = [kind, ...pools.map((_, index) => `${kind}-${index + 2}`)];
   return names.find((name) => !pools.some((pool) => pool.name === name)) ?? kind;
 }
 

@@ -13,7 +13,7 @@
 
   const texts = words.tokens;
   const all = new Listing<ApiToken>(() => '/tokens', { params: ['q'] });
-  let own = $state<UserTokens>();
+  let ownTokens = $state<UserTokens>();
 
   const user = $derived(sessions.me?.user ?? null);
   const seesAll = $derived(may('token.admin'));
@@ -28,7 +28,7 @@
 {#if user === null}
   <p>{words.access.noAccount} <a href="/users">{texts.chooseUser}</a></p>
 {:else}
-  <UserTokens {user} title={texts.yours} onchange={() => seesAll && all.reload()} bind:this={own} />
+  <UserTokens {user} title={texts.yours} onchange={() => seesAll && all.reload()} bind:this={ownTokens} />
 {/if}
 {#if seesAll}
   <Section title={texts.all}>
@@ -37,7 +37,7 @@
       tokens={all.answer?.items ?? []}
       label={texts.all}
       withOwner
-      onchange={() => Promise.all([all.reload(), own?.reload()])}
+      onchange={() => Promise.all([all.reload(), ownTokens?.reload()])}
     />
     <ListEnd list={all}><span class="dim">{texts.none}</span></ListEnd>
   </Section>

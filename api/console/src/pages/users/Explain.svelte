@@ -19,7 +19,7 @@
   /** `system` comes first: most privileges work only there. */
   const targets = $derived(
     [...(sessions.me?.partitions ?? [])].sort(
-      (one, other) => Number(other === 'system') - Number(one === 'system'),
+      (a, b) => Number(b === 'system') - Number(a === 'system'),
     ),
   );
   const decision = new Resource<components['schemas']['AccessExplained']>(() => '/access/explain', {
@@ -49,11 +49,11 @@
     {@const { allowed, steps } = decision.value}
     <p role="status"><strong class:passed={allowed}>{allowed ? texts.allowed : texts.denied}</strong></p>
     <ol>
-      {#each steps as { passed, sentence, code, values }, place (place)}
-        {@const own = texts.steps[code]?.(values)}
+      {#each steps as { passed, sentence, code, values }, index (index)}
+        {@const translated = texts.steps[code]?.(values)}
         <li>
           <strong class:passed>{passed ? texts.yes : texts.no}</strong>
-          <span lang={own === undefined ? 'en' : undefined}>{visible(own ?? sentence)}</span>
+          <span lang={translated === undefined ? 'en' : undefined}>{visible(translated ?? sentence)}</span>
         </li>
       {/each}
     </ol>

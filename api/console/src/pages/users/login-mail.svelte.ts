@@ -35,17 +35,17 @@ export class LoginMail {
     return this.#source.value?.has_mail_server ?? false;
   }
 
-  async send(of: UserWritten): Promise<Order> {
+  async send(written: UserWritten): Promise<Order> {
     const texts = words.users.mail;
-    let order: Order = { of, state: 'queued', text: texts.queued(visible(of.user.email)) };
-    this.order = { of, state: 'sending', text: '' };
+    let order: Order = { of: written, state: 'queued', text: texts.queued(visible(written.user.email)) };
+    this.order = { of: written, state: 'sending', text: '' };
     try {
-      await api.write('POST', `/users/${of.user.id}/login-mail`, { link: of.link?.path ?? null });
+      await api.write('POST', `/users/${written.user.id}/login-mail`, { link: written.link?.path ?? null });
     } catch (problem) {
       if (!(problem instanceof Problem)) throw problem;
-      order = { of, state: 'failed', text: texts.failed(sentence(problem.message)) };
+      order = { of: written, state: 'failed', text: texts.failed(sentence(problem.message)) };
     }
-    if (this.order?.of === of) this.order = order;
+    if (this.order?.of === written) this.order = order;
     return order;
   }
 }

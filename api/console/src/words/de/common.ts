@@ -160,13 +160,13 @@ export const common: typeof english = {
     lifted: 'abgelaufen',
     unblocked: 'freigegeben',
     soon: 'endet gleich',
-    onHosts: (n, of) => `${count.format(n)} von ${count.format(of)}`,
+    onHosts: (n, total) => `${count.format(n)} von ${count.format(total)}`,
     onHostsTitle: (names) => (names === '' ? 'Auf keinem Host' : `Auf ${names}`),
-    unblocking: (n, of) =>
-      `wird freigegeben… ${count.format(n)}\u00a0von\u00a0${count.format(of)}\u00a0Hosts`,
+    unblocking: (n, total) =>
+      `wird freigegeben… ${count.format(n)}\u00a0von\u00a0${count.format(total)}\u00a0Hosts`,
     unblockingFirst: 'wird freigegeben…',
     byHand: 'von Hand',
-    page: (page, of) => `Seite ${count.format(page)} von ${count.format(of)}`,
+    page: (page, total) => `Seite ${count.format(page)} von ${count.format(total)}`,
     previous: 'Zurück',
     next: 'Weiter',
     pages: 'Seiten der Liste',

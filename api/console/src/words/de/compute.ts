@@ -15,7 +15,7 @@ export const compute: Words['compute'] = {
   added: (name) => `${name} ist angelegt.`,
   saved: (name) => `${name} ist gespeichert.`,
   removed: (name) => `${name} ist entfernt.`,
-  of: (part, all) => `${part} von ${all}`,
+  of: (part, total) => `${part} von ${total}`,
 
   server: 'Server',
   servers: (n) => many(n, 'Server', 'Server'),

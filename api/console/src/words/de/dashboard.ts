@@ -44,8 +44,8 @@ export const dashboard: Words['dashboard'] = {
   countriesAttacks: 'Angriffe',
   mostBlocked: 'Am häufigsten gesperrte Länder',
   attacksPerCountry: 'Angriffe pro Land',
-  addressesIn: (n, place) => `${place}: ${many(n, 'gesperrte Adresse', 'gesperrte Adressen')}`,
-  attacksFrom: (n, place) => `${place}: ${many(n, 'Angriff', 'Angriffe')}`,
+  addressesIn: (n, index) => `${index}: ${many(n, 'gesperrte Adresse', 'gesperrte Adressen')}`,
+  attacksFrom: (n, index) => `${index}: ${many(n, 'Angriff', 'Angriffe')}`,
   blockedMap:
     'Karte der gesperrten Adressen. Die Liste daneben hat dieselben Zahlen; Pfeiltasten führen von Land zu Land.',
   attacksMap:

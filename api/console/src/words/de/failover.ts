@@ -95,7 +95,7 @@ export const failover: Words['failover'] = {
   drains: (host) => `${host} wird geräumt.`,
   undrains: (host) => `${host} nimmt wieder Server an.`,
   progress: { drain: 'Fortschritt der Räumung', undrain: 'Rückkehr nach der Räumung' },
-  moved: (done, all) => `${done} von ${many(all, 'Server', 'Servern')} umgezogen`,
+  moved: (done, total) => `${done} von ${many(total, 'Server', 'Servern')} umgezogen`,
   states: {
     queued: 'Eingereiht',
     no_room: 'Vorerst ausgelassen',

@@ -261,6 +261,6 @@ export const firewall: Words['firewall'] = {
       harder: 'länger gesperrt',
       milder: 'kürzer gesperrt',
     },
-    first: (n, all) => `Die ersten ${count.format(n)} von ${count.format(all)} Adressen.`,
+    first: (n, total) => `Die ersten ${count.format(n)} von ${count.format(total)} Adressen.`,
   },
 };

@@ -30,9 +30,9 @@ export const overview: Words['overview'] = {
   cutOff: (n) => `Bei ${many(n, 'Anlage', 'Anlagen')} fehlen Telefone`,
   badCalls: (n) => `${many(n, 'Anruf klang', 'Anrufe klangen')} in der letzten Stunde schlecht`,
   refused: (n) => `${many(n, 'Konto kann', 'Konten können')} sich nicht registrieren`,
-  answering: (n, of) => `${count.format(n)} von ${many(of, 'Server antwortet', 'Servern antworten')}`,
-  systems: (n, of) =>
-    `${count.format(n)} von ${many(of, 'externen Anlage antwortet', 'externen Anlagen antworten')}`,
+  answering: (n, total) => `${count.format(n)} von ${many(total, 'Server antwortet', 'Servern antworten')}`,
+  systems: (n, total) =>
+    `${count.format(n)} von ${many(total, 'externen Anlage antwortet', 'externen Anlagen antworten')}`,
   unchecked: (n) => `${count.format(n)} ungeprüft`,
   phones: (phones, calls, isAtLeast) =>
     `${isAtLeast ? 'Mindestens ' : ''}${many(phones, 'Telefon', 'Telefone')}, ${many(calls, 'Gespräch', 'Gespräche')}`,

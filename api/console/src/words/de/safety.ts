@@ -176,8 +176,8 @@ export const safety: Words['safety'] = {
   },
   ownSettingHelp: 'Das wird die eigene Einstellung dieser Server, unabhängig von den Vorgaben.',
   changed: (n) => `${many(n, 'Server ist', 'Server sind')} geändert.`,
-  refused: (n, of, first) =>
-    `Fehlgeschlagen: ${count.format(n)} von ${many(of, 'Anfrage', 'Anfragen')}. ${first}`,
+  refused: (n, total, first) =>
+    `Fehlgeschlagen: ${count.format(n)} von ${many(total, 'Anfrage', 'Anfragen')}. ${first}`,
   testMail: 'Test-E-Mail senden',
   mailAccepted: (to) => `Der Mailserver hat eine E-Mail an ${to} angenommen.`,
   mailFailed: (error) => `Die Test-E-Mail ist fehlgeschlagen: ${error}`,

@@ -202,10 +202,10 @@ export const service: Words['service'] = {
   blockedByNow: 'Es ist inzwischen gesperrt. Korrigieren Sie das Telefon, und entsperren Sie die Adresse.',
   messages: 'SIP-Nachrichten',
   recent: {
-    bad: (n, all) =>
-      `Schlechter Ton bei ${count.format(n)} von ${many(all, 'Anruf', 'Anrufen')} der letzten Stunde.`,
-    failed: (n, all) =>
-      `${count.format(n)} von ${many(all, 'Anruf', 'Anrufen')} der letzten Stunde ${n === 1 ? 'schlug' : 'schlugen'} fehl.`,
+    bad: (n, total) =>
+      `Schlechter Ton bei ${count.format(n)} von ${many(total, 'Anruf', 'Anrufen')} der letzten Stunde.`,
+    failed: (n, total) =>
+      `${count.format(n)} von ${many(total, 'Anruf', 'Anrufen')} der letzten Stunde ${n === 1 ? 'schlug' : 'schlugen'} fehl.`,
   },
 
   testCall: {
@@ -274,6 +274,6 @@ export const service: Words['service'] = {
   stale: (time) => `Veraltet seit ${time}: Der Host ist für eine neue Messung zu beschäftigt.`,
   noProcesses: 'Der Host meldet keine Prozesse.',
   ofProcessors: (percent, n) => `${percent} von ${many(n, 'Prozessor', 'Prozessoren')}`,
-  of: (part, all) => `${part} von ${all}`,
+  of: (part, total) => `${part} von ${total}`,
   loadAverage: 'Last in 1, 5 und 15 min',
 };

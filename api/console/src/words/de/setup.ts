@@ -9,7 +9,7 @@ export const setup: Words['setup'] = {
   notNow: 'Jetzt nicht',
   skip: 'Überspringen, nichts ändern',
   steps: 'Schritte',
-  step: (n, of) => `Schritt ${n} von ${of}`,
+  step: (n, total) => `Schritt ${n} von ${total}`,
   back: 'Zurück',
   next: 'Weiter',
   skipStep: 'Schritt überspringen',

@@ -156,8 +156,8 @@ export const sites: Words['sites'] = {
   ownNetwork: 'Netz in diesem Cluster',
   networkMissing: 'Geben Sie den Namen ein, den das Netz in der Quelle hat.',
   noOwnNetwork: 'Dieser Cluster hat noch kein Netz. Legen Sie zuerst eines an:',
-  mapped: (theirs, own) => `${theirs} ist ${own} zugeordnet.`,
-  unmappedNow: (theirs) => `${theirs} ist nicht mehr zugeordnet.`,
+  mapped: (remote, local) => `${remote} ist ${local} zugeordnet.`,
+  unmappedNow: (remote) => `${remote} ist nicht mehr zugeordnet.`,
 
   noPoints: 'Es gibt noch keinen Wiederherstellungspunkt.',
   heldUntil: 'Geschützt bis',

@@ -160,13 +160,13 @@ export const common = {
     lifted: 'lifted',
     unblocked: 'unblocked',
     soon: 'about to end',
-    onHosts: (n: number, of: number) => `${count.format(n)} of ${count.format(of)}`,
+    onHosts: (n: number, total: number) => `${count.format(n)} of ${count.format(total)}`,
     onHostsTitle: (names: string) => (names === '' ? 'On no host' : `On ${names}`),
-    unblocking: (n: number, of: number) =>
-      `unblocking… ${count.format(n)}\u00a0of\u00a0${count.format(of)}\u00a0hosts`,
+    unblocking: (n: number, total: number) =>
+      `unblocking… ${count.format(n)}\u00a0of\u00a0${count.format(total)}\u00a0hosts`,
     unblockingFirst: 'unblocking…',
     byHand: 'by hand',
-    page: (page: number, of: number) => `Page ${count.format(page)} of ${count.format(of)}`,
+    page: (page: number, total: number) => `Page ${count.format(page)} of ${count.format(total)}`,
     previous: 'Previous',
     next: 'Next',
     pages: 'Pages of the list',

@@ -14,7 +14,7 @@ export const compute = {
   added: (name: string) => `${name} is added.`,
   saved: (name: string) => `${name} is saved.`,
   removed: (name: string) => `${name} is removed.`,
-  of: (part: string, all: string) => `${part} of ${all}`,
+  of: (part: string, total: string) => `${part} of ${total}`,
 
   server: 'Server',
   servers: (n: number) => many(n, 'server', 'servers'),

@@ -92,7 +92,7 @@ export const failover = {
   drains: (host: string) => `${host} is being drained.`,
   undrains: (host: string) => `${host} takes servers again.`,
   progress: { drain: 'Progress of the drain', undrain: 'Return after the drain' },
-  moved: (done: number, all: number) => `${done} of ${servers(all)} moved`,
+  moved: (done: number, total: number) => `${done} of ${servers(total)} moved`,
   states: {
     queued: 'Queued',
     no_room: 'Skipped for now',

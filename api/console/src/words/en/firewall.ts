@@ -252,6 +252,6 @@ export const firewall = {
       harder: 'blocked for longer',
       milder: 'blocked for less',
     },
-    first: (n: number, all: number) => `The first ${count.format(n)} of ${count.format(all)} addresses.`,
+    first: (n: number, total: number) => `The first ${count.format(n)} of ${count.format(total)} addresses.`,
   },
 };

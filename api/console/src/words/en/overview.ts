@@ -28,10 +28,10 @@ export const overview = {
   cutOff: (n: number) => `Some phones of ${many(n, 'system', 'systems')} are cut off`,
   badCalls: (n: number) => `${many(n, 'call', 'calls')} sounded bad in the last hour`,
   refused: (n: number) => `${many(n, 'account', 'accounts')} cannot register`,
-  answering: (n: number, of: number) =>
-    `${count.format(n)} of ${many(of, 'server answers', 'servers answer')}`,
-  systems: (n: number, of: number) =>
-    `${count.format(n)} of ${many(of, 'external system answers', 'external systems answer')}`,
+  answering: (n: number, total: number) =>
+    `${count.format(n)} of ${many(total, 'server answers', 'servers answer')}`,
+  systems: (n: number, total: number) =>
+    `${count.format(n)} of ${many(total, 'external system answers', 'external systems answer')}`,
   unchecked: (n: number) => `${count.format(n)} not checked`,
   phones: (phones: number, calls: number, isAtLeast: boolean) =>
     `${isAtLeast ? 'At least ' : ''}${many(phones, 'phone', 'phones')}, ${many(calls, 'call', 'calls')} now`,

@@ -161,8 +161,8 @@ export const safety = {
   },
   ownSettingHelp: 'These servers then keep this setting, whatever the defaults say.',
   changed: (n: number) => `${are(n)} changed.`,
-  refused: (n: number, of: number, first: string) =>
-    `${count.format(n)} of ${many(of, 'request', 'requests')} failed. ${first}`,
+  refused: (n: number, total: number, first: string) =>
+    `${count.format(n)} of ${many(total, 'request', 'requests')} failed. ${first}`,
   testMail: 'Send a test mail',
   mailAccepted: (to: string) => `The mail server accepted a mail to ${to}.`,
   mailFailed: (error: string) => `The test mail failed: ${error}`,

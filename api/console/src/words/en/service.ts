@@ -201,10 +201,10 @@ export const service = {
   blockedByNow: 'It is blocked by now. Fix the phone, and then unblock its address.',
   messages: 'SIP messages',
   recent: {
-    bad: (n: number, all: number) =>
-      `${count.format(n)} of ${many(all, 'call', 'calls')} in the last hour sounded bad.`,
-    failed: (n: number, all: number) =>
-      `${count.format(n)} of ${many(all, 'call', 'calls')} in the last hour failed.`,
+    bad: (n: number, total: number) =>
+      `${count.format(n)} of ${many(total, 'call', 'calls')} in the last hour sounded bad.`,
+    failed: (n: number, total: number) =>
+      `${count.format(n)} of ${many(total, 'call', 'calls')} in the last hour failed.`,
   },
 
   testCall: {
@@ -268,6 +268,6 @@ export const service = {
   stale: (time: string) => `Stale since ${time}: the host is too busy for a new sample.`,
   noProcesses: 'The host reports no processes.',
   ofProcessors: (percent: string, n: number) => `${percent} of ${many(n, 'processor', 'processors')}`,
-  of: (part: string, all: string) => `${part} of ${all}`,
+  of: (part: string, total: string) => `${part} of ${total}`,
   loadAverage: 'Load in 1, 5 and 15 min',
 };

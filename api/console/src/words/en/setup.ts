@@ -8,7 +8,7 @@ export const setup = {
   notNow: 'Not now',
   skip: 'Skip, keep the settings',
   steps: 'Steps',
-  step: (n: number, of: number) => `Step ${n} of ${of}`,
+  step: (n: number, total: number) => `Step ${n} of ${total}`,
   back: 'Back',
   next: 'Continue',
   skipStep: 'Skip this step',

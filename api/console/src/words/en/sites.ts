@@ -152,8 +152,8 @@ export const sites = {
   ownNetwork: 'Network in this cluster',
   networkMissing: 'Enter the name that the network has at the source.',
   noOwnNetwork: 'This cluster has no network yet. Add one first:',
-  mapped: (theirs: string, own: string) => `${theirs} is mapped to ${own}.`,
-  unmappedNow: (theirs: string) => `${theirs} is no longer mapped.`,
+  mapped: (remote: string, local: string) => `${remote} is mapped to ${local}.`,
+  unmappedNow: (remote: string) => `${remote} is no longer mapped.`,
 
   noPoints: 'There is no recovery point yet.',
   heldUntil: 'Protected until',
