@@ -14,7 +14,7 @@
 
   const { selection, keys, fresh, onshow }: Props = $props();
 
-  const picked = $derived(keys.filter((key) => selection?.has(key)).length);
+  const selected = $derived(keys.filter((key) => selection?.has(key)).length);
 </script>
 
 <div class="bar">
@@ -23,8 +23,8 @@
       <input
         type="checkbox"
         data-pick-all
-        checked={picked > 0 && picked === keys.length}
-        indeterminate={picked > 0 && picked < keys.length}
+        checked={selected > 0 && selected === keys.length}
+        indeterminate={selected > 0 && selected < keys.length}
         onclick={({ currentTarget }) => selection.all(keys, currentTarget.checked)}
       />
       <span class="dim small nowrap">{words.blocks.selectAll}</span>

@@ -1,16 +1,16 @@
 import { expect, test } from 'vitest';
-import { inOrder, ticked } from './dashboard-counts';
+import { inOrder, incremented } from './dashboard-counts';
 
 const row = (key: string, n: number) => ({ key, n, name: null, customer: null });
 const short = (rows: { key: string; n: number }[]) => rows.map(({ key, n }) => `${key} ${n}`);
 
 test('live attacks count up, and the most attacked comes first', () => {
-  expect(short(ticked([row('a', 3), row('b', 2)], ['b', 'b'], true))).toEqual(['b 4', 'a 3']);
+  expect(short(incremented([row('a', 3), row('b', 2)], ['b', 'b'], true))).toEqual(['b 4', 'a 3']);
 });
 
 test('a new row is added only if no later page can have it', () => {
-  expect(short(ticked([row('a', 3)], ['z'], true))).toEqual(['a 3', 'z 1']);
-  expect(short(ticked([row('a', 3)], ['z'], false))).toEqual(['a 3']);
+  expect(short(incremented([row('a', 3)], ['z'], true))).toEqual(['a 3', 'z 1']);
+  expect(short(incremented([row('a', 3)], ['z'], false))).toEqual(['a 3']);
 });
 
 test('rows keep their order until it is made again', () => {

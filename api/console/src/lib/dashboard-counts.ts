@@ -9,7 +9,7 @@ export interface Count {
 }
 
 /** One more for each of `keys`. A row that is new can only be told from one on a later page if there is none. */
-export function ticked(rows: readonly Count[], keys: readonly string[], complete: boolean): Count[] {
+export function incremented(rows: readonly Count[], keys: readonly string[], complete: boolean): Count[] {
   const more = new Map<string, number>();
   for (const key of keys) more.set(key, (more.get(key) ?? 0) + 1);
   const updated = rows.map((row) => {

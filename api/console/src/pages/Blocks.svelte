@@ -68,8 +68,8 @@
   );
   const mayPick = $derived(may('sip.block') || may('sip.lists'));
   const keys = $derived(mayPick ? open.map(keyOf) : []);
-  const picked = $derived(open.filter((row) => selection.has(keyOf(row))).map(({ block }) => block));
-  const free = $derived(picked.filter(({ address }) => !address.includes('/')));
+  const selected = $derived(open.filter((row) => selection.has(keyOf(row))).map(({ block }) => block));
+  const free = $derived(selected.filter(({ address }) => !address.includes('/')));
 
   function keyOf({ block }: Row): string {
     return blockKey(block);
@@ -79,14 +79,14 @@
     if (hosts.writesRefused === null) void page.unblock(block);
   }
 
-  function unblockPicked(): void {
+  function unblockSelected(): void {
     if (hosts.writesRefused !== null || free.length === 0) return;
     void page.unblockSeveral(free);
     selection.clear();
   }
 
-  async function enlistPicked(name: ListName): Promise<void> {
-    const networks = [...new Set(picked.map(({ address }) => address))];
+  async function addSelectedToList(name: ListName): Promise<void> {
+    const networks = [...new Set(selected.map(({ address }) => address))];
     if (
       (await enlist(
         name,
@@ -136,14 +136,14 @@
     <BlocksTable rows={list.rows} {selection} {keys} refused={hosts.writesRefused} onunblock={unblock} />
   </div>
   <Pager page={page.view.page} {pages} onturn={(to) => page.turnTo(to)} />
-  <SelectionBar {selection} count={picked.length}>
+  <SelectionBar {selection} count={selected.length}>
     {#if may('sip.block')}
       <button
         type="button"
         class="button small"
         aria-disabled={hosts.writesRefused !== null || free.length === 0}
         title={hosts.writesRefused ?? (free.length === 0 ? words.lists.blocks.networkRefused : null)}
-        onclick={unblockPicked}
+        onclick={unblockSelected}
       >
         {words.blocks.unblock}
       </button>
@@ -154,7 +154,7 @@
         class="button small"
         aria-disabled={hosts.writesRefused !== null}
         title={hosts.writesRefused}
-        onclick={() => enlistPicked('allow')}
+        onclick={() => addSelectedToList('allow')}
       >
         {words.addressMenu.allow}
       </button>
@@ -163,7 +163,7 @@
         class="button small"
         aria-disabled={hosts.writesRefused !== null}
         title={hosts.writesRefused}
-        onclick={() => enlistPicked('deny')}
+        onclick={() => addSelectedToList('deny')}
       >
         {words.addressMenu.deny}
       </button>

@@ -1,7 +1,7 @@
 /** A ranked figure of the dashboard: fetched for the chosen range, and counted up by live attacks. */
 
 import type { components } from '$openapi';
-import { ticked, type Count } from '../../lib/dashboard-counts';
+import { incremented, type Count } from '../../lib/dashboard-counts';
 import type { Attack, BlockedCountry, EndpointCount, LiveEvent, Page } from '../../lib/dto';
 import { live } from '../../state/live.svelte';
 import { Resource } from '../../state/resource.svelte';
@@ -57,7 +57,7 @@ export class Counts {
     const { keyOf } = this.#options;
     if (answer === null) return null;
     const later = this.#recent.filter((attack) => attack.log_index > answer.as_of);
-    return ticked(
+    return incremented(
       answer.items.map(count),
       keyOf === undefined ? [] : later.map(keyOf),
       answer.total <= answer.items.length,

@@ -50,7 +50,7 @@
     total === null ? '' : entries.filtered ? texts.resultsFiltered(total) : texts.results(total),
   );
   const keys = $derived(rows.filter((row) => !row.gone).map(({ network }) => network));
-  const picked = $derived(rows.filter((row) => !row.gone && selection.has(row.network)));
+  const selected = $derived(rows.filter((row) => !row.gone && selection.has(row.network)));
 
   function applyEvent(event: LiveEvent): void {
     rows = reduceRows(rows, list, event);
@@ -155,14 +155,14 @@
     {#each texts.orders as step (step)}<li>{step}</li>{/each}
   </ol>
 </ListEnd>
-<SelectionBar {selection} count={picked.length}>
+<SelectionBar {selection} count={selected.length}>
   {#if may('sip.lists')}
     <button
       type="button"
       class="button small"
       aria-disabled={refused !== null}
       title={refused}
-      onclick={() => remove(picked)}
+      onclick={() => remove(selected)}
     >
       {texts.remove}
     </button>

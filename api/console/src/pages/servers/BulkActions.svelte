@@ -11,10 +11,10 @@
   import { lazyWithTexts } from '../guest/lazy';
   import { forms } from './open-form.svelte';
   import { fitting } from './health';
-  import type { Ticked } from './ticked.svelte';
+  import type { ServerSelection } from './selection.svelte';
 
   /** `picked`: the ticked rows of this page. `total`: the servers that match. */
-  const { selection, picked, total }: { selection: Ticked; picked: readonly Server[]; total: number } = $props();
+  const { selection, selected, total }: { selection: ServerSelection; selected: readonly Server[]; total: number } = $props();
 
   type Action = Batch['action'] | 'takeOver';
   const ACTIONS: [Action, Privilege][] = [
@@ -37,20 +37,20 @@
   $effect(() => void form.load());
 
   const count = $derived(selection.servers.length);
-  const isInSight = $derived(picked.length === count);
+  const isInSight = $derived(selected.length === count);
 
   /** The host decides about servers on other pages, whose states are not known here. */
   function serversFor(action: Action): readonly ServerName[] {
     const fitsAll = action === 'move' || action === 'replicate' || action === 'backup';
     return isInSight && !fitsAll
-      ? fitting(action === 'update' ? 'restart' : action, picked)
+      ? fitting(action === 'update' ? 'restart' : action, selected)
       : selection.servers;
   }
 
   async function ask(action: Action): Promise<void> {
     // These forms warn of what each server would lose on another host.
     const changesHost = action === 'move' || action === 'takeOver';
-    const moved = !changesHost ? [] : isInSight ? picked : await attempt(action, () => selection.fetch());
+    const moved = !changesHost ? [] : isInSight ? selected : await attempt(action, () => selection.fetch());
     if (moved === null) return;
     const eligible = fitting('takeOver', moved);
     if (action !== 'takeOver') request = { action, servers: serversFor(action), moved };

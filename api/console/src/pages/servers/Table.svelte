@@ -10,7 +10,7 @@
   import { mayAct } from '../compute/writes';
   import { lazyWithTexts } from '../guest/lazy';
   import Row from './Row.svelte';
-  import { Ticked } from './ticked.svelte';
+  import { ServerSelection } from './selection.svelte';
 
   interface Props {
     list: ServerList;
@@ -28,17 +28,17 @@
   const bulkActions = lazyWithTexts(() => import('./BulkActions.svelte'), 'batches');
 
   /** Another filter begins without ticks, since the ticked servers may be out of its sight. */
-  const selection = $derived(new Ticked(filterQuery));
+  const selection = $derived(new ServerSelection(filterQuery));
   const rows = $derived(list.items);
   const keys = $derived(rows.map(({ id }) => id));
-  const picked = $derived(rows.filter(({ id }) => selection.has(id)));
+  const selected = $derived(rows.filter(({ id }) => selection.has(id)));
   const mayPick = $derived(
     !isPlain && (['vps.operate', 'vps.takeover', 'replication.edit'] as const).some(mayAct),
   );
   const hasCustomer = $derived(!isOfCustomer && (sessions.me?.partitions.length ?? 0) > 1);
   $effect(() => selection.see(rows));
   $effect(() => {
-    if (picked.length > 0) void bulkActions.load();
+    if (selected.length > 0) void bulkActions.load();
   });
 </script>
 
@@ -52,8 +52,8 @@
             type="checkbox"
             data-pick-all
             aria-label={words.blocks.selectAll}
-            checked={picked.length === keys.length}
-            indeterminate={picked.length > 0 && picked.length < keys.length}
+            checked={selected.length === keys.length}
+            indeterminate={selected.length > 0 && selected.length < keys.length}
             onclick={({ currentTarget }) => selection.all(keys, currentTarget.checked)}
           />
         </td>{/if}
@@ -74,7 +74,7 @@
     {#each rows as server (server.id)}<Row {server} {alerts} {hasCustomer} pick={mayPick ? pick : null} />{/each}
   </tbody>
 </table>
-{#if bulkActions.Component !== null}<bulkActions.Component {selection} {picked} total={list.total} />{/if}
+{#if bulkActions.Component !== null}<bulkActions.Component {selection} {selected} total={list.total} />{/if}
 
 <style>
   input {

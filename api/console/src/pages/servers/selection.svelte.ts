@@ -7,7 +7,7 @@ import type { Page } from '../../lib/dto';
 import { Selection } from '../../state/selection.svelte';
 import type { Server, ServerName } from '../compute/dto';
 
-export class Ticked extends Selection {
+export class ServerSelection extends Selection {
   /** The names by id. There are no more than the cluster has had servers while the list was open. */
   readonly #seen = new SvelteMap<string, string>();
 
