@@ -21,10 +21,10 @@ const MARGIN = 4;
 /** The map is cut through the Bering Strait, not through Siberia. */
 const TURNED = [-11, 0];
 /** Square degrees: bends that span less are straightened. */
-const LEAST_BEND = 0.1;
+const MIN_BEND = 0.1;
 /** Square units of the map: smaller islands are left out, and smaller countries get a dot. */
-const LEAST_ISLAND = 1.5;
-const LEAST_COUNTRY = 14;
+const MIN_ISLAND = 1.5;
+const MIN_COUNTRY = 14;
 const ANTARCTICA = 'AQ';
 
 /** Countries that the atlas has without a number. */
@@ -49,10 +49,10 @@ const LACKING = {
 
 const atlas = JSON.parse(readFileSync(installed.resolve('world-atlas/countries-50m.json'), 'utf8'));
 const licence = readFileSync(installed.resolve('world-atlas/LICENSE'), 'utf8');
-const { features } = feature(simplify(presimplify(atlas), LEAST_BEND), atlas.objects.countries);
+const { features } = feature(simplify(presimplify(atlas), MIN_BEND), atlas.objects.countries);
 
 const codeOf = ({ id, properties }) => BY_NAME[properties.name] ?? numericToAlpha2(id ?? '');
-const shown = features.filter((land) => ![undefined, ANTARCTICA].includes(codeOf(land)));
+const shown = features.filter((country) => ![undefined, ANTARCTICA].includes(codeOf(country)));
 const all = {
   type: 'FeatureCollection',
   features: [
@@ -68,7 +68,7 @@ projection.translate([left + MARGIN, top + MARGIN]);
 const height = Math.ceil(geoPath(projection).bounds(all)[1][1]) + MARGIN;
 
 /** The outlines of a land as whole numbers, without repeated points. */
-function ringsOf(land) {
+function ringsOf(country) {
   const rings = [];
   const add = (x, y) => {
     const last = rings.at(-1).at(-1);
@@ -84,7 +84,7 @@ add(x, y);
     closePath: () => {},
     arc: () => {},
   };
-  geoPath(projection, context)(land);
+  geoPath(projection, context)(country);
   return rings;
 }
 
@@ -124,24 +124,24 @@ function pathOf(rings) {
 }
 
 const outlines = new Map();
-for (const land of shown) {
-  const code = codeOf(land);
-  outlines.set(code, [...(outlines.get(code) ?? []), ...ringsOf(land)]);
+for (const country of shown) {
+  const code = codeOf(country);
+  outlines.set(code, [...(outlines.get(code) ?? []), ...ringsOf(country)]);
 }
-const lands = {};
+const countryPaths = {};
 const dots = {};
 for (const [code, rings] of outlines) {
-  const islands = rings.filter((ring) => areaOf(ring) >= LEAST_ISLAND);
-  if (islands.length > 0) lands[code] = pathOf(islands);
-  if (islands.reduce((sum, ring) => sum + areaOf(ring), 0) < LEAST_COUNTRY) dots[code] = middleOf(rings);
+  const islands = rings.filter((ring) => areaOf(ring) >= MIN_ISLAND);
+  if (islands.length > 0) countryPaths[code] = pathOf(islands);
+  if (islands.reduce((sum, ring) => sum + areaOf(ring), 0) < MIN_COUNTRY) dots[code] = middleOf(rings);
 }
 for (const [code, place] of Object.entries(LACKING)) dots[code] = projection(place).map(Math.round);
 
 const sorted = (table) => Object.fromEntries(Object.entries(table).sort(([a], [b]) => (a < b ? -1 : 1)));
 const credit = `Made with Natural Earth (public domain) and world-atlas. ${licence.replaceAll(/\s+/g, ' ').trim()}`;
-const world = { credit, width: WIDTH, height, lands: sorted(lands), dots: sorted(dots) };
+const world = { credit, width: WIDTH, height, lands: sorted(countryPaths), dots: sorted(dots) };
 const file = new URL('../src/pages/dashboard/world.json', import.meta.url);
 writeFileSync(file, `${JSON.stringify(world, null, 1)}\n`);
 console.log(
-  `${new Set([...Object.keys(lands), ...Object.keys(dots)]).size} countries, ${Object.keys(lands).length} outlines`,
+  `${new Set([...Object.keys(countryPaths), ...Object.keys(dots)]).size} countries, ${Object.keys(countryPaths).length} outlines`,
 );

@@ -14,12 +14,12 @@
   import Toasts from './components/Toasts.svelte';
   import NotFound from './pages/NotFound.svelte';
 
-  const signedIn = $derived(sessions.state.is === 'in');
+  const signedIn = $derived(sessions.state.kind === 'in');
   const hasStream = $derived(may('sip.read'));
   const seesHosts = $derived(may('host.read'));
   /** The page without the frame, if there is one to show. */
   const outside = $derived(
-    route.path === '/set-password' ? setPasswordPage : sessions.state.is === 'out' ? signInPage : null,
+    route.path === '/set-password' ? setPasswordPage : sessions.state.kind === 'out' ? signInPage : null,
   );
   const isInside = $derived(signedIn && outside === null);
   const path = $derived(destination(route.path));
@@ -80,7 +80,7 @@
       <button type="button" class="button" onclick={() => location.reload()}>{words.live.reload}</button>
     </main>
   {/await}
-{:else if sessions.state.is === 'in'}
+{:else if sessions.state.kind === 'in'}
   <Shell session={sessions.state.session}>
     {#if wanted === null || lacks !== null}<NotFound {lacks} />
     {:else if Page !== null}{#key `${route.path.startsWith('/ip/') ? route.path : ''}${route.at ?? ''}`}<Page
@@ -88,7 +88,7 @@
   </Shell>
   <AddressMenu />
   <ConfirmDialog />
-{:else if sessions.state.is === 'unknown'}
+{:else if sessions.state.kind === 'unknown'}
   <main class="waiting" aria-busy="true">
     <Logo size={40} />
     {#if sessions.state.problem !== null}<p class="dim" role="status">{words.live.staleNever}</p>{/if}

@@ -32,7 +32,7 @@ interface Page {
   needs?: Privilege;
 }
 
-export interface Place extends Page {
+export interface NavPage extends Page {
   path: string;
   name: string;
   /** Key after `g` that opens it. */
@@ -43,10 +43,10 @@ export interface Place extends Page {
 export interface Entry {
   name: string;
   Icon: typeof Box;
-  places: readonly Place[];
+  pages: readonly NavPage[];
 }
 
-const PLACES: readonly Place[] = [
+const PAGES: readonly NavPage[] = [
   {
     path: '/',
     name: words.titles.overview,
@@ -277,16 +277,16 @@ const PLACES: readonly Place[] = [
   },
 ];
 
-const PROTECTION: Place = {
+const PROTECTION: NavPage = {
   path: '/protection',
   name: words.titles.protection,
   load: withWords(['compute', 'own-protection'], () => import('./pages/protection/Protection.svelte')),
   key: 'b',
 };
 
-const at = (...paths: string[]): Place[] =>
-  paths.flatMap((path) => PLACES.filter((place) => place.path === path));
-const entry = (Icon: Entry['Icon'], places: Place[], name = ''): Entry => ({ name, Icon, places });
+const at = (...paths: string[]): NavPage[] =>
+  paths.flatMap((path) => PAGES.filter((page) => page.path === path));
+const entry = (Icon: Entry['Icon'], pages: NavPage[], name = ''): Entry => ({ name, Icon, pages });
 
 /** Another page becomes a tab of one of these eight. */
 const ENTRIES: readonly Entry[] = [
@@ -329,9 +329,9 @@ const ENTRIES: readonly Entry[] = [
 /** A customer's navigation has only what a customer can use, the servers first. */
 function entriesOfCustomer(): Entry[] {
   const [only, ...further] = ownCustomers();
-  const usage = at('/customers').map((place): Place => ({
-    ...place,
-    path: further.length === 0 ? `/customers/${only}` : place.path,
+  const usage = at('/customers').map((page): NavPage => ({
+    ...page,
+    path: further.length === 0 ? `/customers/${only}` : page.path,
     name: words.titles.usage,
     needs: 'vps.read',
   }));
@@ -408,11 +408,11 @@ const isOpen = ({ needs }: Page): boolean => needs === undefined || may(needs);
 /** The navigation, without the pages that the user may not open. An entry with one page has that page's name. */
 export function entries(): Entry[] {
   if (sessions.me?.must_set_up_second_factor) return [];
-  const open = ({ name, Icon, places: all }: Entry): Entry[] => {
-    const places = all.filter(isOpen);
-    return places[0] === undefined
+  const open = ({ name, Icon, pages: all }: Entry): Entry[] => {
+    const pages = all.filter(isOpen);
+    return pages[0] === undefined
       ? []
-      : [{ name: places.length === 1 ? places[0].name : name, Icon, places }];
+      : [{ name: pages.length === 1 ? pages[0].name : name, Icon, pages }];
   };
   return (isProvider() ? ENTRIES : entriesOfCustomer()).flatMap(open);
 }
@@ -434,7 +434,7 @@ export function destination(path: string): string {
 /** The page of `path`; null if there is none. */
 export function pageAt(path: string): Page | null {
   return (
-    [...PLACES, PROTECTION].find((place) => place.path === path) ??
+    [...PAGES, PROTECTION].find((page) => page.path === path) ??
     OTHERS.find((other) => other.path.test(path)) ??
     null
   );

@@ -5,7 +5,7 @@ import { checkLooks } from '../support/looks.ts';
 import { openTab } from '../support/menu.ts';
 import { openPart } from '../support/servers.ts';
 import { EXTRA } from '../support/share.ts';
-import { expect, loaded, picture, test } from '../support/test.ts';
+import { expect, loaded, screenshot, test } from '../support/test.ts';
 
 const press = (page: Page, name: string) => page.getByRole('button', { name, exact: true }).click();
 const dialog = (page: Page) => page.getByRole('dialog');
@@ -433,7 +433,7 @@ test(
     await submit(page, 'Restart');
     await expect(page.getByText('Restart pbx1: completed.')).toBeVisible();
     await expect(page.getByRole('button', { name: 'Reconnect' })).toBeVisible();
-    await picture(page, 'terminal-ended');
+    await screenshot(page, 'terminal-ended');
 
     await openPart(page, 'Recovery');
     const backups = page.getByRole('table', { name: 'Backups' });

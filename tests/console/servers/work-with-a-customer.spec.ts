@@ -5,7 +5,7 @@ import { connect, createServer, type AddressInfo } from 'node:net';
 import { read, write } from '../support/api.ts';
 import { checkLooks } from '../support/looks.ts';
 import { EXTRA, RUNS_ALL } from '../support/share.ts';
-import { expect, picture, test } from '../support/test.ts';
+import { expect, screenshot, test } from '../support/test.ts';
 
 const OFFICE = '203.0.113.7';
 const PASSWORD = 'four plain words here';
@@ -130,7 +130,7 @@ test('the customer unblocks the office on a phone, for the own systems only', as
   await page.getByRole('button', { name: 'Menu' }).click();
   const menu = page.getByRole('navigation', { name: 'Menu' }).getByRole('link');
   await expect(menu).toHaveText(['Servers', 'Calls', 'Protection', 'Backups', 'Account']);
-  await picture(page, 'own-menu');
+  await screenshot(page, 'own-menu');
   await menu.filter({ hasText: 'Protection' }).click();
   await page.getByRole('button', { name: 'Deny addresses' }).click();
   await page.getByRole('textbox', { name: 'Addresses' }).fill('192.0.2.66');
@@ -140,7 +140,7 @@ test('the customer unblocks the office on a phone, for the own systems only', as
   await page.getByLabel('Who reaches your systems').selectOption('allow');
   await page.getByLabel('Find a country').fill('Aus');
   await page.getByLabel('Austria').check();
-  await picture(page, 'own-countries');
+  await screenshot(page, 'own-countries');
   await page.getByRole('dialog').getByRole('button', { name: 'Save' }).click();
   await expect(page.getByText('Only these countries: Austria.')).toBeVisible();
   await page.setViewportSize({ width: 1280, height: 900 });

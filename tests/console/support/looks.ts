@@ -1,7 +1,7 @@
 import { AxeBuilder } from '@axe-core/playwright';
 import type { Page } from '@playwright/test';
 import { RUNS_ALL } from './share.ts';
-import { expect, loaded, picture } from './test.ts';
+import { expect, loaded, screenshot } from './test.ts';
 
 const WCAG = ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa', 'wcag22aa', 'best-practice'];
 
@@ -16,7 +16,7 @@ export async function checkWithAxe(page: Page, name: string): Promise<void> {
   // A message that is fading in has too little contrast.
   await page.emulateMedia({ reducedMotion: 'reduce' });
   await loaded(page);
-  await picture(page, `${name}-light`);
+  await screenshot(page, `${name}-light`);
   // The console has no frames, so axe needs no second page to join their results.
   const found = async (axe: AxeBuilder) =>
     (await axe.setLegacyMode().analyze()).violations.map(
@@ -25,7 +25,7 @@ export async function checkWithAxe(page: Page, name: string): Promise<void> {
   expect(await found(new AxeBuilder({ page }).withTags(WCAG))).toEqual([]);
   // Another theme changes colours only.
   await page.emulateMedia({ colorScheme: 'dark' });
-  await picture(page, `${name}-dark`);
+  await screenshot(page, `${name}-dark`);
   expect(await found(new AxeBuilder({ page }).withRules(['color-contrast']))).toEqual([]);
   await page.emulateMedia({ colorScheme: 'light' });
 }
@@ -39,6 +39,6 @@ export async function checkFitsPhone(page: Page, name: string): Promise<void> {
       .locator('html, dialog[open]')
       .evaluateAll((elements) => Math.max(...elements.map((element) => element.scrollWidth - element.clientWidth)));
   await expect.poll(tooWide, { message: `${name} is wider than a phone` }).toBe(0);
-  await picture(page, `${name}-phone`);
+  await screenshot(page, `${name}-phone`);
   if (size !== null) await page.setViewportSize(size);
 }

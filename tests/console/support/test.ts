@@ -156,7 +156,7 @@ export async function undo(page: Page, message: string): Promise<void> {
 }
 
 /** Takes a screenshot if PALISADE_SCREENSHOTS is set. */
-export async function picture(page: Page, name: string): Promise<void> {
+export async function screenshot(page: Page, name: string): Promise<void> {
   if (SCREENSHOTS === undefined) return;
   mkdirSync(SCREENSHOTS, { recursive: true });
   await page.screenshot({ path: join(SCREENSHOTS, `${name}.png`) });

@@ -2,7 +2,7 @@
 
 import { ATTACKER, EVERYWHERE, HOSTS } from '../support/environment.ts';
 import { THEMES } from '../support/share.ts';
-import { expect, loaded, picture, test } from '../support/test.ts';
+import { expect, loaded, screenshot, test } from '../support/test.ts';
 
 for (const colorScheme of THEMES) {
   test(`the dashboard shows an attacker blocked on every host, ${colorScheme}`, async ({ watch }) => {
@@ -24,6 +24,6 @@ for (const colorScheme of THEMES) {
       page.getByRole('link', { name: /Attacks per minute in the last hour: [1-9]/ }),
     ).toBeVisible();
     await expect(page.getByRole('table', { name: 'Latest attacks' }).getByRole('row')).not.toHaveCount(1);
-    await picture(page, `dashboard-${colorScheme}`);
+    await screenshot(page, `dashboard-${colorScheme}`);
   });
 }

@@ -1,6 +1,6 @@
 import { get } from '../support/api.ts';
 import { EXTRA } from '../support/share.ts';
-import { expect, loaded, picture, test } from '../support/test.ts';
+import { expect, loaded, screenshot, test } from '../support/test.ts';
 
 test('an attack opens in place, with the keyboard too, and stays open after a reload', async ({ watch }) => {
   const page = await watch.open('/attacks');
@@ -9,7 +9,7 @@ test('an attack opens in place, with the keyboard too, and stays open after a re
   await page.keyboard.press('Enter');
   await expect(page).toHaveURL(/open=\d+-\d+/);
   await expect(page.getByText('First line')).toBeVisible();
-  await picture(page, 'attack-open');
+  await screenshot(page, 'attack-open');
   await page.reload();
   await expect(page.getByText('First line')).toBeVisible();
   const fact = (name: string) => page.locator('dl > div').filter({ hasText: name }).getByRole('definition');
@@ -60,7 +60,7 @@ test(
       'href',
       /format=csv/,
     );
-    await picture(page, 'attacks-by-system');
+    await screenshot(page, 'attacks-by-system');
     await most.getByRole('link').first().click();
     await expect(page).toHaveURL(/range=7d.*q=to%3A/);
     await expect(page.getByRole('button', { name: /^Details of this attack/ }).first()).toBeVisible();

@@ -7,7 +7,7 @@ import {
   findBlock,
   holdUndo,
   loaded,
-  picture,
+  screenshot,
   rowOf,
   test,
   watchFor,
@@ -25,7 +25,7 @@ for (const colorScheme of THEMES) {
     await expect(row).toContainText(/REGISTER|OPTIONS|INVITE/);
     await expect(row).toContainText(EVERYWHERE);
     await expect(row).toContainText(/\d (s|min|h|d)|permanent/);
-    await picture(page, `blocks-${colorScheme}`);
+    await screenshot(page, `blocks-${colorScheme}`);
   });
 }
 
@@ -53,7 +53,7 @@ test('an address blocked by hand counts down and reaches every host', async ({ w
   await expect(row).toContainText('a test of the console');
   await expect(row).toContainText(EVERYWHERE);
   await expect(row).toContainText(/9 min \d+ s/);
-  await picture(page, 'blocked-by-hand');
+  await screenshot(page, 'blocked-by-hand');
 });
 
 test('an unblocked row disappears, and undo restores the block for the remaining time', async ({ watch }) => {
@@ -65,7 +65,7 @@ test('an unblocked row disappears, and undo restores the block for the remaining
   const undo = await holdUndo(page, '198.51.100.23 is unblocked.');
   await expect.poll(saidUnblocked).toBe(true);
   await expect(undo).toHaveText(/^Undo: block again for (59 min|1 h)/);
-  await picture(page, 'unblock-undo');
+  await screenshot(page, 'unblock-undo');
   await expect(row).toBeHidden();
   await undo.click();
   await expect(page.getByText(/198\.51\.100\.23 is blocked again, for (59 min|1 h)/)).toBeVisible();
@@ -88,7 +88,7 @@ test(
     await second.focus();
     await page.keyboard.press('Space');
     const actions = page.getByRole('group', { name: '2 selected' });
-    await picture(page, 'several-blocks');
+    await screenshot(page, 'several-blocks');
     await actions.getByRole('button', { name: 'Unblock' }).click();
     const undo = await holdUndo(page, '2 addresses are unblocked.');
     await expect(undo).toHaveText('Undo: block again');
@@ -109,7 +109,7 @@ test('another user sees a new block and its end without reloading', EXTRA, async
     const news = reader.getByRole('button', { name: /^1 new since you opened this/ });
     await expect(news).toBeVisible();
     await expect(row).toBeHidden();
-    await picture(reader, 'new-since-you-opened-this');
+    await screenshot(reader, 'new-since-you-opened-this');
     await news.click();
   }
   await expect(row).toBeVisible();
@@ -165,7 +165,7 @@ test(
     await expect(dialog.getByRole('alert')).toContainText(
       '127.0.0.1 is a loopback address and is never blocked',
     );
-    await picture(page, 'never-blocked');
+    await screenshot(page, 'never-blocked');
     await dialog.getByRole('button', { name: 'Cancel' }).click();
     await expect(dialog).toBeHidden();
     await page.getByRole('searchbox').fill('127.0.0.1');
@@ -196,7 +196,7 @@ test('blocking your own address needs a confirmation', EXTRA, async ({ watch }) 
   await expect(dialog.getByRole('alert')).toContainText(
     '203.0.113.77 is the address from which you are connected',
   );
-  await picture(page, 'lock-out');
+  await screenshot(page, 'lock-out');
   await dialog.getByRole('button', { name: 'Block it anyway' }).click();
   await expect(dialog).toBeHidden();
   const row = await findBlock(page, '203.0.113.77');
@@ -257,7 +257,7 @@ test(
     await expect(add).toHaveAttribute('title', 'This host does not answer');
     await add.dispatchEvent('click');
     await expect(page.getByRole('dialog')).toBeHidden();
-    await picture(page, 'reconnecting');
+    await screenshot(page, 'reconnecting');
     await page.unroute('**/api/v1/events?*');
     await expect(page.getByText('Live', { exact: true })).toBeVisible({ timeout: 20_000 });
     await expect(add).toHaveAttribute('aria-disabled', 'false');

@@ -1,6 +1,6 @@
 import { write } from '../support/api.ts';
 import { EXTRA } from '../support/share.ts';
-import { expect, holdUndo, picture, rowOf, test } from '../support/test.ts';
+import { expect, holdUndo, screenshot, rowOf, test } from '../support/test.ts';
 
 test('a telephone system gets a name and a customer, and both can be changed back', async ({ watch }) => {
   const page = await watch.open('/settings/endpoints?q=198.51.100.80');
@@ -19,7 +19,7 @@ test('a telephone system gets a name and a customer, and both can be changed bac
   await expect(row).toContainText('Front desk');
   await undo.click();
   await expect(row).toContainText('Reception');
-  await picture(page, 'endpoints');
+  await screenshot(page, 'endpoints');
   await row.getByRole('button', { name: 'Remove the name Reception' }).click();
   await expect(row).toBeHidden();
 });

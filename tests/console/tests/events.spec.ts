@@ -1,7 +1,7 @@
 import { read } from '../support/api.ts';
 import { openTab } from '../support/menu.ts';
 import { EXTRA } from '../support/share.ts';
-import { blockByHand, expect, findBlock, loaded, picture, test } from '../support/test.ts';
+import { blockByHand, expect, findBlock, loaded, screenshot, test } from '../support/test.ts';
 
 test('the log is a list of sentences, filtered by the address bar', async ({ watch }) => {
   const page = await watch.open('/events');
@@ -30,7 +30,7 @@ test('a new entry is offered, opens to its fields, and has an administrator', EX
     .click();
   await expect(page).toHaveURL(/open=\d+/);
   await expect(page.getByText('a test of the console', { exact: true })).toBeVisible();
-  await picture(page, 'event');
+  await screenshot(page, 'event');
   await (
     await findBlock(actor, '198.51.100.31')
   )

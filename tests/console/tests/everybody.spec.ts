@@ -2,7 +2,7 @@ import { englishOn } from '../support/english.ts';
 import { checkFitsPhone, checkWithAxe } from '../support/looks.ts';
 import { openEveryPage } from '../support/menu.ts';
 import { EXTRA } from '../support/share.ts';
-import { expect, loaded, picture, test } from '../support/test.ts';
+import { expect, loaded, screenshot, test } from '../support/test.ts';
 
 const SIGNED_OUT = { storageState: { cookies: [], origins: [] } };
 const ATTACKED = process.env['PALISADE_ATTACKER'] ?? '198.51.100.66';
@@ -107,7 +107,7 @@ test('on a phone the menu opens as a sheet', async ({ watch }) => {
   const page = await watch.open('/', { viewport: { width: 390, height: 844 } });
   await loaded(page);
   await page.getByRole('button', { name: 'Menu' }).click();
-  await picture(page, 'sheet-phone');
+  await screenshot(page, 'sheet-phone');
   await page.getByRole('navigation', { name: 'Menu' }).getByRole('link', { name: 'Attacks' }).click();
   await expect(page.getByRole('heading', { name: 'Dashboard' })).toBeFocused();
   await expect(page.getByRole('navigation', { name: 'Menu' })).toBeHidden();

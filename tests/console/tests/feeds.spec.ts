@@ -2,7 +2,7 @@ import type { Page } from '@playwright/test';
 import { get } from '../support/api.ts';
 import { openTab } from '../support/menu.ts';
 import { EXTRA } from '../support/share.ts';
-import { expect, holdUndo, picture, rowOf, test } from '../support/test.ts';
+import { expect, holdUndo, screenshot, rowOf, test } from '../support/test.ts';
 
 interface Feed {
   name: string;
@@ -41,7 +41,7 @@ test('a feed is subscribed to, changed and left, and each can be undone', async 
   const row = rowOf(page, 'drop');
   await expect(row).toContainText('1,284 entries');
   await expect(row).toContainText('the server answered 503.');
-  await picture(page, 'feeds');
+  await screenshot(page, 'feeds');
   await row.getByRole('combobox', { name: 'Mode of drop' }).selectOption({ label: 'Only observe' });
   await expect(page.getByText('drop is changed.')).toBeVisible();
   await row.getByRole('button', { name: 'Unsubscribe from drop' }).click();

@@ -1,7 +1,7 @@
 import type { Page } from '@playwright/test';
 import { forward, read, write } from '../support/api.ts';
 import { EXTRA } from '../support/share.ts';
-import { expect, picture, test, undo } from '../support/test.ts';
+import { expect, screenshot, test, undo } from '../support/test.ts';
 
 const SETTINGS = '/settings/firewall';
 
@@ -59,7 +59,7 @@ test('if someone else saves first, the own changes go on top', EXTRA, async ({ w
   await change(page, { feed_quorum: 15 });
   await expect(bar(page)).toContainText('Someone else has changed this meanwhile:');
   await expect(bar(page)).toContainText(`Feeds that must agree: 15 instead of ${before.feed_quorum}`);
-  await picture(page, 'settings-changed-meanwhile');
+  await screenshot(page, 'settings-changed-meanwhile');
   await save(page);
   await expect(bar(page)).toBeHidden();
   expect(await settings(page)).toMatchObject({ feed_quorum: 15, block_threshold: 27 });
@@ -79,7 +79,7 @@ test('the preview says which addresses changed rules would have blocked', async 
   await page.getByLabel('Look back').selectOption('Last 7 days');
   await expect(page).toHaveURL(/part=preview&back=7d/);
   await expect(page.getByText('Last 7 days with these settings:')).toBeVisible();
-  await picture(page, 'settings-preview');
+  await screenshot(page, 'settings-preview');
 });
 
 test('countries that would lock the user out are tried for two minutes', async ({ watch }) => {
@@ -117,7 +117,7 @@ test('countries that would lock the user out are tried for two minutes', async (
   const trial = page.getByRole('region', { name: 'These countries are on trial.' });
   await expect(trial).toContainText(/return in 1 min \d+ s/);
   await expect(trial.getByRole('button', { name: 'Keep' })).toBeVisible();
-  await picture(page, 'settings-trial');
+  await screenshot(page, 'settings-trial');
 });
 
 test('a country database is uploaded, and asked about if many addresses change', EXTRA, async ({ watch }) => {

@@ -1,7 +1,7 @@
 import { forward } from '../support/api.ts';
 import { HOSTS } from '../support/environment.ts';
 import { EXTRA } from '../support/share.ts';
-import { expect, holdUndo, loaded, picture, test } from '../support/test.ts';
+import { expect, holdUndo, loaded, screenshot, test } from '../support/test.ts';
 
 test('health begins with one sentence, and shows every member', EXTRA, async ({ watch }) => {
   const page = await watch.open('/cluster');
@@ -11,7 +11,7 @@ test('health begins with one sentence, and shows every member', EXTRA, async ({ 
     ).toBeVisible();
   await expect(page.getByRole('table', { name: 'Members' }).getByRole('row')).toHaveCount(HOSTS + 1);
   await expect(page.getByRole('heading', { name: 'Background tasks of this host' })).toBeVisible();
-  await picture(page, 'health');
+  await screenshot(page, 'health');
 });
 
 test('leadership moves to another host and back', async ({ watch }) => {
@@ -63,5 +63,5 @@ test('without a leader the page says what still works', EXTRA, async ({ watch })
     'aria-disabled',
     'true',
   );
-  await picture(page, 'health-no-leader');
+  await screenshot(page, 'health-no-leader');
 });

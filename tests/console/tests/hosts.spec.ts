@@ -1,7 +1,7 @@
 import { forward } from '../support/api.ts';
 import { ENFORCING, HOSTS } from '../support/environment.ts';
 import { EXTRA } from '../support/share.ts';
-import { expect, holdUndo, loaded, picture, test, watchFor } from '../support/test.ts';
+import { expect, holdUndo, loaded, screenshot, test, watchFor } from '../support/test.ts';
 
 test('each host shows what its firewall does, and has a page for the rest', EXTRA, async ({ watch }) => {
   const page = await watch.open('/hosts');
@@ -16,7 +16,7 @@ test('each host shows what its firewall does, and has a page for the rest', EXTR
   await expect(remove).toHaveAttribute('title', 'It answers. Stop it first');
   await remove.dispatchEvent('click');
   await expect(page.getByRole('dialog')).toBeHidden();
-  await picture(page, 'host-details');
+  await screenshot(page, 'host-details');
 });
 
 test('a host is found by its name, and leads to the attacks that it saw', async ({ watch }) => {
@@ -58,7 +58,7 @@ test('a host can be excluded from protection, and taken back', async ({ watch })
   await row.getByRole('button', { name: /^Exclude/ }).click();
   const undo = await holdUndo(page, 'no longer blocks anybody');
   await expect(row).toContainText('excluded');
-  await picture(page, 'host-excluded');
+  await screenshot(page, 'host-excluded');
   await undo.click();
   await expect(row.getByRole('button', { name: /^Exclude/ })).toBeVisible();
   await expect(row).not.toContainText('excluded');
@@ -100,7 +100,7 @@ test('a new host gets the whole command, and its token can be revoked', async ({
   await expect(
     dialog.getByText(/cluster join --via \S+ --name proc4 --address 10\.0\.0\.4:\d+ --device eth0/),
   ).toBeVisible();
-  await picture(page, 'add-a-host');
+  await screenshot(page, 'add-a-host');
   await dialog.getByRole('button', { name: 'Close' }).click();
   const revoke = page.getByRole('button', { name: /^Revoke token/ });
   await revoke.click();

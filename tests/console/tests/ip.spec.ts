@@ -1,6 +1,6 @@
 import { ATTACKER, ENFORCING } from '../support/environment.ts';
 import { EXTRA } from '../support/share.ts';
-import { blockByHand, expect, holdUndo, loaded, picture, rowOf, test } from '../support/test.ts';
+import { blockByHand, expect, holdUndo, loaded, screenshot, rowOf, test } from '../support/test.ts';
 
 test('the page of an attacker says why it is blocked, where, and what happened', async ({ watch }) => {
   test.skip(ATTACKER === undefined, 'needs an address that attacked');
@@ -10,7 +10,7 @@ test('the page of an attacker says why it is blocked, where, and what happened',
     ENFORCING,
   );
   await expect(page.getByRole('table', { name: 'Latest attacks' }).getByRole('row').nth(1)).toBeVisible();
-  await picture(page, 'address');
+  await screenshot(page, 'address');
   await loaded(page);
   await expect(page.getByRole('main')).not.toContainText('UTC');
   const entry = page.getByRole('link', { name: 'The console then' }).last();

@@ -1,6 +1,6 @@
 import { withAlert } from '../support/alerts.ts';
 import { EXTRA } from '../support/share.ts';
-import { expect, picture, test } from '../support/test.ts';
+import { expect, screenshot, test } from '../support/test.ts';
 
 const times = {
   issued_at: '2030-01-01T00:00:00Z',
@@ -44,7 +44,7 @@ test(
       '4 (3 in use)',
       'D14D7D0E <b>Example</b>',
     ]);
-    await picture(page, 'license');
+    await screenshot(page, 'license');
     await page.route('**/api/v1/license/fetch', (route) =>
       route.fulfill({ json: { license, hosts: 3, changed: false } }),
     );

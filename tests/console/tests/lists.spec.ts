@@ -1,6 +1,6 @@
 import type { Page } from '@playwright/test';
 import { EXTRA } from '../support/share.ts';
-import { expect, holdUndo, picture, rowOf, test } from '../support/test.ts';
+import { expect, holdUndo, screenshot, rowOf, test } from '../support/test.ts';
 
 /** Opens the form and types lines; the host has compared them when this returns. */
 async function typeLines(page: Page, lines: string, effect: RegExp) {
@@ -31,13 +31,13 @@ test('pasted lines are denied, and the form says first which ones cannot be', as
   await expect(dialog).toContainText('5 addresses in all');
   await dialog.getByLabel('Ends').selectOption({ label: 'In 1 day' });
   await dialog.getByLabel('Note').fill('a test of the console');
-  await picture(page, 'deny-form');
+  await screenshot(page, 'deny-form');
   await dialog.getByRole('button', { name: 'Deny', exact: true }).click();
   await expect(dialog).toBeHidden();
   await expect(rowOf(page, '198.51.100.40')).toContainText('noisy');
   await expect(rowOf(page, '198.51.100.44/30')).toContainText('a test of the console');
   await expect(rowOf(page, '198.51.100.44/30')).toContainText(/23 h 59 min|1 d/);
-  await picture(page, 'denylist');
+  await screenshot(page, 'denylist');
   await removeFound(page);
 });
 
@@ -93,7 +93,7 @@ test('a file is compared with the list before it is imported', async ({ watch })
   await dialog.getByLabel('File').setInputFiles({ name: 'bad.csv', mimeType: 'text/csv', buffer });
   await expect(dialog.getByRole('status')).toHaveText('2 new · 1 left out');
   await expect(dialog).toContainText('Read as CSV');
-  await picture(page, 'import');
+  await screenshot(page, 'import');
   await dialog.getByRole('button', { name: 'Import 2 entries' }).click();
   await expect(rowOf(page, '198.51.100.61')).toContainText('two');
   await removeFound(page);

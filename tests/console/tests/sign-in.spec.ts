@@ -1,18 +1,18 @@
 import { oneTimePassword } from '../support/environment.ts';
 import { EXTRA } from '../support/share.ts';
-import { expect, picture, test, watchFor } from '../support/test.ts';
+import { expect, screenshot, test, watchFor } from '../support/test.ts';
 
 const SIGNED_OUT = { storageState: { cookies: [], origins: [] } };
 const REFUSED = /status of (401|429)/;
 
 /** Wrong passwords after which the host must have made the user wait. */
-const MOST_ATTEMPTS = 8;
+const MAX_ATTEMPTS = 8;
 
 test('the requested page opens after signing in', async ({ watch }) => {
   watch.expectError(REFUSED);
   const page = await watch.open('/blocks?q=unlisted', SIGNED_OUT);
   await expect(page.getByText('palisade user')).toBeVisible();
-  await picture(page, 'sign-in-light');
+  await screenshot(page, 'sign-in-light');
   await page.getByLabel('One-time password').fill(oneTimePassword());
   await page.getByRole('button', { name: 'Sign in' }).click();
   await expect(page.getByRole('heading', { name: 'Active blocks' })).toBeVisible();
@@ -37,14 +37,14 @@ test(
     await password.press('Enter');
     await expect(page.getByRole('alert')).toContainText('Wrong password');
     await expect(password).toHaveValue('');
-    for (let attempt = 1; attempt < MOST_ATTEMPTS && !(await hadToWait()); attempt += 1) {
+    for (let attempt = 1; attempt < MAX_ATTEMPTS && !(await hadToWait()); attempt += 1) {
       await password.fill('not the password');
       await password.press('Enter');
       // A refused password is cleared. If the user must wait, the text stays.
       await expect.poll(async () => (await password.inputValue()) === '' || (await hadToWait())).toBe(true);
     }
     await expect.poll(hadToWait).toBe(true);
-    await picture(page, 'sign-in-back-off');
+    await screenshot(page, 'sign-in-back-off');
     await expect(page.getByRole('button', { name: 'Sign in' })).toHaveAttribute('aria-disabled', 'false', {
       timeout: 30_000,
     });
@@ -68,5 +68,5 @@ test('the sign-in speaks the language of the browser, and fits a phone', async (
   expect(
     await page.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth),
   ).toBe(0);
-  await picture(page, 'sign-in-phone-de');
+  await screenshot(page, 'sign-in-phone-de');
 });

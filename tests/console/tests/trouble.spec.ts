@@ -4,7 +4,7 @@ import { forward } from '../support/api.ts';
 import { englishOn } from '../support/english.ts';
 import { checkFitsPhone, checkLooks } from '../support/looks.ts';
 import { EXTRA } from '../support/share.ts';
-import { expect, loaded, picture, test } from '../support/test.ts';
+import { expect, loaded, screenshot, test } from '../support/test.ts';
 
 const FATES = [
   { fate: 'moved', to: { id: '3', name: 'h3' }, point_age_seconds: 31 },
@@ -132,7 +132,7 @@ test('a console whose host is silent turns grey, links to the other hosts, and r
     'href',
     `https://192.0.2.9:${new URL(page.url()).port}/dashboard?range=1h`,
   );
-  await picture(page, 'silent-host');
+  await screenshot(page, 'silent-host');
   await checkFitsPhone(page, 'silent-host');
 
   const waiting = held;

@@ -6,7 +6,7 @@ import { forward, get, write } from '../support/api.ts';
 import { codeOf } from '../support/authenticator.ts';
 import { checkLooks } from '../support/looks.ts';
 import { openEveryPage, openTab } from '../support/menu.ts';
-import { expect, loaded, picture, rowOf, test, type Watch } from '../support/test.ts';
+import { expect, loaded, screenshot, rowOf, test, type Watch } from '../support/test.ts';
 
 const SIGNED_OUT = { storageState: { cookies: [], origins: [] } };
 const PASSWORD = 'seven herons on a wire';
@@ -98,7 +98,7 @@ test('a colleague is invited to one partition, and sees nothing outside it', asy
   await openTab(ben, 'Account', 'Users');
   await expect(rowOf(ben, BEN)).toContainText('acme');
   await expect(rowOf(ben, ANA)).toBeHidden();
-  await picture(ben, 'partition-admin');
+  await screenshot(ben, 'partition-admin');
   await openEveryPage(ben);
   await expect(ben.getByText(/connecting/i)).toBeHidden();
   await ben.goto('/blocks');
@@ -122,7 +122,7 @@ test('a script gets a read-only token for a week, even if an answer is lost; ten
   await fill(page, { Name: 'monitoring', 'Only from these networks': '127.0.0.0/8, 10.0.0.0/8' });
   await page.getByLabel('Read-only').check();
   await page.getByLabel('Expires').selectOption({ label: 'after 7 days' });
-  await picture(page, 'token-form');
+  await screenshot(page, 'token-form');
   await page.route('**/me/tokens', (route) =>
     route.request().method() === 'POST' ? forward(route).then(() => route.abort()) : route.continue(),
   );
@@ -160,7 +160,7 @@ test('a viewer sees no Unblock, and no page asks for what the role lacks', async
   const cleo = await openAs(watch, CLEO, `/blocks?q=${ADDRESS}`);
   await expect(rowOf(cleo, ADDRESS)).toBeVisible();
   await expect(cleo.getByRole('button', { name: /block/i })).toHaveCount(0);
-  await picture(cleo, 'viewer');
+  await screenshot(cleo, 'viewer');
   await link(cleo, ADDRESS).click();
   await expect(cleo.getByRole('heading', { name: /^Blocked/ })).toBeVisible();
   await expect(cleo.getByRole('button', { name: /block|allow|deny/i })).toHaveCount(0);
@@ -196,7 +196,7 @@ test('a role can require a second factor, whose step names the e-mail address', 
   await fill(page, { Name: 'helpdesk' });
   for (const label of ['See attacks', 'Block and unblock', 'Requires a second factor'])
     await page.getByLabel(label).check();
-  await picture(page, 'role-form');
+  await screenshot(page, 'role-form');
   await press(page, 'Add');
   await expect(rowOf(page, 'helpdesk')).toContainText('Block and unblock addresses');
   await checkLooks(page, 'roles');
@@ -302,7 +302,7 @@ async function fill(within: Page | Locator, fields: Record<string, string>): Pro
 /** Reads what is shown once, and closes it. */
 async function takeSecret(page: Page, name: string): Promise<string> {
   const secret = await dialog(page).locator('pre').innerText();
-  await picture(page, name);
+  await screenshot(page, name);
   await press(page, 'Done');
   await expect(page.locator('body')).not.toContainText(secret);
   return secret;

@@ -2,7 +2,7 @@
 <script lang="ts">
   import { words } from '../words';
   import { copyText } from '../lib/clipboard';
-  import { visible } from '../lib/text';
+  import { safeText } from '../lib/text';
   import { addresses } from '../state/addresses.svelte';
   import { hosts } from '../state/cluster.svelte';
   import { may } from '../state/session.svelte';
@@ -21,7 +21,7 @@
 
 <Menu id="address-menu" label={words.addressMenu.open(address)}>
   <p class="mono strong">{address}</p>
-  {#if !isNetwork}<p class="dim small said">{explanation === null ? '…' : visible(explanation.sentence)}</p>{/if}
+  {#if !isNetwork}<p class="dim small said">{explanation === null ? '…' : safeText(explanation.sentence)}</p>{/if}
   {#if !isNetwork}<a class="item" href="/ip/{address}">{words.addressMenu.why}</a>{/if}
   {#if !isNetwork && may('sip.block')}
     <button

@@ -30,13 +30,13 @@
   const STEP = 10;
   const BAR = 7;
   /** One attack among thousands still shows. */
-  const LEAST = 3;
+  const MIN_HEIGHT = 3;
 
   const peak = $derived(Math.max(0, ...bars));
   const top = $derived(axisTop(peak));
   const total = $derived(bars.reduce((sum, n) => sum + n, 0));
-  let pointed = $state<number | null>(null);
-  const index = $derived(pointed === null ? null : Math.min(pointed, bars.length - 1));
+  let hovered = $state<number | null>(null);
+  const index = $derived(hovered === null ? null : Math.min(hovered, bars.length - 1));
   const link = $derived.by(() => {
     if (index === null) return href;
     const from = since + index * step;
@@ -44,12 +44,12 @@
   });
 
   function height(n: number): number {
-    return n && Math.max(LEAST, (n / top) * HEIGHT);
+    return n && Math.max(MIN_HEIGHT, (n / top) * HEIGHT);
   }
 
   function point(move: PointerEvent & { currentTarget: Element }): void {
     const box = move.currentTarget.getBoundingClientRect();
-    pointed = Math.max(Math.floor(((move.clientX - box.left) / box.width) * bars.length), 0);
+    hovered = Math.max(Math.floor(((move.clientX - box.left) / box.width) * bars.length), 0);
   }
 </script>
 
@@ -68,7 +68,7 @@
     aria-label={summary(total, peak)}
     onpointerdown={point}
     onpointermove={point}
-    onpointerleave={() => (pointed = null)}
+    onpointerleave={() => (hovered = null)}
   >
     <svg
       aria-hidden="true"

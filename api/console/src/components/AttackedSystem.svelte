@@ -1,6 +1,6 @@
 <!-- An attacked telephone system: its name and customer where they are known, always its address. -->
 <script lang="ts">
-  import { visible } from '../lib/text';
+  import { safeText } from '../lib/text';
 
   const {
     address,
@@ -11,9 +11,9 @@
 
 <a
   href="/attacks?q={encodeURIComponent(`to:${address}`)}"
-  title={customer === null ? address : `${visible(customer)}, ${address}`}
+  title={customer === null ? address : `${safeText(customer)}, ${address}`}
 >
-  {#if name !== null}<bdi>{visible(name)}</bdi> <span class="mono dim small">{address}</span>{:else}<span
+  {#if name !== null}<bdi>{safeText(name)}</bdi> <span class="mono dim small">{address}</span>{:else}<span
       class="mono"
     >
       {address}

@@ -2,7 +2,7 @@
 <script lang="ts">
   import { words } from '../words';
   import type { Block } from '../lib/dto';
-  import { visible } from '../lib/text';
+  import { safeText } from '../lib/text';
   import TypeBadge from './TypeBadge.svelte';
 
   const { block, short = false }: { block: Block; short?: boolean } = $props();
@@ -29,10 +29,10 @@
   <span class="why">
     <span class="line">
       <span>
-        {words.blocks.byHand}{#if block.by !== null}, {visible(block.by)}{/if}
+        {words.blocks.byHand}{#if block.by !== null}, {safeText(block.by)}{/if}
       </span>
     </span>
-    <span class="dim small note"><bdi>{block.note ? visible(block.note) : sanction}</bdi></span>
+    <span class="dim small note"><bdi>{block.note ? safeText(block.note) : sanction}</bdi></span>
   </span>
 {/if}
 

@@ -2,7 +2,7 @@
 <script lang="ts">
   import type { Snippet } from 'svelte';
   import { words } from '../words';
-  import { visible } from '../lib/text';
+  import { safeText } from '../lib/text';
   import Dialog from './Dialog.svelte';
   import ErrorMessage from './ErrorMessage.svelte';
 
@@ -39,7 +39,7 @@
 <Dialog {title} {onclose}>
   <form onsubmit={send} novalidate>
     {@render children()}
-    <p class="problem" role="alert"><ErrorMessage text={visible(problem)} /></p>
+    <p class="problem" role="alert"><ErrorMessage text={safeText(problem)} /></p>
     <div class="buttons">
       <button type="button" class="button" onclick={onclose}>{words.ask.no}</button>
       <button type="submit" class="button main" aria-disabled={busy || refused !== null} title={refused}>

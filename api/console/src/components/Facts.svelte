@@ -1,6 +1,6 @@
 <!-- Names with their values; those without a value are left out. -->
 <script lang="ts">
-  import { visible } from '../lib/text';
+  import { safeText } from '../lib/text';
 
   const { facts }: { facts: [name: string, value: string | null | undefined][] } = $props();
 </script>
@@ -9,7 +9,7 @@
   {#each facts as [name, value] (name)}
     {#if value}<div>
         <dt class="dim small">{name}</dt>
-        <dd><bdi>{visible(value)}</bdi></dd>
+        <dd><bdi>{safeText(value)}</bdi></dd>
       </div>{/if}
   {/each}
 </dl>

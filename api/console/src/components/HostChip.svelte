@@ -1,7 +1,7 @@
 <!-- One host: whether it answers, and whether its firewall blocks. -->
 <script lang="ts">
   import { words } from '../words';
-  import { isHeard } from '../lib/cluster';
+  import { isResponding } from '../lib/cluster';
   import { fullTime, shortTime } from '../lib/format';
   import type { FirewallMode, Host } from '../lib/dto';
   import { clock } from '../state/clock.svelte';
@@ -18,7 +18,7 @@
   /** A healthy host is a few entries behind at times. */
   const FAR_BEHIND = 100;
 
-  const silent = $derived(!isHeard(host));
+  const silent = $derived(!isResponding(host));
   const state = $derived.by(() => {
     if (host.unknown_since !== null) return texts.unknownSince(shortTime(host.unknown_since, clock.now));
     if (host.witness && !silent) return words.cluster.witness;

@@ -1,7 +1,7 @@
 <!-- Stands for a document that has not arrived, and says why if it failed. -->
 <script lang="ts">
   import { words } from '../words';
-  import { visible } from '../lib/text';
+  import { safeText } from '../lib/text';
   import type { Resource } from '../state/resource.svelte';
   import ErrorMessage from './ErrorMessage.svelte';
 
@@ -10,7 +10,7 @@
 
 {#if resource.problem !== null}
   <p role="alert">
-    <ErrorMessage text={visible(resource.problem.message)} />
+    <ErrorMessage text={safeText(resource.problem.message)} />
     <button type="button" class="button small" onclick={() => resource.load()}>{words.blocks.retry}</button>
   </p>
 {:else if resource.value === null}

@@ -2,7 +2,7 @@
 <script lang="ts">
   import { words } from '../words';
   import { copyText } from '../lib/clipboard';
-  import { scannerCommand } from '../lib/teach';
+  import { scannerCommand } from '../lib/scanner-command';
   import { hosts } from '../state/cluster.svelte';
   import Logo from './Logo.svelte';
 

@@ -32,7 +32,7 @@
     if (may('sip.read') && isAddress(wanted))
       return [{ name: wanted, about: words.addressMenu.why, href: `/ip/${wanted}` }];
     const pages = entries().flatMap((entry) =>
-      entry.places.map(({ name, path }) => ({
+      entry.pages.map(({ name, path }) => ({
         name,
         about: entry.name === name ? '' : entry.name,
         href: path,
@@ -142,11 +142,11 @@
       event.preventDefault();
       field.focus();
     } else if (event.timeStamp - chord < CHORD_MS) {
-      const place = entries()
-        .flatMap(({ places }) => places)
+      const page = entries()
+        .flatMap(({ pages }) => pages)
         .find(({ key }) => key === event.key);
       chord = 0;
-      if (place !== undefined) route.go(place.path);
+      if (page !== undefined) route.go(page.path);
     } else if (event.key === 'g') chord = event.timeStamp;
   }
 </script>

@@ -3,7 +3,7 @@
   import { words } from '../words';
   import { protection } from '../lib/cluster';
   import type { Host } from '../lib/dto';
-  import { visible } from '../lib/text';
+  import { safeText } from '../lib/text';
   import HostText from './HostText.svelte';
   import Timestamp from './Timestamp.svelte';
 
@@ -38,7 +38,7 @@
               <span class="nowrap">
                 {words.protection.outcomes[test.outcome]}
               </span>{#if test.detail !== ''}<span class="dim small">
-                  : <HostText text={visible(test.detail)} />
+                  : <HostText text={safeText(test.detail)} />
                 </span>{/if}
             </td>
             <td data-label={words.dashboard.lastPassed}>

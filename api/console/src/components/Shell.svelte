@@ -31,10 +31,10 @@
     return live.paused ? words.live.paused : words.live.live;
   });
 
-  const isCurrent = ({ places }: Entry) => places.some(({ path }) => `${route.path}/`.startsWith(`${path}/`));
+  const isCurrent = ({ pages }: Entry) => pages.some(({ path }) => `${route.path}/`.startsWith(`${path}/`));
   const current = $derived(entries().find(isCurrent));
   const tabs = $derived(
-    (current?.places ?? []).map(({ name, path }) => ({
+    (current?.pages ?? []).map(({ name, path }) => ({
       text: name,
       href: path,
       current: route.path === path,
@@ -55,7 +55,7 @@
 {#snippet pages()}
   <ul>
     {#each entries() as entry (entry.name)}
-      {@const path = entry.places[0]?.path}
+      {@const path = entry.pages[0]?.path}
       <li>
         <a
           class="page"

@@ -13,14 +13,14 @@
     children: Snippet;
   }
 
-  const { by, first = 'asc', usual, class: look, children }: Props = $props();
+  const { by, first = 'asc', usual, class: className, children }: Props = $props();
 
   const sort = $derived(route.params.get('sort') ?? usual);
   const order = $derived(sort === by ? 'ascending' : sort === `-${by}` ? 'descending' : undefined);
   const descendsNext = $derived(order === undefined ? first === 'desc' : order === 'ascending');
 </script>
 
-<th class={look} aria-sort={order}>
+<th class={className} aria-sort={order}>
   <a href={route.with({ sort: descendsNext ? `-${by}` : by })}>
     {@render children()}
     <svg viewBox="0 0 8 12" width="8" height="12" aria-hidden="true">

@@ -5,8 +5,8 @@
   const { strikes, threshold }: { strikes: number; threshold: number } = $props();
 
   /** Above this there are no pips, only text. */
-  const MOST_PIPS = 6;
-  const pips = $derived(threshold > 0 && threshold <= MOST_PIPS ? threshold : 0);
+  const MAX_PIPS = 6;
+  const pips = $derived(threshold > 0 && threshold <= MAX_PIPS ? threshold : 0);
 </script>
 
 {#if strikes === 0}

@@ -1,11 +1,11 @@
 <!-- An attacker's user agent: untrusted text. Known attack tools are bold and have a mark. -->
 <script lang="ts">
   import { words } from '../words';
-  import { visible } from '../lib/text';
+  import { safeText } from '../lib/text';
 
   const { text, known }: { text: string | null; known: boolean } = $props();
 
-  const shown = $derived(text === null || text === '' ? null : visible(text));
+  const shown = $derived(text === null || text === '' ? null : safeText(text));
 </script>
 
 {#if shown === null}

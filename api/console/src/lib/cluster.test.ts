@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { words } from '../words';
-import { blocking, caughtUp, enforcedOn, hostNotices, isHeard, protection, otherConsoles } from './cluster';
+import { blocking, caughtUp, enforcedOn, hostNotices, isResponding, protection, otherConsoles } from './cluster';
 import type { Cluster } from './dto';
 import { sampleBlock, sampleHost } from './samples';
 
@@ -43,7 +43,7 @@ test('what a silent host did before is not counted as what it does', () => {
     sampleHost({ id: '3', status: 'inactive', ...silent }),
   ];
   expect(enforcedOn(sampleBlock({ log_index: 20 }), cluster(hosts))).toEqual(['1']);
-  const unknown = hosts.filter((host) => !isHeard(host)).length;
+  const unknown = hosts.filter((host) => !isResponding(host)).length;
   expect(words.cluster.sentence(3, blocking(hosts).length, unknown)).toBe('3 hosts, 1 blocking, 2 unknown');
   expect(words.cluster.sentence(3, 3, 0)).toBe('3 hosts, all blocking');
 });

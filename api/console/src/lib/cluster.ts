@@ -3,19 +3,19 @@
 import type { Block, Cluster, Host, Protection } from './dto';
 
 /** Whether a host answers. The state of one that does not is out of date. */
-export function isHeard(host: Host): boolean {
+export function isResponding(host: Host): boolean {
   return host.status === 'active';
 }
 
 /** Hosts that answer and whose firewall blocks. */
 export function blocking(hosts: readonly Host[]): Host[] {
-  return hosts.filter((host) => isHeard(host) && host.firewall.mode === 'enforcing');
+  return hosts.filter((host) => isResponding(host) && host.firewall.mode === 'enforcing');
 }
 
 /** How many hosts should block, which a witness need not; how many do; how many are silent. */
 export function blockers(hosts: readonly Host[]): [number, number, number] {
   const all = hosts.filter((host) => !host.witness);
-  return [all.length, blocking(all).length, all.filter((host) => !isHeard(host)).length];
+  return [all.length, blocking(all).length, all.filter((host) => !isResponding(host)).length];
 }
 
 /** Hosts whose kernel enforces the log up to `index`. */
@@ -59,7 +59,7 @@ export function leaderOf(hosts: readonly Host[]): string | null {
 export function otherConsoles(hosts: readonly Host[], port: string): { name: string; origin: string }[] {
   return hosts.flatMap((host) => {
     const address = /^([\d.]+|\[[\da-f:.]+\]):\d+$/i.exec(host.address ?? '')?.[1];
-    if (host.this || !isHeard(host) || address === undefined || /^(?:127\.|\[::1\])/.test(address)) return [];
+    if (host.this || !isResponding(host) || address === undefined || /^(?:127\.|\[::1\])/.test(address)) return [];
     return { name: host.name, origin: `https://${address}${port === '' ? '' : `:${port}`}` };
   });
 }
@@ -87,7 +87,7 @@ export function hostNotices(hosts: readonly Host[]): HostNotice[] {
 }
 
 function noticeKind(host: Host): HostNotice['kind'] | null {
-  if (!isHeard(host)) return 'silent';
+  if (!isResponding(host)) return 'silent';
   if (host.witness) return null;
   if (host.firewall.mode === 'watch-only') return 'watching';
   if (host.firewall.mode === 'failing') return 'failing';

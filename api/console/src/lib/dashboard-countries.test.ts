@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
-import { countryName, lands, shades } from './dashboard-countries';
+import { countryName, countryTotals, shades } from './dashboard-countries';
 
 const row = (key: string, n: number) => ({ key, n, name: null, customer: null });
 
 test('invented, withdrawn and missing codes count as unknown places', () => {
-  expect(lands([row('AA', 5), row('PL', 3), row('', 2), row('BU', 1)])).toEqual({
+  expect(countryTotals([row('AA', 5), row('PL', 3), row('', 2), row('BU', 1)])).toEqual({
     known: [{ code: 'PL', name: 'Poland', n: 3 }],
     unknown: 8,
   });

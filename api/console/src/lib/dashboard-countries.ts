@@ -5,7 +5,7 @@ import type { Count } from './dashboard-counts';
 
 const regionNames = new Intl.DisplayNames(words.locale, { type: 'region', fallback: 'none' });
 
-export interface Land {
+export interface CountryTotal {
   code: string;
   name: string;
   n: number;
@@ -18,8 +18,8 @@ export function countryName(code: string): string | null {
 }
 
 /** Countries in their order, and the sum of all places that are none. */
-export function lands(counts: readonly Count[]): { known: Land[]; unknown: number } {
-  const known: Land[] = [];
+export function countryTotals(counts: readonly Count[]): { known: CountryTotal[]; unknown: number } {
+  const known: CountryTotal[] = [];
   let unknown = 0;
   for (const { key, n } of counts) {
     const name = countryName(key);

@@ -4,7 +4,7 @@ import { query } from './api';
 import { readRange, type Between, type Range } from './range';
 
 /** Applies when the address bar has no range. */
-export const USUAL: Range = '24h';
+export const DEFAULT_RANGE: Range = '24h';
 
 const MINUTE = 60;
 const HOUR = 60 * MINUTE;
@@ -20,7 +20,7 @@ const BARS = 60;
 
 /** The chosen range; null: bounds of the user's own. */
 export function chosen(params: URLSearchParams): Range | null {
-  return params.has('since') || params.has('until') ? null : (readRange(params.get('range')) ?? USUAL);
+  return params.has('since') || params.has('until') ? null : (readRange(params.get('range')) ?? DEFAULT_RANGE);
 }
 
 /** Seconds of a bar. */

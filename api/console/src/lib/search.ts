@@ -4,7 +4,7 @@ import { words } from '../words';
 import { callsPage, scopeOf } from '../pages/calls/links';
 import type { Server } from '../pages/compute/dto';
 import type { Endpoint, FailingAccount, Customer, Phone, PhoneList, User } from './dto';
-import { visible } from './text';
+import { safeText } from './text';
 
 /** Most telephone systems have an extension 100. The calls of so many are offered one by one. */
 const MAX_SYSTEMS = 3;
@@ -19,7 +19,7 @@ export const customerFound = ({
   name,
   display_name: shown,
 }: Pick<Customer, 'name' | 'display_name'>): Target => ({
-  name: visible(shown ?? name),
+  name: safeText(shown ?? name),
   about: words.palette.customer(name),
   href: `/customers/${encodeURIComponent(name)}`,
 });
@@ -35,13 +35,13 @@ export function serverFound({ id, name, partition: customer, address, nics }: Se
 }
 
 export const userFound = ({ id, email, first_name: first, last_name: last }: User): Target => ({
-  name: visible(`${first} ${last}`.trim() || email),
-  about: words.palette.user(visible(email)),
+  name: safeText(`${first} ${last}`.trim() || email),
+  about: words.palette.user(safeText(email)),
   href: `/users/${id}`,
 });
 
 export const systemFound = ({ name, network }: Endpoint): Target => ({
-  name: visible(name),
+  name: safeText(name),
   about: `${words.titles.endpoints} · ${network}`,
   href: `/settings/endpoints?q=${encodeURIComponent(network)}`,
 });
@@ -55,7 +55,7 @@ export function phonesFound(phones: readonly Phone[], wanted: string): Target[] 
     const page = server === null ? `/ip/${system}` : `/servers/${server.id}`;
     if (account.toLowerCase().includes(wanted)) {
       const href = `${page}?phone=${encodeURIComponent(account)}`;
-      found.set(href, { name: visible(account), about: words.palette.account(where, address), href });
+      found.set(href, { name: safeText(account), about: words.palette.account(where, address), href });
     } else if (address.includes(wanted)) {
       const href = `${page}?phone=${encodeURIComponent(address)}`;
       const n = (counts.get(href) ?? 0) + 1;
@@ -73,7 +73,7 @@ export function failingFound(failing: readonly FailingAccount[], wanted: string)
     if (stranger ? account.toLowerCase() !== wanted : !`${account} ${address}`.toLowerCase().includes(wanted))
       continue;
     const href = `${server === null ? `/ip/${system}` : `/servers/${server.id}`}?phone=${encodeURIComponent(account)}`;
-    found.set(href, { name: words.palette.failing(visible(account)), about: server?.name ?? system, href });
+    found.set(href, { name: words.palette.failing(safeText(account)), about: server?.name ?? system, href });
   }
   return [...found.values()];
 }
@@ -88,7 +88,7 @@ export function callsFound(
 ): Target[] {
   const found = new Map<string, Target>();
   const add = (owner: string, about: string, href: string) =>
-    found.set(href, { name: words.palette.calls(visible(owner)), about, href });
+    found.set(href, { name: words.palette.calls(safeText(owner)), about, href });
   for (const item of [...failing, ...items])
     if (item.account.toLowerCase() === wanted && found.size < MAX_SYSTEMS)
       add(item.account, item.server?.name ?? item.system, callsPage(scopeOf(item), { account: item.account }));

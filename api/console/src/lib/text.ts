@@ -20,7 +20,7 @@ export function escapeInvisible(text: string): string {
 }
 
 /** The text with every invisible character escaped, cut after {@link SHOWN_CHARACTERS}. */
-export function visible(text: string): string {
+export function safeText(text: string): string {
   let shown = '';
   let length = 0;
   for (const character of text) {
@@ -33,6 +33,6 @@ export function visible(text: string): string {
 
 /** A host's reason as a sentence among others: reasons come without a full stop. */
 export function sentence(reason: string): string {
-  const shown = visible(reason);
+  const shown = safeText(reason);
   return /[.!?…]$/.test(shown) ? shown : `${shown}.`;
 }

@@ -9,7 +9,7 @@ export const TICK_MS = 1000;
 const ASK_AFTER = 3;
 const SILENT_AFTER = 10;
 /** A connection that was opened to a dead machine may never notice its return. */
-const ASK_ANEW_AFTER = 10;
+const ASK_AGAIN_AFTER = 10;
 
 export class Watchdog {
   #quiet = 0;
@@ -32,7 +32,7 @@ export class Watchdog {
     this.#quiet += 1;
     this.#sinceAsked += 1;
     if (this.#quiet === SILENT_AFTER) this.onChange(true);
-    if (this.#quiet >= ASK_AFTER && this.#sinceAsked >= (this.#request === null ? ASK_AFTER : ASK_ANEW_AFTER))
+    if (this.#quiet >= ASK_AFTER && this.#sinceAsked >= (this.#request === null ? ASK_AFTER : ASK_AGAIN_AFTER))
       void this.#ask();
   }
 

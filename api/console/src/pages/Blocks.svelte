@@ -8,7 +8,7 @@
   import { BlocklistPage } from '../state/blocklist.svelte';
   import { clock } from '../state/clock.svelte';
   import { hosts } from '../state/cluster.svelte';
-  import { enlist, type ListName } from '../state/lists';
+  import { addToList, type ListName } from '../state/lists';
   import { live } from '../state/live.svelte';
   import { releases } from '../state/releases.svelte';
   import { Resource } from '../state/resource.svelte';
@@ -88,7 +88,7 @@
   async function addSelectedToList(name: ListName): Promise<void> {
     const networks = [...new Set(selected.map(({ address }) => address))];
     if (
-      (await enlist(
+      (await addToList(
         name,
         networks.map((network) => ({ network, note: '', expires: null })),
       )) > 0
@@ -132,7 +132,7 @@
     fresh={list.fresh.length}
     onshow={() => page.show()}
   />
-  <div class:turning={page.turning || live.status === 'lost'}>
+  <div class:turning={page.isSwitching || live.status === 'lost'}>
     <BlocksTable rows={list.rows} {selection} {keys} refused={hosts.writesRefused} onunblock={unblock} />
   </div>
   <Pager page={page.view.page} {pages} onturn={(to) => page.turnTo(to)} />

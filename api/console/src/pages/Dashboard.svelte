@@ -2,7 +2,7 @@
 <script lang="ts">
   import { words } from '../words';
   import { blockers } from '../lib/cluster';
-  import { chosen, USUAL } from '../lib/dashboard-range';
+  import { chosen, DEFAULT_RANGE } from '../lib/dashboard-range';
   import { between } from '../lib/range';
   import { clock } from '../state/clock.svelte';
   import { hosts } from '../state/cluster.svelte';
@@ -34,7 +34,7 @@
   const ready = $derived((summary !== null && !quiet) || (summary === null && page.problem !== null));
 
   const now = (): number => clock.read();
-  const bounds = () => between(route.params, now(), USUAL);
+  const bounds = () => between(route.params, now(), DEFAULT_RANGE);
   const isLastHour = $derived(chosen(route.params) === '1h');
   const trend = new Trend(bounds, now);
   const details = new Lazy(() => import('./dashboard/Details.svelte'));
@@ -50,7 +50,7 @@
   title={words.dashboard.title}
   about={route.at === null && allHosts.length > 0 ? words.cluster.sentence(...blockers(allHosts)) : ''}
 >
-  <TimeRange usual={USUAL} />
+  <TimeRange usual={DEFAULT_RANGE} />
 </PageHeader>
 
 <div class="top">

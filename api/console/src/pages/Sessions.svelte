@@ -3,7 +3,7 @@
   import type { components } from '$openapi';
   import { words } from '../words';
   import * as api from '../lib/api';
-  import { visible } from '../lib/text';
+  import { safeText } from '../lib/text';
   import { attempt } from '../state/attempt';
   import { hosts } from '../state/cluster.svelte';
   import { Resource } from '../state/resource.svelte';
@@ -60,12 +60,12 @@
   <tbody>
     {#each open as { id, name, address, host, since, this: isOwn } (id)}
       <tr>
-        <th scope="row" class="first"><bdi>{visible(name)}</bdi></th>
+        <th scope="row" class="first"><bdi>{safeText(name)}</bdi></th>
         <td data-label={texts.address}><Address {address} /></td>
         <td data-label={texts.host}>
           {#if may('host.read')}<a class="mono" href="/hosts/{host.id}">
-              {visible(host.name)}
-            </a>{:else}<span class="mono">{visible(host.name)}</span>{/if}
+              {safeText(host.name)}
+            </a>{:else}<span class="mono">{safeText(host.name)}</span>{/if}
         </td>
         <td data-label={texts.since}><Timestamp at={since} /></td>
         <td class="act">

@@ -1,7 +1,7 @@
 /** Writes with their messages: what went wrong, and the question before a change that could lock the user out. */
 
 import { Problem } from '../lib/problem';
-import { visible } from '../lib/text';
+import { safeText } from '../lib/text';
 import { words } from '../words';
 import { hosts } from './cluster.svelte';
 import { questions } from './questions.svelte';
@@ -26,7 +26,7 @@ export async function attempt<Answer>(
     if (problem.code !== 'would_lock_out') return complain(about, problem);
     const server = serverWarning(problem);
     const title = server === null ? words.lockOut.title : words.lockOut.serverTitle;
-    if (!(await questions.ask({ title, text: server ?? visible(problem.message), yes: words.lockOut.yes })))
+    if (!(await questions.ask({ title, text: server ?? safeText(problem.message), yes: words.lockOut.yes })))
       return null;
   }
   try {
@@ -39,10 +39,10 @@ export async function attempt<Answer>(
 
 /** The warning for a change that would cut off a virtual server; null if the refusal is about something else. */
 export function serverWarning({ members: { server, address } }: Problem): string | null {
-  return typeof server === 'string' ? words.lockOut.server(visible(server), String(address)) : null;
+  return typeof server === 'string' ? words.lockOut.server(safeText(server), String(address)) : null;
 }
 
 function complain(about: string, problem: Problem): null {
-  if (problem.code !== 'declined') toasts.complain(about, words.blocks.didNotWork(visible(problem.message)));
+  if (problem.code !== 'declined') toasts.complain(about, words.blocks.didNotWork(safeText(problem.message)));
   return null;
 }

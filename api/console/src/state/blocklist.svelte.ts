@@ -22,7 +22,7 @@ import { route } from './route.svelte';
 /** An empty list shows new addresses by itself, this soon after the first. */
 const SHOW_AT_ONCE_MS = 200;
 /** The API's maximum. */
-const MOST_PER_REQUEST = 200;
+const MAX_PER_REQUEST = 200;
 /** The delay before a failed fetch is retried. */
 const RETRY_MS = 3000;
 
@@ -30,7 +30,7 @@ export class BlocklistPage {
   list = $state.raw<BlockList | null>(null);
   problem = $state.raw<Problem | null>(null);
   /** Another view than the visible one is being fetched. */
-  turning = $state(false);
+  isSwitching = $state(false);
 
   view: BlocksView = $derived(readView(route.params));
 
@@ -108,7 +108,7 @@ export class BlocklistPage {
   async #uncover(address: string): Promise<void> {
     if (!this.list?.rows.some(({ block }) => block.address === address)) return;
     try {
-      const { items } = await api.blocks({ q: address, per: MOST_PER_REQUEST });
+      const { items } = await api.blocks({ q: address, per: MAX_PER_REQUEST });
       if (this.list !== null) this.list = uncover(this.list, items);
     } catch (problem) {
       // The row says that it is unblocked, until the list is fetched again.
@@ -140,7 +140,7 @@ export class BlocklistPage {
     if (this.list === null || live.paused) return;
     try {
       const view = this.view;
-      const { page: all, later } = await this.#fetchPage({ ...filterOf(view), page: 1, per: MOST_PER_REQUEST });
+      const { page: all, later } = await this.#fetchPage({ ...filterOf(view), page: 1, per: MAX_PER_REQUEST });
       if (this.view !== view || this.list === null || all.as_of < this.list.asOf) return;
       if (all.items.length === all.total) this.#set(catchUp(this.list, all, view, clock.read()), later);
       else await this.#fetch(view);
@@ -155,7 +155,7 @@ export class BlocklistPage {
     clearTimeout(this.#timer);
     const request = new AbortController();
     this.#request = request;
-    this.turning = true;
+    this.isSwitching = true;
     try {
       const { page, later } = await this.#fetchPage({ ...view, as_of: asOf }, request.signal);
       live.heard(page.as_of);
@@ -164,12 +164,12 @@ export class BlocklistPage {
       if (later.some((event) => isGap(event, page.as_of))) void this.catchUp();
       this.#shown = view;
       this.problem = null;
-      this.turning = false;
+      this.isSwitching = false;
     } catch (problem) {
       if (request.signal.aborted) return;
       if (!(problem instanceof Problem)) throw problem;
       this.problem = problem;
-      this.turning = false;
+      this.isSwitching = false;
       this.#later(RETRY_MS, () => void this.#fetch(view));
     }
   }

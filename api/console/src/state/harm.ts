@@ -1,6 +1,6 @@
 /** The question before a change that would do more than it says. It is loaded when a host names a harm. */
 
-import { visible } from '../lib/text';
+import { safeText } from '../lib/text';
 import { words } from '../words';
 import { questions } from './questions.svelte';
 
@@ -8,5 +8,5 @@ import { questions } from './questions.svelte';
 export function acceptsHarm(harm: string): Promise<boolean> {
   const { title, text } = words.harm;
   const sentence = `${harm.charAt(0).toUpperCase()}${harm.slice(1)}.`;
-  return questions.ask({ title, text, items: [visible(sentence)], yes: words.lockOut.yes });
+  return questions.ask({ title, text, items: [safeText(sentence)], yes: words.lockOut.yes });
 }

@@ -36,7 +36,7 @@ export class Listing<Item> {
   answer = $state.raw<Page<Item> | null>(null);
   problem = $state.raw<Problem | null>(null);
   /** Other rows than the visible ones are being fetched. */
-  turning = $state(false);
+  isSwitching = $state(false);
   /** New rows that are not shown, so that nothing moves under the pointer. */
   fresh = $state(0);
 
@@ -114,7 +114,7 @@ export class Listing<Item> {
     this.#request?.abort();
     const request = new AbortController();
     this.#request = request;
-    this.turning = this.answer !== null;
+    this.isSwitching = this.answer !== null;
     try {
       const answer = await api.get<Page<Item>>(this.path(), params, request.signal);
       if (request.signal.aborted) return;
@@ -127,7 +127,7 @@ export class Listing<Item> {
       if (!(problem instanceof Problem)) throw problem;
       this.problem = problem;
     } finally {
-      if (this.#request === request) this.turning = false;
+      if (this.#request === request) this.isSwitching = false;
     }
   }
 }

@@ -18,13 +18,13 @@ export interface Entry {
 }
 
 /** The most items that the API takes in one request. */
-export const MOST_AT_ONCE = 64;
+export const MAX_AT_ONCE = 64;
 
 /** What undoes a change: removing the new entries, nothing, or something of its own. */
 type Undo = 'remove' | 'nothing' | (() => void);
 
 /** Adds entries, or replaces them. Returns how many were written; the user has read why others were not. */
-export async function enlist(
+export async function addToList(
   list: ListName,
   entries: readonly Entry[],
   undo: Undo = 'remove',
@@ -32,14 +32,14 @@ export async function enlist(
   const done = await inBatches(list, entries, (batch, confirm) =>
     api.write<Written>('POST', `/lists/${list}`, { items: batch.map(item), ...confirmed(confirm) }),
   );
-  const run = undo === 'remove' ? () => void delist(list, done, 'nothing') : undo;
+  const run = undo === 'remove' ? () => void removeFromList(list, done, 'nothing') : undo;
   const back = run === 'nothing' ? null : { label: words.addressMenu.undo, run };
   if (done.length > 0) toasts.show(list, words.blocks.listed[list](nameOf(done)), back);
   return done.length;
 }
 
 /** Removes entries. `undo` is nothing where this is itself the way back. */
-export async function delist(
+export async function removeFromList(
   list: ListName,
   entries: readonly Entry[],
   undo: 'add' | 'nothing' = 'add',
@@ -53,7 +53,7 @@ export async function delist(
   const back =
     undo === 'nothing'
       ? null
-      : { label: words.addressMenu.undo, run: () => void enlist(list, done, 'nothing') };
+      : { label: words.addressMenu.undo, run: () => void addToList(list, done, 'nothing') };
   if (done.length > 0) toasts.show(list, words.blocks.delisted[list](nameOf(done)), back);
   return done.length;
 }
@@ -80,8 +80,8 @@ export async function inBatches<Item>(
   write: (batch: Item[], confirm: boolean) => Promise<unknown>,
 ): Promise<Item[]> {
   const done: Item[] = [];
-  for (let start = 0; start < items.length; start += MOST_AT_ONCE) {
-    const batch = items.slice(start, start + MOST_AT_ONCE);
+  for (let start = 0; start < items.length; start += MAX_AT_ONCE) {
+    const batch = items.slice(start, start + MAX_AT_ONCE);
     const answer = await attempt(about, async (confirm) => ({ answer: await write(batch, confirm) }));
     if (answer === null) break;
     done.push(...batch);

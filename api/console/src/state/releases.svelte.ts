@@ -2,7 +2,7 @@
 
 import { SvelteMap } from 'svelte/reactivity';
 import * as api from '../lib/api';
-import { caughtUp, isHeard } from '../lib/cluster';
+import { caughtUp, isResponding } from '../lib/cluster';
 import { duration, remaining } from '../lib/countdown';
 import type { Block, Unblocked, Written } from '../lib/dto';
 import { Problem } from '../lib/problem';
@@ -10,7 +10,7 @@ import { words } from '../words';
 import { attempt } from './attempt';
 import { clock } from './clock.svelte';
 import { hosts } from './cluster.svelte';
-import { enlist, inBatches, type Entry } from './lists';
+import { addToList, inBatches, type Entry } from './lists';
 import { may } from './session.svelte';
 import { toasts } from './toasts.svelte';
 
@@ -34,7 +34,7 @@ class Releases {
   isDone(address: string): boolean {
     const index = this.#open.get(address)?.index ?? null;
     if (!may('host.read')) return index !== null;
-    const allHosts = (hosts.cluster?.hosts ?? []).filter(isHeard);
+    const allHosts = (hosts.cluster?.hosts ?? []).filter(isResponding);
     return index !== null && allHosts.length > 0 && caughtUp(allHosts, index).length === allHosts.length;
   }
 
@@ -99,7 +99,7 @@ class Releases {
 
   #undoOf(block: Block): { label: string; run: () => void } | null {
     if (block.sanction === 'permanent')
-      return { label: words.blocks.undoDenied, run: () => void enlist('deny', [denial(block)]) };
+      return { label: words.blocks.undoDenied, run: () => void addToList('deny', [denial(block)]) };
     const left = remaining(block.since, block.until, clock.read());
     // By hand only whole addresses are blocked: that would be more than before.
     if (left.state !== 'running' || block.port !== null || block.system !== undefined) return null;
@@ -125,7 +125,7 @@ function secondsOf(ms: number): number {
 /** Blocks again what was unblocked: for the remaining time, or on the denylist. */
 async function blockSeveral(blocks: readonly Block[]): Promise<void> {
   const denied = blocks.filter(({ sanction }) => sanction === 'permanent');
-  if (denied.length > 0) await enlist('deny', denied.map(denial));
+  if (denied.length > 0) await addToList('deny', denied.map(denial));
   const items = blocks.flatMap(({ address, port, system, since, until, note, sanction }) => {
     const left = remaining(since, until, clock.read());
     const wasTemporary =

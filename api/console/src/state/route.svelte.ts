@@ -1,6 +1,6 @@
 /** The current page. Only the address bar stores it: the URL is the view. */
 
-import { movedTo } from '../lib/moved';
+import { movedTo } from '../lib/redirects';
 
 type Change = Record<string, string | number | null>;
 

@@ -16,7 +16,7 @@ import type { Server } from '../pages/compute/dto';
 import { isProvider, may } from './session.svelte';
 
 /** Of each kind. */
-const MOST = 5;
+const MAX_RESULTS = 5;
 /** The phones of one address are counted, so more of them are read. */
 const MAX_PHONES = 200;
 
@@ -31,7 +31,7 @@ export function searches(q: string, signal: AbortSignal): Promise<Target[]>[] {
     more: api.Params = {},
   ) {
     return isAllowed
-      ? (await api.get<Page<Item>>(path, { q, per: MOST, ...more }, signal)).items.map(found)
+      ? (await api.get<Page<Item>>(path, { q, per: MAX_RESULTS, ...more }, signal)).items.map(found)
       : [];
   }
 
@@ -48,7 +48,7 @@ export function searches(q: string, signal: AbortSignal): Promise<Target[]>[] {
       ownerWords.every((word) => `${server?.name ?? ''} ${customer}`.toLowerCase().includes(word));
     const phones = { items: all.items.filter(isMeant), failing: all.failing.filter(isMeant) };
     return [
-      ...[...failingFound(phones.failing, account), ...phonesFound(phones.items, account)].slice(0, MOST),
+      ...[...failingFound(phones.failing, account), ...phonesFound(phones.items, account)].slice(0, MAX_RESULTS),
       ...(may('calls.read') ? callsFound(phones, account) : []),
     ];
   }

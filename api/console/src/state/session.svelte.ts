@@ -5,32 +5,32 @@ import type { Credentials, Me, Privilege, Session } from '../lib/dto';
 import { Problem } from '../lib/problem';
 
 type State =
-  { is: 'unknown'; problem: string | null } | { is: 'out'; ended: boolean } | { is: 'in'; session: Session };
+  { kind: 'unknown'; problem: string | null } | { kind: 'out'; ended: boolean } | { kind: 'in'; session: Session };
 
 const RETRY_MS = 2000;
 /** Another user may change the role or end the session, and not every role has a live stream. */
 const REFRESH_MS = 10_000;
 
 class Sessions {
-  state = $state.raw<State>({ is: 'unknown', problem: null });
+  state = $state.raw<State>({ kind: 'unknown', problem: null });
 
   get me(): Me | null {
-    return this.state.is === 'in' ? this.state.session.me : null;
+    return this.state.kind === 'in' ? this.state.session.me : null;
   }
 
   get csrfToken(): string {
-    return this.state.is === 'in' ? (this.state.session.csrf_token ?? '') : '';
+    return this.state.kind === 'in' ? (this.state.session.csrf_token ?? '') : '';
   }
 
   /** Fetches the session; retries until the host answers. */
   async load(): Promise<void> {
     try {
-      this.state = { is: 'in', session: await api.currentSession() };
+      this.state = { kind: 'in', session: await api.currentSession() };
     } catch (problem) {
       if (!(problem instanceof Problem)) throw problem;
       if (problem.status === 401) this.ended();
       else {
-        if (this.state.is === 'unknown') this.state = { is: 'unknown', problem: problem.message };
+        if (this.state.kind === 'unknown') this.state = { kind: 'unknown', problem: problem.message };
         setTimeout(
           () => void this.load(),
           problem.retryAfterSeconds === null ? RETRY_MS : problem.retryAfterSeconds * 1000,
@@ -49,7 +49,7 @@ class Sessions {
   async refresh(): Promise<void> {
     const before = this.state;
     try {
-      const next: State = { is: 'in', session: await api.currentSession() };
+      const next: State = { kind: 'in', session: await api.currentSession() };
       if (this.state === before && JSON.stringify(next) !== JSON.stringify(before)) this.state = next;
     } catch (problem) {
       if (!(problem instanceof Problem)) throw problem;
@@ -57,17 +57,17 @@ class Sessions {
   }
 
   async signIn(credentials: Credentials): Promise<void> {
-    this.state = { is: 'in', session: await api.signIn(credentials) };
+    this.state = { kind: 'in', session: await api.signIn(credentials) };
   }
 
   async signOut(): Promise<void> {
     await api.signOut();
-    this.state = { is: 'out', ended: false };
+    this.state = { kind: 'out', ended: false };
   }
 
   /** The session has ended on the host. */
   ended(): void {
-    if (this.state.is !== 'out') this.state = { is: 'out', ended: this.state.is === 'in' };
+    if (this.state.kind !== 'out') this.state = { kind: 'out', ended: this.state.kind === 'in' };
   }
 }
 

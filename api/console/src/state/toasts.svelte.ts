@@ -14,7 +14,7 @@ export interface Toast {
 const LIFE_MS = 8000;
 const TICK_MS = 250;
 /** More would cover the page: the oldest is removed. */
-const MOST = 4;
+const MAX_TOASTS = 4;
 
 class Toasts {
   items = $state<Toast[]>([]);
@@ -39,7 +39,7 @@ class Toasts {
   }
 
   #add(toast: Toast): void {
-    this.items = [...this.items.filter((shown) => shown.about !== toast.about), toast].slice(-MOST);
+    this.items = [...this.items.filter((shown) => shown.about !== toast.about), toast].slice(-MAX_TOASTS);
   }
 
   #tick(): void {

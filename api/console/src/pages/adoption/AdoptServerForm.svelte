@@ -14,7 +14,7 @@
   import { bytes } from '../compute/fields';
   import Remark from '../compute/Remark.svelte';
   import { writeSize } from '../compute/units';
-  import { done } from '../compute/writes';
+  import { announceDone } from '../compute/writes';
 
   const { server: held, path, host, onclose }: { server: PoolServer; path: string; host: string; onclose: () => void } =
     $props();
@@ -54,7 +54,7 @@
     const adopted = await sending.run(() => api.write<ServerAdopted>('POST', path, request()));
     if (adopted === null) return;
     const { name, snapshots, backups, dataset } = adopted;
-    done(
+    announceDone(
       name,
       [
         texts.adopted(name),

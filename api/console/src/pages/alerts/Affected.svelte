@@ -3,7 +3,7 @@
   import { words } from '../../words';
   import { duration } from '../../lib/countdown';
   import type { Affected } from '../../lib/dto';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { fateOf, hasFates } from './affected';
 
   const { affected }: { affected: Affected[] } = $props();
@@ -31,7 +31,7 @@
         {#each shown as item (item.server.id)}
           <tr>
             <th scope="row"><a href="/servers/{item.server.id}">{item.server.name}</a></th>
-            <td class="dim side">{visible(item.partition_display_name ?? item.partition)}</td>
+            <td class="dim side">{safeText(item.partition_display_name ?? item.partition)}</td>
             {#if isFated}<td data-fate={item.fate}>{fateOf(item)}</td>{/if}
             {#if hasPoints}
               <td class="dim tabular side">

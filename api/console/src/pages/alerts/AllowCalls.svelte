@@ -3,7 +3,7 @@
   import { words } from '../../words';
   import * as api from '../../lib/api';
   import type { Alert } from '../../lib/dto';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { attempt } from '../../state/attempt';
   import { refresh } from '../../state/polled.svelte';
   import { questions } from '../../state/questions.svelte';
@@ -21,7 +21,7 @@
   async function allow(): Promise<void> {
     const servers = stopped.map(({ subject }) => subject);
     const about = what;
-    const items = servers.map(({ name }) => visible(name));
+    const items = servers.map(({ name }) => safeText(name));
     if (!(await questions.ask({ title: texts.title, text: texts.text, items, yes: texts.allow }))) return;
     for (const { id } of servers)
       await attempt(about, () => api.write('POST', `/vps/${encodeURIComponent(id)}/allow-calls`));

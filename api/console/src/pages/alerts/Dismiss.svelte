@@ -3,7 +3,7 @@
   import { words } from '../../words';
   import * as api from '../../lib/api';
   import type { Alert } from '../../lib/dto';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { attempt } from '../../state/attempt';
   import { refresh } from '../../state/polled.svelte';
   import { questions } from '../../state/questions.svelte';
@@ -21,7 +21,7 @@
     // An alert that opens while the question is shown stays open.
     const confirmed = dismissibleAlerts;
     const about = what;
-    const items = [...new Set(confirmed.map(({ subject }) => visible(subject.name)))];
+    const items = [...new Set(confirmed.map(({ subject }) => safeText(subject.name)))];
     const question = {
       title: texts.dismissTitle(confirmed.length),
       text: texts.dismissHelp,

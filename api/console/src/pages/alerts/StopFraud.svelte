@@ -3,7 +3,7 @@
   import { words } from '../../words';
   import * as api from '../../lib/api';
   import type { Alert } from '../../lib/dto';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { attempt } from '../../state/attempt';
   import { refresh } from '../../state/polled.svelte';
   import { questions } from '../../state/questions.svelte';
@@ -23,7 +23,7 @@
   async function stop(): Promise<void> {
     const servers = open.map(({ subject }) => subject);
     const about = what;
-    const items = servers.map(({ name }) => visible(name));
+    const items = servers.map(({ name }) => safeText(name));
     if (!(await questions.ask({ title: texts.title, text: texts.text, items, yes: texts.stop }))) return;
     for (const { id } of servers)
       await attempt(about, () => api.write('PATCH', `/vps/${encodeURIComponent(id)}`, { trunks: 'home' }));

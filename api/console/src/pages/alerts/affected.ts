@@ -2,7 +2,7 @@
 
 import { words } from '../../words';
 import type { Affected, Alert, Fate } from '../../lib/dto';
-import { visible } from '../../lib/text';
+import { safeText } from '../../lib/text';
 
 /** In the order of a headline. */
 const HEADLINE_ORDER: readonly Fate[] = [
@@ -49,6 +49,6 @@ export function tally(affected: readonly Affected[]): string {
 
 export function fateOf({ fate, to, hold }: Affected): string {
   if (fate === null) return '';
-  const sentence = words.alerts.fates[fate](to === null ? null : visible(to.name));
+  const sentence = words.alerts.fates[fate](to === null ? null : safeText(to.name));
   return hold === null ? sentence : `${sentence}: ${words.alerts.holds[hold]}`;
 }

@@ -5,7 +5,7 @@ import type { HeadlineAndAdvice } from '../../words/en/alerts';
 import { isAddress } from '../../lib/address';
 import type { Affected, Alert } from '../../lib/dto';
 import { find } from '../../lib/find';
-import { escapeInvisible, visible } from '../../lib/text';
+import { escapeInvisible, safeText } from '../../lib/text';
 import { callsPage } from '../calls/links';
 import { jobPage } from '../compute/job-page';
 import { affectedBy, hasFates, tally } from './affected';
@@ -144,7 +144,7 @@ export const matching = (alerts: readonly Alert[], text: string): Alert[] =>
   ]);
 
 export function nameOf({ subject, host }: Alert): string {
-  return visible(
+  return safeText(
     subject.type === 'pool' && host !== null ? words.alerts.poolOf(subject.name, host.name) : subject.name,
   );
 }

@@ -1,7 +1,7 @@
 <!-- What a pass of a machine that moves in has changed in its files. -->
 <script lang="ts">
   import { words } from '../../words';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import Dialog from '../../components/Dialog.svelte';
   import type { MovedIn } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
@@ -13,11 +13,11 @@
 
 <Dialog title={texts.arrived(name)} {onclose}>
   {#if moved.test_boot !== null}<p>{texts.staysStopped}</p>{/if}
-  {#each moved.notes as note, index (index)}<Remark>{visible(note)}</Remark>{/each}
+  {#each moved.notes as note, index (index)}<Remark>{safeText(note)}</Remark>{/each}
   {#if moved.changes.length > 0}
     <p>{texts.changed}</p>
     <ul class="small">
-      {#each moved.changes as change, index (index)}<li>{visible(change)}</li>{/each}
+      {#each moved.changes as change, index (index)}<li>{safeText(change)}</li>{/each}
     </ul>
   {/if}
   <button type="button" class="button" onclick={onclose}>{texts.close}</button>

@@ -15,7 +15,7 @@
   import { given, refuse } from '../compute/fields';
   import { placesOf } from '../compute/places';
   import { size } from '../compute/units';
-  import { began } from '../compute/writes';
+  import { announceTask } from '../compute/writes';
   import Changes from './Changes.svelte';
 
   const { onclose }: { onclose: () => void } = $props();
@@ -72,9 +72,9 @@
     };
     const chosen = file ?? refuse('file', texts.noFile);
     const started = await api.upload<Started>('POST', '/vps-imports', params, chosen, request.signal);
-    began(given(draft.name) ?? chosen.name, 'import', started);
+    announceTask(given(draft.name) ?? chosen.name, 'import', started);
     moved = started.moved_in ?? null;
-    if (moved?.test_boot) began(draft.name.trim(), 'drill', { task: moved.test_boot });
+    if (moved?.test_boot) announceTask(draft.name.trim(), 'drill', { task: moved.test_boot });
   }
 
   async function send(): Promise<void> {

@@ -5,7 +5,7 @@
   import * as api from '../../lib/api';
   import type { Page } from '../../lib/dto';
   import { shortTime } from '../../lib/format';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { clock } from '../../state/clock.svelte';
   import { Listing } from '../../state/listing.svelte';
   import { Resource } from '../../state/resource.svelte';
@@ -19,7 +19,7 @@
   import FilterRow from './FilterRow.svelte';
   import { GROUPS, PATHS, readGroup, type Group, type Rows } from './groups';
   import Log from './Log.svelte';
-  import { Newcomers } from './newcomers.svelte';
+  import { NewAttacks } from './new-attacks.svelte';
   import SearchHelp from './SearchHelp.svelte';
   import Sources from './Sources.svelte';
 
@@ -37,7 +37,7 @@
   const oldest = new Resource<Page<Rows['attack']>>(() => '/attacks', {
     params: () => ({ sort: 'at', per: 1 }),
   });
-  const newcomers = new Newcomers();
+  const newAttacks = new NewAttacks();
 
   const group = $derived(readGroup(route.params.get('group')));
   const list: Listing<unknown> = $derived(lists[group]);
@@ -66,12 +66,12 @@
     return answer === null
       ? undefined
       : untrack(() =>
-          newcomers.follow({ filters: list.filters(Date.parse(answer.now)), asOf: answer.as_of }),
+          newAttacks.follow({ filters: list.filters(Date.parse(answer.now)), asOf: answer.as_of }),
         );
   });
   $effect(() => {
     // Nothing can move in an empty list.
-    if (newcomers.count > 0 && list.answer?.items.length === 0) untrack(() => void list.show());
+    if (newAttacks.count > 0 && list.answer?.items.length === 0) untrack(() => void list.show());
   });
 </script>
 
@@ -95,7 +95,7 @@
 </PageHeader>
 
 <FilterRow />
-{#if mistake !== null}<p class="mistake" role="alert"><ErrorMessage text={visible(mistake)} /></p>{/if}
+{#if mistake !== null}<p class="mistake" role="alert"><ErrorMessage text={safeText(mistake)} /></p>{/if}
 <SearchHelp sample={lists.attack.answer?.items[0] ?? null} />
 
 <div class="above">
@@ -110,14 +110,14 @@
     {/each}
   </nav>
   <div class="news">
-    {#if newcomers.count > 0}<NewRowsButton count={newcomers.count} onshow={() => void list.show()} />
+    {#if newAttacks.count > 0}<NewRowsButton count={newAttacks.count} onshow={() => void list.show()} />
     {:else if since !== undefined}<span class="dim small" title={words.attackLog.keptTitle}>
         {words.attackLog.keptSince(shortTime(since, clock.now))}
       </span>{/if}
   </div>
 </div>
 
-<div class:old={list.turning || mistake !== null}>
+<div class:old={list.isSwitching || mistake !== null}>
   {#if list.answer !== null && list.answer.items.length > 0}
     {#if group === 'attack'}<Log attacks={lists.attack.answer?.items ?? []} />
     {:else if group === 'source'}<Sources sources={lists.source.answer?.items ?? []} />

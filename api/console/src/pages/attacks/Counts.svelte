@@ -5,7 +5,7 @@
   import * as api from '../../lib/api';
   import type { CustomerCount, EndpointCount } from '../../lib/dto';
   import { formatNumber } from '../../lib/format';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { route } from '../../state/route.svelte';
   import type { CountryCount } from './groups';
   import { withField } from './query';
@@ -77,10 +77,10 @@
       <tr>
         <td class="first">
           <a href={route.with({ group: null, q })}>
-            <bdi class:mono={group === 'endpoint' && name === value}>{visible(name)}</bdi>
+            <bdi class:mono={group === 'endpoint' && name === value}>{safeText(name)}</bdi>
           </a>
           {#if about !== ''}<span class="mono dim small">{about}</span>{/if}
-          {#if of !== ''}<bdi class="dim small">{visible(of)}</bdi>{/if}
+          {#if of !== ''}<bdi class="dim small">{safeText(of)}</bdi>{/if}
         </td>
         <td class="number"><a href={route.with({ group: null, q })}>{formatNumber(attacks)}</a></td>
         <td class="bar">
@@ -93,7 +93,7 @@
             class="button small"
             download
             href={api.download('/attacks/export', { ...filters, q, format: 'csv' })}
-            aria-label={attackLog.exportOf(visible(name))}
+            aria-label={attackLog.exportOf(safeText(name))}
           >
             <Download size={14} strokeWidth={1.75} />CSV
           </a>

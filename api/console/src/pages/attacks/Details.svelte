@@ -2,7 +2,7 @@
 <script lang="ts">
   import { words } from '../../words';
   import type { Attack } from '../../lib/dto';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { may } from '../../state/session.svelte';
   import { term } from './query';
 
@@ -34,7 +34,7 @@
   {#each then as [name, value] (name)}
     <div>
       <dt title={texts.thenTitle}>{name}</dt>
-      <dd class:dim={value === null}>{visible(value ?? texts.unknown)}</dd>
+      <dd class:dim={value === null}>{safeText(value ?? texts.unknown)}</dd>
     </div>
   {/each}
   <div>
@@ -63,7 +63,7 @@
   {#if attack.account !== ''}
     <div>
       <dt>{texts.account}</dt>
-      <dd><a class="mono" href={find('account', attack.account)}><bdi>{visible(attack.account)}</bdi></a></dd>
+      <dd><a class="mono" href={find('account', attack.account)}><bdi>{safeText(attack.account)}</bdi></a></dd>
     </div>
   {/if}
   <div>
@@ -79,7 +79,7 @@
   {#if attack.line !== ''}
     <div class="line">
       <dt>{texts.line}</dt>
-      <dd class="mono"><bdi>{visible(attack.line)}</bdi></dd>
+      <dd class="mono"><bdi>{safeText(attack.line)}</bdi></dd>
     </div>
   {/if}
 </dl>

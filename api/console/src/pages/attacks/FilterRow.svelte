@@ -17,12 +17,12 @@
   import type { CountryCount } from './groups';
 
   /** The API's maximum. */
-  const MOST = 200;
+  const MAX_PER_PAGE = 200;
   const NOWHERE = 'none';
 
   const regionNames = new Intl.DisplayNames(words.locale, { type: 'region' });
   const found = new Resource<Page<CountryCount>>(() => '/stats/countries', {
-    params: () => ({ ...between(route.params, clock.read()), per: MOST }),
+    params: () => ({ ...between(route.params, clock.read()), per: MAX_PER_PAGE }),
   });
 
   const range = $derived(['range', 'since', 'until'].map((name) => route.params.get(name)).join(' '));

@@ -5,7 +5,7 @@
   import { words } from '../../words';
   import type { Attack, Page } from '../../lib/dto';
   import { zone } from '../../lib/format';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { clock } from '../../state/clock.svelte';
   import { Resource } from '../../state/resource.svelte';
   import { route } from '../../state/route.svelte';
@@ -20,12 +20,12 @@
   const { attacks }: { attacks: readonly Attack[] } = $props();
 
   /** The most attacks of one entry that are searched for the linked one. */
-  const MOST_IN_ENTRY = 50;
+  const MAX_IN_ENTRY = 50;
 
   /** A link may lead to an attack that is on another page by now: it is the first row until it is closed. */
   const linked = route.params.get('open') ?? '';
   const around = new Resource<Page<Attack>>(() => '/attacks', {
-    params: () => ({ as_of: Number.parseInt(linked), per: MOST_IN_ENTRY }),
+    params: () => ({ as_of: Number.parseInt(linked), per: MAX_IN_ENTRY }),
   });
 
   const open = $derived(route.params.get('open'));
@@ -81,7 +81,7 @@
               />{/if}
           </span>
           {#if attack.source_name}<bdi class="dim small customer server">
-              {visible([attack.source_name, attack.source_customer].filter(Boolean).join(' · '))}
+              {safeText([attack.source_name, attack.source_customer].filter(Boolean).join(' · '))}
             </bdi>{/if}
         </td>
         <td class="victim">
@@ -90,7 +90,7 @@
             name={attack.victim_name ?? null}
             customer={attack.victim_customer ?? null}
           />{#if attack.victim_customer}<bdi class="dim small customer">
-              {visible(attack.victim_customer)}
+              {safeText(attack.victim_customer)}
             </bdi>{/if}
         </td>
         <td class="type"><TypeBadge type={attack.type} /></td>

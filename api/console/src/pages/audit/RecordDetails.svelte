@@ -2,7 +2,7 @@
 <script lang="ts">
   import { words } from '../../words';
   import type { AuditRecord } from '../../lib/dto';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { may } from '../../state/session.svelte';
   import Facts from '../../components/Facts.svelte';
 
@@ -27,7 +27,7 @@
             {text
               ? text
                   .split(/(?<=[\s,])/)
-                  .map(visible)
+                  .map(safeText)
                   .join('')
               : '–'}
           </bdi>{/each}

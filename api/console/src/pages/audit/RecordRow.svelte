@@ -4,7 +4,7 @@
   import { instant } from '../../lib/countdown';
   import type { AuditRecord } from '../../lib/dto';
   import { ago, fullTime, timeOfDay } from '../../lib/format';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { clock } from '../../state/clock.svelte';
   import { route } from '../../state/route.svelte';
   import RecordDetails from './RecordDetails.svelte';
@@ -45,14 +45,14 @@
     <p class="dim small">{timeOfDay(instant(at))}, {ago(at, clock.now)}</p>
   </th>
   <td class="wide who">
-    {#if actorName !== ''}<a href={route.with({ user: actorName, upto: null })}><bdi>{visible(actorName)}</bdi></a>{/if}
+    {#if actorName !== ''}<a href={route.with({ user: actorName, upto: null })}><bdi>{safeText(actorName)}</bdi></a>{/if}
     <p class="dim small">
       <bdi>
-        {visible([actor.name === actorName ? '' : actor.name, actorKind].filter((text) => text !== '').join(', '))}
+        {safeText([actor.name === actorName ? '' : actor.name, actorKind].filter((text) => text !== '').join(', '))}
       </bdi>
     </p>
   </td>
-  <td class="wide" lang={what.lang}>{visible(what.text)}</td>
+  <td class="wide" lang={what.lang}>{safeText(what.text)}</td>
   <td class="mono">{record.source ?? ''}</td>
   <td>
     <span class:bad={result !== 'success'}>{texts.results[result]}</span>

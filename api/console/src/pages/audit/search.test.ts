@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { AuditRecord } from '../../lib/dto';
-import { MOST_REQUESTS, ROWS, search, type Found } from './search';
+import { MAX_REQUESTS, ROWS, search, type Found } from './search';
 
 /** Each answer is a number of records and `next`; the last one repeats. */
 async function check(...answers: [number, number | null][]) {
@@ -38,5 +38,5 @@ test('a full page ends the search', async () => {
 });
 
 test('a search that finds nothing stops, and can go on', async () => {
-  expect(await check([0, 7])).toMatchObject({ asked: { length: MOST_REQUESTS }, rows: 0, next: 7 });
+  expect(await check([0, 7])).toMatchObject({ asked: { length: MAX_REQUESTS }, rows: 0, next: 7 });
 });

@@ -6,7 +6,7 @@ export type Found = components['schemas']['AuditRecordList'];
 
 export const ROWS = 50;
 /** After so many requests the user decides whether to search further. */
-export const MOST_REQUESTS = 40;
+export const MAX_REQUESTS = 40;
 
 /** Yields all that is found so far after each answer. */
 export async function* search(
@@ -15,7 +15,7 @@ export async function* search(
 ): AsyncGenerator<Found> {
   let found = await ask(until, ROWS);
   yield found;
-  for (let requestCount = 1; requestCount < MOST_REQUESTS && found.next !== null && found.items.length < ROWS; requestCount += 1) {
+  for (let requestCount = 1; requestCount < MAX_REQUESTS && found.next !== null && found.items.length < ROWS; requestCount += 1) {
     const older = await ask(found.next, ROWS - found.items.length);
     found = { ...older, items: [...found.items, ...older.items] };
     yield found;

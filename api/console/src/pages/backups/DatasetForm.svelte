@@ -17,7 +17,7 @@
   import type { Dataset, DatasetWritten, HostStorage } from '../compute/dto';
   import { refuse, whole } from '../compute/fields';
   import { placeName, placesOf } from '../compute/places';
-  import { began, done } from '../compute/writes';
+  import { announceTask, announceDone } from '../compute/writes';
   import KeyFields from './KeyFields.svelte';
   import { kindOf, KINDS, locationOf, variablesOf, type Keys, type Kind } from './repository';
 
@@ -47,7 +47,7 @@
   // Once the form is closed, a message says how the task has ended.
   $effect(() => () => {
     waiting.abort();
-    if (opening !== null) began(name, 'tidy_repository', { task: opening });
+    if (opening !== null) announceTask(name, 'tidy_repository', { task: opening });
   });
 
   function draftOf(old: Dataset | null) {
@@ -121,7 +121,7 @@
   async function send(): Promise<void> {
     if ((await sending.run(write)) === null) return;
     if (made !== null) return refresh();
-    done(
+    announceDone(
       name,
       dataset !== null
         ? computeTexts.saved(name)

@@ -4,7 +4,7 @@
   import * as api from '../../lib/api';
   import type { Page } from '../../lib/dto';
   import { shortTime } from '../../lib/format';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { attempt } from '../../state/attempt';
   import { clock } from '../../state/clock.svelte';
   import type { Polled } from '../../state/polled.svelte';
@@ -18,7 +18,7 @@
   import EmptyState from '../compute/EmptyState.svelte';
   import { reasonOf } from '../compute/reason';
   import Reason from '../compute/Reason.svelte';
-  import { began, done, mayAct } from '../compute/writes';
+  import { announceTask, announceDone, mayAct } from '../compute/writes';
   import { lazyWithTexts } from '../guest/lazy';
   import Jobs from '../replication/Jobs.svelte';
 
@@ -45,7 +45,7 @@
 
   async function verify({ name }: Dataset): Promise<void> {
     const started = await attempt(name, () => api.write<Started>('POST', `/datasets/${name}/check`));
-    if (started !== null) began(name, 'tidy_repository', started);
+    if (started !== null) announceTask(name, 'tidy_repository', started);
   }
 
   async function remove({ name, backups, repository }: Dataset): Promise<void> {
@@ -65,7 +65,7 @@
     )
       return;
     if (route.params.get('dataset') === name) route.filter({ dataset: null });
-    done(name, computeTexts.removed(name));
+    announceDone(name, computeTexts.removed(name));
   }
 </script>
 
@@ -99,7 +99,7 @@
               } = dataset.repository}
               {@const problem = dataset.repository.damage ?? dataset.repository.problem}
               <td class="wide location">
-                <span class="mono">{visible(location)}</span>
+                <span class="mono">{safeText(location)}</span>
                 {#if !open}<div class="dim small">{texts.notOpen}</div>
                 {:else if problem === null}<div class="dim small">
                     {texts.verifiedAt(verifiedAt && shortTime(verifiedAt, clock.now))}

@@ -3,7 +3,7 @@
   import { untrack } from 'svelte';
   import { words } from '../../words';
   import * as api from '../../lib/api';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { Polled } from '../../state/polled.svelte';
   import Loading from '../../components/Loading.svelte';
   import type { Trace } from './dto';
@@ -29,7 +29,7 @@
 <Loading resource={trace} />
 {#if trace.value !== null}
   <Messages
-    title={words.calls.messagesOf(visible(account))}
+    title={words.calls.messagesOf(safeText(account))}
     trace={trace.value}
     {params}
     file="account-{account}"

@@ -1,7 +1,7 @@
 <!-- The calls of all telephone systems, or of one that is no virtual server. -->
 <script lang="ts">
   import { words } from '../../words';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { route } from '../../state/route.svelte';
   import PageHeader from '../../components/PageHeader.svelte';
   import Views from './Views.svelte';
@@ -9,6 +9,6 @@
   const system = $derived(route.params.get('system') ?? '');
 </script>
 
-<PageHeader title={words.titles.calls} about={visible(system)} />
+<PageHeader title={words.titles.calls} about={safeText(system)} />
 <!-- The page outlives its address for a moment, in which it would read the calls of all systems. -->
 {#if route.path === '/calls'}<Views scope={system === '' ? {} : { system }} />{/if}

@@ -9,7 +9,7 @@
   import Field from '../../components/Field.svelte';
   import Section from '../../components/Section.svelte';
   import type { Server } from '../compute/dto';
-  import { done, mayAct } from '../compute/writes';
+  import { announceDone, mayAct } from '../compute/writes';
 
   const { server }: { server: Server } = $props();
 
@@ -31,7 +31,7 @@
       trunk_prefixes: prefixes.split(/[\s,]+/).filter(Boolean),
     });
     form = null;
-    done(server.name, words.compute.saved(server.name));
+    announceDone(server.name, words.compute.saved(server.name));
   }
 </script>
 

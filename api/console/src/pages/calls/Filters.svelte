@@ -1,7 +1,7 @@
 <!-- The filters of a list of calls, and the links to the other views of its system. -->
 <script lang="ts">
   import { words } from '../../words';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { route } from '../../state/route.svelte';
   import QuerySelect from '../../components/QuerySelect.svelte';
   import Search from '../../components/Search.svelte';
@@ -21,7 +21,7 @@
   <QuerySelect name="range" label={texts.range} choices={choices(texts.ranges)} />
   {#if !isOfAll}
     <div>
-      {#if account !== ''}<a href={route.with({ trace: account })}>{texts.messagesOf(visible(account))}</a>{/if}
+      {#if account !== ''}<a href={route.with({ trace: account })}>{texts.messagesOf(safeText(account))}</a>{/if}
       <a href={route.with({ quality: 'true' })}>{texts.quality}</a>
     </div>
   {/if}

@@ -9,7 +9,7 @@
   import Field from '../../components/Field.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
-  import { done, mayAct } from '../compute/writes';
+  import { announceDone, mayAct } from '../compute/writes';
   import type { Home } from './dto';
 
   /** Without `partition`: the cluster. */
@@ -30,7 +30,7 @@
   async function save(country: string): Promise<void> {
     await api.write('PUT', path, { country: country.trim() });
     form = null;
-    done(texts.title, words.calls.tollFraud.saved);
+    announceDone(texts.title, words.calls.tollFraud.saved);
   }
 </script>
 

@@ -1,7 +1,7 @@
 <!-- SIP messages as arrows between the telephone system and its peers. Each opens to its text. -->
 <script lang="ts">
   import { words } from '../../words';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { isRefusal, textOf, type Rung } from './ladder';
 
   const { rungs }: { rungs: readonly Rung[] } = $props();
@@ -25,7 +25,7 @@
 
 {#snippet head(rung: Rung | undefined)}
   <div>
-    <strong><bdi>{visible(rung?.message.account ?? '')}</bdi></strong>
+    <strong><bdi>{safeText(rung?.message.account ?? '')}</bdi></strong>
     <div class="dim small">{rung?.peer}</div>
   </div>
 {/snippet}
@@ -50,7 +50,7 @@
                 class:back={message.inbound === (side === 'right')}
                 class:refusal={isRefusal(message)}
               >
-                <bdi class="mono">{visible(message.label)}</bdi>
+                <bdi class="mono">{safeText(message.label)}</bdi>
                 <span class={peer === heads[side]?.peer ? 'unseen' : 'dim small'}>
                   <span class="unseen">{message.inbound ? texts.from : texts.to}</span>
                   {peer}

@@ -2,7 +2,7 @@
 <script lang="ts">
   import { words } from '../../words';
   import { formatNumber } from '../../lib/format';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import Address from '../../components/Address.svelte';
   import Section from '../../components/Section.svelte';
   import UserAgent from '../../components/UserAgent.svelte';
@@ -58,7 +58,7 @@
             <span class="dim">{leg.inbound ? texts.enders.caller : texts.enders.callee}:</span>
             {leg.side === 'carrier' && leg.side_is_guess ? texts.eitherSide : texts.sides[leg.side]}
             {#if leg.account !== ''}<a class="mono" href={callsPage(scope, { account: leg.account })}>
-                <bdi>{visible(leg.account)}</bdi>
+                <bdi>{safeText(leg.account)}</bdi>
               </a>{/if}
           </th>
           <td><Address address={leg.address} /></td>
@@ -83,9 +83,9 @@
           <tr>
             <th scope="row" class="wide">
               {stream.inbound ? texts.from : texts.to}
-              <bdi>{visible(leg.account) || leg.address}</bdi>
+              <bdi>{safeText(leg.account) || leg.address}</bdi>
               <div class="dim small">
-                {stream.source} → {stream.destination} · <bdi>{visible(stream.codec)}</bdi>
+                {stream.source} → {stream.destination} · <bdi>{safeText(stream.codec)}</bdi>
               </div>
             </th>
             {#each METRICS as [name, valueOf] (name)}<td class="number" data-label={name}>{valueOf(stream)}</td>{/each}

@@ -3,7 +3,7 @@
   import { untrack } from 'svelte';
   import { words } from '../../words';
   import * as api from '../../lib/api';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { clock } from '../../state/clock.svelte';
   import { Polled } from '../../state/polled.svelte';
   import { route } from '../../state/route.svelte';
@@ -63,10 +63,10 @@
           <tr>
             <th scope="row" class="first">
               <a class="mono" href={linkTo(call)}>
-                <bdi>{visible(call.from)}</bdi> → <bdi>{visible(call.to)}</bdi>
+                <bdi>{safeText(call.from)}</bdi> → <bdi>{safeText(call.to)}</bdi>
               </a>
               {#if call.trunk !== null}<div class="dim small">
-                  {texts.trunk} <bdi>{visible(call.trunk)}</bdi>
+                  {texts.trunk} <bdi>{safeText(call.trunk)}</bdi>
                 </div>{/if}
             </th>
             <td><Timestamp at={call.at} stacked /></td>

@@ -3,7 +3,7 @@
   import { untrack } from 'svelte';
   import { words } from '../../words';
   import type { Params } from '../../lib/api';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { live } from '../../state/live.svelte';
   import { Sending } from '../../state/sending.svelte';
   import ErrorMessage from '../../components/ErrorMessage.svelte';
@@ -56,7 +56,7 @@
     {/snippet}
     <div role="alert">
       {#if sending.problem !== null}<Remark tone="bad">
-          <ErrorMessage text={visible(sending.message)} />
+          <ErrorMessage text={safeText(sending.message)} />
         </Remark>{/if}
     </div>
     <Gaps gaps={trace.gaps} />

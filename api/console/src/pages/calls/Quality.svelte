@@ -3,7 +3,7 @@
   import { words } from '../../words';
   import { query } from '../../lib/api';
   import { shortTime } from '../../lib/format';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { clock } from '../../state/clock.svelte';
   import { Polled } from '../../state/polled.svelte';
   import { route } from '../../state/route.svelte';
@@ -25,7 +25,7 @@
   const step = $derived(route.params.get('step') === 'day' ? 'day' : 'hour');
   const quality = new Polled<Quality>(() => `/calls/quality${query({ ...scope, step })}`, { idleMs: 60_000 });
   $effect(() => quality.follow());
-  let pointed = $state<number | null>(null);
+  let hovered = $state<number | null>(null);
 
   const { stepMs, steps } = $derived(SPANS[step]);
   const to = $derived(Math.floor(clock.now / stepMs) * stepMs);
@@ -48,9 +48,9 @@
 
 <Section
   title={texts.quality}
-  about={pointed === null
+  about={hovered === null
     ? ''
-    : shortTime(new Date(Math.round(pointed / stepMs) * stepMs).toISOString(), clock.now)}
+    : shortTime(new Date(Math.round(hovered / stepMs) * stepMs).toISOString(), clock.now)}
 >
   {#snippet actions()}<QuerySelect
       name="step"
@@ -63,7 +63,7 @@
     <h3>
       {peerSeries.side === null
         ? texts.wholeSystem
-        : `${peerSeries.side === 'phone' ? texts.office : texts.trunk} ${visible(peerSeries.address)}`}
+        : `${peerSeries.side === 'phone' ? texts.office : texts.trunk} ${safeText(peerSeries.address)}`}
     </h3>
     <div>
       {#each graphsOf(peerSeries) as graph (graph.title)}<Graph
@@ -73,7 +73,7 @@
           {from}
           {to}
           {stepMs}
-          bind:pointed
+          bind:hovered
         />{/each}
     </div>
   {:else}

@@ -13,7 +13,7 @@
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
   import { size, writeSize } from '../compute/units';
-  import { done, mayAct } from '../compute/writes';
+  import { announceDone, mayAct } from '../compute/writes';
   import type { Settings } from './dto';
   import { changeOf, erases, type Typed } from './retention';
 
@@ -21,7 +21,7 @@
   const { customer }: { customer?: string } = $props();
 
   /** The days of a new cluster, which the form proposes while nothing is kept. */
-  const USUAL = { summary_days: 30, message_days: 7 };
+  const DEFAULT_DAYS = { summary_days: 30, message_days: 7 };
   const texts = words.calls.retention;
   const title = words.titles.callRetention;
   const path = $derived(customer === undefined ? '/calls/settings' : `/partitions/${customer}/calls`);
@@ -33,7 +33,7 @@
   const kept = $derived(settings.value);
 
   function edit(before: Settings): void {
-    const days = before.summary_days === 0 ? USUAL : before;
+    const days = before.summary_days === 0 ? DEFAULT_DAYS : before;
     const typed = {
       summary_days: String(Math.min(days.summary_days, before.max_summary_days)),
       message_days: String(Math.min(days.message_days, before.max_message_days)),
@@ -50,7 +50,7 @@
     const query = isErasure ? '?confirm=true' : '';
     if (Object.keys(change).length > 0) await api.write('PATCH', `${path}${query}`, change);
     form = null;
-    done(title, texts.saved);
+    announceDone(title, texts.saved);
   }
 </script>
 

@@ -1,7 +1,7 @@
 <!-- What each direction of each leg has carried, from the beginning of the call to its end. -->
 <script lang="ts">
   import { words } from '../../words';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import Section from '../../components/Section.svelte';
   import type { Leg } from './dto';
   import { endOf, isFault, lanesOf, type Stretch } from './timeline';
@@ -21,7 +21,7 @@
     <ul>
       {#each lanes as { leg, inbound, stretches }, index (index)}
         <li>
-          <span>{inbound ? texts.from : texts.to} <bdi>{visible(leg.account) || leg.address}</bdi></span>
+          <span>{inbound ? texts.from : texts.to} <bdi>{safeText(leg.account) || leg.address}</bdi></span>
           <svg
             viewBox="0 0 {end} 1"
             preserveAspectRatio="none"

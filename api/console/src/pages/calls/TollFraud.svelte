@@ -11,7 +11,7 @@
   import Loading from '../../components/Loading.svelte';
   import RadioGroup from '../../components/RadioGroup.svelte';
   import Section from '../../components/Section.svelte';
-  import { done, mayAct } from '../compute/writes';
+  import { announceDone, mayAct } from '../compute/writes';
   import type { TollFraudSettings } from './dto';
   import Home from './Home.svelte';
 
@@ -36,7 +36,7 @@
       always_call: countries.split(/[\s,]+/).filter(Boolean),
     });
     form = null;
-    done(texts.title, texts.saved);
+    announceDone(texts.title, texts.saved);
   }
 </script>
 

@@ -2,7 +2,7 @@
 
 import { words } from '../../words';
 import { duration } from '../../lib/countdown';
-import { visible } from '../../lib/text';
+import { safeText } from '../../lib/text';
 import { decimal } from '../compute/units';
 import type { Call, Leg } from './dto';
 
@@ -96,6 +96,6 @@ function refusal(who: string, status: number, call: Call): string {
 function peerOf(leg: Leg | undefined): string {
   const texts = words.calls;
   if (leg === undefined) return texts.thePeer;
-  if (leg.side === 'phone') return texts.thePhone(visible(leg.account), leg.address);
+  if (leg.side === 'phone') return texts.thePhone(safeText(leg.account), leg.address);
   return leg.side_is_guess ? texts.theAddress(leg.address) : texts.theCarrier(leg.address);
 }

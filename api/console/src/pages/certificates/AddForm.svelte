@@ -7,7 +7,7 @@
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
-  import { done } from '../compute/writes';
+  import { announceDone } from '../compute/writes';
 
   const { onclose }: { onclose: () => void } = $props();
 
@@ -20,7 +20,7 @@
       name: draft.name,
       vps: draft.isForConsole ? undefined : draft.vps.trim(),
     });
-    done(draft.name, texts.ordered(draft.name));
+    announceDone(draft.name, texts.ordered(draft.name));
     onclose();
   }
 </script>

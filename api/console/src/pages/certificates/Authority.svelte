@@ -10,7 +10,7 @@
   import LinesField from '../../components/LinesField.svelte';
   import Section from '../../components/Section.svelte';
   import Remark from '../compute/Remark.svelte';
-  import { done, mayAct } from '../compute/writes';
+  import { announceDone, mayAct } from '../compute/writes';
   import type { Acme } from './dto';
 
   const { acme }: { acme: Acme } = $props();
@@ -35,7 +35,7 @@
   async function save(): Promise<void> {
     await api.write('PUT', '/acme', form);
     form = null;
-    done(texts.authority, texts.saved);
+    announceDone(texts.authority, texts.saved);
   }
 </script>
 

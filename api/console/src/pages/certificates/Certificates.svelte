@@ -17,7 +17,7 @@
   import { Searched } from '../compute/searched.svelte';
   import State from '../compute/State.svelte';
   import Pagination, { pageIn } from '../compute/Pagination.svelte';
-  import { act, mayAct } from '../compute/writes';
+  import { runAction, mayAct } from '../compute/writes';
   import AddForm from './AddForm.svelte';
   import Authority from './Authority.svelte';
   import type { Acme, Certificate } from './dto';
@@ -47,12 +47,12 @@
   let isAdding = $state(false);
 
   const renew = (name: string) =>
-    act(name, texts.ordered(name), () => api.write('POST', `/certificates/${name}/renew`));
+    runAction(name, texts.ordered(name), () => api.write('POST', `/certificates/${name}/renew`));
 
   async function remove(name: string): Promise<void> {
     const title = computeTexts.named(computeTexts.remove, name);
     if (await questions.ask({ title, text: texts.removeHelp, yes: computeTexts.remove }))
-      await act(name, computeTexts.removed(name), () => api.write('DELETE', `/certificates/${name}`));
+      await runAction(name, computeTexts.removed(name), () => api.write('DELETE', `/certificates/${name}`));
   }
 </script>
 

@@ -9,7 +9,7 @@
   import LinesField from '../../components/LinesField.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
-  import { done, mayAct } from '../compute/writes';
+  import { announceDone, mayAct } from '../compute/writes';
   import type { Names } from './dto';
 
   const { customer }: { customer: string } = $props();
@@ -24,7 +24,7 @@
   async function save(): Promise<void> {
     await api.write('PUT', path, { names: typed?.match(/[^\s,]+/g) ?? [] });
     typed = null;
-    done(texts.given, texts.saved);
+    announceDone(texts.given, texts.saved);
   }
 </script>
 

@@ -17,7 +17,7 @@
   import Reason from './Reason.svelte';
   import State from './State.svelte';
   import { size } from './units';
-  import { act, began, mayAct } from './writes';
+  import { runAction, announceTask, mayAct } from './writes';
 
   interface Props {
     points: readonly Point[];
@@ -53,7 +53,7 @@
 
   async function check({ id, vps: server }: Point): Promise<void> {
     const started = await attempt(server.name, () => api.write<Started>('POST', `/points/${id}/check`));
-    if (started !== null) began(server.name, 'drill', started);
+    if (started !== null) announceTask(server.name, 'drill', started);
   }
 
   async function remove({ id, vps: server, taken_at: at }: Point): Promise<void> {
@@ -66,7 +66,7 @@
       }))
     )
       return;
-    await act(server.name, texts.pointRemoved, () => api.write('DELETE', `/points/${id}`));
+    await runAction(server.name, texts.pointRemoved, () => api.write('DELETE', `/points/${id}`));
   }
 
   const restoreForm = lazyWithTexts(() => import('./RestoreForm.svelte'));

@@ -4,7 +4,7 @@
   import { shortTime } from '../../lib/format';
   import { clock } from '../../state/clock.svelte';
   import { showsPast } from '../../state/past.svelte';
-  import { doing, waitOf } from './doing';
+  import { progressText, waitOf } from './progress';
   import type { Task } from './dto';
   import Reason from './Reason.svelte';
 
@@ -16,7 +16,7 @@
 
 {#if !showsPast()}<progress max={task.steps.length} value={task.steps_done + share} aria-label={texts.progress}
   ></progress>{/if}
-<div class="dim small">{doing(task)}</div>
+<div class="dim small">{progressText(task)}</div>
 {#if task.idle !== null}<div class="small">
     {showsPast() ? '' : texts.callsNow(task.idle.calls)}
     {texts.deadlineAt(shortTime(task.idle.deadline, clock.now))}

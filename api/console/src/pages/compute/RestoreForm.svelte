@@ -14,7 +14,7 @@
   import { ownNetworks } from './own-networks';
   import Remark from './Remark.svelte';
   import { given } from './fields';
-  import { began } from './writes';
+  import { announceTask } from './writes';
 
   const { point, onclose }: { point: Point; onclose: () => void } = $props();
 
@@ -44,7 +44,7 @@
         };
     const started = await sending.run(() => api.write<Started>('POST', `/points/${point.id}/restore`, draft));
     if (started === null) return;
-    began(replaces ? point.vps.name : name.trim(), replaces ? 'rollback' : 'restore', started);
+    announceTask(replaces ? point.vps.name : name.trim(), replaces ? 'rollback' : 'restore', started);
     onclose();
   }
 </script>

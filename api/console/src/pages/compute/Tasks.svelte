@@ -17,7 +17,7 @@
   import State from './State.svelte';
   import Pagination, { pageIn } from './Pagination.svelte';
   import { took } from './units';
-  import { act, mayAct } from './writes';
+  import { runAction, mayAct } from './writes';
 
   /** With a `filter` it fills a page, which has the heading. */
   const { server = null, per, filter }: { server?: string | null; per: number; filter?: api.Params } = $props();
@@ -45,7 +45,7 @@
           : null;
   const nameOf = (task: Task) => `${kindOf(task)} ${subjectOf(task)}`;
   const cancel = (task: Task) =>
-    act(subjectOf(task), `${nameOf(task)}: ${texts.states.cancelled.toLowerCase()}.`, () =>
+    runAction(subjectOf(task), `${nameOf(task)}: ${texts.states.cancelled.toLowerCase()}.`, () =>
       api.write('POST', `/vps-tasks/${task.id}/cancel`),
     );
 </script>

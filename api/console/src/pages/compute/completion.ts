@@ -5,7 +5,7 @@ import * as api from '../../lib/api';
 import { Problem } from '../../lib/problem';
 import type { Started, Task } from './dto';
 import { inOneLine, reasonOf } from './reason';
-import { began } from './writes';
+import { announceTask } from './writes';
 
 const LOOK_MS = 700;
 
@@ -32,7 +32,7 @@ export class Awaited {
   #tell: (() => void) | null = null;
 
   async finish(about: string, kind: Task['kind'], started: Pick<Started, 'task'>): Promise<void> {
-    this.#tell = () => began(about, kind, started);
+    this.#tell = () => announceTask(about, kind, started);
     // The form may have been closed while its request was under way.
     if (this.#waiting.signal.aborted) this.#tell();
     await completion(started.task, this.#waiting.signal).finally(() => (this.#tell = null));

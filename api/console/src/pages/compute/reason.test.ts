@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { shortTime } from '../../lib/format';
-import { doing, fallbackOf, waitOf } from './doing';
+import { progressText, fallbackOf, waitOf } from './progress';
 import { reasonOf } from './reason';
 
 test('a failure is shown without its advice for the shell', () => {
@@ -36,10 +36,10 @@ test('a task says what it does and how long it needs, and names no step', () => 
     rate: { mbps: 8 },
     attempt: 2,
   };
-  expect(doing(task).replaceAll('\u00a0', ' ')).toBe(
+  expect(progressText(task).replaceAll('\u00a0', ' ')).toBe(
     'Copying the data · 1 MiB of 11 MiB · 8 Mbps · about 11 s left · trying again',
   );
-  expect(doing({ ...task, steps_done: 2, done_bytes: null, rate: null, attempt: 1 })).toBe('In progress');
+  expect(progressText({ ...task, steps_done: 2, done_bytes: null, rate: null, attempt: 1 })).toBe('In progress');
 });
 
 test('the wait of a takeover ends at a time of the page’s zone, and an unknown wait stays as it is', () => {

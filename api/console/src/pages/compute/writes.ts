@@ -13,24 +13,24 @@ import type { Started, Task } from './dto';
 export const mayAct = (privilege: Privilege): boolean => may(privilege) && !showsPast();
 
 /** Says that a write is done, and shows its effect. */
-export function done(about: string, text: string): void {
+export function announceDone(about: string, text: string): void {
   toasts.show(about, text);
   void refresh();
 }
 
 /** The write of a button. */
-export async function act(about: string, text: string, write: () => Promise<unknown>): Promise<void> {
-  if ((await attempt(about, write)) !== null) done(about, text);
+export async function runAction(about: string, text: string, write: () => Promise<unknown>): Promise<void> {
+  if ((await attempt(about, write)) !== null) announceDone(about, text);
 }
 
 /** Says that a task has begun, and later how it ended, on whichever page the user is then. */
-export function began(
+export function announceTask(
   about: string,
   kind: Task['kind'],
   { task, dropped = [] }: Pick<Started, 'task' | 'dropped'>,
 ): void {
   const name = `${words.compute.kinds[kind]} ${about}`;
-  done(about, words.compute.began(name));
+  announceDone(about, words.compute.began(name));
   if (dropped.length > 0)
     toasts.complain(`settings of ${about}`, words.compute.dropped(about, dropped.join(', ')));
   if (task !== null) void announceEnd(about, name, task);

@@ -1,7 +1,7 @@
 <!-- What a new customer needs: the link for a password, and the SIP accounts. -->
 <script lang="ts">
   import { words } from '../../words';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { Polled } from '../../state/polled.svelte';
   import { route } from '../../state/route.svelte';
   import { may } from '../../state/session.svelte';
@@ -23,7 +23,7 @@
   $effect(() => polledServer.follow());
 
   const lines = $derived([
-    ...(admin?.link ? [texts.linkFor(visible(admin.email)), location.origin + admin.link, ''] : []),
+    ...(admin?.link ? [texts.linkFor(safeText(admin.email)), location.origin + admin.link, ''] : []),
     ...(polledServer.value === null ? [] : [words.servers.sipServer(polledServer.value.address ?? polledServer.value.name)]),
     ...(created?.accounts ?? []).map(({ number, password }) => words.servers.account(number, password)),
     ...(created?.echo_number ? [words.servers.echoNumber(created.echo_number)] : []),

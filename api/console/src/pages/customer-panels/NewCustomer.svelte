@@ -15,7 +15,7 @@
   import Missing from '../compute/Missing.svelte';
   import { aboutTemplate } from '../compute/readiness';
   import Remark from '../compute/Remark.svelte';
-  import { began, done } from '../compute/writes';
+  import { announceTask, announceDone } from '../compute/writes';
   import { summary } from '../safety/settings';
   import Handover from './Handover.svelte';
   import { readCpus } from '../servers/cpus';
@@ -102,8 +102,8 @@
     if (answer === null) return;
     // Forms take their partitions from the session.
     await sessions.refresh();
-    done(answer.name, computeTexts.added(answer.name));
-    if (answer.server !== null) began(texts.systemOf(answer.name), 'create', answer.server);
+    announceDone(answer.name, computeTexts.added(answer.name));
+    if (answer.server !== null) announceTask(texts.systemOf(answer.name), 'create', answer.server);
     if (answer.admin === null && answer.server === null) onclose();
     else added = answer;
   }

@@ -2,7 +2,7 @@
 <script lang="ts">
   import { words } from '../../words';
   import type { Page, User } from '../../lib/dto';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { Polled } from '../../state/polled.svelte';
   import Loading from '../../components/Loading.svelte';
   import Section from '../../components/Section.svelte';
@@ -37,7 +37,7 @@
       <tbody>
         {#each users.value.items as { id, email, role, signed_in_at: at } (id)}
           <tr>
-            <th scope="row" class="first"><a href="/users/{id}">{visible(email)}</a></th>
+            <th scope="row" class="first"><a href="/users/{id}">{safeText(email)}</a></th>
             <td>{role}</td>
             <td data-label={texts.signedIn}>
               {#if at === null}{accessTexts.never}{:else}<Timestamp {at} />{/if}

@@ -9,7 +9,7 @@
   import Field from '../../components/Field.svelte';
   import MoreMenu from '../../components/MoreMenu.svelte';
   import type { Quotas } from '../compute/dto';
-  import { act, done } from '../compute/writes';
+  import { runAction, announceDone } from '../compute/writes';
   import EditForm from './EditForm.svelte';
   import { remove } from './removal';
 
@@ -24,14 +24,14 @@
   async function suspend(): Promise<void> {
     if ((await sending.run(() => api.write('POST', `/partitions/${name}/suspend`, { reason }))) === null)
       return;
-    done(name, texts.suspended(name));
+    announceDone(name, texts.suspended(name));
     reason = null;
   }
 </script>
 
 {#if customer.state === 'suspended'}<ActionButton
     kind="main"
-    onclick={() => act(name, texts.resumed(name), () => api.write('POST', `/partitions/${name}/resume`))}
+    onclick={() => runAction(name, texts.resumed(name), () => api.write('POST', `/partitions/${name}/resume`))}
   >
     {texts.resume}
   </ActionButton>{/if}

@@ -2,7 +2,7 @@
 <script lang="ts">
   import { words } from '../../words';
   import { shortTime } from '../../lib/format';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { clock } from '../../state/clock.svelte';
   import { showsPast } from '../../state/past.svelte';
   import { Polled } from '../../state/polled.svelte';
@@ -73,7 +73,7 @@
     if ((part ?? 'usage') === 'usage') void tollFraud.load();
   });
   const title = $derived(
-    visible(customer.value?.display_name ?? customer.value?.name ?? words.compute.customer),
+    safeText(customer.value?.display_name ?? customer.value?.name ?? words.compute.customer),
   );
   let editing = $state(false);
   const quotaForm = new Lazy(() => import('./QuotaForm.svelte'));
@@ -96,7 +96,7 @@
   {#if state === 'removing'}<Remark>{texts.beingRemoved(name)}</Remark>
   {:else if since !== null}<Remark>
       <strong>{texts.suspendedSince(shortTime(since, clock.now))}</strong>
-      {texts.suspendedHelp} <bdi>{reason ? `${texts.reason}: ${visible(reason)}` : ''}</bdi>
+      {texts.suspendedHelp} <bdi>{reason ? `${texts.reason}: ${safeText(reason)}` : ''}</bdi>
     </Remark>{/if}
   {#key name}
     {#if part === 'overview'}

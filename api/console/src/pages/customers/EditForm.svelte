@@ -8,7 +8,7 @@
   import Field from '../../components/Field.svelte';
   import LinesField from '../../components/LinesField.svelte';
   import type { Quotas } from '../compute/dto';
-  import { done } from '../compute/writes';
+  import { announceDone } from '../compute/writes';
   import { differences } from '../safety/settings';
 
   const { customer, onclose }: { customer: Quotas; onclose: () => void } = $props();
@@ -23,7 +23,7 @@
     const change = differences(before, draft);
     if (Object.keys(change).length === 0) return onclose();
     if ((await sending.run(() => api.write('PATCH', `/partitions/${name}`, change))) === null) return;
-    done(name, words.compute.saved(name));
+    announceDone(name, words.compute.saved(name));
     onclose();
   }
 </script>

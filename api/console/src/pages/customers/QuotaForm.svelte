@@ -8,7 +8,7 @@
   import Field from '../../components/Field.svelte';
   import type { Quotas } from '../compute/dto';
   import { refuse } from '../compute/fields';
-  import { done } from '../compute/writes';
+  import { announceDone } from '../compute/writes';
   import { LIMITS, changedLimits, typedLimits, type Limit } from './limits';
   import { AMOUNTS, changedQuotas, isSet, isSize, shownAmount, typedQuotas, type Amount } from './quotas';
 
@@ -37,7 +37,7 @@
       )) === null
     )
       return;
-    done(original.name, words.compute.saved(original.name));
+    announceDone(original.name, words.compute.saved(original.name));
     onclose();
   }
 </script>

@@ -3,14 +3,14 @@
   import { words } from '../../words';
   import type { Customer } from '../../lib/dto';
   import { formatNumber } from '../../lib/format';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { showsPast } from '../../state/past.svelte';
   import { may } from '../../state/session.svelte';
   import ActionButton from '../../components/ActionButton.svelte';
   import MoreMenu from '../../components/MoreMenu.svelte';
   import State from '../compute/State.svelte';
   import { mayAct } from '../compute/writes';
-  import { badCallsOfToday, counted, lampOf } from './health';
+  import { badCallsOfToday, counted, statusOf } from './health';
   import { remove } from './removal';
   import Safety from './Safety.svelte';
 
@@ -19,7 +19,7 @@
   const texts = words.customers;
   const accessTexts = words.access;
   const { name, users, state: customerState, health } = $derived(customer);
-  const title = $derived(visible(customer.display_name ?? name));
+  const title = $derived(safeText(customer.display_name ?? name));
   const mayInvite = $derived(may('user.read') && mayAct('user.edit'));
   const mayRemove = $derived(mayAct('partition.edit') && name !== 'system' && customerState !== 'removing');
 </script>
@@ -31,7 +31,7 @@
     </strong>
     {#if name === 'system'}<span class="dim small">{texts.system}</span>{/if}
   </th>
-  <td class="wide"><State {...lampOf(customerState, health)} /></td>
+  <td class="wide"><State {...statusOf(customerState, health)} /></td>
   {#if health !== null}
     {#each ['phones', 'calls'] as const as what (what)}
       <td class="number nowrap" data-label={texts[what]}>

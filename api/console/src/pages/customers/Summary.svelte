@@ -6,7 +6,7 @@
   import { may } from '../../state/session.svelte';
   import type { Quotas } from '../compute/dto';
   import State from '../compute/State.svelte';
-  import { badCallsOfToday, counted, lampOf } from './health';
+  import { badCallsOfToday, counted, statusOf } from './health';
   import Safety from './Safety.svelte';
 
   const { customer }: { customer: Quotas } = $props();
@@ -17,7 +17,7 @@
 
 {#if health && !showsPast()}
   <p>
-    <strong><State {...lampOf(customer.state, health)} /></strong>
+    <strong><State {...statusOf(customer.state, health)} /></strong>
     <span><span class="dim">{texts.phones}</span> {counted(health, 'phones')}</span>
     <span><span class="dim">{texts.calls}</span> {counted(health, 'calls')}</span>
     <span><Safety {name} {health} /></span>

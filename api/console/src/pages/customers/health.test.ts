@@ -1,18 +1,18 @@
 import { expect, test } from 'vitest';
-import { counted, gapOf, lampOf, type Health } from './health';
+import { counted, gapOf, statusOf, type Health } from './health';
 
 const health = (change: Partial<Health> = {}) =>
   ({ state: 'ok', servers: 2, phones: 6, calls: 0, unknown: 0, safe: true, ...change }) as Health;
 
 test('a line says the worst, and is green only with phones', () => {
-  expect(lampOf('active', health())).toEqual({ state: 'answering', text: 'Phones work' });
-  expect(lampOf('active', health({ phones: 0 })).state).toBe('running');
-  expect(lampOf('active', health({ bad_calls: 2 }))).toMatchObject({ tone: 'warn', text: '2 bad calls' });
-  expect(lampOf('active', health({ bad_calls: 2, down: 1 }))).toMatchObject({
+  expect(statusOf('active', health())).toEqual({ state: 'answering', text: 'Phones work' });
+  expect(statusOf('active', health({ phones: 0 })).state).toBe('running');
+  expect(statusOf('active', health({ bad_calls: 2 }))).toMatchObject({ tone: 'warn', text: '2 bad calls' });
+  expect(statusOf('active', health({ bad_calls: 2, down: 1 }))).toMatchObject({
     tone: 'bad',
     text: '1 server down',
   });
-  expect(lampOf('suspended', health()).text).toBe('Suspended');
+  expect(statusOf('suspended', health()).text).toBe('Suspended');
 });
 
 test('a sum that lacks a server is never shown as exact', () => {

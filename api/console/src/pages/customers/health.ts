@@ -7,16 +7,16 @@ import type { Quotas } from '../compute/dto';
 
 export type Health = NonNullable<Quotas['health']>;
 
-interface Lamp {
+interface Status {
   state: 'answering' | 'running' | 'stopped';
   tone?: 'warn' | 'bad';
   text: string;
 }
 
 /** The worst that is known. Only registered phones make it green: a server that runs proves nothing. */
-export function lampOf(customerState: string, health: Health | null): Lamp {
+export function statusOf(customerState: string, health: Health | null): Status {
   const texts = words.customers.health;
-  const trouble = (tone: 'warn' | 'bad', text: string): Lamp => ({ state: 'running', tone, text });
+  const trouble = (tone: 'warn' | 'bad', text: string): Status => ({ state: 'running', tone, text });
   if (customerState !== 'active') return { state: 'stopped', text: words.customers.states[customerState] ?? customerState };
   if (health === null) return { state: 'running', text: texts.active };
   if (health.down > 0) return trouble('bad', texts.down(health.down));

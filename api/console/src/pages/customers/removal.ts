@@ -2,12 +2,12 @@
 
 import { words } from '../../words';
 import * as api from '../../lib/api';
-import { visible } from '../../lib/text';
+import { safeText } from '../../lib/text';
 import { attempt } from '../../state/attempt';
 import { questions } from '../../state/questions.svelte';
 import { may, sessions } from '../../state/session.svelte';
 import type { Quotas } from '../compute/dto';
-import { done } from '../compute/writes';
+import { announceDone } from '../compute/writes';
 
 /** The names of one kind that the question shows. */
 const NAMED = 5;
@@ -15,7 +15,7 @@ const NAMED = 5;
 function whatGoes({ copies, ...named }: NonNullable<Quotas['contents']>): string[] {
   const texts = words.customers.contents;
   const firstNames = (names: string[]) =>
-    names.slice(0, NAMED).map(visible).join(', ') +
+    names.slice(0, NAMED).map(safeText).join(', ') +
     (names.length > NAMED ? ` (+${names.length - NAMED})` : '');
   const kinds = (Object.keys(named) as (keyof typeof named)[]).filter((kind) => named[kind].length > 0);
   return [
@@ -46,6 +46,6 @@ export async function remove(name: string): Promise<boolean> {
     return false;
   // Forms take their partitions from the session.
   await sessions.refresh();
-  done(name, isEmpty ? words.access.removed(name) : texts.beingRemoved(name));
+  announceDone(name, isEmpty ? words.access.removed(name) : texts.beingRemoved(name));
   return true;
 }

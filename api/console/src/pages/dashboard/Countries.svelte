@@ -2,7 +2,7 @@
 <script lang="ts">
   import { words } from '../../words';
   import { query } from '../../lib/api';
-  import { lands } from '../../lib/dashboard-countries';
+  import { countryTotals } from '../../lib/dashboard-countries';
   import { attacksLink } from '../../lib/dashboard-range';
   import type { Between } from '../../lib/range';
   import { route } from '../../state/route.svelte';
@@ -29,7 +29,7 @@
   const counts = $derived(by === 'attacks' ? attacks : blocked);
   $effect(() => counts.follow());
 
-  const places = $derived(lands(counts.rows ?? []));
+  const places = $derived(countryTotals(counts.rows ?? []));
   const title = $derived(by === 'attacks' ? words.dashboard.attacksPerCountry : words.dashboard.mostBlocked);
   const texts = $derived(by === 'attacks' ? words.dashboard.attacksFrom : words.dashboard.addressesIn);
   const hrefOf = $derived((code: string) =>
@@ -81,7 +81,7 @@
       <div class="both">
         <div class="map">
           {#if map.Component !== null}<map.Component
-              lands={places.known}
+              countries={places.known}
               describe={texts}
               {hrefOf}
               label={by === 'attacks' ? words.dashboard.attacksMap : words.dashboard.blockedMap}

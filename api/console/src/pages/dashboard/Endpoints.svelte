@@ -3,7 +3,7 @@
   import { words } from '../../words';
   import { attacksLink } from '../../lib/dashboard-range';
   import type { Between } from '../../lib/range';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { route } from '../../state/route.svelte';
   import { Counts } from './counts.svelte';
   import Part from './Part.svelte';
@@ -23,13 +23,13 @@
   const bars = $derived(
     (counts.rows ?? []).map(({ key, n, name, customer }) => ({
       key,
-      name: name === null ? key : visible(name),
-      about: name === null ? '' : visible(customer || key),
+      name: name === null ? key : safeText(name),
+      about: name === null ? '' : safeText(customer || key),
       value: n,
       href: attacksLink(route.params, { q: `to:${key}` }),
       title: [name, customer, key]
         .filter((part) => part !== null && part !== '')
-        .map((part) => visible(part ?? ''))
+        .map((part) => safeText(part ?? ''))
         .join(', '),
     })),
   );

@@ -1,20 +1,20 @@
 <!-- A map of countries, coloured by their numbers. It is one stop of the Tab key; the arrow keys move within it. -->
 <script lang="ts">
   import { words } from '../../words';
-  import { shades, type Land } from '../../lib/dashboard-countries';
+  import { shades, type CountryTotal } from '../../lib/dashboard-countries';
   import { formatNumber } from '../../lib/format';
   import { route } from '../../state/route.svelte';
   import world from './world.json';
 
   interface Props {
     /** Those with most first. */
-    lands: readonly Land[];
+    countries: readonly CountryTotal[];
     label: string;
     describe: (n: number, place: string) => string;
     hrefOf: (code: string) => string;
   }
 
-  const { lands, label, describe, hrefOf }: Props = $props();
+  const { countries, label, describe, hrefOf }: Props = $props();
 
   const OUTLINES = Object.entries(world.lands);
   const DOTS = Object.entries(world.dots);
@@ -22,25 +22,25 @@
 
   let map: SVGElement;
   /** The country that the pointer or the focus is on. */
-  let pointed = $state<string | null>(null);
+  let hovered = $state<string | null>(null);
   /** The country that the Tab key reaches. */
   let stop = $state<string | null>(null);
 
-  const byCode = $derived(new Map(lands.map((land) => [land.code, land])));
-  const legend = $derived(shades(lands.map(({ n }) => n)));
-  const total = $derived(lands.reduce((sum, land) => sum + land.n, 0));
-  const reached = $derived(stop !== null && byCode.has(stop) ? stop : lands[0]?.code);
+  const byCode = $derived(new Map(countries.map((country) => [country.code, country])));
+  const legend = $derived(shades(countries.map(({ n }) => n)));
+  const total = $derived(countries.reduce((sum, country) => sum + country.n, 0));
+  const reached = $derived(stop !== null && byCode.has(stop) ? stop : countries[0]?.code);
   const caption = $derived.by(() => {
-    const land = pointed === null ? undefined : byCode.get(pointed);
-    return land === undefined ? words.dashboard.inCountries(total, lands.length) : describe(land.n, land.name);
+    const country = hovered === null ? undefined : byCode.get(hovered);
+    return country === undefined ? words.dashboard.inCountries(total, countries.length) : describe(country.n, country.name);
   });
 
   function move(press: KeyboardEvent, code: string): void {
     const step = STEPS[press.key];
     if (step === undefined) return;
     press.preventDefault();
-    const index = lands.findIndex((land) => land.code === code) + step;
-    const next = lands[(index + lands.length) % lands.length];
+    const index = countries.findIndex((country) => country.code === code) + step;
+    const next = countries[(index + countries.length) % countries.length];
     map.querySelector<SVGElement>(`[data-code="${next?.code}"]`)?.focus();
   }
 
@@ -55,22 +55,22 @@
 </script>
 
 {#snippet place(code: string, path: string, dot: boolean)}
-  {@const land = byCode.get(code)}
-  {#if land !== undefined}
+  {@const country = byCode.get(code)}
+  {#if country !== undefined}
     <a
       href={hrefOf(code)}
       data-code={code}
-      data-heat={legend.find(({ most }) => land.n <= most)?.heat}
+      data-heat={legend.find(({ most }) => country.n <= most)?.heat}
       class:dot
       tabindex={code === reached ? 0 : -1}
-      aria-label={describe(land.n, land.name)}
-      onpointerenter={() => (pointed = code)}
-      onpointerleave={() => (pointed = null)}
+      aria-label={describe(country.n, country.name)}
+      onpointerenter={() => (hovered = code)}
+      onpointerleave={() => (hovered = null)}
       onfocus={() => {
 stop = code;
-pointed = code;
+hovered = code;
 }}
-      onblur={() => (pointed = null)}
+      onblur={() => (hovered = null)}
       onkeydown={(press) => move(press, code)}
       onclick={(click) => open(click, code)}
     >

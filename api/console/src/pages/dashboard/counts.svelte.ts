@@ -13,7 +13,7 @@ const POLL_MS = 30_000;
 /** Many blocks at once lead to one request in this time. */
 const BLOCKS_MS = 2000;
 /** Attacks that an answer on its way may lack. */
-const MOST_RECENT = 2000;
+const MAX_RECENT = 2000;
 
 interface Options {
   path: string;
@@ -79,7 +79,7 @@ export class Counts {
     this.#view = view;
     const forget = live.listen((event) => {
       if (event.kind === 'attack' && !live.paused)
-        this.#recent = [...this.#recent.slice(1 - MOST_RECENT), event.data];
+        this.#recent = [...this.#recent.slice(1 - MAX_RECENT), event.data];
     });
     const stop = this.#answer.follow();
     return () => {

@@ -11,7 +11,7 @@ import { route } from '../../state/route.svelte';
 
 const POLL_MS = 30_000;
 /** Attacks that an answer on its way may lack. */
-const MOST_LATER = 2000;
+const MAX_LATER = 2000;
 
 export class Trend {
   readonly #rate: Resource<Page<components['schemas']['RateBucket']>>;
@@ -69,7 +69,7 @@ export class Trend {
     this.#view = view;
     const forget = live.listen((event) => {
       if (event.kind === 'attack' && !live.paused)
-        this.#later = [...this.#later.slice(1 - MOST_LATER), event.data.log_index];
+        this.#later = [...this.#later.slice(1 - MAX_LATER), event.data.log_index];
     });
     const stop = this.#rate.follow();
     return () => {

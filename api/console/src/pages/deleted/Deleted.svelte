@@ -10,7 +10,7 @@
   import Section from '../../components/Section.svelte';
   import Timestamp from '../../components/Timestamp.svelte';
   import type { DeletedServer, RemovedCustomer } from '../compute/dto';
-  import { act, mayAct } from '../compute/writes';
+  import { runAction, mayAct } from '../compute/writes';
   import UndeleteForm from './UndeleteForm.svelte';
 
   type Deleted = DeletedServer | RemovedCustomer;
@@ -36,7 +36,7 @@
   async function erase({ id, name }: Deleted): Promise<void> {
     const question = { title: texts.eraseNamed(name), text: texts.erases[kind], yes: texts.erase, typed: name };
     if (await questions.ask(question))
-      await act(name, texts.erased(name), () => api.write('DELETE', `${path}/${id}`));
+      await runAction(name, texts.erased(name), () => api.write('DELETE', `${path}/${id}`));
   }
 </script>
 

@@ -8,7 +8,7 @@
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import type { Started } from '../compute/dto';
-  import { began, done } from '../compute/writes';
+  import { announceTask, announceDone } from '../compute/writes';
 
   interface Props {
     kind: 'servers' | 'customers';
@@ -29,11 +29,11 @@
     const started = await sending.run(() => api.write<Started>('POST', `${path}/undelete`, { name }));
     if (started === null) return;
     if (kind === 'servers') {
-      began(name, 'restore', started);
+      announceTask(name, 'restore', started);
     } else {
       // Forms take their partitions from the session.
       await sessions.refresh();
-      done(name, texts.comesBack(name));
+      announceDone(name, texts.comesBack(name));
     }
     onclose();
   }

@@ -2,7 +2,7 @@
 <script lang="ts">
   import { words } from '../../words';
   import type { Endpoint } from '../../lib/dto';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { hosts } from '../../state/cluster.svelte';
   import { may } from '../../state/session.svelte';
   import SortHead from '../../components/SortHead.svelte';
@@ -41,7 +41,7 @@
   </thead>
   <tbody>
     {#each systems as system (system.network)}
-      {@const name = visible(system.name)}
+      {@const name = safeText(system.name)}
       <tr>
         <th scope="row" class="first">
           <a href={attacks('to', system.network)} title={texts.attacksOf(name)}><bdi>{name}</bdi></a>
@@ -49,16 +49,16 @@
         <td>
           {#if system.customer !== ''}<a
               href={attacks('customer', system.customer)}
-              title={texts.attacksOfCustomer(visible(system.customer))}
+              title={texts.attacksOfCustomer(safeText(system.customer))}
             >
-              <bdi>{visible(system.customer)}</bdi>
+              <bdi>{safeText(system.customer)}</bdi>
             </a>{/if}
         </td>
         <td class="mono">{system.network}</td>
         <td class="wide">
           {#if system.service !== null}<Brief service={system.service} network={system.network} />{/if}
         </td>
-        <td data-label={texts.by}>{visible(system.by)}</td>
+        <td data-label={texts.by}>{safeText(system.by)}</td>
         <td class="since" data-label={texts.since}><Timestamp at={system.since} stacked /></td>
         <td class="act">
           {#if may('calls.read')}<a class="button small" href={callsPage({ system: system.network })}>

@@ -2,7 +2,7 @@
 <script lang="ts">
   import { words } from '../../words';
   import type { EndpointCount } from '../../lib/dto';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { hosts } from '../../state/cluster.svelte';
   import type { Names } from './names';
 
@@ -75,7 +75,7 @@
           </button>
         </form>
       {:else}
-        <strong><bdi>{visible(name)}</bdi></strong>
+        <strong><bdi>{safeText(name)}</bdi></strong>
       {/if}
     </li>
   {/each}

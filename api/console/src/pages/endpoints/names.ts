@@ -3,7 +3,7 @@
 import { SvelteMap } from 'svelte/reactivity';
 import * as api from '../../lib/api';
 import type { Endpoint, Page, Written } from '../../lib/dto';
-import { visible } from '../../lib/text';
+import { safeText } from '../../lib/text';
 import { attempt } from '../../state/attempt';
 import { Resource } from '../../state/resource.svelte';
 import { toasts } from '../../state/toasts.svelte';
@@ -34,7 +34,7 @@ export class Names extends Resource<Page<Endpoint>> {
     if (done === null) return false;
     this.given.set(network, name);
     const run = () => void (before === null ? this.take(naming) : this.give(before, naming));
-    toasts.show(network, words.endpoints.named(network, visible(name)), {
+    toasts.show(network, words.endpoints.named(network, safeText(name)), {
       label: words.addressMenu.undo,
       run,
     });
@@ -48,7 +48,7 @@ export class Names extends Resource<Page<Endpoint>> {
     if (done === null) return;
     this.given.delete(network);
     const run = () => void this.give(naming, null);
-    toasts.show(network, words.endpoints.removed(visible(name)), { label: words.addressMenu.undo, run });
+    toasts.show(network, words.endpoints.removed(safeText(name)), { label: words.addressMenu.undo, run });
     await this.load();
   }
 }

@@ -3,7 +3,7 @@
   import { words } from '../../words';
   import { copyText } from '../../lib/clipboard';
   import { fullTime } from '../../lib/format';
-  import { SHOWN_CHARACTERS, visible } from '../../lib/text';
+  import { SHOWN_CHARACTERS, safeText } from '../../lib/text';
   import { toasts } from '../../state/toasts.svelte';
   import Address from '../../components/Address.svelte';
   import AttackedSystem from '../../components/AttackedSystem.svelte';
@@ -38,10 +38,10 @@
           <div>
             <dt class="dim">{name.replaceAll('_', ' ')}</dt>
             <dd class="mono">
-              {#if Array.isArray(value)}{value.map(visible).join(', ')}
+              {#if Array.isArray(value)}{value.map(safeText).join(', ')}
               {:else if ADDRESSES.includes(name)}<Address address={value} />
               {:else if name === 'victim'}<AttackedSystem address={value} />
-              {:else}{visible(value)}{/if}
+              {:else}{safeText(value)}{/if}
             </dd>
           </div>
         {/if}

@@ -3,7 +3,7 @@
   import History from '@lucide/svelte/icons/history';
   import { words } from '../../words';
   import { formatNumber } from '../../lib/format';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { route } from '../../state/route.svelte';
   import Timestamp from '../../components/Timestamp.svelte';
   import { author, type Entry, type EntryEvent } from './entries';
@@ -19,7 +19,7 @@
   const SHOWN = 3;
 
   const by = $derived(author(entry));
-  const host = $derived(entry.host.name === '' ? entry.host.id : visible(entry.host.name));
+  const host = $derived(entry.host.name === '' ? entry.host.id : safeText(entry.host.name));
   const more = $derived(entry.events.length - Math.min(events.length, SHOWN));
 
   function toggle(): void {
@@ -48,7 +48,7 @@
   </td>
   <td class="by" data-label={texts.by}>
     {#if by === null}<a class="mono" href="/hosts/{entry.host.id}">{host}</a>
-    {:else}<bdi>{visible(by)}</bdi>
+    {:else}<bdi>{safeText(by)}</bdi>
       <a class="under dim small" href="/hosts/{entry.host.id}">{texts.on(host)}</a>{/if}
   </td>
   <td class="act">

@@ -63,7 +63,7 @@
 {:else}
   {@const { items, next } = log.answer}
   {#if items.length > 0}
-    <table class="rows" class:turning={log.turning} aria-label={texts.caption}>
+    <table class="rows" class:turning={log.isSwitching} aria-label={texts.caption}>
       <thead>
         <tr>
           <th>{texts.entry}</th><th>{texts.time}</th><th>{texts.happened}</th><th>{texts.by}</th><th>

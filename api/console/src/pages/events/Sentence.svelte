@@ -1,6 +1,6 @@
 <!-- An event as a sentence. The address that it is about is a link with its menu. -->
 <script lang="ts">
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import Address from '../../components/Address.svelte';
   import { hostName } from './names';
   import { splitAtSubject, describeEvent, type EntryEvent } from './entries';
@@ -10,6 +10,6 @@
   const parts = $derived(splitAtSubject(event, describeEvent(event, hostName)));
 </script>
 
-<bdi>{visible(parts.before)}</bdi>{#if parts.subject !== null}<Address address={parts.subject} /><bdi>
-    {visible(parts.after)}
+<bdi>{safeText(parts.before)}</bdi>{#if parts.subject !== null}<Address address={parts.subject} /><bdi>
+    {safeText(parts.after)}
   </bdi>{/if}

@@ -2,7 +2,7 @@
 
 import { isAddress } from '../../lib/address';
 import { forPage } from '../../lib/host-sentence';
-import { visible } from '../../lib/text';
+import { safeText } from '../../lib/text';
 import { words } from '../../words';
 import type { components } from '$openapi';
 
@@ -287,7 +287,7 @@ export function splitAtSubject(
 export const escapeWords = (sentence: string) =>
   sentence
     .split(/(?<=\s)/)
-    .map(visible)
+    .map(safeText)
     .join('');
 
 /** The administrator behind an entry; null if the system did it by itself. */

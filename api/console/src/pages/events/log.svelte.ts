@@ -10,9 +10,9 @@ import { isName, isSource, KINDS, readGroup, type Entry } from './entries';
 
 const ROWS = 50;
 /** The API ends a page early if it had to read much of the log: so many pages are fetched for one view. */
-const MOST_PAGES = 4;
+const MAX_PAGES = 4;
 const FRESH_EVERY_MS = 3000;
-const MOST_FRESH = 200;
+const MAX_FRESH = 200;
 
 interface Answer {
   items: Entry[];
@@ -24,7 +24,7 @@ export class LogPage {
   answer = $state.raw<Answer | null>(null);
   problem = $state.raw<Problem | null>(null);
   /** Other entries than the visible ones are being fetched. */
-  turning = $state(false);
+  isSwitching = $state(false);
   fresh = $state(0);
   #request: AbortController | null = null;
 
@@ -57,7 +57,7 @@ export class LogPage {
     this.#request?.abort();
     const request = new AbortController();
     this.#request = request;
-    this.turning = this.answer !== null;
+    this.isSwitching = this.answer !== null;
     try {
       const answer = await this.#read(request.signal);
       if (request.signal.aborted) return;
@@ -69,7 +69,7 @@ export class LogPage {
       if (!(problem instanceof Problem)) throw problem;
       this.problem = problem;
     } finally {
-      if (this.#request === request) this.turning = false;
+      if (this.#request === request) this.isSwitching = false;
     }
   }
 
@@ -83,7 +83,7 @@ export class LogPage {
     );
     const items = [...first.items];
     let { next } = first;
-    for (let pages = 1; pages < MOST_PAGES && next !== null && items.length < ROWS; pages += 1) {
+    for (let pages = 1; pages < MAX_PAGES && next !== null && items.length < ROWS; pages += 1) {
       const more = await api.get<Answer>(
         '/log',
         { ...filters, since, until: next, per: ROWS - items.length },
@@ -121,7 +121,7 @@ export class LogPage {
       const { items } = await api.get<Answer>('/log', {
         ...this.#filters(),
         since: shownIndex + 1,
-        per: MOST_FRESH,
+        per: MAX_FRESH,
       });
       if (this.answer?.as_of === shownIndex) this.fresh = items.length;
     } catch (problem) {

@@ -11,7 +11,7 @@
   import Loading from '../../components/Loading.svelte';
   import type { Server } from '../compute/dto';
   import { deadlineOf, DEFAULT_DEADLINE } from '../compute/spans';
-  import { done } from '../compute/writes';
+  import { announceDone } from '../compute/writes';
   import Warnings from './Warnings.svelte';
 
   const {
@@ -45,7 +45,7 @@
       )) === null
     )
       return;
-    done(host.id, (isBack ? texts.undrains : texts.drains)(host.name));
+    announceDone(host.id, (isBack ? texts.undrains : texts.drains)(host.name));
     onclose();
     await hosts.load();
   }

@@ -1,7 +1,7 @@
 <!-- The servers of a host as a whole: take them over, fail them back, drain the host and undrain it. -->
 <script lang="ts">
   import { words } from '../../words';
-  import { isHeard } from '../../lib/cluster';
+  import { isResponding } from '../../lib/cluster';
   import type { Host } from '../../lib/dto';
   import { shortTime } from '../../lib/format';
   import { clock } from '../../state/clock.svelte';
@@ -29,7 +29,7 @@
   let openOffer = $state<Offer | null>(null);
   const onclose = () => (openOffer = null);
   const isDown = $derived(
-    !isHeard(host) ||
+    !isResponding(host) ||
       (alerts.value ?? []).some(({ kind, subject }) => kind === 'engines-down' && subject.id === host.id),
   );
 </script>

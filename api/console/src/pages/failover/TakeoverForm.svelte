@@ -8,7 +8,7 @@
   import DialogForm from '../../components/DialogForm.svelte';
   import type { Point, Started, Server } from '../compute/dto';
   import { refuse } from '../compute/fields';
-  import { began } from '../compute/writes';
+  import { announceTask } from '../compute/writes';
   import { writeEach } from '../servers/bulk';
   import TakeoverFields, { newDraft } from './TakeoverFields.svelte';
   import Targets from './Targets.svelte';
@@ -48,7 +48,7 @@
 
   async function request(): Promise<void> {
     if (draft.typed.trim() !== word) refuse('typed', words.ask.type(word));
-    if (only !== undefined) return began(only.vps.name, 'takeover', await takeOver(only.vps));
+    if (only !== undefined) return announceTask(only.vps.name, 'takeover', await takeOver(only.vps));
     const refusals = await writeEach('takeOver', left, takeOver);
     if (refusals.size === 0) return;
     left = left.filter(({ id }) => refusals.has(id));

@@ -8,7 +8,7 @@
   import type { HostTasks } from '../compute/dto';
   import { reasonOf } from '../compute/reason';
   import Reason from '../compute/Reason.svelte';
-  import { done } from '../compute/writes';
+  import { announceDone } from '../compute/writes';
 
   interface Props {
     title: string;
@@ -29,7 +29,7 @@
     const started = await sending.run(request);
     if (started === null) return;
     if (started.tasks.length > 0 || started.skipped.length === 0)
-      done(title, `${title}: ${texts.begun(started.tasks.length)}`);
+      announceDone(title, `${title}: ${texts.begun(started.tasks.length)}`);
     if (started.skipped.length === 0) onclose();
     else answer = started;
   }

@@ -20,7 +20,7 @@
 
   /** The usual times, and the one that the feed has. */
   const lengths = Object.entries({ [draft.lasts_seconds]: texts.seconds(draft.lasts_seconds), ...texts.lengths });
-  const wrong = $derived(
+  const error = $derived(
     !NAME.test(draft.name.trim()) ? texts.nameWrong : draft.url.trim() === '' ? texts.urlWrong : null,
   );
 
@@ -35,7 +35,7 @@
 <DialogForm
   title={before === null ? texts.title : words.feeds.changeNamed(before.name)}
   submit={before === null ? words.feeds.subscribe : texts.save}
-  refused={wrong}
+  refused={error}
   {busy}
   onsubmit={submit}
   {onclose}

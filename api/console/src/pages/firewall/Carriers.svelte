@@ -10,14 +10,14 @@
   const id = $props.id();
 
   let network = $state('');
-  let wrong = $state<string | null>(null);
+  let error = $state<string | null>(null);
   let busy = false;
 
   async function allow(): Promise<void> {
     const wanted = network.trim();
     if (busy || hosts.writesRefused !== null) return;
-    wrong = isNetwork(wanted) ? null : texts.wrong;
-    if (wrong !== null) return;
+    error = isNetwork(wanted) ? null : texts.wrong;
+    if (error !== null) return;
     busy = true;
     if (await addresses.list('allow', wanted, texts.note)) network = '';
     busy = false;
@@ -30,7 +30,7 @@
   }
 </script>
 
-<Setting name={texts.name} about={texts.about} {wrong} control={id}>
+<Setting name={texts.name} about={texts.about} {error} control={id}>
   <div class="add">
     <!-- It is no setting: a wrong address here does not keep the settings from being saved. -->
     <input
@@ -42,9 +42,9 @@
       maxlength="49"
       placeholder="203.0.113.0/24"
       aria-describedby="{id}-about {id}-wrong"
-      aria-invalid={wrong !== null}
+      aria-invalid={error !== null}
       bind:value={network}
-      oninput={() => (wrong = null)}
+      oninput={() => (error = null)}
       onkeydown={key}
     />
     <button

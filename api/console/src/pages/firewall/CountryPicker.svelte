@@ -32,7 +32,7 @@
   );
   const found = $derived(text.trim() === '' ? busiest : findCountries(text));
   const shown = $derived(found.slice(0, SHOWN));
-  const wrong = $derived(
+  const error = $derived(
     policy === 'allow' && countries.length === 0 ? words.firewall.right.countries : null,
   );
 
@@ -60,11 +60,11 @@
     maxlength="60"
     placeholder={words.firewall.picker.hint}
     aria-describedby="{id}-about {id}-none"
-    aria-invalid={wrong !== null}
+    aria-invalid={error !== null}
     bind:value={text}
     onkeydown={key}
   />
-  <p id="{id}-none" class="wrong" role="alert">{wrong ?? ''}</p>
+  <p id="{id}-none" class="wrong" role="alert">{error ?? ''}</p>
   <p class="dim small" role="status">
     {text.trim() === '' ? words.firewall.picker.busiest : words.firewall.picker.found(found.length)}
   </p>

@@ -28,7 +28,7 @@
   $effect(() => geo.follow());
 
   let busy = $state<'publisher' | 'file' | null>(null);
-  let wrong = $state<string | null>(null);
+  let error = $state<string | null>(null);
   let input: HTMLInputElement | undefined;
 
   const allHosts = $derived(hosts.cluster?.hosts ?? []);
@@ -41,12 +41,12 @@
   async function replace(source: Source): Promise<void> {
     if (busy !== null || refused !== null) return;
     busy = source === 'publisher' ? source : 'file';
-    wrong = null;
+    error = null;
     try {
       await replaceAsked(source);
     } catch (problem) {
       if (!(problem instanceof Problem)) throw problem;
-      wrong = sentence(problem.message);
+      error = sentence(problem.message);
     }
     busy = null;
     void geo.load();
@@ -72,7 +72,7 @@
   }
 </script>
 
-<Setting name={texts.name} about={texts.about} {wrong}>
+<Setting name={texts.name} about={texts.about} {error}>
   {#if built !== null}
     <p>
       {texts.built(day.format(instant(built)))}

@@ -38,13 +38,13 @@
 
   /** Saves, unless a value is wrong: then it leads there. */
   async function save(): Promise<void> {
-    const wrong = form?.querySelector<HTMLElement>('[aria-invalid="true"]:not(.apart)');
-    if (!wrong) return draft.save();
-    const partName = wrong.closest<HTMLElement>('[data-part]')?.dataset['part'];
+    const invalidField = form?.querySelector<HTMLElement>('[aria-invalid="true"]:not(.apart)');
+    if (!invalidField) return draft.save();
+    const partName = invalidField.closest<HTMLElement>('[data-part]')?.dataset['part'];
     if (partName !== undefined && partName !== part)
       route.go(route.with({ part: partName === 'blocking' ? null : partName, back: null }));
     await tick();
-    wrong.focus();
+    invalidField.focus();
   }
 </script>
 

@@ -4,7 +4,7 @@
   import * as api from '../../lib/api';
   import type { Rule } from '../../lib/dto';
   import { Problem } from '../../lib/problem';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { shortTime } from '../../lib/format';
   import { clock } from '../../state/clock.svelte';
   import { route } from '../../state/route.svelte';
@@ -47,7 +47,7 @@
       problem = null;
     } catch (cause) {
       if (!(cause instanceof Problem)) throw cause;
-      if (requestNumber === lastRequest) problem = visible(cause.message);
+      if (requestNumber === lastRequest) problem = safeText(cause.message);
     } finally {
       if (requestNumber === lastRequest) busy = false;
     }

@@ -8,11 +8,11 @@
     about: string;
     /** The control that the name labels. Without it the children are a group, which the name labels too. */
     control?: string;
-    wrong?: string | null;
+    error?: string | null;
     children: Snippet;
   }
 
-  const { name, about, control, wrong = null, children }: Props = $props();
+  const { name, about, control, error = null, children }: Props = $props();
 
   const id = $props.id();
   const group = $derived(control === undefined);
@@ -32,7 +32,7 @@
   <div class="control">
     {@render children()}
     <p id={control === undefined ? undefined : `${control}-wrong`} class="wrong" role="alert">
-      <ErrorMessage text={wrong ?? ''} />
+      <ErrorMessage text={error ?? ''} />
     </p>
   </div>
 </div>

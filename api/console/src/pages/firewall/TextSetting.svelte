@@ -35,7 +35,7 @@
   const id = $props.id();
   let text = $state(untrack(() => show(value)));
   const shown = $derived(show(value));
-  const wrong = $derived(read(text) === null ? right : null);
+  const error = $derived(read(text) === null ? right : null);
 
   // Another user's change, or a preset. Another way to write the same value stays as it was typed.
   $effect(() => {
@@ -52,7 +52,7 @@
   }
 </script>
 
-<Setting {name} {about} {wrong} control={id}>
+<Setting {name} {about} {error} control={id}>
   <input
     {id}
     class="field {size}"
@@ -62,12 +62,12 @@
     spellcheck="false"
     maxlength="600"
     aria-describedby="{id}-about {id}-wrong"
-    aria-invalid={wrong !== null}
+    aria-invalid={error !== null}
     bind:value={text}
     oninput={type}
-    onblur={() => wrong === null && (text = shown)}
+    onblur={() => error === null && (text = shown)}
   />
-  {#if means !== '' && wrong === null}<p class="dim means">{means}</p>{/if}
+  {#if means !== '' && error === null}<p class="dim means">{means}</p>{/if}
 </Setting>
 
 <style>

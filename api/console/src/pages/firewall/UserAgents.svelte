@@ -2,7 +2,7 @@
 <script lang="ts">
   import X from '@lucide/svelte/icons/x';
   import { words } from '../../words';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import Setting from './Setting.svelte';
 
   const { agents, onchange }: { agents: string[]; onchange: (agents: string[]) => void } = $props();
@@ -11,7 +11,7 @@
   const LONGEST = 256;
 
   let text = $state('');
-  let wrong = $state<string | null>(null);
+  let error = $state<string | null>(null);
   let input: HTMLInputElement | undefined;
 
   const id = $props.id();
@@ -20,8 +20,8 @@
   function add(): void {
     const agent = text.trim();
     if (agent === '') return;
-    if (visible(agent) !== agent && agent.length <= 200) wrong = words.firewall.agents.invisible;
-    else if (agents.length === MOST) wrong = words.firewall.agents.full(MOST);
+    if (safeText(agent) !== agent && agent.length <= 200) error = words.firewall.agents.invisible;
+    else if (agents.length === MOST) error = words.firewall.agents.full(MOST);
     else {
       if (!agents.includes(agent)) onchange([...agents, agent]);
       text = '';
@@ -40,15 +40,15 @@
   }
 </script>
 
-<Setting name={words.firewall.fields.userAgents} about={words.firewall.about.userAgents} {wrong} control={id}>
+<Setting name={words.firewall.fields.userAgents} about={words.firewall.about.userAgents} {error} control={id}>
   {#if agents.length > 0}
     <ul>
       {#each agents as agent (agent)}
         <li>
-          <a class="mono" href={attacks(agent)} title={words.firewall.agents.attacks}>{visible(agent)}</a>
+          <a class="mono" href={attacks(agent)} title={words.firewall.agents.attacks}>{safeText(agent)}</a>
           <button
             type="button"
-            aria-label={words.firewall.remove(visible(agent))}
+            aria-label={words.firewall.remove(safeText(agent))}
             onclick={() => remove(agent)}
           >
             <X size={14} strokeWidth={1.75} />
@@ -67,10 +67,10 @@
       maxlength={LONGEST}
       placeholder={words.firewall.agents.hint}
       aria-describedby="{id}-about {id}-wrong"
-      aria-invalid={wrong !== null}
+      aria-invalid={error !== null}
       bind:value={text}
       bind:this={input}
-      oninput={() => (wrong = null)}
+      oninput={() => (error = null)}
       onkeydown={key}
       onblur={add}
     />

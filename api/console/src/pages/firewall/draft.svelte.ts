@@ -3,7 +3,7 @@
 import { untrack } from 'svelte';
 import * as api from '../../lib/api';
 import { Problem } from '../../lib/problem';
-import { visible } from '../../lib/text';
+import { safeText } from '../../lib/text';
 import { hosts } from '../../state/cluster.svelte';
 import { questions } from '../../state/questions.svelte';
 import { Resource } from '../../state/resource.svelte';
@@ -11,7 +11,7 @@ import { route } from '../../state/route.svelte';
 import { toasts } from '../../state/toasts.svelte';
 import { words } from '../../words';
 import { changesBetween, type Change } from './changes';
-import { keep, kept } from './keep';
+import { keep, readKept } from './keep';
 import { lockedOut } from './lockout';
 import { rebase, same, valuesOf, type Settings } from './settings';
 
@@ -99,7 +99,7 @@ export class Draft {
     } catch (problem) {
       if (!(problem instanceof Problem)) throw problem;
       // Others were faster: what they changed is shown once it is loaded.
-      this.refused = problem.status === 412 ? null : visible(problem.message);
+      this.refused = problem.status === 412 ? null : safeText(problem.message);
     } finally {
       await this.load();
       this.busy = false;
@@ -113,7 +113,7 @@ export class Draft {
       toasts.show(ABOUT, words.firewall.trial.kept);
     } catch (problem) {
       if (!(problem instanceof Problem)) throw problem;
-      toasts.complain(ABOUT, visible(problem.message));
+      toasts.complain(ABOUT, safeText(problem.message));
     }
     await this.load();
   }
@@ -140,7 +140,7 @@ export class Draft {
       if ((await this.#put(version, before)) !== null) toasts.show(ABOUT, words.firewall.undone);
     } catch (problem) {
       if (!(problem instanceof Problem)) throw problem;
-      toasts.complain(ABOUT, problem.status === 412 ? words.firewall.undoTooLate : visible(problem.message));
+      toasts.complain(ABOUT, problem.status === 412 ? words.firewall.undoTooLate : safeText(problem.message));
     }
     await this.load();
   }
@@ -148,7 +148,7 @@ export class Draft {
   #take(settings: Settings): void {
     // An answer from before the last change.
     if (this.base !== null && settings.version < this.base.version) return;
-    const stored = this.base === null && route.at === null ? kept<Stored>(KEY) : null;
+    const stored = this.base === null && route.at === null ? readKept<Stored>(KEY) : null;
     const base = this.base ?? stored?.base ?? settings;
     const mine = this.mine ?? stored?.mine ?? settings;
     const edited = !same(valuesOf(base), valuesOf(mine));

@@ -2,8 +2,8 @@
 
 import type { Ports } from './settings';
 
-const MOST_RANGES = 64;
-const MOST_STEPS = 16;
+const MAX_RANGES = 64;
+const MAX_STEPS = 16;
 const SHORTEST = 60;
 const LONGEST = 31_536_000;
 
@@ -30,7 +30,7 @@ export function readPorts(text: string): Ports[] | null {
     return { first: Number(from), last: Number(to) };
   });
   const fits = ranges.every(({ first, last }) => first > 0 && first <= last && last <= 65_535);
-  return fits && ranges.length > 0 && ranges.length <= MOST_RANGES ? ranges : null;
+  return fits && ranges.length > 0 && ranges.length <= MAX_RANGES ? ranges : null;
 }
 
 /** A whole number of the largest unit that fits: `4 h`, `90 min`. */
@@ -51,7 +51,7 @@ export function readSpans(text: string): number[] | null {
     return unit === undefined ? 0 : Number(amount) * unit.seconds;
   });
   const fits = spans.every((seconds) => SHORTEST <= seconds && seconds <= LONGEST);
-  return fits && spans.length <= MOST_STEPS ? spans : null;
+  return fits && spans.length <= MAX_STEPS ? spans : null;
 }
 
 export function readNumber(text: string, least: number, most: number): number | null {

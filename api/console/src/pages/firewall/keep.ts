@@ -1,6 +1,6 @@
 /** Unfinished input that survives a visit to another page and a reload, in this tab only. */
 
-export function kept<Value>(key: string): Value | null {
+export function readKept<Value>(key: string): Value | null {
   try {
     return JSON.parse(sessionStorage.getItem(key) ?? 'null') as Value | null;
   } catch {

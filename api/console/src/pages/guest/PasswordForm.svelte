@@ -6,7 +6,7 @@
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import type { Server } from '../compute/dto';
-  import { done } from '../compute/writes';
+  import { announceDone } from '../compute/writes';
 
   const { server, onclose }: { server: Server; onclose: () => void } = $props();
 
@@ -16,7 +16,7 @@
 
   async function request(): Promise<void> {
     await api.write('PUT', `/vps/${server.id}/root-password`, { root_password: password });
-    done(server.name, texts.done(server.name));
+    announceDone(server.name, texts.done(server.name));
   }
 
   async function send(): Promise<void> {

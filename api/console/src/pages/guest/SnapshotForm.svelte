@@ -6,7 +6,7 @@
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import type { Started, Server } from '../compute/dto';
-  import { began } from '../compute/writes';
+  import { announceTask } from '../compute/writes';
 
   const { server, onclose }: { server: Server; onclose: () => void } = $props();
 
@@ -19,7 +19,7 @@
       api.write<Started>('POST', `/vps/${server.id}/snapshots`, { label: label.trim() }),
     );
     if (started === null) return;
-    began(server.name, 'snapshot', started);
+    announceTask(server.name, 'snapshot', started);
     onclose();
   }
 </script>

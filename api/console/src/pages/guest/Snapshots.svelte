@@ -13,7 +13,7 @@
   import Timestamp from '../../components/Timestamp.svelte';
   import type { Point, Started, Server } from '../compute/dto';
   import EmptyState from '../compute/EmptyState.svelte';
-  import { act, began, mayAct } from '../compute/writes';
+  import { runAction, announceTask, mayAct } from '../compute/writes';
   import DownloadForm from './DownloadForm.svelte';
   import SnapshotForm from './SnapshotForm.svelte';
   import UploadForm from './UploadForm.svelte';
@@ -55,7 +55,7 @@
     const started = await attempt(server.name, () =>
       api.write<Started>('POST', `/vps/${server.id}/rollback`, { to: id }),
     );
-    if (started !== null) began(server.name, 'rollback', started);
+    if (started !== null) announceTask(server.name, 'rollback', started);
   }
 
   async function remove({ taken_at: at }: Point, label: string): Promise<void> {
@@ -67,7 +67,7 @@
       }))
     )
       return;
-    await act(server.name, computeTexts.removed(label), () =>
+    await runAction(server.name, computeTexts.removed(label), () =>
       api.write('DELETE', `/vps/${server.id}/snapshots/${encodeURIComponent(label)}`),
     );
   }

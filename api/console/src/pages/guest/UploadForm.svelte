@@ -2,13 +2,13 @@
 <script lang="ts">
   import { words } from '../../words';
   import * as api from '../../lib/api';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { Sending } from '../../state/sending.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import type { Server } from '../compute/dto';
   import { refuse } from '../compute/fields';
-  import { done } from '../compute/writes';
+  import { announceDone } from '../compute/writes';
   import { targetPath } from './paths';
 
   const { server, onclose }: { server: Server; onclose: () => void } = $props();
@@ -26,7 +26,7 @@
     const path = targetPath(typed.trim(), file.name);
     if (!path.startsWith('/')) refuse('path', texts.notPath(path));
     await api.upload('PUT', `/vps/${server.id}/files`, { path }, file, request.signal);
-    done(server.name, texts.uploaded(visible(path), server.name));
+    announceDone(server.name, texts.uploaded(safeText(path), server.name));
   }
 
   async function send(): Promise<void> {

@@ -2,7 +2,7 @@
 <script lang="ts">
   import { words } from '../../words';
   import * as api from '../../lib/api';
-  import { isHeard } from '../../lib/cluster';
+  import { isResponding } from '../../lib/cluster';
   import type { Cluster, Host, Role } from '../../lib/dto';
   import { formatNumber } from '../../lib/format';
   import { attempt } from '../../state/attempt';
@@ -66,9 +66,9 @@
     </thead>
     <tbody>
       {#each cluster.hosts as host (host.id)}
-        {@const heard = isHeard(host)}
-        {@const role = heard ? host.role : 'unknown'}
-        <tr class:silent={!heard}>
+        {@const responding = isResponding(host)}
+        {@const role = responding ? host.role : 'unknown'}
+        <tr class:silent={!responding}>
           <th scope="row" class="first">
             <a class="mono" href="/hosts/{host.id}">{host.name}</a>
             {#if host.witness}<span class="dim small">{words.cluster.witness}</span>{/if}
@@ -76,18 +76,18 @@
           </th>
           <td class="role" class:leads={role === 'leader'} title={TITLES[role]}>{ROLES[role]}</td>
           <td class="tabular" data-label={texts.lag}>
-            {heard && host.lag !== null ? formatNumber(host.lag) : '–'}
+            {responding && host.lag !== null ? formatNumber(host.lag) : '–'}
           </td>
           <td
             class="tabular"
-            class:wrong={heard && Math.abs(host.clock_offset_ms ?? 0) >= CLOCK_WRONG_MS}
+            class:wrong={responding && Math.abs(host.clock_offset_ms ?? 0) >= CLOCK_WRONG_MS}
             data-label={texts.clock}
             title={texts.clockTitle}
           >
-            {heard ? clockOf(host.clock_offset_ms) : '–'}
+            {responding ? clockOf(host.clock_offset_ms) : '–'}
           </td>
           <td data-label={texts.heard}>
-            {#if host.unknown_since !== null}<Timestamp at={host.unknown_since} />{:else if heard}{words.time
+            {#if host.unknown_since !== null}<Timestamp at={host.unknown_since} />{:else if responding}{words.time
                 .justNow}{:else}–{/if}
           </td>
           <td class="act">

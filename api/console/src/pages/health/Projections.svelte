@@ -3,7 +3,7 @@
   import { words } from '../../words';
   import * as api from '../../lib/api';
   import type { Page } from '../../lib/dto';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import type { components } from '$openapi';
   import { attempt } from '../../state/attempt';
   import { hosts } from '../../state/cluster.svelte';
@@ -70,7 +70,7 @@
             </td>
             <td class="wide" class:bad={row.diverged_at !== null || row.last_rebuild?.outcome === 'failed'}>
               {checked(row)}{#if row.last_rebuild?.detail}: <HostText
-                  text={visible(row.last_rebuild.detail)}
+                  text={safeText(row.last_rebuild.detail)}
                 />{/if}
             </td>
           </tr>

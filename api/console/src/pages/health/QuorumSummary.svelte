@@ -10,22 +10,22 @@
   const list = new Intl.ListFormat(words.locale);
   const quorum = $derived(quorumOf(cluster));
   const tone = $derived(
-    quorum.is !== 'led' ? 'bad' : quorum.silent.length + quorum.behind.length > 0 || quorum.hosts === 1 ? 'warn' : 'good',
+    quorum.kind !== 'led' ? 'bad' : quorum.silent.length + quorum.behind.length > 0 || quorum.hosts === 1 ? 'warn' : 'good',
   );
 
   const names = (members: readonly Host[]) => list.format(members.map((host) => host.name));
 
   const lead = $derived.by(() => {
     const { hosts, silent, behind } = quorum;
-    if (quorum.is === 'electing') return texts.electing;
-    if (quorum.is === 'halted') return texts.halted(names(silent));
+    if (quorum.kind === 'electing') return texts.electing;
+    if (quorum.kind === 'halted') return texts.halted(names(silent));
     if (silent.length > 0) return texts.silent(hosts, names(silent), silent.length);
     if (behind.length > 0) return texts.behind(hosts, names(behind), behind.length);
     return hosts === 1 ? texts.alone : texts.inStep(hosts);
   });
   const more = $derived.by(() => {
-    if (quorum.is === 'electing') return texts.electingHelp;
-    if (quorum.is === 'halted') return texts.haltedHelp;
+    if (quorum.kind === 'electing') return texts.electingHelp;
+    if (quorum.kind === 'halted') return texts.haltedHelp;
     if (quorum.hosts === 1) return texts.aloneHelp;
     return quorum.spare > 0 ? texts.survives(quorum.spare) : texts.survivesNone;
   });
@@ -37,7 +37,7 @@
     <a href="/events" title={texts.termTitle}>{texts.facts(cluster.term, cluster.commit)}</a>
   </p>
 </section>
-{#if quorum.is !== 'led'}
+{#if quorum.kind !== 'led'}
   <div class="still">
     <div>
       <h2>{texts.stillWorks}</h2>

@@ -2,7 +2,7 @@
 <script lang="ts">
   import { words } from '../../words';
   import type { Page } from '../../lib/dto';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import type { components } from '$openapi';
   import { Resource } from '../../state/resource.svelte';
   import HostText from '../../components/HostText.svelte';
@@ -40,7 +40,7 @@
               />{/if}
           </td>
           <td class="wide" class:bad={task.problem !== null}>
-            {#if task.problem === null}{result(task)}{:else}<HostText text={visible(task.problem)} />{/if}
+            {#if task.problem === null}{result(task)}{:else}<HostText text={safeText(task.problem)} />{/if}
           </td>
         </tr>
       {/each}
@@ -59,7 +59,7 @@
     {#if failing.length > 0}{@render table(failing, texts.tasksFailing(failing.length))}{/if}
     {#each others as { name, progress } (name)}
       {#if progress !== null}
-        <p>{texts.taskNames[name] ?? name}: <HostText text={visible(progress)} /></p>
+        <p>{texts.taskNames[name] ?? name}: <HostText text={safeText(progress)} /></p>
       {/if}
     {/each}
     <details>

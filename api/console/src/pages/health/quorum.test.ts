@@ -21,12 +21,12 @@ test.each([
   // The fourth host has no vote.
   [1, 4, 1],
 ])('with %i of %i hosts silent, %i more may fail', (silent, total, spare) => {
-  expect(quorumOf({ hosts: hosts(silent, total), leader: '1' })).toMatchObject({ is: 'led', spare });
+  expect(quorumOf({ hosts: hosts(silent, total), leader: '1' })).toMatchObject({ kind: 'led', spare });
 });
 
 test('without a leader it is an election or a missing majority', () => {
-  expect(quorumOf({ hosts: hosts(1, 3), leader: null }).is).toBe('electing');
-  expect(quorumOf({ hosts: hosts(2, 3), leader: null }).is).toBe('halted');
+  expect(quorumOf({ hosts: hosts(1, 3), leader: null }).kind).toBe('electing');
+  expect(quorumOf({ hosts: hosts(2, 3), leader: null }).kind).toBe('halted');
 });
 
 test('a few entries on their way are not a delay', () => {

@@ -1,6 +1,6 @@
 /** How the cluster stands: who votes, who answers, and what it can still lose. Pure. */
 
-import { isHeard } from '../../lib/cluster';
+import { isResponding } from '../../lib/cluster';
 import type { Cluster, Host } from '../../lib/dto';
 
 /** Under attack, a few entries are always on their way to the other hosts. */
@@ -8,7 +8,7 @@ const IN_STEP = 50;
 
 export interface Quorum {
   /** `electing`: a majority answers, and chooses a leader. `halted`: no majority answers. */
-  is: 'led' | 'electing' | 'halted';
+  kind: 'led' | 'electing' | 'halted';
   hosts: number;
   silent: Host[];
   behind: Host[];
@@ -17,16 +17,16 @@ export interface Quorum {
 }
 
 export function quorumOf({ hosts, leader }: Pick<Cluster, 'hosts' | 'leader'>): Quorum {
-  const heard = hosts.filter(isHeard);
-  const silent = hosts.filter((host) => !isHeard(host));
-  const answering = heard.filter((host) => host.role !== 'learner').length;
+  const responding = hosts.filter(isResponding);
+  const silent = hosts.filter((host) => !isResponding(host));
+  const answering = responding.filter((host) => host.role !== 'learner').length;
   const voters = odd(answering + silent.length);
   const spare = Math.min(answering, voters) - (Math.floor(voters / 2) + 1);
   return {
-    is: leader !== null ? 'led' : spare < 0 ? 'halted' : 'electing',
+    kind: leader !== null ? 'led' : spare < 0 ? 'halted' : 'electing',
     hosts: hosts.length,
     silent,
-    behind: heard.filter((host) => (host.lag ?? 0) > IN_STEP),
+    behind: responding.filter((host) => (host.lag ?? 0) > IN_STEP),
     spare: Math.max(spare, 0),
   };
 }
@@ -40,7 +40,7 @@ function odd(most: number): number {
 export type CannotLead = 'leads' | 'silent' | 'learner' | 'witness' | 'behind' | null;
 
 export function cannotLead(host: Host): CannotLead {
-  if (!isHeard(host)) return 'silent';
+  if (!isResponding(host)) return 'silent';
   if (host.role === 'leader') return 'leads';
   if (host.role === 'learner') return 'learner';
   if (host.witness) return 'witness';

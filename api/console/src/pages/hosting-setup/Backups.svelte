@@ -10,7 +10,7 @@
   import type { Dataset, DefaultsEffect, HostStorage } from '../compute/dto';
   import { placesOf } from '../compute/places';
   import Remark from '../compute/Remark.svelte';
-  import { act } from '../compute/writes';
+  import { runAction } from '../compute/writes';
   import { Lazy } from '../dashboard/lazy.svelte';
   import { whyNoDefaults } from '../safety/actions';
   import { lazyDefaults } from '../safety/lazy';
@@ -49,7 +49,7 @@
     const [backup] = usableDatasets(added?.items ?? []);
     if (backup === undefined || !defaults?.chosen || defaults.backup !== null || whyNoDefaults() !== null)
       return;
-    await act(texts.daily, texts.named(backup), () => api.write('PUT', '/readiness/defaults', { backup }));
+    await runAction(texts.daily, texts.named(backup), () => api.write('PUT', '/readiness/defaults', { backup }));
   }
 </script>
 

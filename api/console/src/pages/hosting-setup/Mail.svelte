@@ -4,7 +4,7 @@
   import type { components } from '$openapi';
   import { words } from '../../words';
   import { shortTime } from '../../lib/format';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { clock } from '../../state/clock.svelte';
   import { Polled } from '../../state/polled.svelte';
   import { Resource } from '../../state/resource.svelte';
@@ -33,12 +33,12 @@
   {@const { addresses, mail_accepted_at: acceptedAt } = alerts}
   {#if alerts.has_webhook}<p class="dim">{mailTexts.hasWebhook}</p>{/if}
   <Requirement name={texts.recipients} isDone={addresses.length > 0}>
-    {#if addresses.length > 0}<p class="dim">{mailTexts.getAlerts(addresses.map(visible).join(', '))}</p>
+    {#if addresses.length > 0}<p class="dim">{mailTexts.getAlerts(addresses.map(safeText).join(', '))}</p>
     {:else}<p class="dim">{mailTexts.noRecipient}</p>
       <Recipients />{/if}
   </Requirement>
   <Requirement name={texts.parts.server} isDone={server !== null}>
-    <p class="dim">{server === null ? texts.noServer : texts.through(visible(server.host))}</p>
+    <p class="dim">{server === null ? texts.noServer : texts.through(safeText(server.host))}</p>
   </Requirement>
   <Server {server} reload={() => mail.load()} />
   <Requirement name={mailTexts.proof} isDone={server !== null && acceptedAt !== null}>

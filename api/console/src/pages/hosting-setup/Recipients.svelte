@@ -3,7 +3,7 @@
   import { words } from '../../words';
   import * as api from '../../lib/api';
   import type { Notifications } from '../../lib/dto';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { refresh } from '../../state/polled.svelte';
   import { Sending } from '../../state/sending.svelte';
   import { sessions } from '../../state/session.svelte';
@@ -42,7 +42,7 @@
   />
   <button type="submit" class="button" aria-disabled={sending.busy}>{texts.addRecipient}</button>
 </form>
-<p role="alert"><ErrorMessage text={visible(sending.message)} /></p>
+<p role="alert"><ErrorMessage text={safeText(sending.message)} /></p>
 
 <style>
   form {

@@ -23,7 +23,7 @@
   /** The token is null where the browser cannot make one. */
   let made = $state.raw<{ token: string | null; until: number } | null>(null);
 
-  function wrong(): typeof problem {
+  function validate(): typeof problem {
     if (!HOST_NAME.test(host.name)) return { field: 'name', text: texts.nameHint };
     if (hosts.cluster?.hosts.some(({ name }) => name === host.name))
       return { field: 'name', text: texts.nameTaken };
@@ -35,7 +35,7 @@
     event.preventDefault();
     if (busy) return;
     const form = event.currentTarget;
-    problem = wrong();
+    problem = validate();
     if (problem !== null) return form.querySelector<HTMLInputElement>(`[name=${problem.field}]`)?.focus();
     busy = true;
     try {

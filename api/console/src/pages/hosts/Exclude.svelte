@@ -5,14 +5,14 @@
   import { hosts } from '../../state/cluster.svelte';
   import { setMode } from './actions';
 
-  const { host, class: look }: { host: Host; class: string } = $props();
+  const { host, class: className }: { host: Host; class: string } = $props();
 
   const texts = words.hosts;
 </script>
 
 <button
   type="button"
-  class={look}
+  class={className}
   aria-label={(host.excluded ? texts.includeNamed : texts.excludeNamed)(host.name)}
   aria-disabled={hosts.writesRefused !== null}
   title={hosts.writesRefused ?? (host.excluded ? null : texts.excludeTitle)}

@@ -1,9 +1,9 @@
 <!-- A host's page: its alerts, its servers, its load over time, and its protection. -->
 <script lang="ts">
   import { words } from '../../words';
-  import { isHeard } from '../../lib/cluster';
+  import { isResponding } from '../../lib/cluster';
   import type { Page } from '../../lib/dto';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { hosts } from '../../state/cluster.svelte';
   import { Polled } from '../../state/polled.svelte';
   import { route } from '../../state/route.svelte';
@@ -72,7 +72,7 @@
       {#if may('host.edit')}<Exclude {host} class="item" />{/if}
       {#if may('host.members')}<ActionButton
           kind="item"
-          refused={isHeard(host) ? texts.removeRefused : null}
+          refused={isResponding(host) ? texts.removeRefused : null}
           onclick={() => remove(host)}
         >
           {texts.remove}
@@ -86,7 +86,7 @@
 {:else if hosts.cluster === null}
   <p aria-busy="true"></p>
 {:else if host === undefined}
-  <p class="intro">{texts.noSuch(visible(wanted))} <a href="/hosts">{texts.title}</a></p>
+  <p class="intro">{texts.noSuch(safeText(wanted))} <a href="/hosts">{texts.title}</a></p>
 {:else}
   {#if rows.Component !== null}<rows.Component {alerts} isBrief />{/if}
   {#if usages.problem !== null}<Loading resource={usages} />{/if}
@@ -109,7 +109,7 @@
       </div>{/each}
   </dl>
   {#if servers.Component !== null}{#key host.id}<servers.Component {host} />{/key}{/if}
-  {#if isHeard(host)}
+  {#if isResponding(host)}
     {#if history.Component !== null}<history.Component id={host.id} kind="hosts" />{/if}
     <Section title={words.titles.protection}>
       <HostDetails {host} />{#key host.id}<SelfTest {host} />{/key}

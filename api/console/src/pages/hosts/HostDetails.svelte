@@ -3,7 +3,7 @@
   import { words } from '../../words';
   import type { Host } from '../../lib/dto';
   import { formatNumber, fullTime } from '../../lib/format';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { clock } from '../../state/clock.svelte';
   import HostText from '../../components/HostText.svelte';
   import { daysSince } from './hosts';
@@ -16,10 +16,10 @@
     const { excluded, version, kernel, sensor, reports, geo, drop_delay: delay } = host;
     const built = geo?.built_at;
     return [
-      [texts.state, excluded && texts.excludedBy(visible(excluded.by))],
+      [texts.state, excluded && texts.excludedBy(safeText(excluded.by))],
       [texts.version, version],
       [texts.kernel, kernel],
-      [texts.sensorOn, sensor && visible(sensor.source)],
+      [texts.sensorOn, sensor && safeText(sensor.source)],
       [texts.sensor, sensor && texts.packets(sensor.packets)],
       [texts.messages, sensor && formatNumber(sensor.sip_messages)],
       [texts.malformed, sensor && formatNumber(sensor.malformed)],
@@ -59,7 +59,7 @@
   {#each sentences as [name, text] (name)}
     {#if text}<div class="long">
         <dt class="dim">{name}</dt>
-        <dd><HostText text={visible(text)} /></dd>
+        <dd><HostText text={safeText(text)} /></dd>
       </div>{/if}
   {/each}
 </dl>

@@ -4,7 +4,7 @@
   import { words } from '../../words';
   import * as api from '../../lib/api';
   import { licenseDay, type Licensing } from '../../lib/license';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { attempt } from '../../state/attempt';
   import { licensing as banner } from '../../state/license';
   import { Resource } from '../../state/resource.svelte';
@@ -47,7 +47,7 @@
         </div>
         <div>
           <dt class="dim">{texts.title}</dt>
-          <dd>{license.key} <bdi class="dim">{visible(license.customer)}</bdi></dd>
+          <dd>{license.key} <bdi class="dim">{safeText(license.customer)}</bdi></dd>
         </div>
       </dl>
       {#if license.state !== 'valid' && may('host.members')}<ActionButton kind="small" onclick={renew}>

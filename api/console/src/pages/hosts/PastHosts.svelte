@@ -6,7 +6,7 @@
   import { may } from '../../state/session.svelte';
   import ErrorMessage from '../../components/ErrorMessage.svelte';
   import Timestamp from '../../components/Timestamp.svelte';
-  import { attacksLink, doing, search } from './hosts';
+  import { attacksLink, activityOf, search } from './hosts';
 
   const { query }: { query: string } = $props();
 
@@ -28,11 +28,11 @@
     </thead>
     <tbody>
       {#each search(past.value.items, query) as host (host.id)}
-        {@const does = doing(host)}
+        {@const activity = activityOf(host)}
         <tr>
           <th scope="row" class="first mono">{host.name}</th>
-          <td class:bad={does === 'silent'}>
-            {does === 'silent' ? words.cluster.noAnswer : does === 'excluded' ? texts.excluded : texts.answers}
+          <td class:bad={activity === 'silent'}>
+            {activity === 'silent' ? words.cluster.noAnswer : activity === 'excluded' ? texts.excluded : texts.answers}
           </td>
           <td data-label={texts.heard}>
             {#if host.unknown_since === null}–{:else}<Timestamp at={host.unknown_since} />{/if}

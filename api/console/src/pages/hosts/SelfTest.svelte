@@ -3,7 +3,7 @@
   import { words } from '../../words';
   import * as api from '../../lib/api';
   import type { Host } from '../../lib/dto';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import type { components } from '$openapi';
   import { attempt } from '../../state/attempt';
   import { hosts } from '../../state/cluster.svelte';
@@ -66,7 +66,7 @@
   <p class="dim" role="status">
     {#if running && tester !== null}{texts.testingBy(tester)}
     {:else if test.value !== null && test.value.failure !== ''}<span class="bad">
-        {visible(test.value.failure)}
+        {safeText(test.value.failure)}
       </span>
     {:else}{texts.testsHelp}{/if}
   </p>
@@ -77,7 +77,7 @@
           <span class="mono">{system}</span>
           <span class:good={outcome === 'passed'} class:bad={outcome === 'unprotected'}>
             {words.protection.outcomes[outcome]}{#if detail !== ''}<span class="dim small">
-                : <HostText text={visible(detail)} />
+                : <HostText text={safeText(detail)} />
               </span>{/if}
           </span>
           <span class="dim">

@@ -4,12 +4,12 @@
   import type { Host } from '../../lib/dto';
   import { shortTime } from '../../lib/format';
   import { clock } from '../../state/clock.svelte';
-  import { doing, unprotected, type Doing } from './hosts';
+  import { activityOf, unprotected, type Activity } from './hosts';
 
   const { host }: { host: Host } = $props();
 
   const texts = words.hosts;
-  const DOES: Record<Doing, string> = {
+  const ACTIVITIES: Record<Activity, string> = {
     silent: words.cluster.noAnswer,
     witness: words.cluster.witness,
     excluded: texts.excluded,
@@ -19,11 +19,11 @@
     unknown: words.cluster.unknownFirewall,
   };
 
-  const does = $derived(doing(host));
+  const activity = $derived(activityOf(host));
   const failed = $derived(unprotected(host.protection).length);
 </script>
 
-<div data-does={does}>{DOES[does]}</div>
+<div data-does={activity}>{ACTIVITIES[activity]}</div>
 {#if host.unknown_since !== null}<div class="dim small">
     {words.cluster.unknownSince(shortTime(host.unknown_since, clock.now))}
   </div>{/if}

@@ -1,17 +1,17 @@
 import { expect, test } from 'vitest';
 import { sampleHost } from '../../lib/samples';
-import { daysSince, doing, joinCommand, outdated, search } from './hosts';
+import { daysSince, activityOf, joinCommand, outdated, search } from './hosts';
 
 const SILENT = { status: 'inactive', unknown_since: '2026-01-02T02:50:00.000000Z' } as const;
 
 test('a host that does not answer is not shown as blocking, nor one that is excluded', () => {
-  expect(doing(sampleHost())).toBe('enforcing');
-  expect(doing(sampleHost(SILENT))).toBe('silent');
+  expect(activityOf(sampleHost())).toBe('enforcing');
+  expect(activityOf(sampleHost(SILENT))).toBe('silent');
   expect(
-    doing({ ...sampleHost(), excluded: { since: '2026-01-02T02:50:00.000000Z', by: 'ana', note: '' } }),
+    activityOf({ ...sampleHost(), excluded: { since: '2026-01-02T02:50:00.000000Z', by: 'ana', note: '' } }),
   ).toBe('excluded');
   expect(
-    doing({ ...sampleHost(SILENT), excluded: { since: '2026-01-02T02:50:00.000000Z', by: 'ana', note: '' } }),
+    activityOf({ ...sampleHost(SILENT), excluded: { since: '2026-01-02T02:50:00.000000Z', by: 'ana', note: '' } }),
   ).toBe('silent');
 });
 

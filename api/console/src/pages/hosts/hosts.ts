@@ -1,24 +1,24 @@
 /** What the list of hosts derives from their reports. Pure. */
 
-import { isHeard } from '../../lib/cluster';
+import { isResponding } from '../../lib/cluster';
 import type { Host, Protection } from '../../lib/dto';
 import { find } from '../../lib/find';
 import { term } from '../attacks/query';
 
 /** What a host does about attackers now; a silent host is never shown as blocking. */
-export type Doing = 'silent' | 'witness' | 'excluded' | Host['firewall']['mode'];
+export type Activity = 'silent' | 'witness' | 'excluded' | Host['firewall']['mode'];
 
-export function doing(host: Host): Doing {
-  if (!isHeard(host)) return 'silent';
+export function activityOf(host: Host): Activity {
+  if (!isResponding(host)) return 'silent';
   if (host.witness) return 'witness';
   return host.excluded ? 'excluded' : host.firewall.mode;
 }
 
 /** Hosts with an older version than another host that answers. */
 export function outdated(hosts: readonly Host[]): Set<string> {
-  const heard = hosts.filter((host) => isHeard(host) && host.version !== '');
-  const older = heard.filter((host) =>
-    heard.some((other) => compareVersions(other.version, host.version) > 0),
+  const responding = hosts.filter((host) => isResponding(host) && host.version !== '');
+  const older = responding.filter((host) =>
+    responding.some((other) => compareVersions(other.version, host.version) > 0),
   );
   return new Set(older.map((host) => host.id));
 }

@@ -1,7 +1,7 @@
 /** How full each host is, and the order of their list. Pure. */
 
 import type { components } from '$openapi';
-import { isHeard } from '../../lib/cluster';
+import { isResponding } from '../../lib/cluster';
 import type { Host } from '../../lib/dto';
 
 export type Usage = components['schemas']['HostUsage'];
@@ -46,7 +46,7 @@ function metricOf(usage: Usage, by: string): number | null {
 }
 
 function troubleOf({ host, usage }: Row): number {
-  if (!isHeard(host)) return 2;
+  if (!isResponding(host)) return 2;
   return Number(host.firewall.mode === 'failing' || (usage?.health.down ?? 0) > 0);
 }
 

@@ -2,7 +2,7 @@
 <script lang="ts">
   import { words } from '../../words';
   import type { Attack, EndpointCount, Page } from '../../lib/dto';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { Resource } from '../../state/resource.svelte';
   import Bars from '../../components/Bars.svelte';
   import TypeBadge from '../../components/TypeBadge.svelte';
@@ -15,22 +15,22 @@
     $props();
 
   const LATEST = 8;
-  const MOST_VICTIMS = 6;
+  const MAX_VICTIMS = 6;
 
   const sourceTerm = $derived(term('from', address));
   const link = (q: string) => `/attacks?q=${encodeURIComponent(q)}`;
   const victims = new Resource<Page<EndpointCount>>(() => '/stats/endpoints', {
-    params: () => ({ q: sourceTerm, per: MOST_VICTIMS }),
+    params: () => ({ q: sourceTerm, per: MAX_VICTIMS }),
     changedBy: (event) => event.kind === 'attack' && event.data.source === address,
   });
   const bars = $derived(
     (victims.value?.items ?? []).map(({ endpoint, name, customer, attacks }) => ({
       key: endpoint,
-      name: visible(name ?? endpoint),
+      name: safeText(name ?? endpoint),
       about: name == null ? '' : endpoint,
       value: attacks,
       href: link(`${sourceTerm} ${term('to', endpoint)}`),
-      title: customer == null ? endpoint : `${visible(customer)}, ${endpoint}`,
+      title: customer == null ? endpoint : `${safeText(customer)}, ${endpoint}`,
     })),
   );
 

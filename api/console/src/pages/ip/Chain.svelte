@@ -2,7 +2,7 @@
 <script lang="ts">
   import { words } from '../../words';
   import type { Block, Explanation } from '../../lib/dto';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { decisive } from './verdict';
 
   const { explanation }: { explanation: Explanation } = $props();
@@ -16,7 +16,7 @@
   const steps = $derived([
     ...explanation.passed.map(({ step, reason, reason_code, ports }) => ({
       step,
-      says: ip.passed[reason_code]?.(ports ?? 0) ?? visible(reason),
+      says: ip.passed[reason_code]?.(ports ?? 0) ?? safeText(reason),
     })),
     { step: explanation.step, says: why() },
   ]);
@@ -43,7 +43,7 @@
     if (explanation.step === 'feeds') found.push(...(explanation.feeds ?? []).map(({ feed }) => feed));
     const said = found
       .filter((text) => typeof text === 'string' && text !== '')
-      .map((text) => visible(String(text)));
+      .map((text) => safeText(String(text)));
     return said.length === 0 ? ip.decides : said.join(' · ');
   }
 

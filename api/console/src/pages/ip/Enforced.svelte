@@ -1,9 +1,9 @@
 <!-- Which hosts drop the packets of a blocked address. -->
 <script lang="ts">
   import { words } from '../../words';
-  import { enforcedOn, isHeard } from '../../lib/cluster';
+  import { enforcedOn, isResponding } from '../../lib/cluster';
   import type { Block, Host } from '../../lib/dto';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { hosts } from '../../state/cluster.svelte';
 
   /** `isSparedHere`: the host of this console never blocks the address, such as its own gateway. */
@@ -13,7 +13,7 @@
   const on = $derived(new Set(enforcedOn(block, hosts.cluster)));
 
   function state(host: Host): keyof typeof words.ip.enforcedBy {
-    if (!isHeard(host)) return 'silent';
+    if (!isResponding(host)) return 'silent';
     if (host.this && isSparedHere) return 'spares';
     if (on.has(host.id)) return 'drops';
     if (host.firewall.mode === 'enforcing') return 'notYet';
@@ -29,7 +29,7 @@
         {@const how = state(host)}
         <li
           data-how={how}
-          title={host.firewall.reason === '' || words.original !== '' ? null : visible(host.firewall.reason)}
+          title={host.firewall.reason === '' || words.original !== '' ? null : safeText(host.firewall.reason)}
         >
           <a class="mono" href="/hosts/{host.id}">{host.name}</a>
           <span class="small">{words.ip.enforcedBy[how]}</span>

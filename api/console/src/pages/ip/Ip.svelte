@@ -6,7 +6,7 @@
   import { copyText } from '../../lib/clipboard';
   import type { Explanation, LiveEvent, Page } from '../../lib/dto';
   import { shortTime } from '../../lib/format';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { clock } from '../../state/clock.svelte';
   import { Resource } from '../../state/resource.svelte';
   import { route } from '../../state/route.svelte';
@@ -48,9 +48,9 @@
     [
       explanation === null || explanation.port === null ? null : words.ip.port(explanation.port),
       explanation?.server
-        ? words.ip.server(visible(explanation.server.name))
+        ? words.ip.server(safeText(explanation.server.name))
         : explanation?.system_name
-          ? words.ip.system(visible(explanation.system_name))
+          ? words.ip.system(safeText(explanation.system_name))
           : null,
       country === null ? null : (regionNames.of(country) ?? country),
       history === undefined
@@ -107,10 +107,10 @@
 </script>
 
 {#if !isRight}
-  <PageHeader title={words.ip.wrong(visible(typedAddress))} />
+  <PageHeader title={words.ip.wrong(safeText(typedAddress))} />
   <div class="wrong">
     <p>{words.ip.wrongHelp}</p>
-    <p><a href="/attacks?q={encodeURIComponent(typedAddress)}">{words.ip.searchInstead(visible(typedAddress))}</a></p>
+    <p><a href="/attacks?q={encodeURIComponent(typedAddress)}">{words.ip.searchInstead(safeText(typedAddress))}</a></p>
   </div>
 {:else}
   <div class="address">
@@ -135,7 +135,7 @@
   {#if polledExplanation.problem !== null}
     <p class="failed" role="alert">
       {words.ip.failed}
-      <ErrorMessage text={visible(polledExplanation.problem.message)} />
+      <ErrorMessage text={safeText(polledExplanation.problem.message)} />
       <button type="button" class="button small" onclick={() => void polledExplanation.load()}>
         {words.blocks.retry}
       </button>

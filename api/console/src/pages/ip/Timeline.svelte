@@ -3,7 +3,7 @@
   import { loadWords, words } from '../../words';
   import type { LiveEvent, Page } from '../../lib/dto';
   import { forPage } from '../../lib/host-sentence';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { clock } from '../../state/clock.svelte';
   import { Resource } from '../../state/resource.svelte';
   import { route } from '../../state/route.svelte';
@@ -72,7 +72,7 @@
             <strong>
               {item.entries > 1
                 ? ip.attacksInRow(item.entries, item === timeline?.at(-1) && log.value?.next !== null)
-                : (ip.events[event.kind] ?? visible(event.kind))}
+                : (ip.events[event.kind] ?? safeText(event.kind))}
             </strong>
             <p class="small">{translate(event) ?? forPage(sentence(event.sentence), clock.now)}</p>
           </div>

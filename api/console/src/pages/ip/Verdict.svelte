@@ -7,11 +7,11 @@
   import { addresses } from '../../state/addresses.svelte';
   import { clock } from '../../state/clock.svelte';
   import { hosts } from '../../state/cluster.svelte';
-  import { delist, enlist, type Entry } from '../../state/lists';
+  import { removeFromList, addToList, type Entry } from '../../state/lists';
   import { releases } from '../../state/releases.svelte';
   import { may } from '../../state/session.svelte';
   import { sentence, verdictText } from './ticket';
-  import { decisive, isDropped, keeper } from './verdict';
+  import { decisive, isDropped, remainingCause } from './verdict';
 
   const { explanation, isUnknown, onchange }: { explanation: Explanation; isUnknown: boolean; onchange: () => void } =
     $props();
@@ -34,8 +34,8 @@
   }
 
   /** What would still keep the address out. */
-  const kept = $derived.by(() => {
-    const by = keeper(explanation);
+  const remainingCauseText = $derived.by(() => {
+    const by = remainingCause(explanation);
     if (by === null) return null;
     return by.by === 'network' ? ip.kept.network(by.network) : ip.kept[by.by];
   });
@@ -49,7 +49,7 @@
       {
         name: hasBlocks ? ip.unblock : ip.isFree,
         needs: 'sip.block',
-        refused: refused ?? kept,
+        refused: refused ?? remainingCauseText,
         run: hasBlocks ? unblock : null,
       },
       {
@@ -81,11 +81,11 @@
     const { network, note, until } = explanation.allowed;
     const allowance: Entry = { network, note, expires: until };
     const denial: Entry = { network, note: '', expires: null };
-    if ((await delist('allow', [allowance], 'nothing')) === 0) return;
-    await enlist(
+    if ((await removeFromList('allow', [allowance], 'nothing')) === 0) return;
+    await addToList(
       'deny',
       [denial],
-      () => void delist('deny', [denial], 'nothing').then(() => enlist('allow', [allowance], 'nothing')),
+      () => void removeFromList('deny', [denial], 'nothing').then(() => addToList('allow', [allowance], 'nothing')),
     );
   }
 
@@ -107,7 +107,7 @@
     {#if isUnknown}<p>{ip.unknown}</p>
     {:else if reason !== null}<p>{reason}</p>
     {:else}<p lang="en">{forPage(sentence(explanation.sentence), clock.now)}</p>{/if}
-    {#if kept !== null}<p>{kept}</p>{/if}
+    {#if remainingCauseText !== null}<p>{remainingCauseText}</p>{/if}
     {#if explanation.behind !== null}<p class="behind">{ip.behind}</p>{/if}
   </div>
   <div class="actions" role="group" aria-label={ip.actions}>

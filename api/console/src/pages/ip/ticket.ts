@@ -2,16 +2,16 @@
 
 import { remaining } from '../../lib/countdown';
 import type { Explanation } from '../../lib/dto';
-import { SHOWN_CHARACTERS, visible } from '../../lib/text';
+import { SHOWN_CHARACTERS, safeText } from '../../lib/text';
 import { words } from '../../words';
 
 /** More would bury the reason. */
-const MOST_ATTACKS = 5;
+const MAX_ATTACKS = 5;
 
 export function ticket(explanation: Explanation, verdict: string, link: string): string {
   const port = explanation.port === null ? '' : `, ${words.ip.port(explanation.port)}`;
-  const attacks = explanation.attacks.slice(0, MOST_ATTACKS).map((attack) => {
-    const agent = attack.user_agent === '' ? words.userAgent.none : visible(attack.user_agent);
+  const attacks = explanation.attacks.slice(0, MAX_ATTACKS).map((attack) => {
+    const agent = attack.user_agent === '' ? words.userAgent.none : safeText(attack.user_agent);
     return `${utc(attack.at)}  ${attack.type}  ${attack.victim}  ${words.rules[attack.rule]}  ${agent}`;
   });
   return [
@@ -27,7 +27,7 @@ export function ticket(explanation: Explanation, verdict: string, link: string):
 export function sentence(text: string): string {
   const characters = [...text];
   const parts = Array.from({ length: Math.ceil(characters.length / SHOWN_CHARACTERS) }, (_, part) =>
-    visible(characters.slice(part * SHOWN_CHARACTERS, (part + 1) * SHOWN_CHARACTERS).join('')),
+    safeText(characters.slice(part * SHOWN_CHARACTERS, (part + 1) * SHOWN_CHARACTERS).join('')),
   );
   return parts.join('');
 }

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { Explanation } from '../../lib/dto';
 import { sampleBlock } from '../../lib/samples';
-import { addressIn, decisive, keeper } from './verdict';
+import { addressIn, decisive, remainingCause } from './verdict';
 
 const UNTIL = '2026-01-02T03:30:00.000000Z';
 
@@ -28,12 +28,12 @@ test('an own denial can be lifted, that of a network around it cannot', () => {
   const network = sampleBlock({ address: '203.0.113.0/24', until: null });
   const permanent = sampleBlock({ until: null });
   const denied = { decision: 'denied', step: 'lists', until: null } as const;
-  expect(keeper(sampleExplanation({ ...denied, blocks: [network] }))).toEqual({
+  expect(remainingCause(sampleExplanation({ ...denied, blocks: [network] }))).toEqual({
     by: 'network',
     network: '203.0.113.0/24',
   });
-  expect(keeper(sampleExplanation({ ...denied, blocks: [network, permanent] }))).toBeNull();
-  expect(keeper(sampleExplanation({ step: 'countries' }))).toEqual({ by: 'countries' });
+  expect(remainingCause(sampleExplanation({ ...denied, blocks: [network, permanent] }))).toBeNull();
+  expect(remainingCause(sampleExplanation({ step: 'countries' }))).toEqual({ by: 'countries' });
 });
 
 test('the address of a page is read from its path', () => {

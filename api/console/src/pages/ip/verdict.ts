@@ -23,7 +23,7 @@ function prefix(network: string): number {
 }
 
 /** What would keep the address out after its own blocks have ended; null: nothing. */
-export function keeper(
+export function remainingCause(
   explanation: Explanation,
 ): { by: 'network'; network: string } | { by: 'feeds' | 'countries' } | null {
   if (explanation.step === 'feeds' || explanation.step === 'countries') return { by: explanation.step };

@@ -71,7 +71,7 @@
             <td class="nowrap outcome">{packets.dropped ? texts.dropped : texts.wouldDrop}</td>
             <td class="act">
               {#if remedy !== null}
-                {@const { button } = texts.remedies[remedy.is]}
+                {@const { button } = texts.remedies[remedy.kind]}
                 <ActionButton kind="small" label="{button}: {what}" onclick={() => applyRemedy(remedy, server)}>
                   {button}
                 </ActionButton>

@@ -8,7 +8,7 @@
   import { linesOf } from '../../components/LinesField.svelte';
   import type { Server } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
-  import { done } from '../compute/writes';
+  import { announceDone } from '../compute/writes';
   import FilterFields from './FilterFields.svelte';
 
   const { server, hasAddresses, onclose }: { server: Server; hasAddresses: boolean; onclose: () => void } = $props();
@@ -24,7 +24,7 @@
       allowed_addresses: draft.allowed === original.allowed ? undefined : (linesOf(draft.allowed) ?? []),
     };
     if ((await sending.run(() => api.write('PATCH', `/vps/${server.id}`, changes))) === null) return;
-    done(server.name, words.compute.saved(server.name));
+    announceDone(server.name, words.compute.saved(server.name));
     onclose();
   }
 </script>

@@ -9,7 +9,7 @@
   import type { Server } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
   import { refuse } from '../compute/fields';
-  import { done } from '../compute/writes';
+  import { announceDone } from '../compute/writes';
   import LimitFields from './LimitFields.svelte';
   import { changedLimits, typedLimits } from './limits';
 
@@ -30,7 +30,7 @@
 
   async function send(): Promise<void> {
     if ((await sending.run(() => api.write('PATCH', `/vps/${original.id}`, changes()))) === null) return;
-    done(original.name, words.compute.saved(original.name));
+    announceDone(original.name, words.compute.saved(original.name));
     onclose();
   }
 </script>

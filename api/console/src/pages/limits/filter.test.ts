@@ -47,7 +47,7 @@ test('only the provider opens a host, as far as its command does', () => {
   const remedy = "palisade network set SIX --reach '[fd00::1]:22'";
   const packets = { kind: 'host', value: '[fd00::1]:22', remedy } as const;
   expect(remedyFor(packets, { network: 'LAN' }, provider)).toEqual({
-    is: 'reach',
+    kind: 'reach',
     network: 'SIX',
     target: '[fd00::1]:22',
   });

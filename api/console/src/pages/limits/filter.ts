@@ -10,10 +10,10 @@ export const modesFor = (present: Mode, isProvider: boolean): Mode[] =>
   (['on', 'observe', 'off'] as const).filter((mode) => isProvider || mode === 'on' || mode === present);
 
 export type Remedy =
-  | { is: 'allow'; address: string }
-  | { is: 'filter_off' }
-  | { is: 'reach_console' | 'open'; network: string }
-  | { is: 'reach'; network: string; target: string };
+  | { kind: 'allow'; address: string }
+  | { kind: 'filter_off' }
+  | { kind: 'reach_console' | 'open'; network: string }
+  | { kind: 'reach'; network: string; target: string };
 
 export interface Rights {
   isProvider: boolean;
@@ -35,22 +35,22 @@ export function remedyFor(
     case 'address':
     case 'mac':
       return editsServers && value !== null && (isProvider || around !== undefined)
-        ? { is: 'allow', address: value }
+        ? { kind: 'allow', address: value }
         : null;
     case 'dhcp_answer':
     case 'router_advertisement':
     case 'other_protocol':
-      return editsServers && isProvider ? { is: 'filter_off' } : null;
+      return editsServers && isProvider ? { kind: 'filter_off' } : null;
     case 'console_port':
-      return editsNetworks && server.network !== null ? { is: 'reach_console', network: server.network } : null;
+      return editsNetworks && server.network !== null ? { kind: 'reach_console', network: server.network } : null;
     case 'closed_network':
-      return editsNetworks && around !== undefined ? { is: 'open', network: around.name } : null;
+      return editsNetworks && around !== undefined ? { kind: 'open', network: around.name } : null;
     case 'host':
     case 'private_network': {
       // The host has chosen the network by the address's family, and how much to open.
       const [, network, target] = /set (\S+) --reach '?([^']+)/.exec(remedy ?? '') ?? [];
       return editsNetworks && isProvider && network !== undefined && target !== undefined
-        ? { is: 'reach', network, target }
+        ? { kind: 'reach', network, target }
         : null;
     }
     case 'peer_port':

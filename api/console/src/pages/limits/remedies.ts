@@ -5,13 +5,13 @@ import { getAll } from '../../lib/all';
 import * as api from '../../lib/api';
 import { questions } from '../../state/questions.svelte';
 import type { Network, Server } from '../compute/dto';
-import { act } from '../compute/writes';
+import { runAction } from '../compute/writes';
 import type { Remedy } from './filter';
 
 /** Asks first: the guest decides what is on the list, and may have sent the packets to get them allowed. */
 export async function applyRemedy(remedy: Remedy, server: Server): Promise<void> {
   const subject = subjectOf(remedy, server);
-  const { button, effect } = words.limits.remedies[remedy.is];
+  const { button, effect } = words.limits.remedies[remedy.kind];
   if (
     !(await questions.ask({
       title: `${button}: ${subject}`,
@@ -21,19 +21,19 @@ export async function applyRemedy(remedy: Remedy, server: Server): Promise<void>
   )
     return;
   const changed = 'network' in remedy ? remedy.network : server.name;
-  await act(changed, words.compute.saved(changed), () => write(remedy, server));
+  await runAction(changed, words.compute.saved(changed), () => write(remedy, server));
 }
 
 function subjectOf(remedy: Remedy, server: Server): string {
-  if (remedy.is === 'allow') return remedy.address;
-  if (remedy.is === 'reach') return remedy.target;
-  return remedy.is === 'filter_off' ? server.name : remedy.network;
+  if (remedy.kind === 'allow') return remedy.address;
+  if (remedy.kind === 'reach') return remedy.target;
+  return remedy.kind === 'filter_off' ? server.name : remedy.network;
 }
 
 /** The API replaces whole lists, so each is read again just before it is extended. */
 async function write(remedy: Remedy, { id, partition: customer }: Server): Promise<unknown> {
   const path = 'network' in remedy ? `/networks/${encodeURIComponent(remedy.network)}` : `/vps/${id}`;
-  switch (remedy.is) {
+  switch (remedy.kind) {
     case 'allow':
       return api.write('PATCH', path, {
         allowed_addresses: [...(await api.get<Server>(path)).allowed_addresses, remedy.address],

@@ -2,7 +2,7 @@
 <script lang="ts">
   import { words } from '../../words';
   import { Problem } from '../../lib/problem';
-  import { enlist, type Entry, type ListName } from '../../state/lists';
+  import { addToList, type Entry, type ListName } from '../../state/lists';
   import DialogForm from '../../components/DialogForm.svelte';
   import Effect from './Effect.svelte';
   import { compareTyped, type Imported } from './file';
@@ -66,7 +66,7 @@
     }));
     // Entries that were there before are replaced: removing them would not bring them back.
     const isNew = found !== null && found.new === good.length;
-    const written = await enlist(list, entries, isNew ? 'remove' : 'nothing');
+    const written = await addToList(list, entries, isNew ? 'remove' : 'nothing');
     busy = false;
     if (written === 0) return;
     onadded();

@@ -2,7 +2,7 @@
 <script lang="ts">
   import { untrack } from 'svelte';
   import { words } from '../../words';
-  import { enlist, type ListName } from '../../state/lists';
+  import { addToList, type ListName } from '../../state/lists';
   import DialogForm from '../../components/DialogForm.svelte';
   import type { Listed } from './rows';
   import Until from './Until.svelte';
@@ -17,8 +17,8 @@
 
   async function submit(): Promise<void> {
     const before = { network: entry.network, note: entry.note, expires: entry.expires };
-    const undo = () => void enlist(list, [before], 'nothing');
-    if ((await enlist(list, [{ network: entry.network, note: note.trim(), expires }], undo)) > 0) onclose();
+    const undo = () => void addToList(list, [before], 'nothing');
+    if ((await addToList(list, [{ network: entry.network, note: note.trim(), expires }], undo)) > 0) onclose();
   }
 </script>
 

@@ -1,7 +1,7 @@
 <!-- What adding these lines would do: how many are new, changed and left out, and why. -->
 <script lang="ts">
   import { words } from '../../words';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { leftOut, type Imported } from './file';
 
   /** `note` says more about what is new. */
@@ -23,14 +23,14 @@
   <p role="status"><strong class="tabular">{parts.map((part) => part.text(part.n)).join(' · ')}</strong></p>
   {#if note !== ''}<p class="dim small">{note}</p>{/if}
   {#if found.would_lock_out}<p class="warn">
-      {found.server === null ? texts.lockOut : texts.server(visible(found.server.name))}
+      {found.server === null ? texts.lockOut : texts.server(safeText(found.server.name))}
     </p>{/if}
   {#if missing > 0}
     {#if missing > found.left_out.length}<p class="dim small">{texts.first(found.left_out.length)}</p>{/if}
     <!-- svelte-ignore a11y_no_noninteractive_tabindex (the keyboard scrolls it) -->
     <ul tabindex="0" aria-label={texts.leftOut(missing)}>
       {#each found.left_out as { line, reason }, index (index)}<li>
-          <span class="dim nowrap">{texts.line(line)}</span> <span>{visible(reason)}</span>
+          <span class="dim nowrap">{texts.line(line)}</span> <span>{safeText(reason)}</span>
         </li>{/each}
     </ul>
   {/if}

@@ -1,7 +1,7 @@
 <!-- The entries of a list. -->
 <script lang="ts">
   import { words } from '../../words';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { hosts } from '../../state/cluster.svelte';
   import type { ListName } from '../../state/lists';
   import type { Selection } from '../../state/selection.svelte';
@@ -65,7 +65,7 @@
           </a>
         </td>
         <td class="wide note">
-          <bdi>{visible(row.note)}</bdi>
+          <bdi>{safeText(row.note)}</bdi>
           {#if row.shadowed_by !== null}
             <span class="shadow small">
               {texts.overruled[list][row.shadowed_by.extent]}
@@ -75,7 +75,7 @@
             </span>
           {/if}
         </td>
-        <td data-label={texts.by}>{row.source === 'threshold' ? texts.afterBlocks : visible(row.by)}</td>
+        <td data-label={texts.by}>{row.source === 'threshold' ? texts.afterBlocks : safeText(row.by)}</td>
         <td class="since" data-label={texts.since}><Timestamp at={row.since} stacked /></td>
         <td class="left" data-label={texts.expires}>
           {#if row.gone}<span class="dim">{texts.gone}</span>

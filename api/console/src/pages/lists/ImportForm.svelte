@@ -2,7 +2,7 @@
 <script lang="ts">
   import { words } from '../../words';
   import { Problem } from '../../lib/problem';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { attempt } from '../../state/attempt';
   import type { ListName } from '../../state/lists';
   import { toasts } from '../../state/toasts.svelte';
@@ -46,7 +46,7 @@
     try {
       const answer = await compareFile(list, file, { set, doubtful });
       if (requestNumber !== lastRequest) return;
-      if (answer.form === null) problem = visible(answer.left_out[0]?.reason ?? '');
+      if (answer.form === null) problem = safeText(answer.left_out[0]?.reason ?? '');
       else found = answer;
     } catch (cause) {
       if (!(cause instanceof Problem)) throw cause;
@@ -103,7 +103,7 @@
   {/if}
   {#if found !== null}
     <Effect {found} note={texts.form(found.form ?? '')} />
-    {#each found.remarks as remark (remark)}<p class="dim small">{visible(remark)}</p>{/each}
+    {#each found.remarks as remark (remark)}<p class="dim small">{safeText(remark)}</p>{/each}
   {:else if file !== null && problem === ''}
     <p class="dim" role="status">{texts.comparing}</p>
   {/if}

@@ -7,7 +7,7 @@
   import type { LiveEvent } from '../../lib/dto';
   import { hosts } from '../../state/cluster.svelte';
   import { Listing, ROWS } from '../../state/listing.svelte';
-  import { delist, type ListName } from '../../state/lists';
+  import { removeFromList, type ListName } from '../../state/lists';
   import { live } from '../../state/live.svelte';
   import { route } from '../../state/route.svelte';
   import { Selection } from '../../state/selection.svelte';
@@ -32,7 +32,7 @@
   const entries = new Listing<Listed>(() => `/lists/${list}`, { params: ['q', 'sort'], isNew });
   const selection = new Selection();
   let rows = $state.raw<Row[]>([]);
-  let open = $state.raw<{ is: 'adding' | 'importing' } | { is: 'editing'; row: Row } | null>(null);
+  let open = $state.raw<{ kind: 'adding' | 'importing' } | { kind: 'editing'; row: Row } | null>(null);
 
   $effect(() => {
     void route.search;
@@ -68,14 +68,14 @@
 
   async function remove(removed: Row[]): Promise<void> {
     if (refused !== null || removed.length === 0) return;
-    if ((await delist(list, removed)) === 0) return;
+    if ((await removeFromList(list, removed)) === 0) return;
     for (const { network } of removed)
       applyEvent({ kind: 'delisted', data: { list, network, cause: 'manual', log_index: 0 } });
     selection.clear();
   }
 
-  function show(is: 'adding' | 'importing'): void {
-    if (refused === null) open = { is };
+  function show(kind: 'adding' | 'importing'): void {
+    if (refused === null) open = { kind };
   }
 </script>
 
@@ -143,7 +143,7 @@
     {rows}
     {selection}
     {keys}
-    onedit={(row) => (open = { is: 'editing', row })}
+    onedit={(row) => (open = { kind: 'editing', row })}
     onremove={(row) => remove([row])}
   />
 {/if}
@@ -169,13 +169,13 @@
   {/if}
 </SelectionBar>
 
-{#if open?.is === 'adding'}<AddForm {list} onclose={() => (open = null)} onadded={() => entries.show()} />
-{:else if open?.is === 'importing'}<ImportForm
+{#if open?.kind === 'adding'}<AddForm {list} onclose={() => (open = null)} onadded={() => entries.show()} />
+{:else if open?.kind === 'importing'}<ImportForm
     {list}
     onclose={() => (open = null)}
     onadded={() => entries.show()}
   />
-{:else if open?.is === 'editing'}<EditForm {list} entry={open.row} onclose={() => (open = null)} />{/if}
+{:else if open?.kind === 'editing'}<EditForm {list} entry={open.row} onclose={() => (open = null)} />{/if}
 
 <style>
   .per {

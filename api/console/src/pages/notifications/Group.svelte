@@ -7,12 +7,12 @@
   const {
     name,
     about,
-    wrong = null,
+    error = null,
     children,
-  }: { name: string; about: string; wrong?: string | null; children: Snippet } = $props();
+  }: { name: string; about: string; error?: string | null; children: Snippet } = $props();
 </script>
 
-<Setting {name} {about} wrong={inFull(wrong ?? '')}><div class="controls">{@render children()}</div></Setting>
+<Setting {name} {about} error={inFull(error ?? '')}><div class="controls">{@render children()}</div></Setting>
 
 <style>
   .controls {

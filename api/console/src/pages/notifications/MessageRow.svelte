@@ -4,7 +4,7 @@
   import { duration, instant } from '../../lib/countdown';
   import type { Outbox } from '../../lib/dto';
   import { fullTime, shortTime } from '../../lib/format';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { clock } from '../../state/clock.svelte';
   import { route } from '../../state/route.svelte';
   import HostText from '../../components/HostText.svelte';
@@ -27,7 +27,7 @@
     ended_at: ended,
     error,
   } = $derived(message);
-  const kind = $derived(texts.kinds[message.kind] ?? visible(message.kind));
+  const kind = $derived(texts.kinds[message.kind] ?? safeText(message.kind));
   const open = $derived(channel === 'mail' && route.params.get('open') === String(id));
 </script>
 
@@ -46,13 +46,13 @@
     <span class="dim small tabular">#{id}</span>
   </th>
   <td class="wide to">
-    {#if to === null}{texts.channels.webhook}{:else}<bdi>{visible(to)}</bdi>{/if}
+    {#if to === null}{texts.channels.webhook}{:else}<bdi>{safeText(to)}</bdi>{/if}
   </td>
   <td data-label={texts.queued}><Timestamp at={message.queued_at} /></td>
   <td class="wide state">
     <span data-state={state}>{texts.states[state]}</span>
     {#if ended !== null}<Timestamp at={ended} />{/if}
-    {#if host !== null}<span class="dim">{texts.onHost(visible(host))}</span>{/if}
+    {#if host !== null}<span class="dim">{texts.onHost(safeText(host))}</span>{/if}
     {#if next !== null}
       {@const left = instant(next) - clock.now}
       <time class="dim tabular" datetime={next} title={fullTime(next)}>

@@ -3,7 +3,7 @@
   import type { components } from '$openapi';
   import { words } from '../../words';
   import type { Notifications } from '../../lib/dto';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { Resource } from '../../state/resource.svelte';
   import { route } from '../../state/route.svelte';
   import { may } from '../../state/session.svelte';
@@ -38,7 +38,7 @@
     const { server } = mail.value;
     return server === null
       ? texts.noServer
-      : `${texts.through(visible(server.host))} ${settings.value?.enabled === false ? texts.off : ''}`;
+      : `${texts.through(safeText(server.host))} ${settings.value?.enabled === false ? texts.off : ''}`;
   });
 </script>
 

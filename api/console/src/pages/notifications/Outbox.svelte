@@ -23,11 +23,11 @@
   const page = $derived(Math.max(1, Math.trunc(Number(route.params.get('page'))) || 1));
   const outbox = new Resource<Outbox>(() => '/outbox', { params: () => ({ page, per: ROWS }) });
   /** Rows do not move under the pointer. */
-  let pointed = false;
+  let hovered = false;
 
   $effect(() => outbox.follow());
   $effect(() => {
-    const timer = setInterval(() => pointed || live.paused || void outbox.load(), EVERY_MS);
+    const timer = setInterval(() => hovered || live.paused || void outbox.load(), EVERY_MS);
     return () => clearInterval(timer);
   });
 
@@ -60,8 +60,8 @@
     <table
       class="rows"
       aria-label={texts.parts.outbox}
-      onpointerenter={() => (pointed = true)}
-      onpointerleave={() => (pointed = false)}
+      onpointerenter={() => (hovered = true)}
+      onpointerleave={() => (hovered = false)}
     >
       <thead><tr><th>{texts.message}</th><th>{texts.to}</th><th>{texts.queued}</th><th>{texts.state}</th></tr></thead>
       <tbody>

@@ -1,7 +1,7 @@
 <!-- How a test went, with what both sides said. -->
 <script lang="ts">
   import { words } from '../../words';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import ErrorMessage from '../../components/ErrorMessage.svelte';
   import Sheet from './Sheet.svelte';
   import { inFull } from './mail';
@@ -23,9 +23,9 @@
   <div role="status">
     {#if test.busy}<p class="dim">{texts.testing}</p>
     {:else if test.problem !== null}<p class="bad"><ErrorMessage text={inFull(test.message)} /></p>
-    {:else if trial?.accepted}<p class="good">{accepted(visible(trial.host), visible(trial.to))}</p>
+    {:else if trial?.accepted}<p class="good">{accepted(safeText(trial.host), safeText(trial.to))}</p>
     {:else if trial !== null}<p class="bad">
-        <strong>{texts.testFailed(visible(trial.host))}</strong>
+        <strong>{texts.testFailed(safeText(trial.host))}</strong>
         <span lang="en">{inFull(trial.error ?? '')}</span>
       </p>{/if}
   </div>

@@ -52,7 +52,7 @@
   <Group name={words.titles.notifications} about={texts.enabledHelp}>
     <Checkbox label={texts.enabled} bind:checked={fields.enabled} />
   </Group>
-  <Group name={texts.recipients} about={texts.recipientsHelp} wrong={edits.about('recipients')}>
+  <Group name={texts.recipients} about={texts.recipientsHelp} error={edits.about('recipients')}>
     <Field
       name="recipients"
       inputmode="email"
@@ -66,7 +66,7 @@
   <Group name={texts.attacks} about={texts.attacksHelp}>
     <Checkbox label={texts.eachAttack} bind:checked={fields.each_attack} />
   </Group>
-  <Group name={texts.summary} about={texts.dailyHelp} wrong={edits.about('daily_at', 'time_zone')}>
+  <Group name={texts.summary} about={texts.dailyHelp} error={edits.about('daily_at', 'time_zone')}>
     <Checkbox label={texts.daily} bind:checked={fields.daily_summary} />
     <div class="beside">
       <div class="short">
@@ -86,7 +86,7 @@
       {#each ZONES as zone (zone)}<option value={zone}></option>{/each}
     </datalist>
   </Group>
-  <Group name={texts.links} about={texts.linksHelp} wrong={edits.about('console_url')}>
+  <Group name={texts.links} about={texts.linksHelp} error={edits.about('console_url')}>
     <div class="beside">
       <Field
         name="console_url"

@@ -47,9 +47,9 @@
   }
 
   async function save(): Promise<void> {
-    const wrong = mistake(fields, server);
-    if (wrong !== null)
-      return edits.refuse(wrong, texts.mistakesOf[fields.signIn]?.[wrong] ?? texts.mistakes[wrong]);
+    const error = mistake(fields, server);
+    if (error !== null)
+      return edits.refuse(error, texts.mistakesOf[fields.signIn]?.[error] ?? texts.mistakes[error]);
     test.trial = null;
     await edits.save(() => api.write('PUT', PATH, serverRequest(fields)));
   }
@@ -65,7 +65,7 @@
   <Group
     name={texts.account}
     about={texts.accountHelp[fields.signIn]}
-    wrong={edits.about('user', 'password', 'tenant', 'client_id', 'token_url')}
+    error={edits.about('user', 'password', 'tenant', 'client_id', 'token_url')}
   >
     <Select
       label={texts.signIn}
@@ -136,7 +136,7 @@ edits.problem = null;
   <Group
     name={texts.server}
     about={texts.serverHelp}
-    wrong={edits.about('encryption', 'host', 'port', 'ehlo_name')}
+    error={edits.about('encryption', 'host', 'port', 'ehlo_name')}
   >
     <Select label={texts.encryption} bind:value={() => fields.encryption, encrypt}>
       {#each ENCRYPTIONS as name (name)}<option value={name}>{texts.encryptions[name]}</option>{/each}
@@ -164,7 +164,7 @@ edits.problem = null;
       bind:value={fields.ehlo_name}
     />
   </Group>
-  <Group name={texts.sender} about={texts.senderHelp} wrong={edits.about('from')}>
+  <Group name={texts.sender} about={texts.senderHelp} error={edits.about('from')}>
     <Field
       name="from"
       inputmode="email"

@@ -4,7 +4,7 @@
   import { words } from '../../words';
   import * as api from '../../lib/api';
   import type { Notifications } from '../../lib/dto';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { Resource } from '../../state/resource.svelte';
   import { may } from '../../state/session.svelte';
   import ActionButton from '../../components/ActionButton.svelte';
@@ -42,7 +42,7 @@
   async function save(): Promise<void> {
     const { webhook: typed, ...rest } = edits.changed;
     if (typed !== undefined) {
-      const webhook = readWebhook(typed) ?? refuse('webhook', texts.notUrl(visible(typed)));
+      const webhook = readWebhook(typed) ?? refuse('webhook', texts.notUrl(safeText(typed)));
       await api.write('PATCH', '/settings/firewall', { webhook });
     }
     if (rest.webhook_form !== undefined) await api.write('PUT', '/notifications', rest);
@@ -51,7 +51,7 @@
 
 <Loading resource={firewall} />
 <Form name={texts.parts.webhook} needs="settings.edit" {edits} onsubmit={() => edits.save(save)}>
-  <Group name={texts.parts.webhook} about={texts.urlHelp} wrong={edits.about('webhook')}>
+  <Group name={texts.parts.webhook} about={texts.urlHelp} error={edits.about('webhook')}>
     <Field
       name="webhook"
       inputmode="url"
@@ -63,7 +63,7 @@
       bind:value={edits.fields.webhook}
     />
   </Group>
-  <Setting name={texts.form} about={texts.formHelp} wrong={edits.about('webhook_form')}>
+  <Setting name={texts.form} about={texts.formHelp} error={edits.about('webhook_form')}>
     <RadioGroup
       {options}
       value={edits.fields.webhook_form}

@@ -1,7 +1,7 @@
 /** The settings of mail as the forms have them. Pure. */
 
 import type { MailServer, Notifications } from '../../lib/dto';
-import { visible } from '../../lib/text';
+import { safeText } from '../../lib/text';
 
 export type Encryption = MailServer['encryption'];
 
@@ -140,4 +140,4 @@ export function reportFields({
 export const readRecipients = (text: string) => text.split(/[\s,;]+/).filter((address) => address !== '');
 
 /** Text of any length, with its line breaks; other invisible characters are escaped. */
-export const inFull = (text: string) => text.replace(/\r\n/g, '\n').replace(/[^\n -~]/gu, visible);
+export const inFull = (text: string) => text.replace(/\r\n/g, '\n').replace(/[^\n -~]/gu, safeText);

@@ -5,7 +5,7 @@
   import * as api from '../../lib/api';
   import type { Page } from '../../lib/dto';
   import { shortTime } from '../../lib/format';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { clock } from '../../state/clock.svelte';
   import { Polled } from '../../state/polled.svelte';
   import { isProvider } from '../../state/session.svelte';
@@ -69,7 +69,7 @@
               <th scope="row" class="first">
                 {texts.causes[cause]}
                 <span class="dim small">
-                  {[planned && texts.planned, isProvider() && visible(host.name)].filter(Boolean).join(', ')}
+                  {[planned && texts.planned, isProvider() && safeText(host.name)].filter(Boolean).join(', ')}
                 </span>
               </th>
               {#if server === undefined}<td class="names">

@@ -3,7 +3,7 @@
   import type { components } from '$openapi';
   import { words } from '../../words';
   import * as api from '../../lib/api';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { Polled } from '../../state/polled.svelte';
   import { route } from '../../state/route.svelte';
   import { isProvider, mayInOwn } from '../../state/session.svelte';
@@ -51,7 +51,7 @@
                 {#each events as event, index (index)}<p><Sentence {event} /></p>{/each}
               </td>
               <td>
-                {#if by !== null}<bdi>{visible(by)}</bdi>
+                {#if by !== null}<bdi>{safeText(by)}</bdi>
                 {:else if cause !== null && isProvider()}<a href="/events?page={cause}&open={cause}">
                     {texts.because(cause)}
                   </a>{/if}

@@ -4,7 +4,7 @@ import type { components } from '$openapi';
 import { words } from '../../words';
 import { duration } from '../../lib/countdown';
 import type { Alert, Service } from '../../lib/dto';
-import { visible } from '../../lib/text';
+import { safeText } from '../../lib/text';
 
 export type Overview = components['schemas']['Overview'];
 
@@ -145,7 +145,7 @@ function alerts({ answers, alerts, gaps }: Overview): Answer {
     // Beside a webhook, the mail server may be missing or unproven.
     const [first, ...more] =
       alerts.has_mail_server && alerts.mail_accepted_at !== null ? alerts.addresses : [];
-    const mail = when(first !== undefined, texts.mailTo(visible(first ?? ''), more.length));
+    const mail = when(first !== undefined, texts.mailTo(safeText(first ?? ''), more.length));
     return answer([...mail, ...when(alerts.webhook_accepted_at !== null, texts.webhook)], texts.seeMail, MAIL);
   }
   if (alerts.waiting > 0) return answer([], texts.seeOutbox, OUTBOX);

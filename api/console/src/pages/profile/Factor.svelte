@@ -4,7 +4,7 @@
   import { words } from '../../words';
   import * as api from '../../lib/api';
   import type { User } from '../../lib/dto';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { attempt } from '../../state/attempt';
   import { Sending } from '../../state/sending.svelte';
   import { sessions } from '../../state/session.svelte';
@@ -18,7 +18,7 @@
   type Offer = components['schemas']['TotpOffer'];
   type Codes = components['schemas']['RecoveryCodes'];
   type Step =
-    { is: 'scanning'; offer: Offer } | { is: 'saving'; codes: string[] } | { is: 'removing' } | null;
+    { kind: 'scanning'; offer: Offer } | { kind: 'saving'; codes: string[] } | { kind: 'removing' } | null;
 
   const { user, codesLeft }: { user: User; codesLeft: number } = $props();
 
@@ -40,7 +40,7 @@
 
   async function begin(): Promise<void> {
     const offer = await attempt(user.id, () => api.write<Offer>('POST', '/me/totp'));
-    if (offer !== null) go({ is: 'scanning', offer });
+    if (offer !== null) go({ kind: 'scanning', offer });
   }
 
   async function turnOn(secret: string): Promise<void> {
@@ -49,7 +49,7 @@
       WRONG,
     );
     if (done === null) return;
-    go({ is: 'saving', codes: done.recovery_codes });
+    go({ kind: 'saving', codes: done.recovery_codes });
     await sessions.refresh();
   }
 
@@ -74,13 +74,13 @@
 <Section title={words.access.secondFactor}>
   <p class="dim state">{texts.factor[user.second_factor]} {isOff ? '' : texts.codesLeft(codesLeft)}</p>
   {#if isOff}<ActionButton kind="main" onclick={begin}>{texts.setUp}</ActionButton>{:else}<ActionButton
-      onclick={() => go({ is: 'removing' })}
+      onclick={() => go({ kind: 'removing' })}
     >
       {texts.turnOffTitle}
     </ActionButton>{/if}
 </Section>
 
-{#if step?.is === 'scanning'}
+{#if step?.kind === 'scanning'}
   {@const { secret, uri } = step.offer}
   <DialogForm
     title={texts.setUp}
@@ -90,7 +90,7 @@
     onsubmit={() => turnOn(secret)}
     onclose={() => go(null)}
   >
-    <p>{texts.scan(visible(user.email))}</p>
+    <p>{texts.scan(safeText(user.email))}</p>
     <QrCode text={uri} label={texts.qr} />
     <p class="key">
       <span class="dim small">{texts.key}</span><code>{secret.replace(/.{4}(?=.)/g, '$& ')}</code>
@@ -105,11 +105,11 @@
       bind:value={code}
     />
   </DialogForm>
-{:else if step?.is === 'saving'}
+{:else if step?.kind === 'saving'}
   <ShownOnce title={texts.codes} secret={step.codes.join('\n')} onclose={() => go(null)}>
     <p>{texts.codesHelp}</p>
   </ShownOnce>
-{:else if step?.is === 'removing'}
+{:else if step?.kind === 'removing'}
   <DialogForm
     title={texts.turnOffTitle}
     submit={texts.turnOff}

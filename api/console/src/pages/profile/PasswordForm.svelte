@@ -18,8 +18,8 @@
   let repeated = $state('');
 
   async function submit(): Promise<void> {
-    const wrong = passwordProblem(password, repeated);
-    if (wrong !== null) return sending.refuse(...wrong);
+    const error = passwordProblem(password, repeated);
+    if (error !== null) return sending.refuse(...error);
     const done = await sending.run(() => api.write('PUT', '/me/password', { current, password }), {
       current: words.access.wrongPassword,
     });

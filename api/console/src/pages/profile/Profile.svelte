@@ -1,7 +1,7 @@
 <!-- The user's own account: password, second factor, rights. -->
 <script lang="ts">
   import { words } from '../../words';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { sessions } from '../../state/session.svelte';
   import ActionButton from '../../components/ActionButton.svelte';
   import Facts from '../../components/Facts.svelte';
@@ -19,7 +19,7 @@
   const me = $derived(sessions.me);
 </script>
 
-<PageHeader title={words.titles.profile} about={visible(me?.name ?? '')} />
+<PageHeader title={words.titles.profile} about={safeText(me?.name ?? '')} />
 
 {#if me !== null}
   {@const { user } = me}

@@ -3,7 +3,7 @@
   import { words } from '../../words';
   import * as api from '../../lib/api';
   import type { Attack, Page } from '../../lib/dto';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { Polled } from '../../state/polled.svelte';
   import Address from '../../components/Address.svelte';
   import Country from '../../components/Country.svelte';
@@ -48,7 +48,7 @@
             </th>
             <td>{words.rules[attack.rule]}</td>
             <td data-label={texts.system}>
-              <bdi>{visible(attack.victim_name ?? '')}</bdi>
+              <bdi>{safeText(attack.victim_name ?? '')}</bdi>
               <span class="mono dim small">{attack.victim}</span>
             </td>
             <td><Timestamp at={attack.at} /></td>

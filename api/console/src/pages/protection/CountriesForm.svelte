@@ -10,7 +10,7 @@
   import Select from '../../components/Select.svelte';
   import type { CustomerCountries } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
-  import { done } from '../compute/writes';
+  import { announceDone } from '../compute/writes';
   import { COUNTRIES, findCountries } from '../firewall/countries';
 
   const { customer, original, onclose }: { customer: string; original: CustomerCountries; onclose: () => void } =
@@ -29,7 +29,7 @@
   async function send(): Promise<void> {
     if ((await sending.run(() => api.write('PUT', `/partitions/${customer}/countries`, draft))) === null)
       return;
-    done(customer, labels.countriesSaved);
+    announceDone(customer, labels.countriesSaved);
     onclose();
   }
 </script>

@@ -4,7 +4,7 @@
   import { getAllBy } from '../../lib/all';
   import * as api from '../../lib/api';
   import { shortTime } from '../../lib/format';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { clock } from '../../state/clock.svelte';
   import { Polled } from '../../state/polled.svelte';
   import { Sending } from '../../state/sending.svelte';
@@ -20,7 +20,7 @@
   import type { CustomerListEntry } from '../compute/dto';
   import EmptyState from '../compute/EmptyState.svelte';
   import Pagination, { pageIn } from '../compute/Pagination.svelte';
-  import { act, done } from '../compute/writes';
+  import { runAction, announceDone } from '../compute/writes';
 
   const { customer, list }: { customer: string; list: 'allow' | 'deny' } = $props();
 
@@ -52,12 +52,12 @@
       seconds: draft.days * 86_400 || undefined,
     };
     if ((await sending.run(() => api.write('POST', path, body))) === null) return;
-    done(path, computeTexts.saved(words.titles[list]));
+    announceDone(path, computeTexts.saved(words.titles[list]));
     close();
   }
 
   const remove = (network: string) =>
-    act(network, computeTexts.removed(network), () => api.write('POST', `${path}/remove`, { networks: [network] }));
+    runAction(network, computeTexts.removed(network), () => api.write('POST', `${path}/remove`, { networks: [network] }));
 </script>
 
 <Section title={words.titles[list]}>
@@ -82,7 +82,7 @@
         {#each entries.value.slice((pageIn(list) - 1) * PER, pageIn(list) * PER) as { network, note, until } (network)}
           <tr>
             <th scope="row" class="first"><Address address={network} /></th>
-            <td><bdi>{visible(note)}</bdi></td>
+            <td><bdi>{safeText(note)}</bdi></td>
             <td data-label={texts.until}>{until === null ? texts.never : shortTime(until, clock.now)}</td>
             <td class="act">
               {#if mayInOwn('sip.lists')}<ActionButton

@@ -17,7 +17,7 @@
   import type { Dataset, HostStorage, Job, Measured, Site, Server } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
   import { refuse } from '../compute/fields';
-  import { done } from '../compute/writes';
+  import { announceDone } from '../compute/writes';
   import FailoverFields from './FailoverFields.svelte';
   import Forecast from './Forecast.svelte';
   import {
@@ -118,7 +118,7 @@
       )) === null
     )
       return;
-    done(name, job === null ? computeTexts.added(name) : computeTexts.saved(name));
+    announceDone(name, job === null ? computeTexts.added(name) : computeTexts.saved(name));
     route.filter({ job: name, runs: null });
     onclose();
   }

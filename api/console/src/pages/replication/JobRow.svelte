@@ -13,7 +13,7 @@
   import MoreMenu from '../../components/MoreMenu.svelte';
   import type { Job, RunStarted } from '../compute/dto';
   import State from '../compute/State.svelte';
-  import { act, mayAct } from '../compute/writes';
+  import { runAction, mayAct } from '../compute/writes';
   import { inZone } from './jobs';
 
   const { job, onedit }: { job: Job; onedit: () => void } = $props();
@@ -54,7 +54,7 @@
       }))
     )
       return;
-    await act(name, computeTexts.removed(name), () => api.write('DELETE', path));
+    await runAction(name, computeTexts.removed(name), () => api.write('DELETE', path));
   }
 </script>
 
@@ -111,7 +111,7 @@
             kind="item"
             label={computeTexts.named(toggles, name)}
             onclick={() =>
-              act(name, computeTexts.saved(name), () => api.write('PATCH', path, { enabled: !job.enabled }))}
+              runAction(name, computeTexts.saved(name), () => api.write('PATCH', path, { enabled: !job.enabled }))}
           >
             {toggles}
           </ActionButton>

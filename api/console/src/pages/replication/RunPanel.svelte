@@ -9,7 +9,7 @@
   import ActionButton from '../../components/ActionButton.svelte';
   import Facts from '../../components/Facts.svelte';
   import Loading from '../../components/Loading.svelte';
-  import { fallbackOf } from '../compute/doing';
+  import { fallbackOf } from '../compute/progress';
   import type { Job, RunWithTasks, Task } from '../compute/dto';
   import LowRate from '../compute/LowRate.svelte';
   import Progress from '../compute/Progress.svelte';
@@ -18,7 +18,7 @@
   import Remark from '../compute/Remark.svelte';
   import State from '../compute/State.svelte';
   import { size, speed, took } from '../compute/units';
-  import { act, mayAct } from '../compute/writes';
+  import { runAction, mayAct } from '../compute/writes';
   import { rateOf } from './rate';
 
   const { job, id }: { job: Job; id: string } = $props();
@@ -35,7 +35,7 @@
   $effect(() => dialog?.showModal());
 
   const cancel = (task: Task) =>
-    act(task.id, `${task.vps?.name}: ${computeTexts.states.cancelled.toLowerCase()}.`, () =>
+    runAction(task.id, `${task.vps?.name}: ${computeTexts.states.cancelled.toLowerCase()}.`, () =>
       api.write('POST', `/vps-tasks/${task.id}/cancel`),
     );
 </script>

@@ -10,7 +10,7 @@
   import type { Server } from '../compute/dto';
   import { given, refuse, whole } from '../compute/fields';
   import Remark from '../compute/Remark.svelte';
-  import { done } from '../compute/writes';
+  import { announceDone } from '../compute/writes';
   import { MAX_PORT, nameOf, readPorts } from './ports';
 
   const { server, onclose }: { server: Server; onclose: () => void } = $props();
@@ -38,7 +38,7 @@
 
   async function send(): Promise<void> {
     if ((await sending.run(() => api.write('POST', `/vps/${server.id}/forwards`, request()))) === null) return;
-    done(server.name, words.compute.added(nameOf(draft)));
+    announceDone(server.name, words.compute.added(nameOf(draft)));
     onclose();
   }
 </script>

@@ -8,7 +8,7 @@
   import Section from '../../components/Section.svelte';
   import type { Server } from '../compute/dto';
   import EmptyState from '../compute/EmptyState.svelte';
-  import { act, mayAct } from '../compute/writes';
+  import { runAction, mayAct } from '../compute/writes';
   import ForwardForm from './ForwardForm.svelte';
   import MoveForm from './MoveForm.svelte';
   import { nameOf } from './ports';
@@ -29,7 +29,7 @@
       text: `${texts.removeHelp(forward.at)} ${texts.restarts}`,
       yes: computeTexts.remove,
     });
-    if (isAgreed) await act(server.name, computeTexts.removed(nameOf(forward)), () => api.write('DELETE', path));
+    if (isAgreed) await runAction(server.name, computeTexts.removed(nameOf(forward)), () => api.write('DELETE', path));
   }
 </script>
 

@@ -9,7 +9,7 @@
   import ActionButton from '../../components/ActionButton.svelte';
   import Section from '../../components/Section.svelte';
   import type { PortRule, Ports, PortVisitors, Server } from '../compute/dto';
-  import { act, mayAct } from '../compute/writes';
+  import { runAction, mayAct } from '../compute/writes';
   import InboundForm from './InboundForm.svelte';
 
   const { server }: { server: Server } = $props();
@@ -27,7 +27,7 @@
   const mayChange = $derived(mayAct('vps.edit'));
   let editing = $state.raw<PortRule | string | null>(null);
 
-  const change = (body: object) => act(server.name, texts.changed(server.name), () => api.write('PATCH', path, body));
+  const change = (body: object) => runAction(server.name, texts.changed(server.name), () => api.write('PATCH', path, body));
 
   function sourceInWords(source: string): string {
     if (source === 'everybody') return texts.everybody;

@@ -10,7 +10,7 @@
   import Select from '../../components/Select.svelte';
   import type { PortRule, Server } from '../compute/dto';
   import { refuse } from '../compute/fields';
-  import { done } from '../compute/writes';
+  import { announceDone } from '../compute/writes';
   import { changeOf, itemsOf, sourcesOf, draftOf, type Draft } from './inbound';
 
   interface Props {
@@ -38,7 +38,7 @@
 
   async function send(): Promise<void> {
     if ((await sending.run(() => api.write('PATCH', `/vps/${server.id}/ports`, request()))) === null) return;
-    done(server.name, texts.changed(server.name));
+    announceDone(server.name, texts.changed(server.name));
     onclose();
   }
 </script>

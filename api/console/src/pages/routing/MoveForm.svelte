@@ -8,7 +8,7 @@
   import type { Server } from '../compute/dto';
   import { given } from '../compute/fields';
   import Remark from '../compute/Remark.svelte';
-  import { done } from '../compute/writes';
+  import { announceDone } from '../compute/writes';
 
   const { server, title, onclose }: { server: Server; title: string; onclose: () => void } = $props();
 
@@ -18,7 +18,7 @@
 
   async function send(): Promise<void> {
     await api.write('POST', `/vps/${server.id}/move-forwards`, { at: given(at) });
-    done(server.name, texts.moved(server.name));
+    announceDone(server.name, texts.moved(server.name));
     onclose();
   }
 </script>

@@ -2,7 +2,7 @@
 <script lang="ts">
   import { words } from '../../words';
   import * as api from '../../lib/api';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { Polled } from '../../state/polled.svelte';
   import { Sending } from '../../state/sending.svelte';
   import Field from '../../components/Field.svelte';
@@ -37,8 +37,8 @@
     <ul aria-label={texts.moves}>
       {#each moves as { vps: server, name, from, to, reason } (server)}
         <li>
-          <strong>{visible(name)}</strong>
-          {visible(from.name)} → {visible(to.name)}
+          <strong>{safeText(name)}</strong>
+          {safeText(from.name)} → {safeText(to.name)}
           <div class="dim small">{texts.moveReasons[reason]}</div>
         </li>
       {/each}

@@ -3,7 +3,7 @@
   import { words } from '../../words';
   import { duration } from '../../lib/countdown';
   import { formatNumber } from '../../lib/format';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import type { HostReadiness } from '../compute/dto';
   import { worstFirst } from './answer';
 
@@ -30,7 +30,7 @@
       {#each shown as host (host.id)}
         <tr>
           <th scope="row">
-            <a href="/servers?host={encodeURIComponent(host.id)}">{visible(host.name)}</a>
+            <a href="/servers?host={encodeURIComponent(host.id)}">{safeText(host.name)}</a>
             {#if host.switched_off.length > 0}<span class="dim small">
                 {texts.switchedOff(host.switched_off.length)}
               </span>{/if}

@@ -9,7 +9,7 @@
   import DialogForm from '../../components/DialogForm.svelte';
   import Loading from '../../components/Loading.svelte';
   import type { Defaults, DefaultsEffect } from '../compute/dto';
-  import { done } from '../compute/writes';
+  import { announceDone } from '../compute/writes';
   import Fields from './Fields.svelte';
   import Lease from './Lease.svelte';
   import Names from './Names.svelte';
@@ -49,7 +49,7 @@
 
   async function send(): Promise<void> {
     if ((await sending.run(() => api.write('PUT', '/readiness/defaults', change))) === null) return;
-    done(texts.defaults, texts.defaultsSaved);
+    announceDone(texts.defaults, texts.defaultsSaved);
     onclose();
   }
 </script>

@@ -2,7 +2,7 @@
 <script lang="ts">
   import { words } from '../../words';
   import type { Page } from '../../lib/dto';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { Polled } from '../../state/polled.svelte';
   import { may } from '../../state/session.svelte';
   import Select from '../../components/Select.svelte';
@@ -48,7 +48,7 @@
 </Select>
 <Select label={texts.backup} hint={datasets.value?.total === 0 ? texts.noDataset : ''} bind:value={draft.backup}>
   {@render usual()}
-  {#each names as name (name)}<option value={name}>{texts.inDataset(visible(name))}</option>{/each}
+  {#each names as name (name)}<option value={name}>{texts.inDataset(safeText(name))}</option>{/each}
   <option value="off">{texts.off}</option>
 </Select>
 {#if draft.prove_every !== undefined}

@@ -16,22 +16,22 @@
   let openRemedy = $state.raw<Remedy | null>(null);
   const onclose = () => (openRemedy = null);
   $effect(() => {
-    if (openRemedy !== null) void (openRemedy.is === 'balance' ? balance : defaults).load();
+    if (openRemedy !== null) void (openRemedy.kind === 'balance' ? balance : defaults).load();
   });
 
-  function whyNot({ is }: Remedy): string | null {
-    if (is === 'defaults') return whyNoDefaults();
-    if (is === 'settings') return lacking('vps.edit', 'replication.edit');
+  function whyNot({ kind }: Remedy): string | null {
+    if (kind === 'defaults') return whyNoDefaults();
+    if (kind === 'settings') return lacking('vps.edit', 'replication.edit');
     return lacking(
-      is === 'balance' ? 'vps.takeover' : is === 'test-mail' ? 'settings.edit' : 'replication.edit',
+      kind === 'balance' ? 'vps.takeover' : kind === 'test-mail' ? 'settings.edit' : 'replication.edit',
     );
   }
 
   async function close(remedy: Remedy, { servers }: Gap): Promise<void> {
-    if (remedy.is === 'settings') await setOwn(remedy.text, remedy.change, servers);
-    else if (remedy.is === 'replicate' || remedy.is === 'backup') await runNowFor(remedy.is, servers);
-    else if (remedy.is === 'resume') await resume(remedy.job);
-    else if (remedy.is === 'test-mail') await testMail();
+    if (remedy.kind === 'settings') await setOwn(remedy.text, remedy.change, servers);
+    else if (remedy.kind === 'replicate' || remedy.kind === 'backup') await runNowFor(remedy.kind, servers);
+    else if (remedy.kind === 'resume') await resume(remedy.job);
+    else if (remedy.kind === 'test-mail') await testMail();
     else openRemedy = remedy;
   }
 </script>
@@ -46,7 +46,7 @@
           <p><strong>{what}</strong> {advice}</p>
           {#if gap.servers.length > 0}<Names names={gap.servers} />{/if}
         </div>
-        {#if remedy?.is === 'link'}<a class="button small" href={remedy.href}>{remedy.text}</a>
+        {#if remedy?.kind === 'link'}<a class="button small" href={remedy.href}>{remedy.text}</a>
         {:else if remedy !== null}<ActionButton
             kind="small"
             refused={whyNot(remedy)}
@@ -59,10 +59,10 @@
   </ul>
 {/if}
 
-{#if openRemedy?.is === 'defaults' && defaults.Component !== null}<defaults.Component
+{#if openRemedy?.kind === 'defaults' && defaults.Component !== null}<defaults.Component
     proposed={openRemedy.change}
     {onclose}
-  />{:else if openRemedy?.is === 'balance' && balance.Component !== null}<balance.Component {onclose} />{/if}
+  />{:else if openRemedy?.kind === 'balance' && balance.Component !== null}<balance.Component {onclose} />{/if}
 
 <style>
   ul {

@@ -1,7 +1,7 @@
 <!-- The names of some servers. A long list is folded. -->
 <script lang="ts">
   import { words } from '../../words';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { serverPage } from './answer';
 
   /** `isPlain`: without links, which would leave a form. */
@@ -13,7 +13,7 @@
 
 <span class="names">
   {#each isOpen ? names : names.slice(0, FIRST) as name (name)}
-    {#if isPlain}<span>{visible(name)}</span>{:else}<a href={serverPage(name)}>{visible(name)}</a>{/if}
+    {#if isPlain}<span>{safeText(name)}</span>{:else}<a href={serverPage(name)}>{safeText(name)}</a>{/if}
   {/each}
   {#if names.length > FIRST}
     <button type="button" class="link" aria-expanded={isOpen} onclick={() => (isOpen = !isOpen)}>

@@ -7,7 +7,7 @@
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import type { Server } from '../compute/dto';
-  import { done } from '../compute/writes';
+  import { announceDone } from '../compute/writes';
   import Fields from './Fields.svelte';
   import { differences, namesIn, type Choice } from './settings';
 
@@ -28,7 +28,7 @@
     );
     if (Object.keys(change).length === 0) return onclose();
     if ((await sending.run(() => api.write('PATCH', `/vps/${server.id}`, change))) === null) return;
-    done(server.name, words.compute.saved(server.name));
+    announceDone(server.name, words.compute.saved(server.name));
     onclose();
   }
 </script>

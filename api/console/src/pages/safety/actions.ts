@@ -4,7 +4,7 @@ import { words } from '../../words';
 import * as api from '../../lib/api';
 import type { Privilege, Trial } from '../../lib/dto';
 import { Problem } from '../../lib/problem';
-import { visible } from '../../lib/text';
+import { safeText } from '../../lib/text';
 import { attempt } from '../../state/attempt';
 import { refresh } from '../../state/polled.svelte';
 import { questions } from '../../state/questions.svelte';
@@ -12,7 +12,7 @@ import { route } from '../../state/route.svelte';
 import { may, reachesAll } from '../../state/session.svelte';
 import { toasts } from '../../state/toasts.svelte';
 import type { Batch } from '../compute/dto';
-import { act, done } from '../compute/writes';
+import { runAction, announceDone } from '../compute/writes';
 import type { Choice } from './settings';
 
 /** A job takes 16 runs at once, and each server's request is one. More servers are copied in a batch. */
@@ -41,11 +41,11 @@ async function writeEach(
       await write(encodeURIComponent(name));
     } catch (problem) {
       if (!(problem instanceof Problem)) throw problem;
-      refusals.push(visible(problem.message));
+      refusals.push(safeText(problem.message));
     }
   }
   const [first] = refusals;
-  if (first === undefined) return done(about, text);
+  if (first === undefined) return announceDone(about, text);
   toasts.complain(
     about,
     names.length === 1
@@ -58,7 +58,7 @@ async function writeEach(
 export async function runNowFor(verb: 'replicate' | 'backup', names: readonly string[]): Promise<void> {
   const [only = '', second] = names;
   const text = words.safety.begun[verb](
-    second === undefined ? visible(only) : words.compute.servers(names.length),
+    second === undefined ? safeText(only) : words.compute.servers(names.length),
   );
   if (names.length <= MAX_SINGLE_RUNS)
     return writeEach(verb, text, names, (name) => api.write('POST', `/vps/${name}/${verb}`));
@@ -79,7 +79,7 @@ export async function setOwn(
   const isAgreed = await questions.ask({
     title,
     text: change.copy_every === undefined ? texts.ownSettingHelp : `${texts.lease} ${texts.ownSettingHelp}`,
-    items: [...names.slice(0, MAX_NAMES_IN_QUESTION).map(visible), ...(rest > 0 ? [texts.more(rest)] : [])],
+    items: [...names.slice(0, MAX_NAMES_IN_QUESTION).map(safeText), ...(rest > 0 ? [texts.more(rest)] : [])],
     yes: title,
   });
   if (isAgreed)
@@ -89,7 +89,7 @@ export async function setOwn(
 }
 
 export const resume = (job: string): Promise<void> =>
-  act(job, words.compute.saved(visible(job)), () =>
+  runAction(job, words.compute.saved(safeText(job)), () =>
     api.write('PATCH', `/schedules/${encodeURIComponent(job)}`, { enabled: true }),
   );
 
@@ -97,6 +97,6 @@ export async function testMail(): Promise<void> {
   const texts = words.safety;
   const trial = await attempt('test mail', () => api.write<Trial>('POST', '/mail/test', {}));
   if (trial === null) return;
-  if (trial.accepted) done('test mail', texts.mailAccepted(visible(trial.to)));
-  else toasts.complain('test mail', texts.mailFailed(visible(trial.error ?? '')));
+  if (trial.accepted) announceDone('test mail', texts.mailAccepted(safeText(trial.to)));
+  else toasts.complain('test mail', texts.mailFailed(safeText(trial.error ?? '')));
 }

@@ -48,15 +48,15 @@ test('the command of the host decides between the defaults, the settings of serv
       gap('not_backed_up', 'backup job resume nightly'),
     ].map(remedyOf),
   ).toEqual([
-    { is: 'defaults', text: 'Switch replication on', change: { copy_every: '5m', failover: 'automatic' } },
-    { is: 'settings', text: 'Switch failover on', change: { failover: 'automatic' } },
-    { is: 'defaults', text: 'Back up in vault', change: { backup: 'vault' } },
-    { is: 'link', text: 'Add a dataset', href: '/backups' },
-    { is: 'link', text: 'Add a pool', href: '/storage' },
-    { is: 'link', text: 'Add a host', href: '/hosts' },
-    { is: 'link', text: 'Add a host', href: '/hosts' },
-    { is: 'resume', text: 'Resume the job default_copies', job: 'default_copies' },
-    { is: 'resume', text: 'Resume the job nightly', job: 'nightly' },
+    { kind: 'defaults', text: 'Switch replication on', change: { copy_every: '5m', failover: 'automatic' } },
+    { kind: 'settings', text: 'Switch failover on', change: { failover: 'automatic' } },
+    { kind: 'defaults', text: 'Back up in vault', change: { backup: 'vault' } },
+    { kind: 'link', text: 'Add a dataset', href: '/backups' },
+    { kind: 'link', text: 'Add a pool', href: '/storage' },
+    { kind: 'link', text: 'Add a host', href: '/hosts' },
+    { kind: 'link', text: 'Add a host', href: '/hosts' },
+    { kind: 'resume', text: 'Resume the job default_copies', job: 'default_copies' },
+    { kind: 'resume', text: 'Resume the job nightly', job: 'nightly' },
   ]);
 });
 

@@ -2,16 +2,16 @@
 
 import { words } from '../../words';
 import { duration } from '../../lib/countdown';
-import { escapeInvisible, visible } from '../../lib/text';
+import { escapeInvisible, safeText } from '../../lib/text';
 import type { Gap, HostReadiness, Readiness, Survival } from '../compute/dto';
 import { SAFE, type Choice } from './settings';
 
 export type Remedy =
   /** A change of the defaults, or of each server's own settings. */
-  | { is: 'defaults' | 'settings'; text: string; change: Partial<Choice> }
-  | { is: 'replicate' | 'backup' | 'balance' | 'test-mail'; text: string }
-  | { is: 'resume'; text: string; job: string }
-  | { is: 'link'; text: string; href: string };
+  | { kind: 'defaults' | 'settings'; text: string; change: Partial<Choice> }
+  | { kind: 'replicate' | 'backup' | 'balance' | 'test-mail'; text: string }
+  | { kind: 'resume'; text: string; job: string }
+  | { kind: 'link'; text: string; href: string };
 
 const MAX_ADDRESSES = 3;
 
@@ -56,24 +56,24 @@ function changeIn(command: string): Remedy | null {
     options.map(([, name = '', value]) => [name.replace('-', '_'), value]),
   );
   const text = change.backup
-    ? texts.backup(visible(change.backup))
+    ? texts.backup(safeText(change.backup))
     : change.copy_every
       ? texts.copies
       : texts.failover;
-  return { is: command.startsWith('palisade readiness defaults ') ? 'defaults' : 'settings', text, change };
+  return { kind: command.startsWith('palisade readiness defaults ') ? 'defaults' : 'settings', text, change };
 }
 
 /** Where a kind has several remedies, the host's command says which one fits. */
 export function remedyOf({ kind, servers, command }: Gap): Remedy | null {
   const texts = words.safety;
   const link = (text: keyof typeof texts.see, href: string): Remedy => ({
-    is: 'link',
+    kind: 'link',
     text: texts.see[text],
     href,
   });
   const [only, second] = servers;
   const job = /^palisade (?:replication|backup job) resume (\S+)$/.exec(command)?.[1];
-  if (job !== undefined) return { is: 'resume', text: texts.resume(visible(job)), job };
+  if (job !== undefined) return { kind: 'resume', text: texts.resume(safeText(job)), job };
   switch (kind) {
     case 'no_other_host':
       return command.startsWith('palisade storage ') ? link('pools', '/storage') : link('hosts', '/hosts');
@@ -92,19 +92,19 @@ export function remedyOf({ kind, servers, command }: Gap): Remedy | null {
       return changeIn(command) ?? link('datasets', '/backups');
     case 'no_copy':
     case 'old_copy':
-      return { is: 'replicate', text: texts.replicateNow };
+      return { kind: 'replicate', text: texts.replicateNow };
     case 'not_proven':
-      return { is: 'defaults', text: texts.switchOn.proofs, change: { prove_every: SAFE.prove_every } };
+      return { kind: 'defaults', text: texts.switchOn.proofs, change: { prove_every: SAFE.prove_every } };
     case 'proof_late':
     case 'proof_failed':
       return link('backups', '/backups');
     case 'no_fresh_backup':
-      return { is: 'backup', text: texts.backUpNow };
+      return { kind: 'backup', text: texts.backUpNow };
     case 'no_room':
     case 'misplaced':
       return command.startsWith('palisade cluster token ')
         ? link('hosts', '/hosts')
-        : { is: 'balance', text: texts.balance };
+        : { kind: 'balance', text: texts.balance };
     case 'standby_unreached':
     case 'address_stays':
       return link('networks', '/networks');
@@ -126,7 +126,7 @@ export function remedyOf({ kind, servers, command }: Gap): Remedy | null {
     case 'webhook_unproven':
       return link('mail', '/settings/notifications?part=webhook');
     case 'mail_unproven':
-      return { is: 'test-mail', text: texts.testMail };
+      return { kind: 'test-mail', text: texts.testMail };
     default:
       return null;
   }
@@ -150,7 +150,7 @@ export function alertsInWords(alerts: Readiness['alerts'], gaps: readonly Pick<G
   const mailed = alerts.has_mail_server && alerts.mail_accepted_at !== null ? alerts.addresses : [];
   const places = [
     ...(alerts.webhook_accepted_at === null ? [] : [texts.webhook]),
-    ...mailed.slice(0, MAX_ADDRESSES).map(visible),
+    ...mailed.slice(0, MAX_ADDRESSES).map(safeText),
   ];
   const rest = mailed.length > MAX_ADDRESSES ? ` ${texts.more(mailed.length - MAX_ADDRESSES)}` : '';
   return places.length === 0 ? texts.alertsArrive : texts.alertsGoTo(places.join(', ') + rest);
@@ -162,5 +162,5 @@ export function fateInWords({ fate, to, loss_seconds: loss }: Survival, host: st
     ...words.safety.fates,
     ...(loss === 0 && words.safety.sharedFates),
   };
-  return texts[fate](visible(host), visible(to?.name ?? ''), duration((loss ?? 0) * 1000));
+  return texts[fate](safeText(host), safeText(to?.name ?? ''), duration((loss ?? 0) * 1000));
 }

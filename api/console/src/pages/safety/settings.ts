@@ -2,7 +2,7 @@
 
 import { words } from '../../words';
 import { shortTime } from '../../lib/format';
-import { visible } from '../../lib/text';
+import { safeText } from '../../lib/text';
 import type { Dataset, Defaults, DefaultsChange, Server } from '../compute/dto';
 import { readSpan } from '../compute/spans';
 
@@ -41,7 +41,7 @@ export function summary({ copy_every: cycle, failover, backup }: Defaults): stri
     cycle === 'off'
       ? [texts.noReplicas]
       : [texts.copies(every(cycle)), failover === 'automatic' ? texts.automatic : texts.manual];
-  return [...copies, backup === null ? texts.noBackup : texts.backup(visible(backup))].join(', ');
+  return [...copies, backup === null ? texts.noBackup : texts.backup(safeText(backup))].join(', ');
 }
 
 export const choiceOf = ({ copy_every, failover, backup, prove_every }: Defaults): Choice => ({

@@ -6,7 +6,7 @@
   import type { Server } from '../compute/dto';
   import { mayAct } from '../compute/writes';
   import { eject, forms, remove, start } from './open-form.svelte';
-  import { fits, lampOf, mainVerb } from './health';
+  import { fits, statusOf, mainVerb } from './health';
   import { isHeld } from './servers';
 
   interface Action {
@@ -79,7 +79,7 @@
     main,
     inRow ? 'small' : main.key === 'restart' || main.key === 'stop' ? undefined : 'main',
   )}
-{:else if inRow && (server.state === 'unknown' || mainVerb(server) === null || lampOf(server, []).tone === 'bad')}
+{:else if inRow && (server.state === 'unknown' || mainVerb(server) === null || statusOf(server, []).tone === 'bad')}
   <a class="button small" href="/servers/{server.id}" aria-label="{texts.seeWhy}: {server.name}">{texts.seeWhy}</a>
 {/if}
 {#if others.length > 0}

@@ -11,7 +11,7 @@
   import type { Link } from '../compute/link';
   import Remark from '../compute/Remark.svelte';
   import { given, refuse } from '../compute/fields';
-  import { done } from '../compute/writes';
+  import { announceDone } from '../compute/writes';
   import { pathOf } from './open-form.svelte';
   import { MAX_NICS, networksOf, placement } from './nics';
   import { flawOf, readMac } from './mac';
@@ -57,7 +57,7 @@
       if (sending.problem?.code === 'mac_in_use') sending.refuse('mac', sending.message);
       return;
     }
-    done(server.name, old === null ? formTexts.addressAdded(server.name) : formTexts.addressChanged(server.name));
+    announceDone(server.name, old === null ? formTexts.addressAdded(server.name) : formTexts.addressChanged(server.name));
     onclose();
   }
 </script>

@@ -3,7 +3,7 @@
   import { untrack } from 'svelte';
   import { words } from '../../words';
   import * as api from '../../lib/api';
-  import { isHeard } from '../../lib/cluster';
+  import { isResponding } from '../../lib/cluster';
   import { hosts } from '../../state/cluster.svelte';
   import { refresh } from '../../state/polled.svelte';
   import { route } from '../../state/route.svelte';
@@ -47,7 +47,7 @@
   );
   const targets = $derived(
     (hosts.cluster?.hosts ?? []).filter(
-      (host) => isHeard(host) && !host.draining && moved.some((server) => server.host.id !== host.id),
+      (host) => isResponding(host) && !host.draining && moved.some((server) => server.host.id !== host.id),
     ),
   );
 

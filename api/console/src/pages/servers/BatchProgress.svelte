@@ -13,7 +13,7 @@
   import Reason from '../compute/Reason.svelte';
   import State from '../compute/State.svelte';
   import Pagination, { pageIn } from '../compute/Pagination.svelte';
-  import { act } from '../compute/writes';
+  import { runAction } from '../compute/writes';
   import UpdateOutput from './UpdateOutput.svelte';
 
   const { id, onclose }: { id: string; onclose: () => void } = $props();
@@ -87,7 +87,7 @@
   {/if}
   <div class="buttons">
     {#if batch?.waiting}<ActionButton
-        onclick={() => act(id, texts.endings.cancelled, () => api.write('POST', `${path}/cancel`))}
+        onclick={() => runAction(id, texts.endings.cancelled, () => api.write('POST', `${path}/cancel`))}
       >
         {texts.cancel}
       </ActionButton>{/if}

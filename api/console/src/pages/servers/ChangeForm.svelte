@@ -14,7 +14,7 @@
   import type { Server, ServerWithUsage } from '../compute/dto';
   import { writeSize } from '../compute/units';
   import { bytes, refuse, whole } from '../compute/fields';
-  import { done } from '../compute/writes';
+  import { announceDone } from '../compute/writes';
   import { readCpus, writeCpus } from './cpus';
   import Exclusion from './Exclusion.svelte';
   import { storageFacts } from './facts';
@@ -66,7 +66,7 @@
 
   async function send(): Promise<void> {
     if ((await sending.run(() => api.write('PATCH', `/vps/${server.id}`, changes()))) === null) return;
-    done(server.name, computeTexts.saved(draft.name.trim()));
+    announceDone(server.name, computeTexts.saved(draft.name.trim()));
     onclose();
   }
 </script>

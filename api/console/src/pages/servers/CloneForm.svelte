@@ -15,7 +15,7 @@
   import type { Job, Started, Server } from '../compute/dto';
   import { isOnLink, type Link } from '../compute/link';
   import { given } from '../compute/fields';
-  import { began } from '../compute/writes';
+  import { announceTask } from '../compute/writes';
   import { addressesOf } from './nics';
   import Exclusion from './Exclusion.svelte';
 
@@ -76,7 +76,7 @@
     };
     const started = await sending.run(() => api.write<Started>('POST', `/vps/${server.id}/clone`, body));
     if (started === null) return;
-    began(body.name, 'clone', started);
+    announceTask(body.name, 'clone', started);
     onclose();
   }
 </script>

@@ -18,7 +18,7 @@
   import { aboutTemplate, canRun } from '../compute/readiness';
   import Remark from '../compute/Remark.svelte';
   import { bytes, given, refuse } from '../compute/fields';
-  import { began } from '../compute/writes';
+  import { announceTask } from '../compute/writes';
   import { lazyWithTexts } from '../guest/lazy';
   import Fields from '../safety/Fields.svelte';
   import { AS_DEFAULTS, differences } from '../safety/settings';
@@ -146,7 +146,7 @@
     const name = draft.name.trim();
     const created = await sending.run(() => api.write<Created>('POST', '/vps', request()));
     if (created === null) return;
-    began(name, 'create', created);
+    announceTask(name, 'create', created);
     onclose();
     if (created.accounts.length > 0)
       forms.accounts = [

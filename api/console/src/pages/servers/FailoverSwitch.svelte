@@ -4,7 +4,7 @@
   import * as api from '../../lib/api';
   import { hosts } from '../../state/cluster.svelte';
   import type { Server } from '../compute/dto';
-  import { act } from '../compute/writes';
+  import { runAction } from '../compute/writes';
 
   const { server }: { server: Server } = $props();
 
@@ -15,7 +15,7 @@
   async function flip(): Promise<void> {
     if (refused !== null) return;
     const failover = mode === 'automatic' ? 'manual' : 'automatic';
-    await act(server.name, words.compute.saved(server.name), () =>
+    await runAction(server.name, words.compute.saved(server.name), () =>
       api.write('PATCH', `/vps/${server.id}`, { failover }),
     );
   }

@@ -9,7 +9,7 @@
   import Field from '../../components/Field.svelte';
   import type { Server } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
-  import { done } from '../compute/writes';
+  import { announceDone } from '../compute/writes';
   import { flawOf, newMac, readMac } from './mac';
 
   const { server, onclose }: { server: Server; onclose: () => void } = $props();
@@ -43,7 +43,7 @@
       if (sending.problem?.code === 'mac_in_use') sending.refuse('mac', sending.message);
       return;
     }
-    done(server.name, live ? formTexts.macLive : formTexts.macSaved);
+    announceDone(server.name, live ? formTexts.macLive : formTexts.macSaved);
     onclose();
   }
 </script>

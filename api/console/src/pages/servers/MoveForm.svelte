@@ -17,7 +17,7 @@
   import Remark from '../compute/Remark.svelte';
   import { DEFAULT_DEADLINE, whenIdle } from '../compute/spans';
   import WhenIdle from '../compute/WhenIdle.svelte';
-  import { began } from '../compute/writes';
+  import { announceTask } from '../compute/writes';
   import Warnings from '../failover/Warnings.svelte';
   import { kindOfMove } from './move';
   import { mayHaveCalls } from './servers';
@@ -67,7 +67,7 @@
       }),
     );
     if (started === null) return;
-    began(server.name, 'move', started);
+    announceTask(server.name, 'move', started);
     onclose();
   }
 </script>

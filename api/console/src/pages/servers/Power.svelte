@@ -8,7 +8,7 @@
   import type { Server } from '../compute/dto';
   import State from '../compute/State.svelte';
   import { forms } from './open-form.svelte';
-  import { lampOf } from './health';
+  import { statusOf } from './health';
 
   const { server, alerts }: { server: Server; alerts: readonly Alert[] } = $props();
 
@@ -17,7 +17,7 @@
 
 <!-- No space follows the state: it may end a sentence. -->
 <State
-  {...lampOf(server, alerts)}
+  {...statusOf(server, alerts)}
 />{#if !showsPast() && server.state === 'stopping' && deadline !== undefined && deadline > clock.now}
   <div class="dim small tabular nowrap" role="timer">
     {words.servers.forcedIn(duration(deadline - clock.now))}

@@ -33,7 +33,7 @@
   const marks = $derived(marksOf(server, alerts).map((mark) => texts.marks[mark]));
   /** It says why a server that looks well comes first. */
   const hasOnlyAlert = $derived(server.troubles[0] === 'alert' && marks.length === 0 && filterMark(server) === '');
-  const wrong = $derived(
+  const faults = $derived(
     [failoverMark(server), ...marks, hasOnlyAlert && texts.hasAlert].filter(Boolean).join(', '),
   );
   /** Seconds in each row would keep the whole table moving. */
@@ -75,7 +75,7 @@
   </th>
   <td class="state">
     <Power {server} {alerts} />
-    {#if wrong !== ''}<a class="small line mark" href={page}>{wrong}</a>{/if}
+    {#if faults !== ''}<a class="small line mark" href={page}>{faults}</a>{/if}
     {#if filterMark(server) !== ''}<a class="small line mark" href="{page}?part=limits">
         {filterMark(server)}
       </a>{/if}

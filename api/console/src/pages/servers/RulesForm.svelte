@@ -8,7 +8,7 @@
   import Field from '../../components/Field.svelte';
   import type { Server } from '../compute/dto';
   import { whole } from '../compute/fields';
-  import { done } from '../compute/writes';
+  import { announceDone } from '../compute/writes';
   import { modesOf } from '../firewall/settings';
 
   const { server, onclose }: { server: Server; onclose: () => void } = $props();
@@ -30,7 +30,7 @@
       (await sending.run(() => api.write('PATCH', `/vps/${server.id}`, { protection: protection() }))) === null
     )
       return;
-    done(server.name, words.compute.saved(server.name));
+    announceDone(server.name, words.compute.saved(server.name));
     onclose();
   }
 </script>

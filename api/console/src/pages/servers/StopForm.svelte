@@ -11,7 +11,7 @@
   import { DEFAULT_DEADLINE, whenIdle } from '../compute/spans';
   import WhenIdle from '../compute/WhenIdle.svelte';
   import { whole } from '../compute/fields';
-  import { began, done } from '../compute/writes';
+  import { announceTask, announceDone } from '../compute/writes';
   import { forms } from './open-form.svelte';
   import { mayHaveCalls } from './servers';
 
@@ -30,9 +30,9 @@
     };
     const answer = await api.write<Started>('POST', `/vps/${server.id}/${verb}`, body);
     // A stop is a task only while it waits.
-    if (answer.task) return began(server.name, verb, answer);
+    if (answer.task) return announceTask(server.name, verb, answer);
     forms.deadlines[server.id] = clock.now + Number(grace) * 1000;
-    done(server.name, formTexts.stops(server.name));
+    announceDone(server.name, formTexts.stops(server.name));
   }
 
   async function send(): Promise<void> {

@@ -6,7 +6,7 @@
   import ActionButton from '../../components/ActionButton.svelte';
   import type { Server } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
-  import { act, mayAct } from '../compute/writes';
+  import { runAction, mayAct } from '../compute/writes';
 
   const { server }: { server: Server } = $props();
 
@@ -15,7 +15,7 @@
   async function switchOn(): Promise<void> {
     const title = words.compute.named(texts.trunksOn, server.name);
     if (!(await questions.ask({ title, text: texts.trunksOnText, yes: texts.trunksOn }))) return;
-    await act(server.name, words.compute.saved(server.name), () =>
+    await runAction(server.name, words.compute.saved(server.name), () =>
       api.write('PATCH', `/vps/${server.id}`, { trunks: 'on' }),
     );
   }

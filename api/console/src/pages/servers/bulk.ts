@@ -2,7 +2,7 @@
 
 import { words } from '../../words';
 import { Problem } from '../../lib/problem';
-import { visible } from '../../lib/text';
+import { safeText } from '../../lib/text';
 import { refresh } from '../../state/polled.svelte';
 import { toasts } from '../../state/toasts.svelte';
 import type { Server } from '../compute/dto';
@@ -19,7 +19,7 @@ export async function writeEach(
       await write(server);
     } catch (problem) {
       if (!(problem instanceof Problem)) throw problem;
-      refusals.set(server.id, `${server.name}: ${visible(problem.message)}`);
+      refusals.set(server.id, `${server.name}: ${safeText(problem.message)}`);
     }
   }
   const accepted = servers.length - refusals.size;

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { sampleAlert, sampleServer as server, sampleService as service } from '../../lib/samples';
 import { concerns } from '../alerts/concerns';
-import { failoverMark, fitting, lampOf, mainVerb, marksOf, stranded } from './health';
+import { failoverMark, fitting, statusOf, mainVerb, marksOf, stranded } from './health';
 
 const recovery = {
   taken_at: '2026-01-02T02:00:00Z',
@@ -25,14 +25,14 @@ test('only a server that answers and has no trouble is green', () => {
     service({ blocked_addresses: 1 }),
     service({ trunks }),
   ];
-  expect(services.map((service) => Object.values(lampOf(server({ service }), [])).join(' '))).toEqual([
+  expect(services.map((service) => Object.values(statusOf(server({ service }), [])).join(' '))).toEqual([
     'answering',
     'running',
     'not_answering bad',
     'answering warn',
     'answering warn',
   ]);
-  expect(lampOf(server({ state: 'paused' }), [])).toEqual({ state: 'paused', tone: 'bad' });
+  expect(statusOf(server({ state: 'paused' }), [])).toEqual({ state: 'paused', tone: 'bad' });
 });
 
 test('a pool marks only the servers in it', () => {
@@ -108,9 +108,9 @@ test('a server that a site has taken over says so, and offers no start', () => {
 
 test('a server that fails or is off the network is red, and the side is named', () => {
   const failing = server({ service: service({ state: 'failing', failing: ['carrier', 'block'] }) });
-  expect(lampOf(failing, [])).toEqual({ state: 'failing', tone: 'bad' });
+  expect(statusOf(failing, [])).toEqual({ state: 'failing', tone: 'bad' });
   expect(marksOf(failing, [])).toEqual(['blocked', 'carrier']);
-  expect(lampOf(server({ state: 'off_network' }), [])).toEqual({ state: 'off_network', tone: 'bad' });
+  expect(statusOf(server({ state: 'off_network' }), [])).toEqual({ state: 'off_network', tone: 'bad' });
 });
 
 test('a server is not green while accounts fail, or recent calls were bad or failed', () => {
@@ -121,7 +121,7 @@ test('a server is not green while accounts fail, or recent calls were bad or fai
     { recent_calls: { ...fine, bad: 1 } },
     { recent_calls: { ...fine, failed: 3 } },
   ];
-  expect(changes.map((change) => lampOf(server({ service: service(change) }), []).tone)).toEqual([
+  expect(changes.map((change) => statusOf(server({ service: service(change) }), []).tone)).toEqual([
     undefined,
     'warn',
     'warn',

@@ -50,7 +50,7 @@ export function marksOf(server: Server, alerts: readonly Alert[]): Mark[] {
 }
 
 /** `answering` without a tone is the only green: a process that runs proves nothing. */
-export function lampOf(
+export function statusOf(
   server: Server,
   alerts: readonly Alert[],
 ): { state: Server['state'] | 'answering' | 'failing' | 'unreachable'; tone?: 'warn' | 'bad' } {

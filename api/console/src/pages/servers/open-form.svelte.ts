@@ -6,7 +6,7 @@ import { attempt } from '../../state/attempt';
 import { questions } from '../../state/questions.svelte';
 import { route } from '../../state/route.svelte';
 import type { Created, Point, Started, Server, ServerAddress } from '../compute/dto';
-import { act, began } from '../compute/writes';
+import { runAction, announceTask } from '../compute/writes';
 import { addressesOf, nicWithOnly } from './nics';
 
 export type FormRequest =
@@ -49,11 +49,11 @@ export const forms = new Forms();
 
 export function start({ id, name }: Server): Promise<void> {
   delete forms.deadlines[id];
-  return act(name, words.servers.starts(name), () => api.write('POST', `/vps/${id}/start`));
+  return runAction(name, words.servers.starts(name), () => api.write('POST', `/vps/${id}/start`));
 }
 
 export const eject = ({ id, name }: Server): Promise<void> =>
-  act(name, words.servers.machine.ejected, () => api.write('POST', `/vps/${id}/eject`));
+  runAction(name, words.servers.machine.ejected, () => api.write('POST', `/vps/${id}/eject`));
 
 export async function remove({ id, name }: Server): Promise<void> {
   const texts = words.servers;
@@ -69,7 +69,7 @@ export async function remove({ id, name }: Server): Promise<void> {
   const started = await attempt(name, () => api.write<Started>('DELETE', `/vps/${id}`));
   if (started === null) return;
   if (route.path !== '/servers') route.go('/servers');
-  began(name, 'delete', started);
+  announceTask(name, 'delete', started);
 }
 
 export const pathOf = ({ id }: Server, address: string): string =>
@@ -92,10 +92,10 @@ export async function removeAddress(server: Server, address: string): Promise<vo
     }))
   )
     return;
-  await act(server.name, words.compute.removed(address), () => api.write('DELETE', pathOf(server, address)));
+  await runAction(server.name, words.compute.removed(address), () => api.write('DELETE', pathOf(server, address)));
 }
 
 export async function testRestore({ id, name }: Server, to: string): Promise<void> {
   const started = await attempt(name, () => api.write<Started>('POST', `/vps/${id}/drill`, { to }));
-  if (started !== null) began(name, 'drill', started);
+  if (started !== null) announceTask(name, 'drill', started);
 }

@@ -22,7 +22,7 @@
         hasManyFailed(recent),
       ].some(Boolean),
   );
-  const wrong = $derived([flaws(service), ...trunks].join(' ').trim());
+  const faults = $derived([flaws(service), ...trunks].join(' ').trim());
 </script>
 
 {#if service.state !== 'unknown'}<strong data-state={isImpaired ? 'impaired' : service.state}>
@@ -33,7 +33,7 @@
   </a>{:else}<span class="dim">
     {counts(service)}
   </span>{/if}
-{#if wrong !== ''}<p class="small">{wrong}</p>{/if}
+{#if faults !== ''}<p class="small">{faults}</p>{/if}
 <div class="small"><Recent {recent} scope={{ system: network }} /></div>
 
 <style>

@@ -11,7 +11,7 @@
   import Select from '../../components/Select.svelte';
   import type { Server } from '../compute/dto';
   import { refuse, whole } from '../compute/fields';
-  import { done } from '../compute/writes';
+  import { announceDone } from '../compute/writes';
   import { readCheck } from './check';
 
   const { server, onclose }: { server: Server; onclose: () => void } = $props();
@@ -47,7 +47,7 @@
 
   async function send(): Promise<void> {
     if ((await sending.run(() => api.write('PATCH', `/vps/${server.id}`, changes()))) === null) return;
-    done(server.name, words.compute.saved(server.name));
+    announceDone(server.name, words.compute.saved(server.name));
     onclose();
   }
 </script>

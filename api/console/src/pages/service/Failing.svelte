@@ -3,7 +3,7 @@
   import { words } from '../../words';
   import type { FailingAccount } from '../../lib/dto';
   import { shortTime } from '../../lib/format';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { clock } from '../../state/clock.svelte';
   import { route } from '../../state/route.svelte';
   import { may } from '../../state/session.svelte';
@@ -46,7 +46,7 @@
         {#each sorted.slice((pageIn('failing') - 1) * PER, pageIn('failing') * PER) as failure, index (index)}
           <tr>
             <th scope="row" class="text">
-              <bdi class="mono">{visible(failure.account)}</bdi>
+              <bdi class="mono">{safeText(failure.account)}</bdi>
               {#if namesSystem}<div class="dim small">{failure.server?.name ?? failure.system}</div>{/if}
             </th>
             <td class="wide">
@@ -61,14 +61,14 @@
             </td>
             <td class="cut">
               <Address address={failure.address} /><br />
-              <bdi class="dim small">{visible(failure.user_agent)}</bdi>
+              <bdi class="dim small">{safeText(failure.user_agent)}</bdi>
             </td>
             <td class="act">
               {#if may('calls.read') && !isOfAccount}<a
                   class="button small"
                   href={callsPage(scopeOf(failure), { trace: failure.account })}
                 >
-                  {texts.messages}<span class="unseen">: {visible(failure.account)}</span>
+                  {texts.messages}<span class="unseen">: {safeText(failure.account)}</span>
                 </a>{/if}
             </td>
           </tr>

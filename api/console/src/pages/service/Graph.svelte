@@ -16,10 +16,10 @@
     to: number;
     stepMs: number;
     /** The time under the pointer, which all graphs share. */
-    pointed: number | null;
+    hovered: number | null;
   }
 
-  let { title, lines, shown, base, ceiling, from, to, stepMs, pointed = $bindable() }: Props = $props();
+  let { title, lines, shown, base, ceiling, from, to, stepMs, hovered = $bindable() }: Props = $props();
 
   const LEFT = 68;
   const RIGHT = 4;
@@ -42,7 +42,7 @@
 
   /** The value under the pointer, or else the present one. */
   function reading({ points, overall }: Line): string {
-    const time = pointed;
+    const time = hovered;
     if (time === null && typeof overall === 'number') return shown(overall);
     const value =
       (time === null
@@ -53,7 +53,7 @@
   }
 
   function point({ offsetX }: PointerEvent): void {
-    pointed = offsetX < LEFT ? null : from + ((offsetX - LEFT) / (width - LEFT - RIGHT)) * (to - from);
+    hovered = offsetX < LEFT ? null : from + ((offsetX - LEFT) / (width - LEFT - RIGHT)) * (to - from);
   }
 </script>
 
@@ -71,7 +71,7 @@
     width="100%"
     height="108"
     onpointermove={point}
-    onpointerleave={() => (pointed = null)}
+    onpointerleave={() => (hovered = null)}
   >
     {#each values.length === 0 ? [0] : [0, highest / 2, highest] as value (value)}
       <line x1={LEFT} x2={width - RIGHT} y1={y(value)} y2={y(value)} />
@@ -88,7 +88,7 @@
         d={line(points, stepMs, x, y)}
       />{/each}
     {#if ceiling !== undefined}<path class="dots" d={line(lines[0]?.points ?? [], 0, x, y)} />{/if}
-    {#if pointed !== null}<line class="pointer" x1={x(pointed)} x2={x(pointed)} y1={TOP} y2={BOTTOM} />{/if}
+    {#if hovered !== null}<line class="pointer" x1={x(hovered)} x2={x(hovered)} y1={TOP} y2={BOTTOM} />{/if}
   </svg>
 </figure>
 

@@ -17,17 +17,17 @@
   const { id, kind = 'vps' }: { id: string; kind?: 'vps' | 'hosts' } = $props();
 
   /** A short history is drawn over so many steps at least. */
-  const LEAST_STEPS = 60;
+  const MIN_STEPS = 60;
   const texts = words.service;
   const step = $derived(route.params.get('step') === 'hour' ? 'hour' : 'minute');
   const history = new Polled<History>(() => `/${kind}/${id}/history?step=${step}`, { idleMs: 60_000 });
   $effect(() => history.follow());
-  let pointed = $state<number | null>(null);
+  let hovered = $state<number | null>(null);
 
   const items = $derived((history.value?.items ?? []).map((item) => ({ ...item, at: instant(item.at) })));
   const stepMs = $derived((history.value?.step_seconds ?? 60) * 1000);
   const to = $derived(Math.ceil(clock.now / stepMs) * stepMs);
-  const from = $derived(Math.min(items[0]?.at ?? to, to - LEAST_STEPS * stepMs));
+  const from = $derived(Math.min(items[0]?.at ?? to, to - MIN_STEPS * stepMs));
   const seriesOf = (metric: Exclude<keyof History['items'][number], 'at'>, unit = 1) => ({
     points: items.map(({ at, [metric]: value }) => ({ at, value: value === null ? null : value / unit })),
   });
@@ -56,7 +56,7 @@
 
 <Section
   title={texts.history}
-  about={pointed === null ? '' : shortTime(new Date(pointed).toISOString(), clock.now)}
+  about={hovered === null ? '' : shortTime(new Date(hovered).toISOString(), clock.now)}
 >
   {#snippet actions()}<QuerySelect
       name="step"
@@ -66,7 +66,7 @@
   <Loading resource={history} />
   {#if items.length > 0}
     <div>
-      {#each graphs as graph (graph.title)}<Graph {...graph} {from} {to} {stepMs} bind:pointed />{/each}
+      {#each graphs as graph (graph.title)}<Graph {...graph} {from} {to} {stepMs} bind:hovered />{/each}
     </div>
   {:else if history.value?.complete === false}
     <p class="dim">{texts.historyUnknown}</p>

@@ -3,7 +3,7 @@
   import { words } from '../../words';
   import type { Phone } from '../../lib/dto';
   import { shortTime } from '../../lib/format';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { clock } from '../../state/clock.svelte';
   import { route } from '../../state/route.svelte';
   import { may } from '../../state/session.svelte';
@@ -54,10 +54,10 @@
           <th scope="row" class="mono account">
             {#if may('calls.read')}<a
                 href={callsPage(scopeOf(phone), { account: phone.account })}
-                title={words.palette.calls(visible(phone.account))}
+                title={words.palette.calls(safeText(phone.account))}
               >
-                <bdi>{visible(phone.account)}</bdi>
-              </a>{:else}<bdi>{visible(phone.account)}</bdi>{/if}
+                <bdi>{safeText(phone.account)}</bdi>
+              </a>{:else}<bdi>{safeText(phone.account)}</bdi>{/if}
           </th>
           {#if !isOfAddress}
             <td>

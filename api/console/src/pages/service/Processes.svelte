@@ -2,7 +2,7 @@
 <script lang="ts">
   import { words } from '../../words';
   import { shortTime } from '../../lib/format';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { clock } from '../../state/clock.svelte';
   import EmptyState from '../compute/EmptyState.svelte';
   import Remark from '../compute/Remark.svelte';
@@ -40,7 +40,7 @@
       {#each processes as { id, name, cpu_percent: cpu, memory_bytes: memory, server } (id)}
         <tr>
           <th scope="row" class="wide">
-            <bdi class="mono">{visible(name)}</bdi>
+            <bdi class="mono">{safeText(name)}</bdi>
             {#if server}<a href="/servers/{server.id}">{server.name}</a>{/if}
           </th>
           <td class="number" data-label="PID">{id}</td>

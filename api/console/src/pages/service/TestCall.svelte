@@ -9,7 +9,7 @@
   import Facts from '../../components/Facts.svelte';
   import Section from '../../components/Section.svelte';
   import type { TestCall, TestCalls, Server } from '../compute/dto';
-  import { act, mayAct } from '../compute/writes';
+  import { runAction, mayAct } from '../compute/writes';
   import TestCallForm from './TestCallForm.svelte';
 
   const { server }: { server: Server } = $props();
@@ -24,7 +24,7 @@
 
   async function call(): Promise<void> {
     isCalling = true;
-    await act(server.name, texts.made(server.name), () => api.write('POST', path));
+    await runAction(server.name, texts.made(server.name), () => api.write('POST', path));
     isCalling = false;
   }
 

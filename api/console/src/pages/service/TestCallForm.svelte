@@ -8,7 +8,7 @@
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
   import type { TestCalls, Server } from '../compute/dto';
-  import { done } from '../compute/writes';
+  import { announceDone } from '../compute/writes';
 
   const { server, before, onclose }: { server: Server; before: TestCalls; onclose: () => void } = $props();
 
@@ -20,7 +20,7 @@
   async function send(): Promise<void> {
     const body = draft.mode === 'account' ? draft : { mode: draft.mode };
     if ((await sending.run(() => api.write('PUT', `/vps/${server.id}/test-call`, body))) === null) return;
-    done(server.name, words.compute.saved(server.name));
+    announceDone(server.name, words.compute.saved(server.name));
     onclose();
   }
 </script>

@@ -1,7 +1,7 @@
 <!-- What is wrong with a server, each with the button that mends it, and its other alerts. -->
 <script lang="ts">
   import { loadWords, words } from '../../words';
-  import { isHeard } from '../../lib/cluster';
+  import { isResponding } from '../../lib/cluster';
   import type { Alert, Phone } from '../../lib/dto';
   import { shortTime } from '../../lib/format';
   import { escapeInvisible } from '../../lib/text';
@@ -35,7 +35,7 @@
   const blocked = $derived(blockedAddresses(phones).slice(0, MAX_BLOCKED));
   const trunks = $derived(trunkTroubles(server.service.trunks));
   const isHostDown = $derived(
-    !showsPast() && hosts.cluster?.hosts.some((host) => host.id === server.host.id && !isHeard(host)),
+    !showsPast() && hosts.cluster?.hosts.some((host) => host.id === server.host.id && !isResponding(host)),
   );
   /** `unreachable` says more about a missing route, which no restart mends. */
   const offNetwork = $derived(server.off_network === 'not_routed' ? null : server.off_network);

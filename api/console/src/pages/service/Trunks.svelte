@@ -2,7 +2,7 @@
 <script lang="ts">
   import { words } from '../../words';
   import type { Trunk } from '../../lib/dto';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import Section from '../../components/Section.svelte';
   import Timestamp from '../../components/Timestamp.svelte';
 
@@ -19,8 +19,8 @@
     <tbody>
       {#each trunks as { registrar, account, state, status, since }, index (index)}
         <tr>
-          <th scope="row" class="mono wide"><bdi>{visible(registrar)}</bdi></th>
-          <td class="mono"><bdi>{visible(account)}</bdi></td>
+          <th scope="row" class="mono wide"><bdi>{safeText(registrar)}</bdi></th>
+          <td class="mono"><bdi>{safeText(account)}</bdi></td>
           <td>
             {#if state === 'registered'}{texts.trunkStates[state]}{:else}<strong>
                 {texts.trunkStates[state]}{status === null ? '' : ` (SIP ${status})`}

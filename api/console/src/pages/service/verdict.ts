@@ -4,7 +4,7 @@ import { words } from '../../words';
 import { duration } from '../../lib/countdown';
 import type { Phone, Service, Trunk } from '../../lib/dto';
 import { shortTime } from '../../lib/format';
-import { visible } from '../../lib/text';
+import { safeText } from '../../lib/text';
 import type { Server } from '../compute/dto';
 
 /** A system that grants no more needs no advice. */
@@ -55,8 +55,8 @@ export function timeAway({ longest_registration_seconds: seconds }: Service): st
 export function trunkTroubles(trunks: readonly Trunk[]): { what: string; advice: string }[] {
   const texts = words.service;
   return trunks.flatMap(({ registrar, account, state, status }) => {
-    const carrier = visible(registrar);
-    const trunk = texts.trunk(visible(account)).trimEnd();
+    const carrier = safeText(registrar);
+    const trunk = texts.trunk(safeText(account)).trimEnd();
     if (state === 'registered') return [];
     if (state === 'refused')
       return { what: texts.trunkRefused(carrier, trunk, status), advice: texts.trunkRefusedHelp };
@@ -111,5 +111,5 @@ export function causeOf({
   cause_number: number,
 }: NonNullable<Server['endings']>): string {
   const texts: Record<string, ((number: number) => string) | undefined> = words.service.causes;
-  return texts[code ?? '']?.(number ?? 0) ?? visible(cause);
+  return texts[code ?? '']?.(number ?? 0) ?? safeText(cause);
 }

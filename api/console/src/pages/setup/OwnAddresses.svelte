@@ -18,7 +18,7 @@
   const id = $props.id();
 
   const caller = $derived(facts?.caller ?? null);
-  const strange = $derived(networksIn(answers.networks).find((network) => !isNetwork(network)) ?? null);
+  const invalidNetwork = $derived(networksIn(answers.networks).find((network) => !isNetwork(network)) ?? null);
 </script>
 
 {#if caller !== null}
@@ -48,10 +48,10 @@
   autocapitalize="off"
   placeholder="203.0.113.0/24"
   aria-describedby="{id}-about {id}-wrong"
-  aria-invalid={strange !== null}
+  aria-invalid={invalidNetwork !== null}
   value={answers.networks}
   oninput={({ currentTarget }) => onchange({ networks: currentTarget.value })}></textarea>
-<p id="{id}-wrong" class="wrong" role="alert">{strange === null ? '' : texts.wrong(strange)}</p>
+<p id="{id}-wrong" class="wrong" role="alert">{invalidNetwork === null ? '' : texts.wrong(invalidNetwork)}</p>
 
 <style>
   fieldset {

@@ -2,7 +2,7 @@
 <script lang="ts">
   import { words } from '../../words';
   import type { SetupFacts } from '../../lib/dto';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { formatPorts, readPorts } from '../firewall/fields';
   import type { Ports } from '../firewall/settings';
   import TextSetting from '../firewall/TextSetting.svelte';
@@ -23,7 +23,7 @@
   <ul>
     {#each listeners as { port, protocol, program } (`${protocol}${port}${program}`)}
       <li>
-        <strong>{program === null ? texts.unknown : visible(program)}</strong>
+        <strong>{program === null ? texts.unknown : safeText(program)}</strong>
         <span class="dim">{texts.port(port, protocol.toUpperCase())}</span>
       </li>
     {/each}

@@ -10,7 +10,7 @@
   import Loading from '../../components/Loading.svelte';
   import ErrorMessage from '../../components/ErrorMessage.svelte';
   import type { Readiness } from '../compute/dto';
-  import { keep, kept } from '../firewall/keep';
+  import { keep, readKept } from '../firewall/keep';
   import type { Settings } from '../firewall/settings';
   import { lazyWithTexts } from '../guest/lazy';
   import Devices from './Devices.svelte';
@@ -31,7 +31,7 @@
   $effect(() => found.follow());
   $effect(() => current.follow());
 
-  let answers = $state.raw<Answers>({ ...UNANSWERED, ...kept<Answers>(KEY) });
+  let answers = $state.raw<Answers>({ ...UNANSWERED, ...readKept<Answers>(KEY) });
   let page: HTMLElement | undefined = $state();
 
   const facts = $derived(found.value);
@@ -93,8 +93,8 @@
   /** The next step, unless an answer is wrong: then it leads there. */
   async function go(event: SubmitEvent): Promise<void> {
     event.preventDefault();
-    const wrong = page?.querySelector<HTMLElement>('[aria-invalid="true"]');
-    if (wrong) return wrong.focus();
+    const invalidField = page?.querySelector<HTMLElement>('[aria-invalid="true"]');
+    if (invalidField) return invalidField.focus();
     await open(steps[index + 1]);
   }
 

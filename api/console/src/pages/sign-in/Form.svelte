@@ -3,7 +3,7 @@
   import type { Snippet } from 'svelte';
   import { words } from '../../words';
   import { duration } from '../../lib/countdown';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import ErrorMessage from '../../components/ErrorMessage.svelte';
   import type { Attempts } from './attempts.svelte';
 
@@ -32,7 +32,7 @@
 
 <form onsubmit={send} novalidate>
   {@render children()}
-  <p role="alert"><ErrorMessage text={visible(sending.message)} /></p>
+  <p role="alert"><ErrorMessage text={safeText(sending.message)} /></p>
   <button type="submit" class="button main tabular" aria-disabled={sending.busy || wait > 0}>
     {#if wait > 0}{words.signIn.again(duration(wait))}{:else if sending.busy}{words.signIn
         .busy}{:else}{submit}{/if}

@@ -1,7 +1,7 @@
 <!-- The second step. The host keeps nothing of the first, so all is sent again. -->
 <script lang="ts">
   import { words } from '../../words';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { sessions } from '../../state/session.svelte';
   import Field from '../../components/Field.svelte';
   import Form from './Form.svelte';
@@ -35,7 +35,7 @@
 </script>
 
 <Form {sending} submit={texts.submit} onsubmit={submit}>
-  <p>{texts.codeFor} <strong>{visible(email)}</strong></p>
+  <p>{texts.codeFor} <strong>{safeText(email)}</strong></p>
   {#if recovers}
     <Field
       name="code"

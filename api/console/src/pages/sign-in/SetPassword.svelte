@@ -4,7 +4,7 @@
   import { words } from '../../words';
   import * as api from '../../lib/api';
   import { passwordProblem } from '../../lib/password';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { route } from '../../state/route.svelte';
   import { sessions } from '../../state/session.svelte';
   import { toasts } from '../../state/toasts.svelte';
@@ -23,8 +23,8 @@
   let needsCode = $state(false);
 
   async function submit(): Promise<void> {
-    const wrong = passwordProblem(password, repeated);
-    if (wrong !== null) return sending.refuse(...wrong);
+    const error = passwordProblem(password, repeated);
+    if (error !== null) return sending.refuse(...error);
     if (needsCode && code.trim() === '') return sending.refuse('code', words.signIn.codeEmpty);
     const body = { link, password, ...(needsCode ? { code: code.replace(/\s/g, '') } : {}) };
     const done = await sending.run(() =>
@@ -41,7 +41,7 @@
   /** A code works once, so a user with a second factor signs in with the next. */
   async function enter(email: string): Promise<void> {
     await sending.run(() => (needsCode ? sessions.refresh() : sessions.signIn({ email, password })));
-    toasts.show(email, texts.done(visible(email)));
+    toasts.show(email, texts.done(safeText(email)));
     route.replace('/');
   }
 </script>

@@ -51,7 +51,7 @@
     <SecondFactor email={email.trim()} {password} onback={back} />
   {:else}
     <Form {sending} submit={texts.submit} onsubmit={submit}>
-      {#if sessions.state.is === 'out' && sessions.state.ended}<p class="ended" role="status">
+      {#if sessions.state.kind === 'out' && sessions.state.ended}<p class="ended" role="status">
           {texts.ended}
         </p>{/if}
       <Field

@@ -9,7 +9,7 @@
   import LinesField from '../../components/LinesField.svelte';
   import type { Site } from '../compute/dto';
   import { given, refuse } from '../compute/fields';
-  import { done } from '../compute/writes';
+  import { announceDone } from '../compute/writes';
 
   /** `names`: those that are taken. The host would replace the pairing of such a site. */
   const {
@@ -35,7 +35,7 @@
 
   async function send(): Promise<void> {
     if ((await sending.run(() => api.write('POST', '/sites', request()))) === null) return;
-    done(name, site === undefined ? texts.paired(name) : computeTexts.saved(name));
+    announceDone(name, site === undefined ? texts.paired(name) : computeTexts.saved(name));
     if (site === undefined) route.go(`/sites/${name}?part=replication`);
     onclose();
   }

@@ -4,7 +4,7 @@
   import { words } from '../../words';
   import { getAll } from '../../lib/all';
   import * as api from '../../lib/api';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { Polled } from '../../state/polled.svelte';
   import { Sending } from '../../state/sending.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
@@ -14,7 +14,7 @@
   import type { Network, Site } from '../compute/dto';
   import { given, refuse } from '../compute/fields';
   import Remark from '../compute/Remark.svelte';
-  import { done } from '../compute/writes';
+  import { announceDone } from '../compute/writes';
 
   /** Without `mapping`, the user types the name that the network has at the source. */
   const {
@@ -42,7 +42,7 @@
     const path = () =>
       `/sites/${site.name}/networks/${encodeURIComponent(given(draft.network) ?? refuse('network', texts.networkMissing))}`;
     if ((await sending.run(() => api.write('PUT', path(), { to: draft.to }))) === null) return;
-    done(site.name, texts.mapped(visible(draft.network.trim()), draft.to));
+    announceDone(site.name, texts.mapped(safeText(draft.network.trim()), draft.to));
     onclose();
   }
 </script>

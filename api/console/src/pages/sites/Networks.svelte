@@ -2,13 +2,13 @@
 <script lang="ts">
   import { words } from '../../words';
   import * as api from '../../lib/api';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import ActionButton from '../../components/ActionButton.svelte';
   import Section from '../../components/Section.svelte';
   import type { Site } from '../compute/dto';
   import EmptyState from '../compute/EmptyState.svelte';
   import Remark from '../compute/Remark.svelte';
-  import { act, mayAct } from '../compute/writes';
+  import { runAction, mayAct } from '../compute/writes';
   import type { OpenForm } from './open-form';
   import { unmapped } from './sites';
 
@@ -17,7 +17,7 @@
   const texts = words.sites;
   const { named } = words.compute;
   const unmap = (network: string) =>
-    act(site.name, texts.unmappedNow(visible(network)), () =>
+    runAction(site.name, texts.unmappedNow(safeText(network)), () =>
       api.write('DELETE', `/sites/${site.name}/networks/${encodeURIComponent(network)}`),
     );
 </script>
@@ -26,7 +26,7 @@
   {#snippet actions()}{#if mayAct('replication.edit')}<ActionButton kind="small" onclick={() => openForm({ form: 'map' })}>
         {texts.mapNetwork}
       </ActionButton>{/if}{/snippet}
-  {#if unmapped(site).length > 0}<Remark>{texts.mapFirst(visible(unmapped(site).join(', ')))}</Remark>{/if}
+  {#if unmapped(site).length > 0}<Remark>{texts.mapFirst(safeText(unmapped(site).join(', ')))}</Remark>{/if}
   {#if site.networks.length === 0}
     <EmptyState text={texts.noNetworks} help={texts.networksHelp} />
   {:else}
@@ -40,7 +40,7 @@
       </thead>
       <tbody>
         {#each site.networks as mapping, index (index)}
-          {@const name = visible(mapping.network)}
+          {@const name = safeText(mapping.network)}
           <tr>
             <th scope="row"><strong><bdi>{name}</bdi></strong></th>
             <td data-label={texts.here}>

@@ -1,7 +1,7 @@
 <!-- What a drill, a takeover or a failback has skipped, and what differs from the source. -->
 <script lang="ts">
   import { words } from '../../words';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import Dialog from '../../components/Dialog.svelte';
   import HostText from '../../components/HostText.svelte';
   import type { SiteTasks } from '../compute/dto';
@@ -19,7 +19,7 @@
     former_addresses: addresses,
   }: SiteTasks['changes'][number]): string {
     return [
-      name && texts.formerName(visible(name)),
+      name && texts.formerName(safeText(name)),
       addresses.length > 0 && texts.formerAddresses(addresses.join(', ')),
       mac && texts.formerMac(mac),
     ]
@@ -35,7 +35,7 @@
       <p>{texts.skipped}</p>
       <ul>
         {#each answer.skipped as { vps: server, name, ...failure } (server)}<li>
-            <strong><bdi>{visible(name)}</bdi></strong>
+            <strong><bdi>{safeText(name)}</bdi></strong>
             <Reason {...reasonOf(failure)} />
           </li>{/each}
       </ul>
@@ -51,7 +51,7 @@
     {/if}
     {#if answer.allowlist_problem !== null}<Remark>
         {texts.notAllowed}
-        <HostText text={visible(answer.allowlist_problem)} />
+        <HostText text={safeText(answer.allowlist_problem)} />
       </Remark>{/if}
     <button type="button" class="button main" onclick={onclose}>{words.nav.close}</button>
   </div>

@@ -4,7 +4,7 @@
   import * as api from '../../lib/api';
   import { instant } from '../../lib/countdown';
   import { fullTime, shortTime } from '../../lib/format';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { clock } from '../../state/clock.svelte';
   import { Polled } from '../../state/polled.svelte';
   import ActionButton from '../../components/ActionButton.svelte';
@@ -52,7 +52,7 @@
       </thead>
       <tbody>
         {#each points.value.items as point, index (index)}
-          {@const name = visible(point.vps.name)}
+          {@const name = safeText(point.vps.name)}
           {@const servers = site.servers.filter(
             ({ id, taken_over: isTaken }) => id === point.vps.id && !isTaken,
           )}

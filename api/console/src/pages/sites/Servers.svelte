@@ -1,7 +1,7 @@
 <!-- The servers that are copied to a site or from a source, with drill, takeover and failback. -->
 <script lang="ts">
   import { words } from '../../words';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { attempt } from '../../state/attempt';
   import ActionButton from '../../components/ActionButton.svelte';
   import Section from '../../components/Section.svelte';
@@ -66,13 +66,13 @@
       </thead>
       <tbody>
         {#each site.servers as server (server.id)}
-          {@const name = visible(server.name)}
+          {@const name = safeText(server.name)}
           <tr>
             <th scope="row" class="wide">
               {#if isSource}<strong><bdi>{name}</bdi></strong>{:else}<a href="/servers/{server.id}">
                   <strong>{name}</strong>
                 </a>{/if}
-              {#if server.customer}<div class="dim small"><bdi>{visible(server.customer)}</bdi></div>{/if}
+              {#if server.customer}<div class="dim small"><bdi>{safeText(server.customer)}</bdi></div>{/if}
               {#if server.points !== null}<div class="dim small">{texts.points(server.points)}</div>{/if}
             </th>
             <td class="wide" data-label={texts.runs}>

@@ -2,7 +2,7 @@
 <script lang="ts">
   import { words } from '../../words';
   import { shortTime } from '../../lib/format';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { clock } from '../../state/clock.svelte';
   import { Sending } from '../../state/sending.svelte';
   import Checkbox from '../../components/Checkbox.svelte';
@@ -52,13 +52,13 @@
     {#each servers as { id, name, newest_point_at: newest } (id)}
       {@const at = point?.taken_at ?? newest}
       <li>
-        <strong><bdi>{visible(name)}</bdi></strong>
+        <strong><bdi>{safeText(name)}</bdi></strong>
         {at === null ? '' : texts.startsFrom(shortTime(at, clock.now))}
       </li>
     {/each}
   </ul>
   <p class="dim">{texts.loses}</p>
-  {#if unmapped(site).length > 0}<Remark>{texts.mapFirst(visible(unmapped(site).join(', ')))}</Remark>{/if}
+  {#if unmapped(site).length > 0}<Remark>{texts.mapFirst(safeText(unmapped(site).join(', ')))}</Remark>{/if}
   <Checkbox label={texts.isOff(site.name)} bind:checked={isOff} />
   <Field name="typed" autocapitalize="off" label={words.ask.type(site.name)} {sending} bind:value={typed} />
 </DialogForm>

@@ -6,7 +6,7 @@
   import { Sending } from '../../state/sending.svelte';
   import DialogForm from '../../components/DialogForm.svelte';
   import type { Site } from '../compute/dto';
-  import { done } from '../compute/writes';
+  import { announceDone } from '../compute/writes';
   import { changedTerms, termsOf } from './sites';
   import TermsFields from './TermsFields.svelte';
 
@@ -23,7 +23,7 @@
       null
     )
       return;
-    done(site.name, computeTexts.saved(site.name));
+    announceDone(site.name, computeTexts.saved(site.name));
     onclose();
   }
 </script>

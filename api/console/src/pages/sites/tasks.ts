@@ -2,9 +2,9 @@
 
 import { words } from '../../words';
 import * as api from '../../lib/api';
-import { visible } from '../../lib/text';
+import { safeText } from '../../lib/text';
 import type { Site, SiteTasks } from '../compute/dto';
-import { began, done } from '../compute/writes';
+import { announceTask, announceDone } from '../compute/writes';
 import type { OpenForm } from './open-form';
 import { hasRemarks } from './sites';
 
@@ -29,7 +29,7 @@ export function startTasks(
 export function report(verb: Verb, title: string, answer: SiteTasks, openForm: OpenForm): void {
   const [first, second] = answer.tasks;
   if (first !== undefined && second === undefined)
-    began(visible(first.vps?.name ?? ''), KINDS[verb], { task: first.id });
-  else done(title, `${title}: ${words.sites.begun(answer.tasks.length)}`);
+    announceTask(safeText(first.vps?.name ?? ''), KINDS[verb], { task: first.id });
+  else announceDone(title, `${title}: ${words.sites.begun(answer.tasks.length)}`);
   openForm(hasRemarks(answer) ? { form: 'outcome', title, answer } : null);
 }

@@ -9,9 +9,9 @@
   import DialogForm from '../../components/DialogForm.svelte';
   import type { Network } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
-  import { done } from '../compute/writes';
+  import { announceDone } from '../compute/writes';
   import HookField from './HookField.svelte';
-  import { changedPolicy, policyOf, strangersTo } from './policy';
+  import { changedPolicy, policyOf, customersOtherThan } from './policy';
   import PolicyFields from './PolicyFields.svelte';
   import Services, { addressesIn } from './Services.svelte';
 
@@ -35,7 +35,7 @@
   const draft = $state({ dns: dns.join(', '), nat, span, hook: hook ?? '', byGateway: fence === 'gateway' });
   const draftFence = $derived(draft.byGateway ? 'gateway' : 'majority');
   let policy = $state(policyOf(original));
-  const strangers = strangersTo(customer, [...(sessions.me?.partitions ?? []), ...original.open_to]);
+  const otherCustomers = customersOtherThan(customer, [...(sessions.me?.partitions ?? []), ...original.open_to]);
 
   async function send(): Promise<void> {
     const body = {
@@ -48,7 +48,7 @@
     };
     if ((await sending.run(() => api.write('PATCH', `/networks/${encodeURIComponent(name)}`, body))) === null)
       return;
-    done(name, computeTexts.saved(name));
+    announceDone(name, computeTexts.saved(name));
     onclose();
   }
 </script>
@@ -77,5 +77,5 @@
     <HookField isRouted={routed} {sending} bind:value={draft.hook} />
   {/if}
   <Services canHaveNat={own !== false && !routed} {sending} bind:dns={draft.dns} bind:nat={draft.nat} />
-  <PolicyFields {strangers} isShared={customer === 'system'} {sending} bind:policy />
+  <PolicyFields {otherCustomers} isShared={customer === 'system'} {sending} bind:policy />
 </DialogForm>

@@ -7,7 +7,7 @@
   import Field from '../../components/Field.svelte';
   import Select from '../../components/Select.svelte';
   import type { HostStorage, Pool, Started } from '../compute/dto';
-  import { began } from '../compute/writes';
+  import { announceTask } from '../compute/writes';
 
   const {
     pool,
@@ -27,7 +27,7 @@
       api.write<Started>('POST', `/storage/pools/${pool.name}/${draft.work}`, { host: host.id, ...disks }),
     );
     if (started === null) return;
-    began(pool.name, isScrub ? 'scrub_pool' : 'replace_disk', started);
+    announceTask(pool.name, isScrub ? 'scrub_pool' : 'replace_disk', started);
     onclose();
   }
 </script>

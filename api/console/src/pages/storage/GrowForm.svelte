@@ -9,7 +9,7 @@
   import type { HostStorage, Pool, Started } from '../compute/dto';
   import { size } from '../compute/units';
   import { bytes, refuse } from '../compute/fields';
-  import { done } from '../compute/writes';
+  import { announceDone } from '../compute/writes';
 
   const { pool, host, onclose }: { pool: Pool; host: HostStorage['host']; onclose: () => void } = $props();
 
@@ -34,7 +34,7 @@
         await api.write<Started>('PATCH', `/storage/pools/${pool.name}`, request()),
       );
     if ((await sending.run(grow)) === null) return;
-    done(pool.name, texts.grown(pool.name));
+    announceDone(pool.name, texts.grown(pool.name));
     onclose();
   }
 </script>

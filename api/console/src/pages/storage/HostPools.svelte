@@ -14,7 +14,7 @@
   import { virtualizationWarning } from '../compute/readiness';
   import Remark from '../compute/Remark.svelte';
   import { size } from '../compute/units';
-  import { began, mayAct } from '../compute/writes';
+  import { announceTask, mayAct } from '../compute/writes';
   import { Lazy } from '../dashboard/lazy.svelte';
   import { lazyWithTexts } from '../guest/lazy';
   import { whyNoPool } from './pool';
@@ -57,7 +57,7 @@
     const started = await attempt(name, () =>
       api.write<Started>('DELETE', `/storage/pools/${name}${api.query({ host: row.host.id })}`),
     );
-    if (started !== null) began(name, 'remove_pool', started);
+    if (started !== null) announceTask(name, 'remove_pool', started);
   }
 
   const growForm = new Lazy(() => import('./GrowForm.svelte'));

@@ -14,7 +14,7 @@
   import Select from '../../components/Select.svelte';
   import type { HostStorage, Image, Started, Server } from '../compute/dto';
   import { given } from '../compute/fields';
-  import { began, done } from '../compute/writes';
+  import { announceTask, announceDone } from '../compute/writes';
 
   const {
     image,
@@ -53,7 +53,7 @@
     if (image !== null) {
       const { name } = image;
       await api.write('PATCH', `/images/${name}`, offer);
-      return done(name, computeTexts.saved(name));
+      return announceDone(name, computeTexts.saved(name));
     }
     const body = {
       name: draft.name.trim(),
@@ -66,7 +66,7 @@
           }),
       ...offer,
     };
-    began(body.name, 'add_image', await api.write<Started>('POST', '/images', body));
+    announceTask(body.name, 'add_image', await api.write<Started>('POST', '/images', body));
   }
 
   async function send(): Promise<void> {

@@ -5,7 +5,7 @@
   import { getAll } from '../../lib/all';
   import * as api from '../../lib/api';
   import type { Page } from '../../lib/dto';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { Polled } from '../../state/polled.svelte';
   import { questions } from '../../state/questions.svelte';
   import { may } from '../../state/session.svelte';
@@ -15,7 +15,7 @@
   import type { HostStorage, Image } from '../compute/dto';
   import EmptyState from '../compute/EmptyState.svelte';
   import { size } from '../compute/units';
-  import { act, mayAct } from '../compute/writes';
+  import { runAction, mayAct } from '../compute/writes';
   import { Lazy } from '../dashboard/lazy.svelte';
 
   const texts = words.storage;
@@ -37,7 +37,7 @@
       }))
     )
       return;
-    await act(name, computeTexts.removed(name), () => api.write('DELETE', `/images/${name}`));
+    await runAction(name, computeTexts.removed(name), () => api.write('DELETE', `/images/${name}`));
   }
 
   const form = new Lazy(() => import('./ImageForm.svelte'));
@@ -73,7 +73,7 @@
           <tr>
             <th scope="row" class="wide">
               <strong>{image.name}</strong>
-              <div class="dim small"><bdi>{visible(image.source ?? '')}</bdi></div>
+              <div class="dim small"><bdi>{safeText(image.source ?? '')}</bdi></div>
             </th>
             <td class="tabular nowrap" data-label={texts.size}>{size(image.size_bytes)}</td>
             {#if hasPlaces}<td data-label={texts.unpackedOn}>

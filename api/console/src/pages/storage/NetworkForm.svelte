@@ -11,9 +11,9 @@
   import Select from '../../components/Select.svelte';
   import Remark from '../compute/Remark.svelte';
   import { given, whole } from '../compute/fields';
-  import { done } from '../compute/writes';
+  import { announceDone } from '../compute/writes';
   import HookField from './HookField.svelte';
-  import { changedPolicy, policyOf, strangersTo } from './policy';
+  import { changedPolicy, policyOf, customersOtherThan } from './policy';
   import PolicyFields from './PolicyFields.svelte';
   import Services, { addressesIn } from './Services.svelte';
 
@@ -47,7 +47,7 @@
   const hasNoBridge = $derived(draft.routed || given(draft.bridge) === undefined);
   /** Tunnels join the hosts, and no address has to move at a provider. */
   const isTunnelled = $derived(hasNoBridge && !draft.routed);
-  const strangers = $derived(strangersTo(draft.partition, customers));
+  const otherCustomers = $derived(customersOtherThan(draft.partition, customers));
 
   function request() {
     return {
@@ -62,7 +62,7 @@
       ...changedPolicy(policyOf(null), {
         ...policy,
         offered_to: draft.partition === 'system' ? policy.offered_to : [],
-        open_to: policy.open_to.filter((name) => strangers.includes(name)),
+        open_to: policy.open_to.filter((name) => otherCustomers.includes(name)),
       }),
     };
   }
@@ -70,7 +70,7 @@
   async function send(): Promise<void> {
     const name = draft.name.trim();
     if ((await sending.run(() => api.write('POST', '/networks', request()))) === null) return;
-    done(name, computeTexts.added(name));
+    announceDone(name, computeTexts.added(name));
     onclose();
   }
 </script>
@@ -130,7 +130,7 @@
       {#each customers as name (name)}<option>{name}</option>{/each}
     </Select>
   {/if}
-  <PolicyFields {strangers} isShared={draft.partition === 'system'} {sending} bind:policy />
+  <PolicyFields {otherCustomers} isShared={draft.partition === 'system'} {sending} bind:policy />
   <Checkbox label={texts.decoysOn} bind:checked={draft.decoys} />
   {#if draft.decoys}<Remark>{texts.decoysHelp}</Remark>{/if}
 </DialogForm>

@@ -21,7 +21,7 @@
   import EmptyState from '../compute/EmptyState.svelte';
   import Remark from '../compute/Remark.svelte';
   import Pagination, { pageIn } from '../compute/Pagination.svelte';
-  import { act, mayAct } from '../compute/writes';
+  import { runAction, mayAct } from '../compute/writes';
   import { Lazy } from '../dashboard/lazy.svelte';
   import { hostsWith, troublesOf } from './paths';
 
@@ -49,7 +49,7 @@
       !(await questions.ask({ title: `${texts.decoysOn}: ${range}`, text: texts.decoysHelp, yes: texts.decoysOn }))
     )
       return;
-    await act(name, computeTexts.saved(name), () => api.write('PATCH', pathOf(name), { decoys: !decoys }));
+    await runAction(name, computeTexts.saved(name), () => api.write('PATCH', pathOf(name), { decoys: !decoys }));
   }
 
   async function remove({ name, range }: Network): Promise<void> {
@@ -61,7 +61,7 @@
       }))
     )
       return;
-    await act(name, computeTexts.removed(name), () => api.write('DELETE', pathOf(name)));
+    await runAction(name, computeTexts.removed(name), () => api.write('DELETE', pathOf(name)));
   }
 
   const addForm = new Lazy(() => import('./NetworkForm.svelte'));

@@ -7,7 +7,7 @@
   import DialogForm from '../../components/DialogForm.svelte';
   import Field from '../../components/Field.svelte';
   import { whole } from '../compute/fields';
-  import { done } from '../compute/writes';
+  import { announceDone } from '../compute/writes';
 
   const { percent, onclose }: { percent: number; onclose: () => void } = $props();
 
@@ -22,7 +22,7 @@
       )) === null
     )
       return;
-    done(texts.changeOverbooking, texts.overbookingSaved);
+    announceDone(texts.changeOverbooking, texts.overbookingSaved);
     onclose();
   }
 </script>

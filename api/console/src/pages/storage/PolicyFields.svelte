@@ -10,10 +10,10 @@
 
   let {
     policy = $bindable(),
-    strangers,
+    otherCustomers,
     isShared,
     sending,
-  }: { policy: Policy; isShared: boolean; strangers: readonly string[]; sending: Sending } = $props();
+  }: { policy: Policy; isShared: boolean; otherCustomers: readonly string[]; sending: Sending } = $props();
 
   const texts = words.storage;
 </script>
@@ -26,10 +26,10 @@
   {sending}
   bind:value={policy.give}
 />
-{#if strangers.length > 0}<CheckboxGroup
+{#if otherCustomers.length > 0}<CheckboxGroup
     legend={texts.openTo}
     hint={texts.openToHint}
-    names={strangers}
+    names={otherCustomers}
     bind:chosen={policy.open_to}
   />{/if}
 {#if isShared}

@@ -11,7 +11,7 @@
   import { Awaited } from '../compute/completion';
   import type { HostStorage, Started } from '../compute/dto';
   import { bytes, given, refuse } from '../compute/fields';
-  import { done } from '../compute/writes';
+  import { announceDone } from '../compute/writes';
   import { FILE_BYTES, freeName, placesFor, refusalOf, usableKinds, type Place } from './pool';
 
   const { row, onclose }: { row: HostStorage; onclose: () => void } = $props();
@@ -66,7 +66,7 @@
       if (refusal !== null) sending.refuse(refusal.field, refusal.text);
       return;
     }
-    done(name, computeTexts.added(name));
+    announceDone(name, computeTexts.added(name));
     onclose();
   }
 </script>

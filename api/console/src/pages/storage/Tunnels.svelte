@@ -12,7 +12,7 @@
   import Section from '../../components/Section.svelte';
   import Select from '../../components/Select.svelte';
   import type { Tunnels } from '../compute/dto';
-  import { done, mayAct } from '../compute/writes';
+  import { announceDone, mayAct } from '../compute/writes';
 
   const texts = words.storage;
   const tunnels = new Polled<Tunnels>(() => '/tunnels');
@@ -30,7 +30,7 @@
 
   async function send(): Promise<void> {
     if ((await sending.run(() => api.write('PATCH', '/tunnels', { encrypt, rotate }))) === null) return;
-    done(texts.changeEncryption, texts.encryptionSaved);
+    announceDone(texts.changeEncryption, texts.encryptionSaved);
     editing = false;
   }
 </script>

@@ -1,7 +1,7 @@
 /** What the hosts have found on a guest's path to a network. Pure. */
 
 import { words } from '../../words';
-import { visible } from '../../lib/text';
+import { safeText } from '../../lib/text';
 import type { Network } from '../compute/dto';
 
 type Probed = Pick<Network, 'name' | 'bridge' | 'paths'>;
@@ -12,7 +12,7 @@ interface Trouble {
   tone: 'bad' | 'warn';
 }
 
-const named = (hosts: readonly { name: string }[]) => visible(hosts.map(({ name }) => name).join(', '));
+const named = (hosts: readonly { name: string }[]) => safeText(hosts.map(({ name }) => name).join(', '));
 
 export const hostsWith = ({ paths }: Probed, reached: boolean | null): string =>
   named(paths.filter((path) => path.reached === reached).map(({ host }) => host));

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { changedPolicy, policyOf, strangersTo } from './policy';
+import { changedPolicy, policyOf, customersOtherThan } from './policy';
 
 const original = {
   give: '10.1.0.20-10.1.0.99',
@@ -22,5 +22,5 @@ test('only what the user has changed is sent', () => {
 
 test('a network is opened only to partitions that do not reach it anyway', () => {
   const customers = ['acme', 'bank', 'system', 'bank'];
-  expect([strangersTo('acme', customers), strangersTo('system', customers)]).toEqual([['bank'], []]);
+  expect([customersOtherThan('acme', customers), customersOtherThan('system', customers)]).toEqual([['bank'], []]);
 });

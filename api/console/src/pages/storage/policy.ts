@@ -43,7 +43,7 @@ export function changedPolicy(
 }
 
 /** The partitions to which a network can be opened. All reach a network of `system`, and `system` reaches all. */
-export function strangersTo(owner: string, customers: readonly string[]): string[] {
+export function customersOtherThan(owner: string, customers: readonly string[]): string[] {
   return owner === 'system'
     ? []
     : [...new Set(customers)].filter((name) => name !== owner && name !== 'system');

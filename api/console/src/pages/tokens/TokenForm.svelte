@@ -4,7 +4,7 @@
   import { words } from '../../words';
   import * as api from '../../lib/api';
   import type { User } from '../../lib/dto';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { Sending } from '../../state/sending.svelte';
   import { sessions } from '../../state/session.svelte';
   import Checkbox from '../../components/Checkbox.svelte';
@@ -61,7 +61,7 @@
 </script>
 
 {#if created !== null}
-  <ShownOnce title={texts.ready(visible(created.name))} secret={created.token} {onclose}>
+  <ShownOnce title={texts.ready(safeText(created.name))} secret={created.token} {onclose}>
     <p>{texts.example}</p>
     <p class="mono dim">{EXAMPLE}</p>
   </ShownOnce>

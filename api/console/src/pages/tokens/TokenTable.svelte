@@ -5,7 +5,7 @@
   import { instant } from '../../lib/countdown';
   import type { ApiToken } from '../../lib/dto';
   import { fullTime } from '../../lib/format';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { attempt } from '../../state/attempt';
   import { questions } from '../../state/questions.svelte';
   import { toasts } from '../../state/toasts.svelte';
@@ -25,11 +25,11 @@
 
   async function revoke({ id, name, user }: ApiToken): Promise<void> {
     if (
-      !(await questions.ask({ title: texts.revokeNamed(visible(name)), text: texts.revokeHelp, yes: texts.revoke }))
+      !(await questions.ask({ title: texts.revokeNamed(safeText(name)), text: texts.revokeHelp, yes: texts.revoke }))
     )
       return;
     if ((await attempt(id, () => api.write('DELETE', tokenPath(user, id)))) !== null)
-      toasts.show(id, texts.revoked(visible(name)));
+      toasts.show(id, texts.revoked(safeText(name)));
     onchange();
   }
 </script>
@@ -51,10 +51,10 @@
         {@const { last_used: used, expires_at: until } = token}
         <tr>
           <th scope="row" class="wide">
-            <bdi>{visible(token.name)}</bdi>
+            <bdi>{safeText(token.name)}</bdi>
             <p class="mono dim small">plsd_{token.id}</p>
           </th>
-          {#if withOwner}<td class="wide">{visible(token.user)}</td>{/if}
+          {#if withOwner}<td class="wide">{safeText(token.user)}</td>{/if}
           <td class="wide">
             {token.read_only ? texts.readOnly : texts.allRights}
             {#if token.partitions.length > 0}<p class="dim small">
@@ -67,7 +67,7 @@
           <td data-label={texts.created}><Timestamp at={token.created_at} /></td>
           <td data-label={texts.lastUsed}>
             {#if used === null}{words.access.never}{:else}<Timestamp at={used.at} />
-              <p class="dim small">{used.address} {visible(used.client)}</p>{/if}
+              <p class="dim small">{used.address} {safeText(used.client)}</p>{/if}
           </td>
           <td class="first" data-label={texts.expires}>
             {#if until === null}{words.access.never}{:else}<time datetime={until} title={fullTime(until)}>
@@ -75,7 +75,7 @@
               </time>{/if}
           </td>
           <td class="act">
-            <ActionButton kind="small" label={texts.revokeNamed(visible(token.name))} onclick={() => revoke(token)}>
+            <ActionButton kind="small" label={texts.revokeNamed(safeText(token.name))} onclick={() => revoke(token)}>
               {texts.revoke}
             </ActionButton>
           </td>

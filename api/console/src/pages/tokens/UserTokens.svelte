@@ -5,7 +5,7 @@
   import { words } from '../../words';
   import * as api from '../../lib/api';
   import type { User } from '../../lib/dto';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { attempt } from '../../state/attempt';
   import { questions } from '../../state/questions.svelte';
   import { Resource } from '../../state/resource.svelte';
@@ -43,7 +43,7 @@
     if (
       !(await questions.ask({
         title: texts.revokeAll,
-        text: texts.revokeAllHelp(visible(user.email)),
+        text: texts.revokeAllHelp(safeText(user.email)),
         yes: texts.revokeAll,
         typed: user.email,
       }))

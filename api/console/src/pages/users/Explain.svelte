@@ -3,7 +3,7 @@
   import type { components } from '$openapi';
   import { words } from '../../words';
   import type { User } from '../../lib/dto';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { Resource } from '../../state/resource.svelte';
   import { route } from '../../state/route.svelte';
   import { sessions } from '../../state/session.svelte';
@@ -53,7 +53,7 @@
         {@const translated = texts.steps[code]?.(values)}
         <li>
           <strong class:passed>{passed ? texts.yes : texts.no}</strong>
-          <span lang={translated === undefined ? 'en' : undefined}>{visible(translated ?? sentence)}</span>
+          <span lang={translated === undefined ? 'en' : undefined}>{safeText(translated ?? sentence)}</span>
         </li>
       {/each}
     </ol>

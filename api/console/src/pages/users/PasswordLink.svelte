@@ -3,7 +3,7 @@
   import { words } from '../../words';
   import type { UserWritten } from '../../lib/dto';
   import { shortTime } from '../../lib/format';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { clock } from '../../state/clock.svelte';
   import ActionButton from '../../components/ActionButton.svelte';
   import ShownOnce from '../../components/ShownOnce.svelte';
@@ -18,7 +18,7 @@
 
 {#if written?.link}
   <ShownOnce
-    title={words.users.link(visible(written.user.email))}
+    title={words.users.link(safeText(written.user.email))}
     secret={location.origin + written.link.path}
     {onclose}
   >

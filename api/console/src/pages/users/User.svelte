@@ -4,7 +4,7 @@
   import * as api from '../../lib/api';
   import { instant } from '../../lib/countdown';
   import type { User, UserWritten } from '../../lib/dto';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { attempt } from '../../state/attempt';
   import { showsPast } from '../../state/past.svelte';
   import { questions } from '../../state/questions.svelte';
@@ -39,7 +39,7 @@
   let linked = $state.raw<UserWritten | null>(null);
 
   const user = $derived(found.problem === null ? found.value : null);
-  const email = $derived(visible(user?.email ?? ''));
+  const email = $derived(safeText(user?.email ?? ''));
   const path = $derived(`/users/${user?.id}`);
   const isOwn = $derived(user?.id === sessions.me?.user?.id);
 
@@ -83,7 +83,7 @@
   }
 </script>
 
-<PageHeader title={email || texts.user} about={visible(user?.name ?? '')}>
+<PageHeader title={email || texts.user} about={safeText(user?.name ?? '')}>
   {#if user !== null && may('user.edit')}
     <ActionButton onclick={() => (editing = true)}>{accessTexts.edit}</ActionButton>
     {#if !isOwn}

@@ -5,7 +5,7 @@
   import * as api from '../../lib/api';
   import type { Page, UserRole, UserWritten } from '../../lib/dto';
   import { passwordProblem } from '../../lib/password';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { attempt } from '../../state/attempt';
   import { Polled } from '../../state/polled.svelte';
   import { Resource } from '../../state/resource.svelte';
@@ -77,8 +77,8 @@
   async function submit(): Promise<void> {
     // Only the first tab has fields that can be wrong.
     tab = 'general';
-    const wrong = mistake();
-    if (wrong !== null) return sending.refuse(...wrong);
+    const error = mistake();
+    if (error !== null) return sending.refuse(...error);
     const after = { ...draft, email: draft.email.trim(), partitions: reach };
     const body = id === null ? { ...after, ...(byLink ? {} : { password }) } : changedFields(before, after);
     if (Object.keys(body).length === 0) return onclose();
@@ -100,7 +100,7 @@
 </script>
 
 <DialogForm
-  title={id === null ? texts.add : accessTexts.editNamed(visible(before.email))}
+  title={id === null ? texts.add : accessTexts.editNamed(safeText(before.email))}
   submit={id === null ? accessTexts.add : accessTexts.save}
   busy={sending.busy || roles.value === null || (id === null && !mail.isKnown)}
   problem={roles.problem?.message ?? sending.message}

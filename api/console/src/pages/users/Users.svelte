@@ -3,7 +3,7 @@
   import Plus from '@lucide/svelte/icons/plus';
   import { words } from '../../words';
   import type { Page, User, UserRole, UserWritten } from '../../lib/dto';
-  import { visible } from '../../lib/text';
+  import { safeText } from '../../lib/text';
   import { Listing } from '../../state/listing.svelte';
   import { Resource } from '../../state/resource.svelte';
   import { route } from '../../state/route.svelte';
@@ -42,7 +42,7 @@
   async function added(done: UserWritten, byMail: boolean): Promise<void> {
     route.filter({ add: null });
     invited = done;
-    toasts.show(done.user.id, accessTexts.added(visible(done.user.email)));
+    toasts.show(done.user.id, accessTexts.added(safeText(done.user.email)));
     void sessions.refresh();
     if (!byMail) return;
     const { state, text } = await mail.send(done);
@@ -88,8 +88,8 @@
       {#each list.answer.items as user (user.id)}
         <tr>
           <th scope="row" class="first">
-            <a href="/users/{user.id}">{visible(user.email)}</a>
-            <p class="dim small"><bdi>{visible(user.name)}</bdi></p>
+            <a href="/users/{user.id}">{safeText(user.email)}</a>
+            <p class="dim small"><bdi>{safeText(user.name)}</bdi></p>
           </th>
           <td data-state={stateOf(user)}>{texts.states[stateOf(user)]}</td>
           <td data-label={accessTexts.role}>{user.role}</td>

@@ -5,7 +5,7 @@ import { words } from '../../words';
 import * as api from '../../lib/api';
 import type { Notifications, UserWritten } from '../../lib/dto';
 import { Problem } from '../../lib/problem';
-import { sentence, visible } from '../../lib/text';
+import { sentence, safeText } from '../../lib/text';
 import { Resource } from '../../state/resource.svelte';
 import { may } from '../../state/session.svelte';
 
@@ -37,7 +37,7 @@ export class LoginMail {
 
   async send(written: UserWritten): Promise<Order> {
     const texts = words.users.mail;
-    let order: Order = { of: written, state: 'queued', text: texts.queued(visible(written.user.email)) };
+    let order: Order = { of: written, state: 'queued', text: texts.queued(safeText(written.user.email)) };
     this.order = { of: written, state: 'sending', text: '' };
     try {
       await api.write('POST', `/users/${written.user.id}/login-mail`, { link: written.link?.path ?? null });

@@ -50,7 +50,7 @@ export const dashboard: Words['dashboard'] = {
     'Karte der gesperrten Adressen. Die Liste daneben hat dieselben Zahlen; Pfeiltasten führen von Land zu Land.',
   attacksMap:
     'Karte der Angriffe. Die Liste daneben hat dieselben Zahlen; Pfeiltasten führen von Land zu Land.',
-  inCountries: (n, lands) => `${count.format(n)} in ${many(lands, 'Land', 'Ländern')}`,
+  inCountries: (n, countries) => `${count.format(n)} in ${many(countries, 'Land', 'Ländern')}`,
   unknownPlaces: (n) => `${count.format(n)} von unbekannten Orten`,
   noBlockedCountries: 'Von keiner gesperrten Adresse ist das Land bekannt.',
   heatLegend: 'Farben der Karte',

@@ -216,7 +216,7 @@ export const firewall: Words['firewall'] = {
 
   unsaved: 'Nicht gespeicherte Änderungen',
   changes: (n) => (n === 1 ? 'Das würde sich ändern:' : `${count.format(n)} Dinge würden sich ändern:`),
-  instead: (now, was) => `${now} statt ${was}`,
+  instead: (now, before) => `${now} statt ${before}`,
   with: (names) => `mit ${names}`,
   without: (names) => `ohne ${names}`,
   others: (n) => many(n, 'weiteres', 'weitere'),

@@ -1,12 +1,12 @@
 /** One address, in German. */
 import type { Explanation } from '../../lib/dto';
-import { visible } from '../../lib/text';
+import { safeText } from '../../lib/text';
 import { decisive } from '../../pages/ip/verdict';
 import type { Words } from '../en';
 import { common } from './common';
 import { count, many } from './counts';
 
-const noted = (note: string | null) => (note ? ` („${visible(note)}“)` : '');
+const noted = (note: string | null) => (note ? ` („${safeText(note)}“)` : '');
 
 function whyFree({
   blocks,
@@ -44,13 +44,13 @@ function reason(explanation: Explanation): string | null {
   if (explanation.step === 'countries')
     return `Gesperrt wegen ihres Landes${explanation.country === null ? '' : ` (${explanation.country})`}.`;
   if (explanation.allowed !== null && explanation.decision === 'allowed') {
-    return `${visible(explanation.allowed.by)} hat ${explanation.allowed.network} erlaubt${noted(explanation.allowed.note)}. Angriffe von dort werden nur aufgezeichnet.`;
+    return `${safeText(explanation.allowed.by)} hat ${explanation.allowed.network} erlaubt${noted(explanation.allowed.note)}. Angriffe von dort werden nur aufgezeichnet.`;
   }
   const block = decisive(explanation);
   if (block === null) return null;
   const network = block.address.includes('/') ? ` mit ihrem Netz ${block.address}` : '';
   if (block.rule === null)
-    return block.by === null ? null : `Von ${visible(block.by)}${network} gesperrt${noted(block.note)}.`;
+    return block.by === null ? null : `Von ${safeText(block.by)}${network} gesperrt${noted(block.note)}.`;
   const victim = block.victim === null ? '' : ` auf ${block.victim}`;
   const system =
     block.system === undefined ? '' : ` (${common.blocks.atSystem(block.system, block.port === null)})`;

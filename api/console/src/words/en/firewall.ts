@@ -206,7 +206,7 @@ export const firewall = {
 
   unsaved: 'Unsaved changes',
   changes: (n: number) => (n === 1 ? 'This would change:' : `${count.format(n)} things would change:`),
-  instead: (now: string, was: string) => `${now} instead of ${was}`,
+  instead: (now: string, before: string) => `${now} instead of ${before}`,
   with: (names: string) => `with ${names}`,
   without: (names: string) => `without ${names}`,
   others: (n: number) => many(n, 'other', 'others'),

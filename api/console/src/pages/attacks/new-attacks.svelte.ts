@@ -13,7 +13,7 @@ interface Shown {
   asOf: number;
 }
 
-export class Newcomers {
+export class NewAttacks {
   count = $state(0);
 
   #timer: ReturnType<typeof setTimeout> | undefined;

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { hostPart, scannerCommand } from './teach';
+import { hostPart, scannerCommand } from './scanner-command';
 
 test('the address of a host is shown without its port', () => {
   expect(hostPart('192.0.2.1:7400')).toBe('192.0.2.1');

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { movedTo } from './moved';
+import { movedTo } from './redirects';
 
 test.each([
   ['/vps/pbx1', '?part=calls', '/servers/pbx1?part=calls'],
