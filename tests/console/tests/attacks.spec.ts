@@ -55,13 +55,13 @@ test(
     const page = await watch.open('/attacks?range=7d');
     await loaded(page);
     await page.getByRole('link', { name: 'By telephone system' }).click();
-    const most = page.getByRole('row').nth(1);
-    await expect(most.getByRole('link', { name: /^Export the attacks on/ })).toHaveAttribute(
+    const max = page.getByRole('row').nth(1);
+    await expect(max.getByRole('link', { name: /^Export the attacks on/ })).toHaveAttribute(
       'href',
       /format=csv/,
     );
     await screenshot(page, 'attacks-by-system');
-    await most.getByRole('link').first().click();
+    await max.getByRole('link').first().click();
     await expect(page).toHaveURL(/range=7d.*q=to%3A/);
     await expect(page.getByRole('button', { name: /^Details of this attack/ }).first()).toBeVisible();
   },

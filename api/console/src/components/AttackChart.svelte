@@ -15,7 +15,7 @@
     /** The length of a bar, in milliseconds. */
     step: number;
     /** Says how much the highest bar has. */
-    most: (peak: number) => string;
+    max: (peak: number) => string;
     /** Names the beginning of a bar. */
     at: (time: number) => string;
     /** The attacks of all bars. */
@@ -24,7 +24,7 @@
     axis: readonly string[];
   }
 
-  const { title, summary, bars, since, step, most, at, href, axis }: Props = $props();
+  const { title, summary, bars, since, step, max, at, href, axis }: Props = $props();
 
   const HEIGHT = 100;
   const STEP = 10;
@@ -57,7 +57,7 @@
   <figcaption>
     <h2>{title}</h2>
     <span class="dim tabular" aria-hidden="true">
-      {index === null ? most(peak) : words.dashboard.barAt(bars[index] ?? 0, at(since + index * step))}
+      {index === null ? max(peak) : words.dashboard.barAt(bars[index] ?? 0, at(since + index * step))}
     </span>
   </figcaption>
   <div class="scale dim small tabular" aria-hidden="true">

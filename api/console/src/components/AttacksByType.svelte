@@ -11,7 +11,7 @@
       .filter(([, n]) => n > 0)
       .sort(([, a], [, b]) => b - a),
   );
-  const most = $derived(rows[0]?.[1] ?? 1);
+  const max = $derived(rows[0]?.[1] ?? 1);
 </script>
 
 <section>
@@ -27,7 +27,7 @@
           <svg viewBox="0 0 100 8" preserveAspectRatio="none" aria-hidden="true">
             <rect class="track" width="100" height="8" /><rect
               class="bar"
-              width={(n / most) * 100}
+              width={(n / max) * 100}
               height="8"
             />
           </svg>

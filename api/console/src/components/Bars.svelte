@@ -18,7 +18,7 @@
     tone = 'accent',
   }: { bars: readonly Bar[]; label: string; tone?: 'accent' | 'bad' } = $props();
 
-  const most = $derived(Math.max(1, ...bars.map((bar) => bar.value)));
+  const max = $derived(Math.max(1, ...bars.map((bar) => bar.value)));
 </script>
 
 <ol aria-label={label} data-tone={tone}>
@@ -30,7 +30,7 @@
         </span>
         <svg aria-hidden="true" viewBox="0 0 100 10" preserveAspectRatio="none">
           <rect width="100" height="10" class="rest" /><rect
-            width={(bar.value / most) * 100}
+            width={(bar.value / max) * 100}
             height="10"
             class="part"
           />

@@ -18,9 +18,9 @@
   const warnings = $derived(route.path === '/' ? [] : licenseWarnings(licensing.value));
 </script>
 
-{#each warnings as { key, what, why } (key)}
+{#each warnings as { key, headline, why } (key)}
   <Notice tone="warn">
-    <strong>{what}</strong> <span>{why}</span>
+    <strong>{headline}</strong> <span>{why}</span>
     {#if route.path !== '/settings/license'}<a href="/settings/license">{words.license.see}</a>{/if}
   </Notice>
 {/each}

@@ -8,14 +8,14 @@
     /** The order after one click. */
     first?: 'asc' | 'desc';
     /** The list's order while the address names none. */
-    usual?: string;
+    defaultOrder?: string;
     class?: string;
     children: Snippet;
   }
 
-  const { by, first = 'asc', usual, class: className, children }: Props = $props();
+  const { by, first = 'asc', defaultOrder, class: className, children }: Props = $props();
 
-  const sort = $derived(route.params.get('sort') ?? usual);
+  const sort = $derived(route.params.get('sort') ?? defaultOrder);
   const order = $derived(sort === by ? 'ascending' : sort === `-${by}` ? 'descending' : undefined);
   const descendsNext = $derived(order === undefined ? first === 'desc' : order === 'ascending');
 </script>

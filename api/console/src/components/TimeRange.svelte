@@ -5,15 +5,15 @@
   import { route } from '../state/route.svelte';
 
   /** `usual` applies when the address bar has no range; 'all' has no bounds. */
-  const { usual }: { usual: Range | 'all' } = $props();
+  const { defaultRange }: { defaultRange: Range | 'all' } = $props();
 
   const CUSTOM = 'own';
   const isCustom = $derived(route.params.has('since') || route.params.has('until'));
-  const value = $derived(isCustom ? CUSTOM : (route.params.get('range') ?? usual));
+  const value = $derived(isCustom ? CUSTOM : (route.params.get('range') ?? defaultRange));
 
   function choose(chosen: string): void {
     if (chosen === CUSTOM) route.filter({ range: null, since: new Date(Date.now() - 86_400_000).toISOString() });
-    else route.filter({ since: null, until: null, range: chosen === usual ? null : chosen });
+    else route.filter({ since: null, until: null, range: chosen === defaultRange ? null : chosen });
   }
 
   /** The value of a `datetime-local` field: the time without its zone. */
@@ -31,7 +31,7 @@
 <label>
   <span class="unseen">{words.range.label}</span>
   <select class="field" {value} onchange={({ currentTarget }) => choose(currentTarget.value)}>
-    {#if usual === 'all'}<option value="all">{words.range.all}</option>{/if}
+    {#if defaultRange === 'all'}<option value="all">{words.range.all}</option>{/if}
     {#each RANGES as range (range)}<option value={range}>{words.range.last[range]}</option>{/each}
     <option value={CUSTOM}>{words.range.own}</option>
   </select>

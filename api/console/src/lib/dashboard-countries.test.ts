@@ -13,7 +13,7 @@ test('invented, withdrawn and missing codes count as unknown places', () => {
 
 test('the colours of the map span its numbers, however small or large', () => {
   const ranges = (...numbers: number[]) =>
-    shades(numbers).map(({ least, most, heat }) => `${least}-${most}: ${heat}`);
+    shades(numbers).map(({ min, max, heat }) => `${min}-${max}: ${heat}`);
   expect(ranges(1, 3, 9)).toEqual(['1-1: 1', '2-2: 2', '3-3: 3', '4-5: 4', '6-9: 5']);
   expect(ranges(1, 40, 99_999)).toEqual([
     '1-9: 1',

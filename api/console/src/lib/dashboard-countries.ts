@@ -31,8 +31,8 @@ export function countryTotals(counts: readonly Count[]): { known: CountryTotal[]
 
 /** The numbers that have one colour on the map. */
 export interface Shade {
-  least: number;
-  most: number;
+  min: number;
+  max: number;
   /** From 1, the palest, to {@link HEATS}. */
   heat: number;
 }
@@ -49,9 +49,9 @@ export function shades(numbers: readonly number[]): Shade[] {
     Math.round(Number((from * ((max + 1) / from) ** ((step + 1) / HEATS)).toPrecision(2))),
   );
   const bounds = [min, ...new Set(steps.filter((step) => min < step && step <= max))];
-  return bounds.map((least, index) => ({
-    least,
-    most: (bounds[index + 1] ?? max + 1) - 1,
+  return bounds.map((min, index) => ({
+    min,
+    max: (bounds[index + 1] ?? max + 1) - 1,
     heat: 1 + Math.round((HEATS - 1) * (bounds.length === 1 ? 0.5 : index / (bounds.length - 1))),
   }));
 }

@@ -8,7 +8,7 @@ export type Licensing = components['schemas']['Licensing'];
 
 export interface LicenseWarning {
   key: string;
-  what: string;
+  headline: string;
   why: string;
 }
 
@@ -26,14 +26,14 @@ export function licenseWarnings(licensing: Licensing | null): LicenseWarning[] {
   const texts = words.license;
   const warnings: LicenseWarning[] = [];
   if (license.state !== 'valid') {
-    const what = (license.state === 'expiring' ? texts.expires : texts.expired)(licenseDay(license.expires_at));
+    const headline = (license.state === 'expiring' ? texts.expires : texts.expired)(licenseDay(license.expires_at));
     const joining = license.state === 'expired' ? texts.noJoin : texts.joinUntil(licenseDay(license.grace_until));
-    warnings.push({ key: 'license expiry', what, why: `${joining} ${texts.protects}` });
+    warnings.push({ key: 'license expiry', headline, why: `${joining} ${texts.protects}` });
   }
   if (hosts > license.host_limit) {
     warnings.push({
       key: 'license limit',
-      what: texts.over(hosts, license.host_limit),
+      headline: texts.over(hosts, license.host_limit),
       why: `${texts.noJoin} ${texts.protects}`,
     });
   }

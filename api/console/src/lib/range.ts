@@ -22,10 +22,10 @@ export function readRange(text: string | null): Range | null {
 }
 
 /** The bounds for the API. A start of its own rules over a range that ends now. */
-export function between(params: URLSearchParams, now: number, usual: Range | null = null): Between {
+export function between(params: URLSearchParams, now: number, defaultRange: Range | null = null): Between {
   const since = params.get('since');
   const until = params.get('until');
   if (since !== null || until !== null) return { since, until };
-  const range = readRange(params.get('range')) ?? usual;
+  const range = readRange(params.get('range')) ?? defaultRange;
   return { since: range === null ? null : new Date(now - LENGTHS[range]).toISOString(), until: null };
 }

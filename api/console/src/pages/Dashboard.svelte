@@ -50,7 +50,7 @@
   title={words.dashboard.title}
   about={route.at === null && allHosts.length > 0 ? words.cluster.sentence(...blockers(allHosts)) : ''}
 >
-  <TimeRange usual={DEFAULT_RANGE} />
+  <TimeRange defaultRange={DEFAULT_RANGE} />
 </PageHeader>
 
 <div class="top">

@@ -26,5 +26,5 @@
 {#if open.value !== null && found.length === 0}<p class="intro">
     {query === '' ? texts.noneHelp : words.blocks.nothing}
   </p>{/if}
-<Rows alerts={found} most={SHOWN} />
+<Rows alerts={found} max={SHOWN} />
 <Ended {query} />

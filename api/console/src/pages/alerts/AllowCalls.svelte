@@ -12,7 +12,7 @@
   import ActionButton from '../../components/ActionButton.svelte';
 
   /** `what`: their headline. */
-  const { alerts, what }: { alerts: readonly Alert[]; what: string } = $props();
+  const { alerts, headline }: { alerts: readonly Alert[]; headline: string } = $props();
 
   const texts = words.alerts.allowCalls;
   // The host names this command for as long as calls are stopped.
@@ -20,7 +20,7 @@
 
   async function allow(): Promise<void> {
     const servers = stopped.map(({ subject }) => subject);
-    const about = what;
+    const about = headline;
     const items = servers.map(({ name }) => safeText(name));
     if (!(await questions.ask({ title: texts.title, text: texts.text, items, yes: texts.allow }))) return;
     for (const { id } of servers)

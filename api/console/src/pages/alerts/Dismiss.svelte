@@ -12,7 +12,7 @@
   import ActionButton from '../../components/ActionButton.svelte';
 
   /** `what`: their headline. */
-  const { alerts, what }: { alerts: readonly Alert[]; what: string } = $props();
+  const { alerts, headline }: { alerts: readonly Alert[]; headline: string } = $props();
 
   const texts = words.alerts;
   const dismissibleAlerts = $derived(alerts.filter(({ dismissible }) => dismissible));
@@ -20,7 +20,7 @@
   async function dismiss(): Promise<void> {
     // An alert that opens while the question is shown stays open.
     const confirmed = dismissibleAlerts;
-    const about = what;
+    const about = headline;
     const items = [...new Set(confirmed.map(({ subject }) => safeText(subject.name)))];
     const question = {
       title: texts.dismissTitle(confirmed.length),
@@ -38,5 +38,5 @@
 </script>
 
 {#if dismissibleAlerts.length > 0 && may('host.operate') && route.at === null}
-  <ActionButton kind="small" label="{texts.dismiss}: {what}" onclick={dismiss}>{texts.dismiss}</ActionButton>
+  <ActionButton kind="small" label="{texts.dismiss}: {headline}" onclick={dismiss}>{texts.dismiss}</ActionButton>
 {/if}

@@ -42,11 +42,11 @@
       <thead><tr><th>{texts.alert}</th><th>{texts.began}</th><th>{texts.end}</th><th>{texts.lasted}</th></tr></thead>
       <tbody>
         {#each ended.slice((pageIn('ended') - 1) * PER, pageIn('ended') * PER) as { alert, end } (`${alert.id} ${end}`)}
-          {@const { what } = describeAlerts([alert])}
+          {@const { headline } = describeAlerts([alert])}
           {@const detail = detailOf(alert)}
           <tr>
             <th scope="row" class="wide">
-              {what}
+              {headline}
               {#if detail !== null}<p class="dim small">
                   <HostText text={escapeInvisible(forPage(detail, clock.now))} />
                 </p>{/if}

@@ -7,7 +7,7 @@
   interface Props {
     severity: Alert['severity'];
     isSilenced?: boolean;
-    what: string;
+    headline: string;
     advice: string;
     actions: Snippet;
     children?: Snippet;
@@ -15,12 +15,12 @@
     below?: Snippet | undefined;
   }
 
-  const { severity, isSilenced = false, what, advice, actions, children, below }: Props = $props();
+  const { severity, isSilenced = false, headline, advice, actions, children, below }: Props = $props();
 </script>
 
 <li data-severity={isSilenced ? 'silenced' : severity}>
   <div class="text">
-    <p><span class="unseen">{words.alerts.severities[severity]}:</span> <strong>{what}</strong> {advice}</p>
+    <p><span class="unseen">{words.alerts.severities[severity]}:</span> <strong>{headline}</strong> {advice}</p>
     {@render children?.()}
   </div>
   <div class="actions">{@render actions()}</div>

@@ -4,8 +4,8 @@
   import Dismiss from './Dismiss.svelte';
   import Silence from './Silence.svelte';
 
-  const { alerts, what }: { alerts: readonly Alert[]; what: string } = $props();
+  const { alerts, headline }: { alerts: readonly Alert[]; headline: string } = $props();
 </script>
 
-<Dismiss {alerts} {what} />
-<Silence {alerts} {what} />
+<Dismiss {alerts} {headline} />
+<Silence {alerts} {headline} />

@@ -21,12 +21,12 @@
   interface Props {
     alerts: readonly Alert[];
     /** Further rows fold, unless they are critical, so that the rest of the page stays in sight. */
-    most?: number;
+    max?: number;
     /** Shows the host's own words only on request, as other languages than English always do. */
     isBrief?: boolean;
   }
 
-  const { alerts, most = 4, isBrief = false }: Props = $props();
+  const { alerts, max = 4, isBrief = false }: Props = $props();
 
   const texts = words.alerts;
   const rows = $derived(rowsOf(alerts));
@@ -34,7 +34,7 @@
   const hasDetails = $derived(isFormOpen || (!isBrief && words.original === ''));
   const shown = $derived(
     Math.max(
-      most,
+      max,
       rows.filter(({ alerts: [first] }) => first.severity === 'critical' && first.silenced_until === null)
         .length,
     ),
@@ -47,7 +47,7 @@
   });
 </script>
 
-{#snippet item({ alerts, what, advice, link, affected }: Row)}
+{#snippet item({ alerts, headline, advice, link, affected }: Row)}
   {@const [first] = alerts}
   {@const isFated = hasFates(first)}
   {#snippet details()}
@@ -83,7 +83,7 @@
   <Item
     severity={first.severity}
     isSilenced={first.silenced_until !== null}
-    {what}
+    {headline}
     advice={isFated ? '' : advice}
     below={affected.length > 0 ? table : undefined}
   >
@@ -92,13 +92,13 @@
       {#if takeover.Component !== null && offersTakeover(first)}<takeover.Component
           host={first.subject}
         />{/if}
-      <StopFraud {alerts} {what} />
-      <AllowCalls {alerts} {what} />
+      <StopFraud {alerts} {headline} />
+      <AllowCalls {alerts} {headline} />
       {#if link !== null && link.href !== route.path}<a class="button small" href={link.href}>
           {link.text}
         </a>{/if}
-      <Dismiss {alerts} {what} />
-      <Silence {alerts} {what} />
+      <Dismiss {alerts} {headline} />
+      <Silence {alerts} {headline} />
     {/snippet}
   </Item>
 {/snippet}

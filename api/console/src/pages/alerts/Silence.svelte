@@ -13,7 +13,7 @@
   import Menu from '../../components/Menu.svelte';
 
   /** `what`: their headline. */
-  const { alerts, what }: { alerts: readonly Alert[]; what: string } = $props();
+  const { alerts, headline }: { alerts: readonly Alert[]; headline: string } = $props();
 
   const texts = words.alerts;
   const id = $props.id();
@@ -24,7 +24,7 @@
     for (const alert of alerts) {
       const path = `/alerts/${encodeURIComponent(alert.id)}/silence`;
       if (
-        (await attempt(what, () =>
+        (await attempt(headline, () =>
           seconds === null ? api.write('DELETE', path) : api.write('PUT', path, { seconds }),
         )) === null
       )
@@ -36,7 +36,7 @@
 
 {#if until !== null}<span class="dim small nowrap">{texts.silenced(shortTime(until, clock.now))}</span>{/if}
 {#if alerts.length > 0 && may('host.operate') && route.at === null}
-  <button type="button" class="button small plain" popovertarget={id} aria-label={texts.silenceNamed(what)}>
+  <button type="button" class="button small plain" popovertarget={id} aria-label={texts.silenceNamed(headline)}>
     {texts.silence}
   </button>
   <Menu {id} label={texts.silence}>

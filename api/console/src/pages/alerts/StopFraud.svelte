@@ -12,7 +12,7 @@
   import ActionButton from '../../components/ActionButton.svelte';
 
   /** `what`: their headline. */
-  const { alerts, what }: { alerts: readonly Alert[]; what: string } = $props();
+  const { alerts, headline }: { alerts: readonly Alert[]; headline: string } = $props();
 
   const texts = words.alerts.fraud;
   // The host names this command for as long as the server may call abroad.
@@ -22,7 +22,7 @@
 
   async function stop(): Promise<void> {
     const servers = open.map(({ subject }) => subject);
-    const about = what;
+    const about = headline;
     const items = servers.map(({ name }) => safeText(name));
     if (!(await questions.ask({ title: texts.title, text: texts.text, items, yes: texts.stop }))) return;
     for (const { id } of servers)

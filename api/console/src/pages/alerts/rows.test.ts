@@ -7,7 +7,7 @@ const host = { id: '1', name: 'host1' };
 
 test('alike alerts share a row, which leads to all their servers', () => {
   const rows = rowsOf([...'abcde'].map((name) => alert('server-silent', 'server', name)));
-  expect(rows.map(({ what, link }) => [what, link?.href])).toEqual([
+  expect(rows.map(({ headline, link }) => [headline, link?.href])).toEqual([
     ['a, b, c, and 2 more do not answer.', '/servers?alert=server-silent'],
   ]);
 });
@@ -57,7 +57,7 @@ test('pools, jobs and named systems lead to their pages', () => {
     '/ip/192.0.2.1',
     '/settings/endpoints',
   ]);
-  expect(rows[0]?.what).toBe('The pool fast of host1 is gone.');
+  expect(rows[0]?.headline).toBe('The pool fast of host1 is gone.');
 });
 
 test('an unknown kind shows the headline of the host, and no command', () => {
@@ -65,7 +65,7 @@ test('an unknown kind shows the headline of the host, and no command', () => {
     alert('constructor', 'server', 'a', { headline: 'a\u202e is odd' }),
     alert('constructor', 'server', 'b'),
   ]);
-  expect(rows.map(({ what, advice }) => what + advice)).toEqual([String.raw`a\u202e is odd`, 'a headline']);
+  expect(rows.map(({ headline, advice }) => headline + advice)).toEqual([String.raw`a\u202e is odd`, 'a headline']);
 });
 
 test('a dead host counts the fates of its servers, and lists first those that wait', () => {
@@ -78,7 +78,7 @@ test('a dead host counts the fates of its servers, and lists first those that wa
     ],
   });
   const [row] = rowsOf([dead]);
-  expect(row?.what).toBe('h2 is down. 1 server is back, 2 wait for you, 3 have no replica.');
+  expect(row?.headline).toBe('h2 is down. 1 server is back, 2 wait for you, 3 have no replica.');
   expect(row?.affected.map(fateOf)).toEqual([
     'Waits for you: no host has room',
     'Waits for you',
@@ -128,7 +128,7 @@ test('limits lead to their pages, and a server whose phones get no response has 
     '/sites/east',
     '/servers/a',
   ]);
-  expect(rows[3]?.what).toBe('Phones of a get no response.');
+  expect(rows[3]?.headline).toBe('Phones of a get no response.');
 });
 
 test('a gap leads to the answer on the dashboard, and needs no English details', () => {

@@ -19,7 +19,7 @@ export interface Link {
 export interface Row {
   key: string;
   alerts: [Alert, ...Alert[]];
-  what: string;
+  headline: string;
   advice: string;
   link: Link | null;
   /** The rows of its table; none if the alerts themselves name each server. */
@@ -111,17 +111,17 @@ export function rowsOf(alerts: readonly Alert[]): Row[] {
 }
 
 /** A kind that this console does not know has the host's headline. */
-export function describeAlerts(alerts: Row['alerts']): Pick<Row, 'what' | 'advice'> {
+export function describeAlerts(alerts: Row['alerts']): Pick<Row, 'headline' | 'advice'> {
   const texts = wordsOf(alerts[0]);
-  if (texts === undefined) return { what: escapeInvisible(alerts[0].headline), advice: '' };
+  if (texts === undefined) return { headline: escapeInvisible(alerts[0].headline), advice: '' };
   const names = [...new Set(alerts.map(nameOf))];
   const shown =
     names.length > MAX_NAMES
       ? [...names.slice(0, MAX_NAMES), words.alerts.more(names.length - MAX_NAMES)]
       : names;
-  const what = texts[0](new Intl.ListFormat(words.locale).format(shown), names.length);
+  const headline = texts[0](new Intl.ListFormat(words.locale).format(shown), names.length);
   return {
-    what: `${what} ${tally(affectedBy(alerts))}`.trimEnd(),
+    headline: `${headline} ${tally(affectedBy(alerts))}`.trimEnd(),
     advice: texts[1],
   };
 }
@@ -136,7 +136,7 @@ export function detailOf(alert: Alert): string | null {
 
 export const matching = (alerts: readonly Alert[], text: string): Alert[] =>
   find(alerts, text, (alert) => [
-    describeAlerts([alert]).what,
+    describeAlerts([alert]).headline,
     alert.text,
     alert.partition,
     alert.host?.name,

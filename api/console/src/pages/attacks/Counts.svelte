@@ -55,7 +55,7 @@
       attacks,
     }));
   });
-  const most = $derived(Math.max(1, ...rows.map(({ attacks }) => attacks)));
+  const max = $derived(Math.max(1, ...rows.map(({ attacks }) => attacks)));
   const title = $derived(
     { endpoint: attackLog.victim, customer: attackLog.customer, country: attackLog.country }[group],
   );
@@ -85,7 +85,7 @@
         <td class="number"><a href={route.with({ group: null, q })}>{formatNumber(attacks)}</a></td>
         <td class="bar">
           <svg aria-hidden="true" viewBox="0 0 100 8" preserveAspectRatio="none">
-            <rect width={(attacks / most) * 100} height="8" />
+            <rect width={(attacks / max) * 100} height="8" />
           </svg>
         </td>
         <td class="act">

@@ -60,7 +60,7 @@
     choices={countries}
   />
   <FieldChoice field="host" label={words.attackLog.hosts} all={words.attackLog.allHosts} choices={seenBy} />
-  <TimeRange usual="all" />
+  <TimeRange defaultRange="all" />
   <ResetFilters />
   <QuerySelect
     name="per"

@@ -47,7 +47,7 @@
       { value: 'true', text: texts.automatic },
     ]}
   />
-  <TimeRange usual="all" />
+  <TimeRange defaultRange="all" />
 </search>
 
 <Loading resource={records} />

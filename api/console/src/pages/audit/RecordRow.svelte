@@ -26,7 +26,7 @@
   const texts = words.audit;
   const { seq, at, actor, result } = $derived(record);
   const open = $derived(route.params.get('open') === String(seq));
-  const what = $derived(describeRecord(record, texts.actions));
+  const description = $derived(describeRecord(record, texts.actions));
   const actorName = $derived(actor.email ?? actor.name);
   const actorKind = $derived(actor.kind === 'user' ? '' : `${texts.kinds[actor.kind]} ${actor.token_name ?? ''}`);
 </script>
@@ -52,7 +52,7 @@
       </bdi>
     </p>
   </td>
-  <td class="wide" lang={what.lang}>{safeText(what.text)}</td>
+  <td class="wide" lang={description.lang}>{safeText(description.text)}</td>
   <td class="mono">{record.source ?? ''}</td>
   <td>
     <span class:bad={result !== 'success'}>{texts.results[result]}</span>

@@ -30,9 +30,9 @@
 
 {#if trace.problem?.status === 404}<EmptyState text={texts.unknownCall} />{:else}<Loading resource={trace} />{/if}
 {#if call !== null}
-  {@const { what, why } = verdictOf(call)}
+  {@const { headline, why } = verdictOf(call)}
   <section aria-label={texts.result}>
-    <h2 class:faulty={isFaulty(call)}>{what}</h2>
+    <h2 class:faulty={isFaulty(call)}>{headline}</h2>
     <p>{why}</p>
   </section>
   <Facts

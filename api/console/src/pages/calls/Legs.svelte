@@ -25,8 +25,8 @@
     [texts.late, ({ late }) => formatNumber(late)],
     [
       texts.jitter,
-      ({ mean_jitter_ms: mean, jitter_ms: most }) =>
-        mean === null || most === null ? '–' : `${decimal(mean)} / ${millis(most)}`,
+      ({ mean_jitter_ms: mean, jitter_ms: max }) =>
+        mean === null || max === null ? '–' : `${decimal(mean)} / ${millis(max)}`,
     ],
     ['MOS', ({ mos }) => decimal(mos)],
     [texts.worstMos, ({ worst_mos: mos }) => decimal(mos)],

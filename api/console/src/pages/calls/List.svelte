@@ -59,7 +59,7 @@
       </thead>
       <tbody>
         {#each shown.items as call (call.id)}
-          {@const { what, why } = verdictOf(call)}
+          {@const { headline, why } = verdictOf(call)}
           <tr>
             <th scope="row" class="first">
               <a class="mono" href={linkTo(call)}>
@@ -78,7 +78,7 @@
               {call.mos === null ? '' : decimal(call.mos)}
             </td>
             <td class="wide result">
-              <div class:faulty={isFaulty(call)}>{what}</div>
+              <div class:faulty={isFaulty(call)}>{headline}</div>
               <div class="dim small">{why} {call.joined_by_guess ? texts.guessed : ''}</div>
             </td>
           </tr>

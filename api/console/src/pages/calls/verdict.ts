@@ -32,18 +32,18 @@ export const clockOf = (second: number): string =>
 export const lengthOf = ({ state, seconds }: Call): string =>
   seconds > 0 || state === 'completed' ? duration(seconds * 1000) : '';
 
-export function verdictOf(call: Call): { what: string; why: string } {
+export function verdictOf(call: Call): { headline: string; why: string } {
   const texts = words.calls;
   const why = [failureOf(call), evidence(call)].filter(Boolean).join(' ');
   if (call.blame !== null && call.state !== 'dropped')
-    return { what: `${call.one_way ? texts.oneWay : texts.badSound}: ${texts.blames[call.blame]}.`, why };
-  if (call.state === 'failed') return { what: texts.failed(call.status), why };
-  if (call.status === DECLINED) return { what: texts.declined, why: '' };
-  if (call.state === 'busy') return { what: texts.states.busy, why: '' };
+    return { headline: `${call.one_way ? texts.oneWay : texts.badSound}: ${texts.blames[call.blame]}.`, why };
+  if (call.state === 'failed') return { headline: texts.failed(call.status), why };
+  if (call.status === DECLINED) return { headline: texts.declined, why: '' };
+  if (call.state === 'busy') return { headline: texts.states.busy, why: '' };
   const hasCallee = call.legs.some(({ inbound, outcome }) => !inbound && outcome === 'answered');
-  if (call.state === 'completed' && why !== '' && !hasCallee) return { what: texts.systemAnswered, why };
+  if (call.state === 'completed' && why !== '' && !hasCallee) return { headline: texts.systemAnswered, why };
   const end = call.state === 'completed' && call.ended_by !== null ? texts.hungUp[call.ended_by] : '';
-  return { what: texts.states[call.state], why: why || end };
+  return { headline: texts.states[call.state], why: why || end };
 }
 
 function evidence({ finding, legs }: Call): string {

@@ -1,11 +1,11 @@
 <!-- A bar for how much of something is used. -->
 <script lang="ts">
-  const { used, most, isTight, label }: { used: number; most: number; isTight: boolean; label: string } =
+  const { used, max, isTight, label }: { used: number; max: number; isTight: boolean; label: string } =
     $props();
 </script>
 
 <!-- A bar ignores a maximum of 0. -->
-<progress class:tight={isTight} max={most || 1} value={most === 0 ? 1 : used} aria-label={label}></progress>
+<progress class:tight={isTight} max={max || 1} value={max === 0 ? 1 : used} aria-label={label}></progress>
 
 <style>
   progress {

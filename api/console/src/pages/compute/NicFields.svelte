@@ -18,7 +18,7 @@
     /** Its networks are offered, and those of the partition `system` that the user reaches. */
     customer: string;
     /** The networks of the server or its original, which it may use even if the user cannot list them. */
-    usual?: string[];
+    currentNetworks?: string[];
     /** Is set to the link of the chosen network; null if that is not known. */
     link?: Link | null;
     /** Shown below the network. */
@@ -33,7 +33,7 @@
     address = $bindable(),
     link = $bindable(),
     customer,
-    usual = [],
+    currentNetworks = [],
     hint = '',
     label = words.compute.address,
     sending,
@@ -45,13 +45,13 @@
 
   const networks = $derived(
     (allNetworks.value ?? []).filter(
-      (candidate) => candidate.partition === customer || candidate.partition === 'system' || usual.includes(candidate.name),
+      (candidate) => candidate.partition === customer || candidate.partition === 'system' || currentNetworks.includes(candidate.name),
     ),
   );
   const unlisted = $derived(
     allNetworks.value === null
       ? []
-      : usual
+      : currentNetworks
           .filter((name) => !networks.some((candidate) => candidate.name === name))
           .map((name) => ({ name, range: null, next_free_address: null })),
   );

@@ -9,8 +9,8 @@ export function refuse(field: string, text: string): never {
   throw new Problem(422, 'invalid_field', text, null, { field });
 }
 
-export const whole = (field: string, text: string, least: number, most: number): number =>
-  readWhole(text, least, most) ?? refuse(field, words.compute.notWhole(text, least, most));
+export const whole = (field: string, text: string, min: number, max: number): number =>
+  readWhole(text, min, max) ?? refuse(field, words.compute.notWhole(text, min, max));
 export const bytes = (field: string, text: string): number =>
   readSize(text) ?? refuse(field, words.compute.notSize(text));
 /** An empty field is left out of the request. */

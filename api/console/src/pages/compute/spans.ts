@@ -26,11 +26,11 @@ export function writeSpan(seconds: number): string {
 }
 
 /** The seconds of a field. Call it within `Sending.run`. */
-export function span(field: string, text: string, least: number, most: number): number {
+export function span(field: string, text: string, min: number, max: number): number {
   const seconds = readSpan(text);
-  return seconds !== null && least <= seconds && seconds <= most
+  return seconds !== null && min <= seconds && seconds <= max
     ? seconds
-    : refuse(field, words.compute.notSpan(text, writeSpan(least), writeSpan(most)));
+    : refuse(field, words.compute.notSpan(text, writeSpan(min), writeSpan(max)));
 }
 
 export const deadlineOf = (text: string): number => span('deadline_seconds', text, 0, SECONDS.d);

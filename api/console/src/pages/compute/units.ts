@@ -40,7 +40,7 @@ export function writeSize(bytes: number): string {
   return `${bytes / 1024 ** power}${SUFFIXES[power - 1]}`;
 }
 
-export function readWhole(text: string, least: number, most: number): number | null {
+export function readWhole(text: string, min: number, max: number): number | null {
   const number = /^\d+$/.test(text.trim()) ? Number(text) : Number.NaN;
-  return least <= number && number <= most ? number : null;
+  return min <= number && number <= max ? number : null;
 }

@@ -79,7 +79,7 @@
     <thead>
       <tr>
         <SortHead by="name">{words.compute.customer}</SortHead>
-        <SortHead by="trouble" usual="trouble">{words.compute.state}</SortHead>
+        <SortHead by="trouble" defaultOrder="trouble">{words.compute.state}</SortHead>
         {#if hasHealth}
           <SortHead by="phones" first="desc" class="number">{texts.phones}</SortHead>
           <SortHead by="calls" first="desc" class="number">{texts.calls}</SortHead>

@@ -43,8 +43,8 @@
       ...amounts,
       size(row.received_bytes),
       size(row.sent_bytes),
-      ...[row.most_phones, row.most_calls].map((most) =>
-        most === null ? texts.notCounted : number.format(most),
+      ...[row.most_phones, row.most_calls].map((max) =>
+        max === null ? texts.notCounted : number.format(max),
       ),
       duration((row.down_seconds + row.planned_down_seconds) * 1000),
       row.availability_percent === null ? texts.notCounted : `${share.format(row.availability_percent)}\u00a0%`,

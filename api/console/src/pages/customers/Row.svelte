@@ -33,9 +33,9 @@
   </th>
   <td class="wide"><State {...statusOf(customerState, health)} /></td>
   {#if health !== null}
-    {#each ['phones', 'calls'] as const as what (what)}
-      <td class="number nowrap" data-label={texts[what]}>
-        <span class:dim={health[what] === 0}>{counted(health, what)}</span>
+    {#each ['phones', 'calls'] as const as metric (metric)}
+      <td class="number nowrap" data-label={texts[metric]}>
+        <span class:dim={health[metric] === 0}>{counted(health, metric)}</span>
       </td>
     {/each}
     <td class="number" data-label={words.titles.servers}>

@@ -12,16 +12,16 @@
 
 <dl>
   {#each AMOUNTS as amount (amount)}
-    {@const [used, most] = [quotas.used[amount], quotas.quota?.[amount]]}
+    {@const [used, max] = [quotas.used[amount], quotas.quota?.[amount]]}
     <div>
       <dt class="dim small">{texts.amounts[amount]}</dt>
       <dd class="tabular">
-        {#if most === undefined}{shownAmount(amount, used)}
+        {#if max === undefined}{shownAmount(amount, used)}
         {:else}
-          <div class:warn={used >= most}>
-            {words.compute.of(shownAmount(amount, used), shownAmount(amount, most))}
+          <div class:warn={used >= max}>
+            {words.compute.of(shownAmount(amount, used), shownAmount(amount, max))}
           </div>
-          <Meter {used} {most} isTight={used >= most} label={texts.amounts[amount]} />
+          <Meter {used} {max} isTight={used >= max} label={texts.amounts[amount]} />
         {/if}
       </dd>
     </div>

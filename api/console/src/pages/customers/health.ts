@@ -30,10 +30,10 @@ export function statusOf(customerState: string, health: Health | null): Status {
 }
 
 /** A sum that lacks some servers is a lower bound. */
-export function counted(health: Health, what: 'phones' | 'calls'): string {
+export function counted(health: Health, metric: 'phones' | 'calls'): string {
   const texts = words.customers;
-  if (health.unknown === 0) return formatNumber(health[what]);
-  return health[what] === 0 ? texts.notCounted : texts.health.atLeast(formatNumber(health[what]));
+  if (health.unknown === 0) return formatNumber(health[metric]);
+  return health[metric] === 0 ? texts.notCounted : texts.health.atLeast(formatNumber(health[metric]));
 }
 
 /** The worst gap in the safety of a customer's servers, and the list that shows them. Null: there is none. */

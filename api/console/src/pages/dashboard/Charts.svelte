@@ -31,7 +31,7 @@
     bars={minutes}
     since={clock.now - minutes.length * MINUTE_MS}
     step={MINUTE_MS}
-    most={words.dashboard.pulsePeak}
+    max={words.dashboard.pulsePeak}
     at={minuteOfDay}
     href="/attacks?range=1h"
     axis={[words.dashboard.hourAgo, words.dashboard.halfAgo, words.dashboard.now]}
@@ -45,7 +45,7 @@
         {bars}
         {since}
         {step}
-        most={(peak) => words.dashboard.peak(peak, duration(step))}
+        max={(peak) => words.dashboard.peak(peak, duration(step))}
         at={dayOrTime}
         href={attacksLink(route.params)}
         axis={[

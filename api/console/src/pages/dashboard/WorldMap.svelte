@@ -60,7 +60,7 @@
     <a
       href={hrefOf(code)}
       data-code={code}
-      data-heat={legend.find(({ most }) => country.n <= most)?.heat}
+      data-heat={legend.find(({ max }) => country.n <= max)?.heat}
       class:dot
       tabindex={code === reached ? 0 : -1}
       aria-label={describe(country.n, country.name)}
@@ -97,11 +97,11 @@ hovered = code;
   <figcaption>
     <span class="tabular" aria-hidden="true">{caption}</span>
     <ul class="legend small dim" aria-label={words.dashboard.heatLegend}>
-      {#each legend as { least, most, heat } (least)}
+      {#each legend as { min, max, heat } (min)}
         <li>
           <svg width="14" height="10" data-heat={heat} aria-hidden="true">
             <path d="M0 0h14v10h-14z" />
-          </svg>{formatNumber(least)}{least === most ? '' : `–${formatNumber(most)}`}
+          </svg>{formatNumber(min)}{min === max ? '' : `–${formatNumber(max)}`}
         </li>
       {/each}
     </ul>

@@ -30,7 +30,7 @@
   <caption class="unseen">{texts.caption}</caption>
   <thead>
     <tr>
-      <SortHead by="name" usual="name">{texts.name}</SortHead>
+      <SortHead by="name" defaultOrder="name">{texts.name}</SortHead>
       <SortHead by="customer">{texts.customer}</SortHead>
       <SortHead by="network">{texts.network}</SortHead>
       <th scope="col">{words.service.title}</th>

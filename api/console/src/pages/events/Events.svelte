@@ -47,7 +47,7 @@
   <QuerySelect name="kind" label={texts.kind} choices={KINDS} />
   <Search name="source" hint={texts.source} />
   <QuerySelect name="host" label={texts.host} choices={places} />
-  <TimeRange usual="all" />
+  <TimeRange defaultRange="all" />
 </div>
 {#if source !== '' && !isSource(source) && !isName(source)}<p class="dim">{texts.sourceWrong(source)}</p>{/if}
 

@@ -239,11 +239,11 @@ export const isName = (text: string): boolean => /[a-z]/i.test(text) && !/^[\da-
 /** Whether the API understands it as an address or network; while typing it does not yet. */
 export function isSource(text: string): boolean {
   const [address = '', length, ...rest] = text.split('/');
-  const most = address.includes(':') ? 128 : 32;
+  const max = address.includes(':') ? 128 : 32;
   return (
     rest.length === 0 &&
     isAddress(address) &&
-    (length === undefined || (/^\d{1,3}$/.test(length) && Number(length) <= most))
+    (length === undefined || (/^\d{1,3}$/.test(length) && Number(length) <= max))
   );
 }
 

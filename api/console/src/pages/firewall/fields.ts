@@ -54,9 +54,9 @@ export function readSpans(text: string): number[] | null {
   return fits && spans.length <= MAX_STEPS ? spans : null;
 }
 
-export function readNumber(text: string, least: number, most: number): number | null {
+export function readNumber(text: string, min: number, max: number): number | null {
   const number = /^\s*\d{1,6}\s*$/.test(text) ? Number(text) : Number.NaN;
-  return least <= number && number <= most ? number : null;
+  return min <= number && number <= max ? number : null;
 }
 
 /** The address that gets incidents; none if it is empty. */

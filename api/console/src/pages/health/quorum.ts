@@ -32,8 +32,8 @@ export function quorumOf({ hosts, leader }: Pick<Cluster, 'hosts' | 'leader'>): 
 }
 
 /** The cluster keeps its number of votes odd: of an even number of candidates, one silent host has none. */
-function odd(most: number): number {
-  return most % 2 === 1 ? most : Math.max(most - 1, 1);
+function odd(max: number): number {
+  return max % 2 === 1 ? max : Math.max(max - 1, 1);
 }
 
 /** Why a host cannot be made the leader; null if it can. */

@@ -14,7 +14,7 @@
 {#if usage === undefined || fill === null}
   <div class="dim">{usage?.active === false ? texts.unknown : '–'}</div>
 {:else}
-  {@const percent = Math.round((100 * fill.used) / fill.most)}
+  {@const percent = Math.round((100 * fill.used) / fill.max)}
   <div
     class="tabular"
     class:tight={percent >= TIGHT}
@@ -24,7 +24,7 @@
     <div class="bar" aria-hidden="true"><div style:width="{Math.min(percent, 100)}%"></div></div>
     <div class="dim small nowrap">
       {#if measure !== 'processor'}{texts.free(
-          size(Math.max(fill.most - fill.used, 0)),
+          size(Math.max(fill.max - fill.used, 0)),
         )}{:else if usage.processors !== null}{texts.cores(usage.processors)}{/if}
     </div>
   </div>

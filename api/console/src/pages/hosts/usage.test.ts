@@ -28,5 +28,5 @@ test('the fullest pool counts, of those whose size is known', () => {
     { name: 'gone', total_bytes: null, free_bytes: null },
     { name: 'small', total_bytes: 10, free_bytes: 1 },
   ];
-  expect(fullestPool({ pools } as Usage)).toEqual({ name: 'small', used: 9, most: 10 });
+  expect(fullestPool({ pools } as Usage)).toEqual({ name: 'small', used: 9, max: 10 });
 });

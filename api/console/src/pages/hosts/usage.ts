@@ -13,19 +13,19 @@ export interface Row {
 
 export interface Fill {
   used: number;
-  most: number;
+  max: number;
 }
 
-const fill = (used: number | null, most: number | null): Fill | null =>
-  used === null || !most ? null : { used, most };
-const share = (fill: Fill | null): number | null => fill && fill.used / fill.most;
+const fill = (used: number | null, max: number | null): Fill | null =>
+  used === null || !max ? null : { used, max };
+const share = (fill: Fill | null): number | null => fill && fill.used / fill.max;
 
 /** The pool with the least room for its size. */
 export function fullestPool({ pools }: Usage): (Fill & { name: string }) | null {
-  const measured = pools.flatMap(({ name, total_bytes: most, free_bytes: free }) =>
-    most && free !== null ? [{ name, used: most - free, most }] : [],
+  const measured = pools.flatMap(({ name, total_bytes: max, free_bytes: free }) =>
+    max && free !== null ? [{ name, used: max - free, max }] : [],
   );
-  return measured.sort((a, b) => b.used / b.most - a.used / a.most)[0] ?? null;
+  return measured.sort((a, b) => b.used / b.max - a.used / a.max)[0] ?? null;
 }
 
 export const FILLS = {

@@ -64,15 +64,15 @@
       </thead>
       <tbody>
         {#each server.filtered as packets (`${packets.kind} ${packets.value}`)}
-          {@const what = texts.kinds[packets.kind](packets.value ?? '')}
+          {@const packetKind = texts.kinds[packets.kind](packets.value ?? '')}
           {@const remedy = remedyFor(packets, server, rights)}
           <tr>
-            <th scope="row" class="wide">{what}</th>
+            <th scope="row" class="wide">{packetKind}</th>
             <td class="nowrap outcome">{packets.dropped ? texts.dropped : texts.wouldDrop}</td>
             <td class="act">
               {#if remedy !== null}
                 {@const { button } = texts.remedies[remedy.kind]}
-                <ActionButton kind="small" label="{button}: {what}" onclick={() => applyRemedy(remedy, server)}>
+                <ActionButton kind="small" label="{button}: {packetKind}" onclick={() => applyRemedy(remedy, server)}>
                   {button}
                 </ActionButton>
               {:else if packets.kind === 'peer_port'}<span class="dim small">{texts.never}</span>

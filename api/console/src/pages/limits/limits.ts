@@ -71,14 +71,14 @@ export function changedLimits(
   const defaults = defaultLimits(memoryBytes);
   const member = (limit: Limit) => {
     const value = read(limit, typed[limit].trim(), refuse);
-    const most = (original ?? defaults)[limit];
+    const max = (original ?? defaults)[limit];
     if (
       !mayLoosen &&
       limit !== 'disk_bytes' &&
-      most !== null &&
-      (value ?? defaults[limit] ?? Infinity) > most
+      max !== null &&
+      (value ?? defaults[limit] ?? Infinity) > max
     ) {
-      refuse(limit, words.limits.onlyLower(words.limits.names[limit], shownLimit(limit, most)));
+      refuse(limit, words.limits.onlyLower(words.limits.names[limit], shownLimit(limit, max)));
     }
     // The API takes 0 for the default, except for swap, of which 0 is an amount.
     return [limit, limit === 'swap_bytes' ? value : (value ?? 0)];
@@ -94,6 +94,6 @@ export function changedLimits(
 function read(limit: Limit, text: string, refuse: (field: Limit, text: string) => never): number | null {
   if (text === '' || (text === '0' && limit !== 'swap_bytes')) return null;
   if (isSize(limit)) return readSize(text) ?? refuse(limit, words.compute.notSize(text));
-  const [least, most] = RANGES[limit];
-  return readWhole(text, least, most) ?? refuse(limit, words.compute.notWhole(text, least, most));
+  const [min, max] = RANGES[limit];
+  return readWhole(text, min, max) ?? refuse(limit, words.compute.notWhole(text, min, max));
 }

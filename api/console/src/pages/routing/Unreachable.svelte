@@ -9,7 +9,7 @@
   import Remark from '../compute/Remark.svelte';
 
   /** With `silence`, it is an item among the server's troubles. */
-  const { server, silence }: { server: Server; silence?: Snippet<[kind: string, what: string]> } = $props();
+  const { server, silence }: { server: Server; silence?: Snippet<[kind: string, headline: string]> } = $props();
 
   const texts = words.routing;
   const causes: Record<string, string | undefined> = texts.causes;
@@ -17,12 +17,12 @@
 
 {#if server.unreachable !== null}
   {@const { code, address, detail } = server.unreachable}
-  {@const what = texts.unreachable(address)}
+  {@const headline = texts.unreachable(address)}
   {@const advice = causes[code] ?? escapeInvisible(detail)}
   {#if silence === undefined}
-    <Remark tone="bad"><strong>{what}</strong> {advice}</Remark>
+    <Remark tone="bad"><strong>{headline}</strong> {advice}</Remark>
   {:else}
-    <Item severity="critical" {what} {advice}>
+    <Item severity="critical" {headline} {advice}>
       {#snippet actions()}
         {#if server.forwards.some(({ at }) => at === address)}
           <a class="button" href="/servers/{server.id}?part=network">{texts.toForwards}</a>
@@ -30,7 +30,7 @@
         {#if isProvider()}
           <a class="button" href="/networks">{texts.toNetworks}</a>
         {/if}
-        {@render silence('address-unreachable', what)}
+        {@render silence('address-unreachable', headline)}
       {/snippet}
     </Item>
   {/if}

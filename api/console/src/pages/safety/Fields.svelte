@@ -34,20 +34,20 @@
   const hint = $derived(defaults === undefined ? '' : texts.defaultsAre(summary(defaults)));
 </script>
 
-{#snippet usual()}{#if isOfServer}<option value="default">{texts.asDefaults}</option>{/if}{/snippet}
+{#snippet defaultOption()}{#if isOfServer}<option value="default">{texts.asDefaults}</option>{/if}{/snippet}
 
 <Select label={texts.copies} {hint} bind:value={draft.copy_every}>
-  {@render usual()}
+  {@render defaultOption()}
   {#each REPLICATION_CYCLES as cycle (cycle)}<option value={cycle}>{capital(every(cycle))}</option>{/each}
   <option value="off">{texts.off}</option>
 </Select>
 <Select label={texts.failover} bind:value={draft.failover}>
-  {@render usual()}
+  {@render defaultOption()}
   <option value="automatic">{texts.failovers.automatic}</option>
   <option value="manual">{texts.failovers.manual}</option>
 </Select>
 <Select label={texts.backup} hint={datasets.value?.total === 0 ? texts.noDataset : ''} bind:value={draft.backup}>
-  {@render usual()}
+  {@render defaultOption()}
   {#each names as name (name)}<option value={name}>{texts.inDataset(safeText(name))}</option>{/each}
   <option value="off">{texts.off}</option>
 </Select>

@@ -39,11 +39,11 @@
 {#if gaps.length > 0}
   <ul aria-label={words.safety.gapList}>
     {#each gaps as gap (gap.kind)}
-      {@const { what, advice } = describeGap(gap)}
+      {@const { headline, advice } = describeGap(gap)}
       {@const remedy = remedyOf(gap)}
       <li>
         <div>
-          <p><strong>{what}</strong> {advice}</p>
+          <p><strong>{headline}</strong> {advice}</p>
           {#if gap.servers.length > 0}<Names names={gap.servers} />{/if}
         </div>
         {#if remedy?.kind === 'link'}<a class="button small" href={remedy.href}>{remedy.text}</a>

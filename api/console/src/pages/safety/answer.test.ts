@@ -21,7 +21,7 @@ test('every gap that a host can name has words in both languages, and a remedy',
   expect(kinds.length).toBeGreaterThan(15);
   expect(Object.keys(german.gaps)).toEqual(kinds);
   for (const kind of kinds) {
-    expect(describeGap(gap(kind)).what, kind).not.toBe('a reason');
+    expect(describeGap(gap(kind)).headline, kind).not.toBe('a reason');
     expect(remedyOf(gap(kind, 'server set pbx1 --failover automatic')), kind).not.toBeNull();
   }
 });
@@ -29,7 +29,7 @@ test('every gap that a host can name has words in both languages, and a remedy',
 test('a gap of a newer host has its words and its command', () => {
   const unknown = gap('constructor', 'mend it');
   expect([describeGap(unknown), remedyOf(unknown)]).toEqual([
-    { what: 'a reason', advice: 'palisade mend it' },
+    { headline: 'a reason', advice: 'palisade mend it' },
     null,
   ]);
 });

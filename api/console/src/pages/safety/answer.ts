@@ -40,11 +40,11 @@ export function replicaCounts({ hosts }: Pick<Readiness, 'hosts'>): { copied: nu
 }
 
 /** A kind that this console does not know has the host's words. */
-export function describeGap({ kind, servers, reason, command }: Gap): { what: string; advice: string } {
+export function describeGap({ kind, servers, reason, command }: Gap): { headline: string; advice: string } {
   if (!Object.hasOwn(words.safety.gaps, kind))
-    return { what: escapeInvisible(reason), advice: escapeInvisible(command) };
-  const [what, advice] = words.safety.gaps[kind];
-  return { what: what(servers.length), advice };
+    return { headline: escapeInvisible(reason), advice: escapeInvisible(command) };
+  const [headline, advice] = words.safety.gaps[kind];
+  return { headline: headline(servers.length), advice };
 }
 
 /** The settings that a command of the host names, and whether they are the defaults. */

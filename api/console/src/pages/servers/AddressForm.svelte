@@ -73,7 +73,7 @@
 >
   <NicFields
     customer={server.partition}
-    usual={networksOf(server)}
+    currentNetworks={networksOf(server)}
     {hint}
     label={old === null ? computeTexts.address : formTexts.newAddress}
     {sending}

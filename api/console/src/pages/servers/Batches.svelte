@@ -15,7 +15,7 @@
   /** A user who has closed the progress still learns of a failure. */
   const FAILED_SHOWN_MS = 3_600_000;
   /** The updates of a night are looked at on the next day. */
-  const UPDATES_SHOWN = { most: 3, ms: 86_400_000 };
+  const UPDATES_SHOWN = { max: 3, ms: 86_400_000 };
   const texts = words.batches;
   const batches = new Polled<Page<Batch>>(() => (hasList ? '/vps-batches' : null), {
     isBusy: ({ items }) => items.some(({ state }) => state === 'running'),
@@ -34,7 +34,7 @@
       ({ ended_at: at, failed, action }, index) =>
         !at ||
         (index === 0 && failed > 0 && clock.now - instant(at) < FAILED_SHOWN_MS) ||
-        (action === 'update' && index < UPDATES_SHOWN.most && clock.now - instant(at) < UPDATES_SHOWN.ms),
+        (action === 'update' && index < UPDATES_SHOWN.max && clock.now - instant(at) < UPDATES_SHOWN.ms),
     ),
   );
 </script>

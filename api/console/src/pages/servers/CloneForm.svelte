@@ -100,7 +100,7 @@
   />
   <NicFields
     customer={server.partition}
-    usual={server.network === null ? [] : [server.network]}
+    currentNetworks={server.network === null ? [] : [server.network]}
     {sending}
     bind:network={draft.network}
     bind:address={draft.address}

@@ -45,10 +45,10 @@
   const backedUp = $derived(server.backup && old(clock.now - instant(server.backup.taken_at)));
 </script>
 
-{#snippet count(label: string, value: number | null, least: number | null)}
+{#snippet count(label: string, value: number | null, min: number | null)}
   <td class="number" class:idle={server.state === 'stopped'} data-label={label}>
-    {#if value !== null}{formatNumber(value)}{:else if least !== null}<span class="small nowrap">
-        {texts.atLeast(formatNumber(least))}
+    {#if value !== null}{formatNumber(value)}{:else if min !== null}<span class="small nowrap">
+        {texts.atLeast(formatNumber(min))}
       </span>{:else}<span class="dim small">
         {server.state === 'stopped' ? '–' : words.compute.states.unknown.toLowerCase()}
       </span>{/if}

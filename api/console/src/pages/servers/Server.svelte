@@ -144,8 +144,8 @@
     {#if unreachable.Component !== null}<unreachable.Component {server} />{/if}
     {#if server.problem !== null}<Remark tone="bad"><Reason {...reasonOf(server.problem)} /></Remark>{/if}
     {#if server.exposure !== null}
-      {@const { what, why } = words.compute.exposures[server.exposure.code]}
-      <Remark><strong>{what(server.name)}</strong> {why}</Remark>
+      {@const { headline, why } = words.compute.exposures[server.exposure.code]}
+      <Remark><strong>{headline(server.name)}</strong> {why}</Remark>
     {/if}
     {#if server.state === 'unknown'}<Remark>
         {texts.unknown(server.host.name)} <strong>{failoverMark(server)}</strong>

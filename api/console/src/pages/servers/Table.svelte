@@ -58,7 +58,7 @@
           />
         </td>{/if}
       <SortHead by="name">{computeTexts.server}</SortHead>
-      <SortHead by="trouble" usual="trouble">{computeTexts.state}</SortHead>
+      <SortHead by="trouble" defaultOrder="trouble">{computeTexts.state}</SortHead>
       {#if !showsPast()}
         <SortHead by="phones" first="desc" class="number">{texts.phones}</SortHead>
         <SortHead by="calls" first="desc" class="number">{texts.calls}</SortHead>

@@ -10,7 +10,7 @@
   const { service, network }: { service: Service; network: string } = $props();
 
   const texts = words.service;
-  const trunks = $derived(trunkTroubles(service.trunks).map(({ what }) => what));
+  const trunks = $derived(trunkTroubles(service.trunks).map(({ headline }) => headline));
   const recent = $derived(service.recent_calls);
   const isImpaired = $derived(
     service.state === 'answering' &&

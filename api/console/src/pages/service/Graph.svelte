@@ -34,8 +34,8 @@
   let width = $state(320);
 
   const values = $derived(lines.flatMap(({ points }) => points.flatMap(({ value }) => value ?? [])));
-  const most = $derived(Math.max(0, ...values));
-  const highest = $derived(ceiling ?? top(most, base));
+  const max = $derived(Math.max(0, ...values));
+  const highest = $derived(ceiling ?? top(max, base));
   const axis = $derived(ticks(from, to, -new Date(to).getTimezoneOffset() * 60_000));
   const x = (at: number) => LEFT + ((at - from) / (to - from)) * (width - LEFT - RIGHT);
   const y = (value: number) => BOTTOM - (value / highest) * (BOTTOM - TOP);
@@ -67,7 +67,7 @@
   </figcaption>
   <svg
     role="img"
-    aria-label={values.length === 0 ? `${title}: ${texts.unknown}` : texts.graphAbout(title, shown(most))}
+    aria-label={values.length === 0 ? `${title}: ${texts.unknown}` : texts.graphAbout(title, shown(max))}
     width="100%"
     height="108"
     onpointermove={point}

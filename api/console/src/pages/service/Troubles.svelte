@@ -75,19 +75,19 @@
   }
 </script>
 
-{#snippet silence(kind: string, what: string)}
+{#snippet silence(kind: string, headline: string)}
   {@const ofKind = alerts.filter((alert) => alert.kind === kind)}
-  {#if quiet.Component !== null}<quiet.Component alerts={ofKind} {what} />{/if}
+  {#if quiet.Component !== null}<quiet.Component alerts={ofKind} {headline} />{/if}
 {/snippet}
 
 {#if Object.values(hasOwnItem).includes(true)}
   <ul>
     {#if hasOwnItem['host-inactive']}
-      {@const what = (isHostDown ? texts.hostDown : texts.hostSilent)(server.host.name)}
+      {@const headline = (isHostDown ? texts.hostDown : texts.hostSilent)(server.host.name)}
       {@const { host, site, taken_at: at } = server.recovery ?? { host: null, site: null, taken_at: null }}
       <Item
         severity="critical"
-        {what}
+        {headline}
         advice={server.shared_with?.length
           ? words.servers.shared.canGoOn
           : host && at
@@ -112,7 +112,7 @@
             >
               {words.servers.takeOver}
             </ActionButton>{/if}
-          {@render silence('host-inactive', what)}
+          {@render silence('host-inactive', headline)}
         {/snippet}
       </Item>
     {/if}
@@ -120,7 +120,7 @@
     {#if hasOwnItem['server-silent']}
       <Item
         severity="critical"
-        what={texts.silent}
+        headline={texts.silent}
         advice="{texts.silentHelp} {server.restart_when_silent ? texts.restartsItself : ''}"
       >
         {#snippet actions()}
@@ -136,9 +136,9 @@
       </Item>
     {/if}
     {#if hasOwnItem['server-off-network'] && offNetwork !== null}
-      {@const { what, advice } = texts.offNetwork[offNetwork]}
+      {@const { headline, advice } = texts.offNetwork[offNetwork]}
       {@const isOfHost = server.off_network === 'lease_ended' || server.off_network === 'uplink_down'}
-      <Item severity="critical" {what} {advice}>
+      <Item severity="critical" {headline} {advice}>
         {#if server.failover?.reason}<p>
             <strong>{texts.failoverHeld}</strong>
             {texts.holds[server.failover.reason]}
@@ -165,12 +165,12 @@
             >
               {words.servers.restart}
             </ActionButton>{/if}
-          {@render silence('server-off-network', what)}
+          {@render silence('server-off-network', headline)}
         {/snippet}
       </Item>
     {/if}
     {#if hasOwnItem['server-paused']}
-      <Item severity="critical" what={texts.paused} advice={texts.pausedHelp(server.pool)}>
+      <Item severity="critical" headline={texts.paused} advice={texts.pausedHelp(server.pool)}>
         {#if server.problem !== null}<p class="dim small"><Reason {...reasonOf(server.problem)} /></p>{/if}
         {#snippet actions()}
           {#if may('host.read')}<a class="button main" href="/storage?host={server.host.id}">
@@ -182,8 +182,8 @@
     {/if}
     {#if hasOwnItem['server-keeps-ending'] && server.endings !== null}
       {@const { count, cause_code: code, at, last_output: lines } = server.endings}
-      {@const what = texts.keepsEnding(count, shortTime(at, clock.now))}
-      <Item severity="critical" {what} advice={texts.cause(causeOf(server.endings))}>
+      {@const headline = texts.keepsEnding(count, shortTime(at, clock.now))}
+      <Item severity="critical" {headline} advice={texts.cause(causeOf(server.endings))}>
         {#if lines.length > 0}<figure>
             <figcaption class="dim small">{texts.lastOutput}</figcaption>
             <pre class="mono">{lines.map(escapeInvisible).join('\n')}</pre>
@@ -199,21 +199,21 @@
           {#if mayAct('vps.enter')}<a class="button" href="/servers/{server.id}?part=output">
               {texts.allOutput}
             </a>{/if}
-          {@render silence('server-keeps-ending', what)}
+          {@render silence('server-keeps-ending', headline)}
         {/snippet}
       </Item>
     {/if}
     {#if hasOwnItem['server-failed'] && server.problem !== null}
-      {@const what = words.alerts.kinds['server-failed'][0](server.name, 1)}
-      <Item severity="critical" {what} advice="">
+      {@const headline = words.alerts.kinds['server-failed'][0](server.name, 1)}
+      <Item severity="critical" {headline} advice="">
         <p><Reason {...reasonOf(server.problem)} /></p>
-        {#snippet actions()}{@render silence('server-failed', what)}{/snippet}
+        {#snippet actions()}{@render silence('server-failed', headline)}{/snippet}
       </Item>
     {/if}
     {#each blocked as [address, n] (address)}
       <Item
         severity="critical"
-        what={texts.blockedAt(address, n)}
+        headline={texts.blockedAt(address, n)}
         advice="{texts.blockedHelp} {may('sip.read') || mayInOwn('sip.block') ? '' : texts.askProvider}"
       >
         {#snippet actions()}
@@ -234,9 +234,9 @@
         {/snippet}
       </Item>
     {/each}
-    {#each trunks as { what, advice }, index (index)}
-      <Item severity="critical" {what} {advice}>
-        {#snippet actions()}{@render silence('trunk-unregistered', what)}{/snippet}
+    {#each trunks as { headline, advice }, index (index)}
+      <Item severity="critical" {headline} {advice}>
+        {#snippet actions()}{@render silence('trunk-unregistered', headline)}{/snippet}
       </Item>
     {/each}
   </ul>

@@ -16,7 +16,7 @@ test('a line breaks at an unknown value and at a missing step', () => {
 });
 
 test('an axis ends at a round number that no value exceeds', () => {
-  expect([0, 1, 3, 42, 100, 101, 1000].map((most) => top(most, 10))).toEqual([2, 2, 4, 60, 100, 200, 1000]);
+  expect([0, 1, 3, 42, 100, 101, 1000].map((max) => top(max, 10))).toEqual([2, 2, 4, 60, 100, 200, 1000]);
   expect(top(3 * 2 ** 20, 2)).toBe(4 * 2 ** 20);
 });
 

@@ -19,10 +19,10 @@ const TICKS = [15 * MINUTE, HOUR, 3 * HOUR, 6 * HOUR, DAY, 2 * DAY, 7 * DAY, 14 
 const MAX_TICKS = 4;
 
 /** The top of an axis that starts at 0: at least `most` and 2, and its half is a round number too. */
-export function top(most: number, base: 2 | 10): number {
-  const power = base ** Math.floor(Math.log(Math.max(most, 2)) / Math.log(base));
+export function top(max: number, base: 2 | 10): number {
+  const power = base ** Math.floor(Math.log(Math.max(max, 2)) / Math.log(base));
   const factors = base === 2 ? [1, 2] : [1, 2, 4, 6, 8, 10];
-  return power * (factors.find((factor) => factor * power >= Math.max(most, 2)) ?? base);
+  return power * (factors.find((factor) => factor * power >= Math.max(max, 2)) ?? base);
 }
 
 /** Round times of the reader's clock, which is `offset` ahead of UTC. */

@@ -87,7 +87,7 @@ test('trunks at one carrier differ by their accounts', () => {
     { ...trunk, account: '2', state: 'expired' },
     { ...trunk, account: '', state: 'refused', status: 403 },
   ]);
-  expect(troubles.map(({ what }) => what)).toEqual([
+  expect(troubles.map(({ headline }) => headline)).toEqual([
     'The system no longer renews the trunk 2 at sip.example.',
     'The carrier sip.example refuses the trunk (SIP 403).',
   ]);

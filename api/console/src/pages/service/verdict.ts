@@ -11,14 +11,14 @@ import type { Server } from '../compute/dto';
 const SHORT_REGISTRATION_SECONDS = 150;
 
 /** `42 phones at 3 addresses, 5 calls.` */
-export function counts({ phones, at_least_phones: least, addresses, calls }: Service): string {
+export function counts({ phones, at_least_phones: min, addresses, calls }: Service): string {
   const texts = words.service;
-  if (phones === null && least === null && calls === null) return `${texts.bothUnknown}.`;
+  if (phones === null && min === null && calls === null) return `${texts.bothUnknown}.`;
   const many =
     phones !== null
       ? texts.phoneCount(phones)
-      : least !== null && least > 0
-        ? texts.atLeast(texts.phoneCount(least))
+      : min !== null && min > 0
+        ? texts.atLeast(texts.phoneCount(min))
         : texts.phonesUnknown;
   return `${phones && addresses ? texts.phonesAt(many, addresses) : many}, ${calls === null ? texts.callsUnknown : texts.callCount(calls)}.`;
 }
@@ -52,16 +52,16 @@ export function timeAway({ longest_registration_seconds: seconds }: Service): st
 }
 
 /** What is wrong with each trunk that is not registered. */
-export function trunkTroubles(trunks: readonly Trunk[]): { what: string; advice: string }[] {
+export function trunkTroubles(trunks: readonly Trunk[]): { headline: string; advice: string }[] {
   const texts = words.service;
   return trunks.flatMap(({ registrar, account, state, status }) => {
     const carrier = safeText(registrar);
     const trunk = texts.trunk(safeText(account)).trimEnd();
     if (state === 'registered') return [];
     if (state === 'refused')
-      return { what: texts.trunkRefused(carrier, trunk, status), advice: texts.trunkRefusedHelp };
-    if (state === 'expired') return { what: texts.trunkExpired(carrier, trunk), advice: texts.trunkExpiredHelp };
-    return { what: texts.trunkUnanswered(carrier, trunk), advice: texts.trunkUnansweredHelp };
+      return { headline: texts.trunkRefused(carrier, trunk, status), advice: texts.trunkRefusedHelp };
+    if (state === 'expired') return { headline: texts.trunkExpired(carrier, trunk), advice: texts.trunkExpiredHelp };
+    return { headline: texts.trunkUnanswered(carrier, trunk), advice: texts.trunkUnansweredHelp };
   });
 }
 

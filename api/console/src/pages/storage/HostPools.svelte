@@ -112,7 +112,7 @@
             {#if !showsPast()}
               <td class="tabular wide space">
                 {#if total !== null && free !== null}
-                  <Meter used={total - free} most={total} isTight={pool.nearly_full} label={texts.used} />
+                  <Meter used={total - free} max={total} isTight={pool.nearly_full} label={texts.used} />
                   {texts.free(size(free), size(total))}
                 {:else}<span class="dim">{computeTexts.states.unknown}</span>{/if}
                 {#if pool.nearly_full}· <strong class="nowrap warn">{texts.nearlyFull}</strong>{/if}

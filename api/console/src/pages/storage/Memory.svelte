@@ -46,7 +46,7 @@
             <td class="wide" data-label={texts.booked}>
               {#if bookable === null}{size(booked)}{:else}<Meter
                   used={booked}
-                  most={bookable}
+                  max={bookable}
                   isTight={booked >= bookable}
                   label={texts.booked}
                 />

@@ -186,8 +186,8 @@
   <Pagination name="page" total={found.length} per={PER} />
   {#each networks.value as network (network.name)}
     {@const { name, hook_errors: errors } = network}
-    {#each troublesOf(network) as { what, advice, tone } (what)}
-      <Remark {tone}><strong>{what}</strong> {advice}</Remark>
+    {#each troublesOf(network) as { headline, advice, tone } (headline)}
+      <Remark {tone}><strong>{headline}</strong> {advice}</Remark>
     {/each}
     {#each errors as error (error)}
       <Remark tone="bad">

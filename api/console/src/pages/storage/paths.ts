@@ -7,7 +7,7 @@ import type { Network } from '../compute/dto';
 type Probed = Pick<Network, 'name' | 'bridge' | 'paths'>;
 
 interface Trouble {
-  what: string;
+  headline: string;
   advice: string;
   tone: 'bad' | 'warn';
 }
@@ -24,11 +24,11 @@ export function troublesOf({ name, bridge, paths }: Probed): Trouble[] {
   return paths.flatMap(({ host, cause, unheard }): Trouble[] => {
     if (lost.has(host.id)) {
       const advice = cause === null ? texts.noCarrier : texts.causes[cause](bridge);
-      return [{ what: texts.unreached(name, named([host])), advice, tone: 'bad' }];
+      return [{ headline: texts.unreached(name, named([host])), advice, tone: 'bad' }];
     }
     const peers = named(unheard.filter(({ id }) => !lost.has(id)));
     return peers === ''
       ? []
-      : [{ what: texts.unheard(name, named([host]), peers), advice: texts.unheardHelp, tone: 'warn' }];
+      : [{ headline: texts.unheard(name, named([host]), peers), advice: texts.unheardHelp, tone: 'warn' }];
   });
 }

@@ -34,8 +34,8 @@ export const compute: Words['compute'] = {
   memory: 'Arbeitsspeicher',
   sizeHint: 'Etwa 512M oder 2G.',
   notSize: (text) => `„${text}“ ist keine Größe wie 512M oder 2G.`,
-  notWhole: (text, least, most) => `„${text}“ ist keine Zahl von ${least} bis ${most}.`,
-  notSpan: (text, least, most) => `„${text}“ ist keine Dauer von ${least} bis ${most}, wie 30m oder 2h.`,
+  notWhole: (text, min, max) => `„${text}“ ist keine Zahl von ${min} bis ${max}.`,
+  notSpan: (text, min, max) => `„${text}“ ist keine Dauer von ${min} bis ${max}, wie 30m oder 2h.`,
   network: 'Netz',
   address: 'IP-Adresse',
   addresses: (n) => (n === 1 ? 'IP-Adresse' : 'IP-Adressen'),
@@ -188,31 +188,31 @@ export const compute: Words['compute'] = {
   filterMarks: { filtered: 'Pakete gefiltert', observed: 'Filter beobachtet nur' },
   exposures: {
     no_job: {
-      what: (names) => `Kein Auftrag repliziert oder sichert noch ${names}.`,
+      headline: (names) => `Kein Auftrag repliziert oder sichert noch ${names}.`,
       why: 'Nehmen Sie den Server in einen Auftrag auf, oder schließen Sie ihn dauerhaft von Sicherungen aus.',
     },
     on_target: {
-      what: (names) => `Nicht repliziert: ${names}.`,
+      headline: (names) => `Nicht repliziert: ${names}.`,
       why: 'Der Server läuft auf dem Ziel seines Auftrags. Verschieben Sie ihn, oder legen Sie einen Auftrag zu einem anderen Host an.',
     },
     no_recovery_point: {
-      what: (names) => `Kein Wiederherstellungspunkt: ${names}.`,
+      headline: (names) => `Kein Wiederherstellungspunkt: ${names}.`,
       why: 'Kein Host kann den Server übernehmen, bis sein Auftrag läuft.',
     },
     outdated: {
-      what: (names) => `Überholte Wiederherstellungspunkte: ${names}.`,
+      headline: (names) => `Überholte Wiederherstellungspunkte: ${names}.`,
       why: 'Der Server hat seither andere Daten bekommen. Bis sein Auftrag läuft, wird er nicht automatisch übernommen.',
     },
     no_backup: {
-      what: (names) => `Keine Sicherung: ${names}.`,
+      headline: (names) => `Keine Sicherung: ${names}.`,
       why: 'Der Server lässt sich nicht wiederherstellen, bis sein Auftrag läuft.',
     },
     no_bridge: {
-      what: (names) => `Keine Übernahme möglich: ${names}.`,
+      headline: (names) => `Keine Übernahme möglich: ${names}.`,
       why: 'Dem Host mit den Replikaten fehlt die Bridge für das Netz des Servers.',
     },
     check_failed: {
-      what: (names) => `Restore-Test nicht bestanden: ${names}.`,
+      headline: (names) => `Restore-Test nicht bestanden: ${names}.`,
       why: 'Der zuletzt getestete Stand startete nicht oder antwortete nicht auf SIP.',
     },
   },

@@ -27,7 +27,7 @@ export const limits: Words['limits'] = {
   poolsRoom: 'Was der Pool übrig hat',
   onlyProvider:
     'Den Plattenplatz wählen Sie selbst. Die übrigen Grenzen können Sie senken; anheben kann sie nur der Anbieter.',
-  onlyLower: (name, most) => `${name}: Mehr als ${most} kann nur der Anbieter erlauben.`,
+  onlyLower: (name, max) => `${name}: Mehr als ${max} kann nur der Anbieter erlauben.`,
 
   filter: 'Anti-Spoofing-Filter',
   filterOf: (name) => `Anti-Spoofing-Filter von ${name}`,

@@ -70,7 +70,7 @@ export const serverForms: Words['serverForms'] = {
   newAddress: 'Neue IP-Adresse',
   onNic: (nic) => `Die Adresse kommt auf die Karte ${nic}.`,
   onNewNic: 'Der Server erhält für dieses Netz eine neue Karte.',
-  nicsFull: (most) => `Dieses Netz braucht eine neue Karte, und ein Server hat höchstens ${most}.`,
+  nicsFull: (max) => `Dieses Netz braucht eine neue Karte, und ein Server hat höchstens ${max}.`,
   anyMac: 'Für die neue Karte. Leer: Es wird eine erzeugt.',
   unusableMac: (text) =>
     `„${text}“ ist keine MAC-Adresse für eine Karte. Nehmen Sie eine wie 02:00:5e:10:00:01, oder lassen Sie das Feld leer.`,

@@ -162,7 +162,7 @@ export const servers: Words['servers'] = {
   change: 'Ändern',
   changeAddress: (address) => `${address} ändern`,
   removeAddress: (address) => `${address} entfernen`,
-  addressesFull: (most) => `Ein Server hat höchstens ${most} Adressen`,
+  addressesFull: (max) => `Ein Server hat höchstens ${max} Adressen`,
   addressApplies: {
     lxc: 'Ein laufender Container erhält die Änderung sofort.',
     qemu: 'Eine virtuelle Maschine setzt ihre Adressen selbst; ändern Sie sie also auch dort. Ihre Karten ändern sich beim nächsten Start.',

@@ -55,21 +55,21 @@ export const service: Words['service'] = {
   restartsItself: 'Er ist so eingestellt, dass er von selbst neu startet.',
   offNetwork: {
     lease_ended: {
-      what: 'Seine Lease ist abgelaufen, daher hat ihn sein Host vom Netz getrennt (Self-Fencing).',
+      headline: 'Seine Lease ist abgelaufen, daher hat ihn sein Host vom Netz getrennt (Self-Fencing).',
       advice:
         'Sein Host kann die Lease nicht erneuern. Prüfen Sie dessen Platte und die Verbindung zu den anderen Hosts.',
     },
     port_unplugged: {
-      what: 'Sein Port ist nicht mit der Bridge verbunden.',
+      headline: 'Sein Port ist nicht mit der Bridge verbunden.',
       advice: 'Telefone erreichen ihn nicht. Ein Neustart verbindet ihn wieder.',
     },
     address_missing: {
-      what: 'Ihm fehlt seine Adresse.',
+      headline: 'Ihm fehlt seine Adresse.',
       advice:
         'Telefone erreichen ihn nicht. Prüfen Sie die Netzwerkeinstellungen im Server, oder starten Sie ihn neu.',
     },
     uplink_down: {
-      what: 'Der Uplink seines Hosts ist ausgefallen.',
+      headline: 'Der Uplink seines Hosts ist ausgefallen.',
       advice: 'Telefone erreichen ihn nicht. Prüfen Sie das Kabel des Hosts und den Port am Switch.',
     },
   },
@@ -163,7 +163,7 @@ export const service: Words['service'] = {
     minute: 'Der erste Punkt kommt eine Minute nach seinem Start.',
     hour: 'Der erste Punkt kommt binnen einer Stunde nach seinem Start.',
   },
-  graphAbout: (title, most) => `${title}: höchstens ${most}`,
+  graphAbout: (title, max) => `${title}: höchstens ${max}`,
 
   phones: 'Telefone',
   findPhone: 'Konto, Adresse oder User-Agent',

@@ -33,10 +33,10 @@ export const compute = {
   memory: 'Memory',
   sizeHint: 'Such as 512M or 2G.',
   notSize: (text: string) => `“${text}” is not a size such as 512M or 2G.`,
-  notWhole: (text: string, least: number, most: number) =>
-    `“${text}” is not a number from ${least} to ${most}.`,
-  notSpan: (text: string, least: string, most: string) =>
-    `“${text}” is not a time from ${least} to ${most}, such as 30m or 2h.`,
+  notWhole: (text: string, min: number, max: number) =>
+    `“${text}” is not a number from ${min} to ${max}.`,
+  notSpan: (text: string, min: string, max: string) =>
+    `“${text}” is not a time from ${min} to ${max}, such as 30m or 2h.`,
   network: 'Network',
   address: 'IP address',
   addresses: (n: number): string => (n === 1 ? 'IP address' : 'IP addresses'),
@@ -185,31 +185,31 @@ export const compute = {
   filterMarks: { filtered: 'packets filtered', observed: 'filter only observes' },
   exposures: {
     no_job: {
-      what: (names: string) => `No job replicates or backs up ${names} any more.`,
+      headline: (names: string) => `No job replicates or backs up ${names} any more.`,
       why: 'Add the server to a job, or exclude it from backups for good.',
     },
     on_target: {
-      what: (names: string) => `Not replicated: ${names}.`,
+      headline: (names: string) => `Not replicated: ${names}.`,
       why: 'The server runs on the target of its job. Move it, or add a job to another host.',
     },
     no_recovery_point: {
-      what: (names: string) => `No recovery point: ${names}.`,
+      headline: (names: string) => `No recovery point: ${names}.`,
       why: 'No host can take the server over until its job runs.',
     },
     outdated: {
-      what: (names: string) => `Outdated recovery points: ${names}.`,
+      headline: (names: string) => `Outdated recovery points: ${names}.`,
       why: 'The server’s data has been replaced since, so it does not fail over until its job runs.',
     },
     no_backup: {
-      what: (names: string) => `No backup: ${names}.`,
+      headline: (names: string) => `No backup: ${names}.`,
       why: 'The server cannot be restored until its job runs.',
     },
     no_bridge: {
-      what: (names: string) => `Cannot be taken over: ${names}.`,
+      headline: (names: string) => `Cannot be taken over: ${names}.`,
       why: 'The host with the recovery points lacks the bridge of the server’s network.',
     },
     check_failed: {
-      what: (names: string) => `Failed restore test: ${names}.`,
+      headline: (names: string) => `Failed restore test: ${names}.`,
       why: 'The recovery point or backup that was tested last did not start, or did not answer SIP.',
     },
   },

@@ -29,7 +29,7 @@ export const limits = {
   poolsRoom: 'What the pool can spare',
   onlyProvider:
     'You choose the disk yourself. You can lower the other limits, but only the provider can raise them.',
-  onlyLower: (name: string, most: string) => `${name}: only the provider can allow more than ${most}.`,
+  onlyLower: (name: string, max: string) => `${name}: only the provider can allow more than ${max}.`,
 
   filter: 'Anti-spoofing filter',
   filterOf: (name: string) => `Anti-spoofing filter of ${name}`,

@@ -66,7 +66,7 @@ export const serverForms = {
   newAddress: 'New IP address',
   onNic: (nic: string) => `The address goes onto the interface ${nic}.`,
   onNewNic: 'The server gets a new interface for this network.',
-  nicsFull: (most: number) => `This network needs a new interface, and a server has at most ${most}.`,
+  nicsFull: (max: number) => `This network needs a new interface, and a server has at most ${max}.`,
   anyMac: 'Of the new interface. Empty: a generated one.',
   unusableMac: (text: string) =>
     `“${text}” is no MAC address for an interface. Use one such as 02:00:5e:10:00:01, or leave it empty.`,

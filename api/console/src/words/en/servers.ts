@@ -159,7 +159,7 @@ export const servers = {
   change: 'Change',
   changeAddress: (address: string) => `Change ${address}`,
   removeAddress: (address: string) => `Remove ${address}`,
-  addressesFull: (most: number) => `A server has at most ${most} addresses`,
+  addressesFull: (max: number) => `A server has at most ${max} addresses`,
   addressApplies: {
     lxc: 'A running container gets the change at once.',
     qemu: 'A virtual machine sets its own addresses, so make the change inside it too. Its interfaces change at its next start.',

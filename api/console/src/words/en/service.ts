@@ -54,19 +54,19 @@ export const service = {
   restartsItself: 'It is set to restart by itself.',
   offNetwork: {
     lease_ended: {
-      what: 'Its lease has ended, so its host has self-fenced it.',
+      headline: 'Its lease has ended, so its host has self-fenced it.',
       advice: 'Its host cannot renew the lease. Check the host’s disk, and its link to the other hosts.',
     },
     port_unplugged: {
-      what: 'Its port is not attached to the bridge.',
+      headline: 'Its port is not attached to the bridge.',
       advice: 'Phones cannot reach it. A restart attaches it again.',
     },
     address_missing: {
-      what: 'It does not have its address.',
+      headline: 'It does not have its address.',
       advice: 'Phones cannot reach it. Check the network settings inside the server, or restart it.',
     },
     uplink_down: {
-      what: 'The uplink of its host is down.',
+      headline: 'The uplink of its host is down.',
       advice: 'Phones cannot reach it. Check the host’s cable and the switch port.',
     },
   },
@@ -161,7 +161,7 @@ export const service = {
     minute: 'The first point comes a minute after its start.',
     hour: 'The first point comes within an hour of its start.',
   },
-  graphAbout: (title: string, most: string) => `${title}: at most ${most}`,
+  graphAbout: (title: string, max: string) => `${title}: at most ${max}`,
 
   phones: 'Phones',
   findPhone: 'Account, address or user agent',
