@@ -15,7 +15,10 @@ async function measure(element: HTMLElement, typed: string | undefined) {
   performance.clearResourceTimings();
   window.fetch = (...request) => {
     open += 1;
-    return fetch(...request).finally(() => ([open, last] = [open - 1, performance.now()]));
+    return fetch(...request).finally(() => {
+open -= 1;
+last = performance.now();
+});
   };
   const observer = new MutationObserver(changed);
   observer.observe(document.body, { subtree: true, childList: true });

@@ -5,7 +5,7 @@
 
   const { text }: { text: string } = $props();
 
-  const [own, ...quoted] = $derived(words.original === '' ? [text] : text.split(words.hostSays));
+  const [summary, ...quoted] = $derived(words.original === '' ? [text] : text.split(words.hostSays));
 </script>
 
-{own}{#if quoted.length > 0}<HostText text={quoted.join('').trim()} />{/if}
+{summary}{#if quoted.length > 0}<HostText text={quoted.join('').trim()} />{/if}

@@ -16,7 +16,7 @@
   import { writeSize } from '../compute/units';
   import { announceDone } from '../compute/writes';
 
-  const { server: held, path, host, onclose }: { server: PoolServer; path: string; host: string; onclose: () => void } =
+  const { server, path, host, onclose }: { server: PoolServer; path: string; host: string; onclose: () => void } =
     $props();
 
   const texts = words.adoption;
@@ -25,29 +25,29 @@
   const networks = new Polled<Network[]>(() => '/networks', { fetch: getAll });
   $effect(() => networks.follow());
 
-  const isServer = $derived(held.has_volume && !held.known);
+  const isServer = $derived(server.has_volume && !server.known);
   /** A network of null: none. An empty one: those that the server had. */
   const draft = $state(
     untrack(() => ({
-      name: held.name,
-      memory: writeSize(held.memory_bytes),
-      network: held.networks.length > 0 ? '' : (null as string | null),
+      name: server.name,
+      memory: writeSize(server.memory_bytes),
+      network: server.networks.length > 0 ? '' : (null as string | null),
       start: false,
     })),
   );
 
   function request() {
-    const settings = !held.described && {
+    const settings = !server.described && {
       name: draft.name.trim(),
       memory_bytes: bytes('memory', draft.memory),
     };
-    const server = isServer && {
+    const serverFields = isServer && {
       name: draft.name.trim(),
       network: draft.network || undefined,
       isolated: draft.network === null,
       start: draft.start,
     };
-    return { host, ...settings, ...server };
+    return { host, ...settings, ...serverFields };
   }
 
   async function send(): Promise<void> {
@@ -69,17 +69,17 @@
 </script>
 
 <DialogForm
-  title={computeTexts.named(texts.adopt, held.name)}
+  title={computeTexts.named(texts.adopt, server.name)}
   submit={texts.adopt}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}
   {onclose}
 >
-  {#if !held.described}<Remark>{texts.asks}</Remark>{/if}
-  {#if held.has_old_volume}<p>{texts.oldVolume}</p>{/if}
-  {#if !isServer && held.new_copies > 0}<p>{texts.onlySnapshots(held.new_copies)}</p>{/if}
-  {#if isServer || !held.described}<Field
+  {#if !server.described}<Remark>{texts.asks}</Remark>{/if}
+  {#if server.has_old_volume}<p>{texts.oldVolume}</p>{/if}
+  {#if !isServer && server.new_copies > 0}<p>{texts.onlySnapshots(server.new_copies)}</p>{/if}
+  {#if isServer || !server.described}<Field
       name="name"
       autocapitalize="off"
       label={computeTexts.name}
@@ -87,7 +87,7 @@
       {sending}
       bind:value={draft.name}
     />{/if}
-  {#if !held.described}<Field
+  {#if !server.described}<Field
       name="memory"
       label={computeTexts.memory}
       hint={computeTexts.sizeHint}
@@ -96,8 +96,8 @@
     />{/if}
   {#if isServer}
     <Select label={computeTexts.network} bind:value={draft.network}>
-      {#if held.networks.length > 0}<option value="">
-          {texts.ownNetwork(held.networks.map(({ name }) => name).join(', '))}
+      {#if server.networks.length > 0}<option value="">
+          {texts.ownNetwork(server.networks.map(({ name }) => name).join(', '))}
         </option>{/if}
       {#each networks.value ?? [] as { name, range } (name)}<option value={name}>
           {name} - {range}

@@ -9,12 +9,12 @@ const OF_HOST = ['host-inactive', 'engines-down', 'no-sensor'];
 const OF_SOME = ['host-stalled', 'uplink-down'];
 
 /** Whether an alert is about this server, or about a trouble of its pool or its host. */
-export function concerns({ kind, subject, host, affected }: Alert, vps: Server): boolean {
-  if (subject.type === 'pool') return subject.name === vps.pool && host?.id === vps.host.id;
+export function concerns({ kind, subject, host, affected }: Alert, server: Server): boolean {
+  if (subject.type === 'pool') return subject.name === server.pool && host?.id === server.host.id;
   if (OF_SOME.includes(kind))
-    return subject.id === vps.host.id && affected.some(({ server }) => server.id === vps.id);
+    return subject.id === server.host.id && affected.some((item) => item.server.id === server.id);
   return (
-    (subject.type === 'server' && subject.id === vps.id) ||
-    (subject.type === 'host' && subject.id === vps.host.id && OF_HOST.includes(kind))
+    (subject.type === 'server' && subject.id === server.id) ||
+    (subject.type === 'host' && subject.id === server.host.id && OF_HOST.includes(kind))
   );
 }

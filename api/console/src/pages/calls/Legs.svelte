@@ -15,7 +15,7 @@
 
   const texts = words.calls;
   const streams = $derived(call.legs.flatMap((leg) => leg.streams.map((stream) => ({ leg, stream }))));
-  const METRICS: [name: string, of: (stream: Leg['streams'][number]) => string][] = [
+  const METRICS: [name: string, valueOf: (stream: Leg['streams'][number]) => string][] = [
     [texts.packets, ({ packets }) => formatNumber(packets)],
     [
       texts.lost,

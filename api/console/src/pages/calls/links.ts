@@ -9,8 +9,8 @@ export type Scope = { vps?: string; system?: string; partition?: string };
 export const scopeOf = ({ server, system }: Pick<Phone, 'server' | 'system'>): Scope =>
   server === null ? { system } : { vps: server.id };
 
-export function callsPage({ vps: server, system }: Scope, view: Params = {}): string {
-  return server === undefined
+export function callsPage({ vps: serverId, system }: Scope, view: Params = {}): string {
+  return serverId === undefined
     ? `/calls${query({ system, ...view })}`
-    : `/servers/${server}${query({ part: 'calls', ...view })}`;
+    : `/servers/${serverId}${query({ part: 'calls', ...view })}`;
 }

@@ -13,12 +13,12 @@
 
   const texts = words.certificates;
   const sending = new Sending();
-  const draft = $state({ name: '', isForConsole: false, vps: '' });
+  const draft = $state({ name: '', isForConsole: false, server: '' });
 
   async function send(): Promise<void> {
     await api.write('POST', '/certificates', {
       name: draft.name,
-      vps: draft.isForConsole ? undefined : draft.vps.trim(),
+      vps: draft.isForConsole ? undefined : draft.server.trim(),
     });
     announceDone(draft.name, texts.ordered(draft.name));
     onclose();
@@ -52,6 +52,6 @@
       autocapitalize="off"
       label={texts.serverName}
       {sending}
-      bind:value={draft.vps}
+      bind:value={draft.server}
     />{/if}
 </DialogForm>

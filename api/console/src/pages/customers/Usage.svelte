@@ -12,7 +12,8 @@
 
 <dl>
   {#each AMOUNTS as amount (amount)}
-    {@const [used, max] = [quotas.used[amount], quotas.quota?.[amount]]}
+    {@const used = quotas.used[amount]}
+    {@const max = quotas.quota?.[amount]}
     <div>
       <dt class="dim small">{texts.amounts[amount]}</dt>
       <dd class="tabular">

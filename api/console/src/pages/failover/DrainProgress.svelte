@@ -17,9 +17,9 @@
   <span role="status">{texts.moved(done, drain.length)}</span>
 </div>
 <ul aria-label={label}>
-  {#each drain as { vps: server, name, state, to, calls, overdue, problem, phones_back: phones, awaits_phones: isAwaited } (server)}
+  {#each drain as { vps: serverId, name, state, to, calls, overdue, problem, phones_back: phones, awaits_phones: isAwaited } (serverId)}
     <li>
-      <a href="/servers/{server}">{name}</a>
+      <a href="/servers/{serverId}">{name}</a>
       <div>
         <span data-state={state}>{texts.states[state]}</span>
         <span class="dim">

@@ -48,8 +48,8 @@
         {#if draining}{here + dependents.length > 0 ? texts.draining : texts.drained}{/if}
         {#if deadline !== null && isDrainAtWork(hostServers.value)}{texts.movesBy(shortTime(deadline, clock.now))}{/if}
       </p>
-      {#each draining ? dependents : [] as { vps: server, name, code, address } (server)}
-        <p><a href="/servers/{server}/network">{name}</a> {texts.depends[code](address)}</p>
+      {#each draining ? dependents : [] as { vps: serverId, name, code, address } (serverId)}
+        <p><a href="/servers/{serverId}/network">{name}</a> {texts.depends[code](address)}</p>
       {/each}
       {#if here > 0 && lease.state === 'shut_down'}<p>{texts.shutDown}</p>
       {:else if here > 0 && lease.long_lease_until !== null && clock.now < Date.parse(lease.long_lease_until)}<p>

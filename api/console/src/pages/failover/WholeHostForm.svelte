@@ -51,8 +51,8 @@
   <Dialog {title} {onclose}>
     <p>{texts.begun(answer.tasks.length)} {texts.skipped(answer.skipped.length)}</p>
     <ul>
-      {#each answer.skipped as { vps: server, name, ...failure } (server)}<li>
-          <a href="/servers/{server}"><strong>{name}</strong></a>
+      {#each answer.skipped as { vps: serverId, name, ...failure } (serverId)}<li>
+          <a href="/servers/{serverId}"><strong>{name}</strong></a>
           <Reason {...reasonOf(failure)} />
         </li>{/each}
     </ul>

@@ -41,10 +41,10 @@
   function why(): string {
     const found = [allowed?.network, allowed?.by, allowed?.note, ...(block === null ? [] : reasons(block))];
     if (explanation.step === 'feeds') found.push(...(explanation.feeds ?? []).map(({ feed }) => feed));
-    const said = found
+    const details = found
       .filter((text) => typeof text === 'string' && text !== '')
       .map((text) => safeText(String(text)));
-    return said.length === 0 ? ip.decides : said.join(' · ');
+    return details.length === 0 ? ip.decides : details.join(' · ');
   }
 
   function reasons(block: Block): (string | null)[] {

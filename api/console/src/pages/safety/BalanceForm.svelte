@@ -35,7 +35,7 @@
   {#if moves.length > 0}
     <p>{texts.balanceHelp}</p>
     <ul aria-label={texts.moves}>
-      {#each moves as { vps: server, name, from, to, reason } (server)}
+      {#each moves as { vps: serverId, name, from, to, reason } (serverId)}
         <li>
           <strong>{safeText(name)}</strong>
           {safeText(from.name)} → {safeText(to.name)}

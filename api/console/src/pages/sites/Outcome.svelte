@@ -34,7 +34,7 @@
     {#if answer.skipped.length > 0}
       <p>{texts.skipped}</p>
       <ul>
-        {#each answer.skipped as { vps: server, name, ...failure } (server)}<li>
+        {#each answer.skipped as { vps: serverId, name, ...failure } (serverId)}<li>
             <strong><bdi>{safeText(name)}</bdi></strong>
             <Reason {...reasonOf(failure)} />
           </li>{/each}
