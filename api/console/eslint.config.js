@@ -13,14 +13,15 @@ export default defineConfig(
   { files: ['scripts/**'], languageOptions: { globals: globals.node } },
   { files: ['**/*.svelte', '**/*.svelte.ts'], languageOptions: { parserOptions: { parser: ts.parser } } },
   {
-    // The rule knows no types, so TypeScript checks the names of components, as it does those of .ts files.
+    // The rule knows no types, so TypeScript checks for undefined names in components instead.
     files: ['**/*.svelte'],
     rules: { 'no-undef': 'off' },
   },
   // Without this, the parser declares all of TypeScript's library again for each file.
   { languageOptions: { parserOptions: { lib: [] } } },
   {
-    // As in TypeScript: a parameter may be there for its type, and a member to keep it out of `...rest`.
+    // As in TypeScript, a parameter may exist only for its type, and a member only to keep it out
+    // of `...rest`.
     rules: {
       '@typescript-eslint/no-unused-vars': ['error', { argsIgnorePattern: '^_', ignoreRestSiblings: true }],
     },
@@ -41,7 +42,8 @@ export default defineConfig(
     },
   },
   {
-    // Their sets, dates and parameters are local values or lists of listeners, on which no effect may depend.
+    // Their sets, dates and parameters are local values or lists of listeners, on which no effect
+    // may depend.
     files: ['src/state/{blocklist,polled,route}.svelte.ts', 'src/pages/events/Moments.svelte'],
     rules: { 'svelte/prefer-svelte-reactivity': 'off' },
   },

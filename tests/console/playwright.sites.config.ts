@@ -4,7 +4,9 @@ import base from './playwright.config.ts';
 const RESULTS = 'sites/test-results';
 process.env['PALISADE_RESULTS'] = RESULTS;
 
-/** The tests in `sites`, for two clusters that run containers. README.md says what they must have. */
+/**
+ * The tests in `sites`, for two clusters that run containers. README.md says what they must have.
+ */
 export default defineConfig(base, {
   testDir: 'sites',
   expect: { timeout: 60_000 },

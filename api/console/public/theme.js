@@ -1,5 +1,5 @@
-// Runs before the first paint, so that the other theme never flashes. A file of its own: the policy
-// forbids inline scripts.
+// Runs before the first paint, so that the other theme never flashes. It is a separate file because
+// the content security policy forbids inline scripts.
 (function () {
   try {
     var theme = localStorage.getItem('palisade-theme');

@@ -8,7 +8,7 @@ const CONSOLE = fileURLToPath(new URL('..', import.meta.url));
 const ROOT = resolve(CONSOLE, '../..');
 const BROWSER_TESTS = join(ROOT, 'tests/console');
 
-/** Runs a script of package.json, and prints its output in one piece. True if it passed. */
+/** Runs a script of package.json, and prints its output in one piece. Returns whether it passed. */
 function run(script, ...more) {
   const child = spawn('npm', ['run', '--silent', script, '--', ...more], { cwd: CONSOLE });
   const output = [];
@@ -33,7 +33,8 @@ function quick(names) {
   const isConsoleTouched = files.some((file) => !isIn(BROWSER_TESTS, file));
   return [
     ...(checked.length > 0 ? formatAndLint(checked) : []),
-    // All tests: `vitest related` loads as many modules to choose some, and misses those that read a file as text.
+    // All tests run: `vitest related` loads as many modules just to choose some, and misses those
+    // that read a file as text.
     ...(isConsoleTouched ? [run('svelte-check'), run('test')] : []),
   ];
 }

@@ -4,9 +4,9 @@ import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, extname, join, relative } from 'node:path';
 import { brotliCompressSync, constants, gzipSync } from 'node:zlib';
 
-/** What a browser loads until the first page works. */
+/** The budget for all that a browser loads until the first page works. */
 const FIRST_PAGE_BYTES = 80 * 1024;
-/** What any other page adds to that. */
+/** The budget for what any other page adds to the first. */
 const OTHER_PAGE_BYTES = 25 * 1024;
 /** The terminal brings xterm.js and the screen noVNC, which no other page loads. */
 const OWN_BUDGETS = {
@@ -69,7 +69,8 @@ for (const path of filesUnder(dist)) {
     `${path}.br`,
     brotliCompressSync(bytes, { params: { [constants.BROTLI_PARAM_QUALITY]: 11 } }),
   );
-  // The program is 2 MiB smaller for it. A host unpacks the .gz for a client that takes neither.
+  // Removing the original makes the program 2 MiB smaller. A host unpacks the .gz for a client that
+  // accepts no compression.
   if (relative(dist, path).startsWith('assets/')) rmSync(path);
 }
 

@@ -20,16 +20,16 @@ const WIDTH = 1000;
 const MARGIN = 4;
 /** The map is cut through the Bering Strait, not through Siberia. */
 const TURNED = [-11, 0];
-/** Square degrees: bends that span less are straightened. */
+/** Bends that span fewer square degrees than this are straightened. */
 const MIN_BEND = 0.1;
-/** Square units of the map: smaller islands are left out, and smaller countries get a dot. */
+/** In square units of the map. Smaller islands are left out, and smaller countries get a dot. */
 const MIN_ISLAND = 1.5;
 const MIN_COUNTRY = 14;
 const ANTARCTICA = 'AQ';
 
 /** Countries that the atlas has without a number. */
 const BY_NAME = { Kosovo: 'XK', Somaliland: 'SO', 'N. Cyprus': 'CY' };
-/** Longitude and latitude of those that it lacks, or has as a part of another country. */
+/** Longitude and latitude of the countries that the atlas lacks, or has as a part of another. */
 const LACKING = {
   BQ: [-68.3, 12.2],
   BV: [3.4, -54.4],
@@ -67,7 +67,7 @@ const [left, top] = projection.translate();
 projection.translate([left + MARGIN, top + MARGIN]);
 const height = Math.ceil(geoPath(projection).bounds(all)[1][1]) + MARGIN;
 
-/** The outlines of a land as whole numbers, without repeated points. */
+/** The outlines of a country as whole numbers, without repeated points. */
 function ringsOf(country) {
   const rings = [];
   const add = (x, y) => {
@@ -96,7 +96,7 @@ function areaOf(ring) {
   return Math.abs(twice) / 2;
 }
 
-/** The middle of the largest island: that of all of them may be far out at sea. */
+/** Uses the largest island, since the middle of all islands may be far out at sea. */
 function middleOf(rings) {
   const largest = rings.reduce((best, ring) => (areaOf(ring) > areaOf(best) ? ring : best));
   return [0, 1].map((axis) =>

@@ -9,7 +9,10 @@ const REPLACEMENTS = [
   { from: '.setAttribute("style",', to: '.style.cssText=(', times: 1 },
 ];
 
-/** Makes xterm.js work without `unsafe-inline`. The build fails if a new version has other such places. */
+/**
+ * Makes xterm.js work without `unsafe-inline`. The build fails if a new version has other such
+ * places.
+ */
 export function xtermWithoutInlineStyles(): Plugin {
   return {
     name: 'xterm-without-inline-styles',

@@ -17,7 +17,7 @@
   const signedIn = $derived(sessions.state.kind === 'in');
   const hasStream = $derived(may('sip.read'));
   const seesHosts = $derived(may('host.read'));
-  /** The page without the frame, if there is one to show. */
+  /** The sign-in or password page, which is shown without the frame. */
   const outside = $derived(
     route.path === '/set-password' ? setPasswordPage : sessions.state.kind === 'out' ? signInPage : null,
   );
@@ -25,7 +25,7 @@
   const path = $derived(destination(route.path));
   const wanted = $derived(pageAt(path));
   const lacks = $derived(wanted?.needs === undefined || may(wanted.needs) ? null : wanted.needs);
-  /** The page that is shown: the one before stays until the next is loaded. */
+  /** The previous page stays visible until the next one is loaded. */
   let Page = $state.raw<Component | null>(null);
   const hasPage = $derived(Page !== null);
 

@@ -28,7 +28,7 @@ const withWords =
 
 interface Page {
   load: Load;
-  /** Absent: every user may open it. */
+  /** If it is absent, every user may open the page. */
   needs?: Privilege;
 }
 
@@ -288,7 +288,7 @@ const at = (...paths: string[]): NavPage[] =>
   paths.flatMap((path) => PAGES.filter((page) => page.path === path));
 const entry = (Icon: Entry['Icon'], pages: NavPage[], name = ''): Entry => ({ name, Icon, pages });
 
-/** Another page becomes a tab of one of these eight. */
+/** The navigation has these eight entries. A new page becomes a tab of one of them. */
 const ENTRIES: readonly Entry[] = [
   entry(LayoutDashboard, at('/')),
   entry(Box, at('/servers', '/calls', '/settings/endpoints'), words.titles.servers),
@@ -405,7 +405,10 @@ export const setPasswordPage = withWords(
 
 const isOpen = ({ needs }: Page): boolean => needs === undefined || may(needs);
 
-/** The navigation, without the pages that the user may not open. An entry with one page has that page's name. */
+/**
+ * The navigation, without the pages that the user may not open. An entry with one page has that
+ * page's name.
+ */
 export function entries(): Entry[] {
   if (sessions.me?.must_set_up_second_factor) return [];
   const open = ({ name, Icon, pages: all }: Entry): Entry[] => {
@@ -423,7 +426,7 @@ export function destination(path: string): string {
   // The daily summary links to the attack log.
   if (!isProvider() && mayInOwn('sip.read') && (path === '/attacks' || (path === '/' && !may('vps.read'))))
     return PROTECTION.path;
-  // Networks were a part of that page, and need less than pools do.
+  // Networks used to be a part of that page, and need fewer privileges than pools do.
   if (path === '/storage' && !may('host.read')) return '/networks';
   if (path !== '/') return path;
   return (

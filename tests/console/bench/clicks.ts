@@ -3,7 +3,10 @@
 import type { Locator, Page } from '@playwright/test';
 import { expect } from '../support/test.ts';
 
-/** Runs in the page: the time from a click, or from typing, until the last answer has come and is drawn. */
+/**
+ * Runs in the page: the time from a click, or from typing, until the last answer has come and is
+ * drawn.
+ */
 async function measure(element: HTMLElement, typed: string | undefined) {
   const QUIET_MS = 150;
   const { fetch } = window;
@@ -41,7 +44,7 @@ last = performance.now();
   };
 }
 
-/** Clicks the target, or types into it. The time counts towards this figure. */
+/** Clicks the target, or types into it. The time counts towards this metric. */
 export async function time(metric: string, target: Locator, typed?: string): Promise<void> {
   const { time, slowest } = await target.evaluate(measure, typed);
   const { pathname, search } = new URL(target.page().url());
@@ -49,7 +52,9 @@ export async function time(metric: string, target: Locator, typed?: string): Pro
   await expect(target.page().getByRole('main').getByRole('alert')).toHaveCount(0);
 }
 
-/** Opens each entry of the menu and each of its tabs. `figures` names the pages that have their own. */
+/**
+ * Opens each entry of the menu and each of its tabs. `metrics` names the pages that have their own.
+ */
 export async function timeEveryPage(page: Page, metrics: Record<string, string>): Promise<void> {
   const open = async (link: Locator) => time(metrics[await link.innerText()] ?? 'others', link);
   const entries = page.getByRole('complementary').getByRole('navigation').getByRole('link');

@@ -7,7 +7,7 @@ const LISTS = [
   { path: '/customers', list: 'customers', one: 'customer', sought: 'customer17' },
 ];
 
-/** The last first, so that the list or page is as before afterwards. */
+/** Clicks the last link first, so that the list or page ends in its original state. */
 async function timeEach(metric: string, links: Locator): Promise<void> {
   await expect(links.nth(1)).toBeVisible();
   for (const link of (await links.all()).reverse()) await time(metric, link);

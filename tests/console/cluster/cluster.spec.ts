@@ -149,8 +149,8 @@ const leader = (page: Page) =>
 const chips = (page: Page) => page.getByRole('list', { name: 'Hosts' }).getByRole('listitem');
 
 /**
- * These hosts may not change the kernel's firewall, so the page is told that all of them block.
- * Which of them answer stays true.
+ * These hosts may not change the kernel's firewall, so the test reports that all of them block.
+ * Whether they answer is left as it is.
  */
 async function letAllBlock(page: Page): Promise<void> {
   await page.route('**/api/v1/cluster', async (route) => {
@@ -163,6 +163,6 @@ async function letAllBlock(page: Page): Promise<void> {
     }));
     await route.fulfill({ response, json: { ...cluster, hosts } });
   });
-  // The stream would bring the true state of the firewalls: it never begins.
+  // The stream would bring the true state of the firewalls, so the test never lets it begin.
   await page.route('**/api/v1/events?*', () => {});
 }

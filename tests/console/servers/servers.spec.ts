@@ -22,7 +22,7 @@ async function submit(page: Page, name: string): Promise<void> {
   await expect(dialog(page)).toBeHidden();
 }
 
-/** Confirms an action for the ticked servers, and closes its progress when that says `tally`. */
+/** Confirms an action for the selected servers, and closes its progress when that says `tally`. */
 async function runBatch(page: Page, name: string, tally: string): Promise<void> {
   await dialog(page).getByRole('button', { name, exact: true }).click();
   await expect(dialog(page).getByRole('status')).toHaveText(tally);

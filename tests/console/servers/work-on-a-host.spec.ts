@@ -1,4 +1,6 @@
-/** Failover and maintenance. Runs after the other files, because a drain moves their servers too. */
+/**
+ * Failover and maintenance. Runs after the other files, because a drain moves their servers too.
+ */
 
 import { read, write } from '../support/api.ts';
 import { checkLooks } from '../support/looks.ts';

@@ -1,4 +1,7 @@
-/** A customer from the provider's form to the removal. Runs last, because other tests count the servers. */
+/**
+ * A customer from the provider's form to the removal. Runs last, because other tests count the
+ * servers.
+ */
 
 import { once } from 'node:events';
 import { connect, createServer, type AddressInfo } from 'node:net';

@@ -1,4 +1,7 @@
-/** The defaults, and a server's own settings. Runs last, because it has the cluster copy every server. */
+/**
+ * The defaults, and a server's own settings. Runs last, because it has the cluster copy every
+ * server.
+ */
 
 import { read, write } from '../support/api.ts';
 import { englishOn } from '../support/english.ts';

@@ -1,4 +1,4 @@
-/** What leaves the cluster: copies at a site, exports, and backups in a repository. */
+/** What leaves the cluster: replicas at a site, exports, and backups in a repository. */
 
 import { execSync } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';

@@ -1,6 +1,8 @@
 import type { Page } from '@playwright/test';
 
-/** Frequent English words that German lacks. A part of a name, a path or an option does not count. */
+/**
+ * Frequent English words that German lacks. A part of a name, a path or an option does not count.
+ */
 const ENGLISH =
   /(?<![^\s(“])(?:the|is|are|were|not|no|has|have|and|of|to|for|with|from|its?|this|that|does|can|cannot|by|on|at|or)(?=\s|[.,:;]?$)/i;
 

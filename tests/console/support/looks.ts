@@ -5,7 +5,10 @@ import { expect, loaded, screenshot } from './test.ts';
 
 const WCAG = ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa', 'wcag22aa', 'best-practice'];
 
-/** Checks that a page fits a phone. When all tests run, it also checks the page with axe, which takes seconds. */
+/**
+ * Checks that a page fits a phone. When all tests run, it also checks the page with axe, which
+ * takes seconds.
+ */
 export async function checkLooks(page: Page, name: string): Promise<void> {
   await (RUNS_ALL ? checkWithAxe(page, name) : loaded(page));
   await checkFitsPhone(page, name);
@@ -30,7 +33,9 @@ export async function checkWithAxe(page: Page, name: string): Promise<void> {
   await page.emulateMedia({ colorScheme: 'light' });
 }
 
-/** Checks that neither a page nor its dialog is wider than a phone, and restores the window's size. */
+/**
+ * Checks that neither a page nor its dialog is wider than a phone, and restores the window's size.
+ */
 export async function checkFitsPhone(page: Page, name: string): Promise<void> {
   const size = page.viewportSize();
   await page.setViewportSize({ width: 390, height: 844 });

@@ -14,7 +14,10 @@ export async function openTab(page: Page, entry: string, tab: string): Promise<v
   await expect(page.getByRole('heading', { level: 1 })).toHaveText(tab);
 }
 
-/** Opens each entry of the menu and each of its tabs, and calls `visit` there. Returns the names of the pages. */
+/**
+ * Opens each entry of the menu and each of its tabs, and calls `visit` there. Returns the names of
+ * the pages.
+ */
 export async function openEveryPage(page: Page, visit?: (name: string) => Promise<void>): Promise<string[]> {
   const names: string[] = [];
   for (const entry of await page.getByRole('complementary').getByRole('navigation').getByRole('link').all()) {

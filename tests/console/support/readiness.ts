@@ -7,7 +7,10 @@ export const aGap = (kind: string, servers: string[], command = 'palisade readin
   command,
 });
 
-/** Answers "would we survive?" with what `change` holds at that moment, over a new cluster without servers. */
+/**
+ * Answers "would we survive?" with what `change` holds at that moment, over a new cluster without
+ * servers.
+ */
 export async function withReadiness(page: Page, change: object): Promise<void> {
   const empty = {
     ok: false,

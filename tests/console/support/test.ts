@@ -16,7 +16,10 @@ import { SCREENSHOTS, SESSION_FILE } from './environment.ts';
 
 const LOOPBACK = new Set(['127.0.0.1', 'localhost', '[::1]']);
 
-/** The requests of each page that have no whole answer yet, without the live stream, a guest's output and the check for a silent host. */
+/**
+ * The requests of each page that have no whole answer yet, without the live stream, a guest's
+ * output and the check for a silent host.
+ */
 const openRequests = new WeakMap<Page, Set<Request>>();
 
 export interface Watch {

@@ -1,4 +1,7 @@
-/** Runs first: later tests block so many addresses that the attacker is not among the latest any more. */
+/**
+ * Runs first: later tests block so many addresses that the attacker is not among the latest any
+ * more.
+ */
 
 import { ATTACKER, EVERYWHERE, HOSTS } from '../support/environment.ts';
 import { THEMES } from '../support/share.ts';

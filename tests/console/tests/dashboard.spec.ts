@@ -4,10 +4,12 @@ import { ENFORCING, HOSTS } from '../support/environment.ts';
 import { EXTRA } from '../support/share.ts';
 import { expect, loaded, test } from '../support/test.ts';
 
-/** Nothing is asked here, so that answers can be prepared before the dashboard opens. */
+/** This page sends no request, so that answers can be prepared before the dashboard opens. */
 const EMPTY = 'about:blank';
 
-/** Answers a list of the API: the hosts under test have no country database, and nothing that fails. */
+/**
+ * Answers a list of the API: the hosts under test have no country database, and nothing that fails.
+ */
 async function answer(page: Page, path: string, items: unknown[]): Promise<void> {
   await page.route(`**/api/v1${path}*`, (route) =>
     route.fulfill({ json: { items, total: items.length, as_of: 0, now: new Date().toISOString() } }),

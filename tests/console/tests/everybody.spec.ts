@@ -8,7 +8,10 @@ const SIGNED_OUT = { storageState: { cookies: [], origins: [] } };
 const ATTACKED = process.env['PALISADE_ATTACKER'] ?? '198.51.100.66';
 /** The page on which CI runs axe. It has the frame, filters, a table and buttons. */
 const CHECKED_IN_CI = 'blocks';
-/** Not Palisade's words: the note of the tests' blocks, and the credit that a licence prescribes. */
+/**
+ * These English texts are not Palisade's: the note of the tests' blocks, and the credit that a
+ * licence prescribes.
+ */
 const FOREIGN = /a test of the console|^IP Geolocation by DB-IP$/;
 const PAGES = [
   { name: 'sign-in', path: '/', heading: 'Sign in', options: SIGNED_OUT },
@@ -92,7 +95,7 @@ for (const locale of ['en', 'de']) {
     `the menu and the active blocks fit a laptop, ${locale}`,
     locale === 'de' ? {} : EXTRA,
     async ({ watch }) => {
-      // A browser's own bars leave so much of 1366 by 768.
+      // This is what a browser's own bars leave of a screen of 1366 by 768.
       const page = await watch.open('/blocks', { locale, viewport: { width: 1366, height: 640 } });
       await loaded(page);
       expect(

@@ -17,7 +17,7 @@ interface Settings {
 
 const settings = (page: Page): Promise<Settings> => read(page, SETTINGS);
 
-/** What another user saves. */
+/** Saves a change as another user would. */
 async function change(page: Page, part: Partial<Settings>): Promise<void> {
   const now = await settings(page);
   await write(page, 'PUT', SETTINGS, { ...now, ...part }, { 'if-match': `"${now.version}"` });
@@ -86,7 +86,7 @@ test('countries that would lock the user out are tried for two minutes', async (
   watch.expectError(/status of 409/);
   const page = await watch.open(`${SETTINGS}?part=countries`);
   let tried = false;
-  // The addresses of a test have no country: this host plays one that knows the user's.
+  // The addresses of a test have no country, so the test answers as a host that knows the user's.
   await page.route('**/api/v1/settings/firewall**', async (route) => {
     const request = route.request();
     if (request.method() === 'GET') {

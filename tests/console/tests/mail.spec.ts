@@ -1,4 +1,7 @@
-/** Mail and the webhook. No host connects anywhere: tests are answered here, and a server never meets a recipient. */
+/**
+ * Mail and the webhook. No host connects anywhere: tests are answered here, and a server never
+ * meets a recipient.
+ */
 
 import { readFileSync } from 'node:fs';
 import type { APIRequestContext, Locator, Page } from '@playwright/test';
@@ -10,7 +13,7 @@ import { EXTRA } from '../support/share.ts';
 import { expect, test } from '../support/test.ts';
 
 const PAGE = '/settings/notifications';
-/** Nothing is asked here, so that answers can be prepared before a page opens. */
+/** This page sends no request, so that answers can be prepared before a page opens. */
 const EMPTY = 'about:blank';
 const HOSTILE = '550 <img src=x> no such user';
 

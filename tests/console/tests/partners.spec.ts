@@ -4,7 +4,7 @@ import { expect, rowOf, test } from '../support/test.ts';
 
 test('a partner is found, and removed after a question', async ({ watch }) => {
   const page = await watch.open('/blocks', { colorScheme: 'light', reducedMotion: 'reduce' });
-  // Only a sensor can give standing, so the test answers for the host.
+  // Only a sensor can make a source known, so the test answers for the host.
   const since = new Date().toISOString();
   const until = new Date(Date.now() + 30 * 86_400_000).toISOString();
   const common = {

@@ -5,7 +5,7 @@ import { aGap, withReadiness } from '../support/readiness.ts';
 import { EXTRA } from '../support/share.ts';
 import { expect, test } from '../support/test.ts';
 
-/** What a host with two devices answers: that of a test has none of its own to speak of. */
+/** The answer of a host with two devices, since a test's host has no real ones. */
 const FOUND = {
   caller: '192.0.2.78',
   caller_spared: false,
@@ -65,7 +65,8 @@ test('the first run asks in short steps, and applies the answers', async ({ watc
   await expect(page.getByRole('heading', { name: 'Not all set: 1 gap remains' })).toBeVisible();
   await expect(page.getByRole('list', { name: 'Gaps' })).toContainText('Alerts reach nobody.');
   await checkLooks(page, 'setup-gaps');
-  // Other browsers invite until there is a version beyond the one that a new cluster makes itself.
+  // Other browsers offer the first run until the settings have a version beyond a new cluster's
+  // own.
   expect((await read(page, '/settings/firewall')).version).toBeGreaterThan(1);
   await expect(page.getByRole('link', { name: 'Test the protection' })).toBeVisible();
   await write(page, 'POST', '/lists/allow/remove', {

@@ -56,7 +56,7 @@ test('a dead host with 200 servers is a headline, a button and a table, also on 
   ]);
   await checkLooks(page, 'dead-host');
 
-  // The mail links to this page. A phone's own bars leave so much of 390 by 844.
+  // The mail links to this page. The size is what a phone's own bars leave of 390 by 844.
   await page.setViewportSize({ width: 390, height: 664 });
   for (const part of [
     alert.getByText('h2 is down.'),

@@ -1,14 +1,14 @@
-<!-- A button that changes something. While it cannot, it says why. -->
+<!-- A button that changes something. While the change is impossible, it says why. -->
 <script lang="ts">
   import type { Snippet } from 'svelte';
   import { hosts } from '../state/cluster.svelte';
 
   interface Props {
-    /** `item`: in a menu. */
+    /** Use `item` inside a menu. */
     kind?: 'main' | 'small' | 'item';
     /** The name for screen readers, where several buttons have the same text. */
     label?: string;
-    /** A reason besides the state of the cluster. */
+    /** A reason to refuse the action, in addition to those that the cluster's state gives. */
     refused?: string | null;
     onclick: () => unknown;
     children: Snippet;

@@ -1,4 +1,4 @@
-<!-- An IP address or network, the same everywhere: a link to its page, and one click from what can be done with it. -->
+<!-- An IP address or network, with a link to its page and a menu of actions. -->
 <script lang="ts">
   import Ellipsis from '@lucide/svelte/icons/ellipsis-vertical';
   import { words } from '../words';

@@ -1,4 +1,7 @@
-<!-- Attacks over time, as bars. Each bar leads to its attacks; without a pointer, the chart leads to all of them. -->
+<!--
+  Attacks over time, as bars. Each bar leads to its attacks; without a pointer, the chart leads to
+  all of them.
+-->
 <script lang="ts">
   import { words } from '../words';
   import { query } from '../lib/api';
@@ -7,18 +10,18 @@
 
   interface Props {
     title: string;
-    /** The same in words, for screen readers. */
+    /** Describes the chart for screen readers. */
     summary: (total: number, peak: number) => string;
     bars: readonly number[];
     /** When the first bar begins, in milliseconds. */
     since: number;
     /** The length of a bar, in milliseconds. */
     step: number;
-    /** Says how much the highest bar has. */
+    /** Formats the value of the highest bar. */
     max: (peak: number) => string;
-    /** Names the beginning of a bar. */
+    /** Formats the time at which a bar begins. */
     at: (time: number) => string;
-    /** The attacks of all bars. */
+    /** The link to the attacks of all bars. */
     href: string;
     /** Texts below the bars. */
     axis: readonly string[];
@@ -29,7 +32,7 @@
   const HEIGHT = 100;
   const STEP = 10;
   const BAR = 7;
-  /** One attack among thousands still shows. */
+  /** This minimum keeps one attack among thousands visible. */
   const MIN_HEIGHT = 3;
 
   const peak = $derived(Math.max(0, ...bars));

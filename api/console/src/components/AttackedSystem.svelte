@@ -1,4 +1,6 @@
-<!-- An attacked telephone system: its name and customer where they are known, always its address. -->
+<!--
+  An attacked telephone system: its name and customer where they are known, always its address.
+-->
 <script lang="ts">
   import { safeText } from '../lib/text';
 

@@ -5,7 +5,7 @@
   interface Bar {
     key: string;
     name: string;
-    /** Beside the name: an address, a customer. */
+    /** A detail beside the name, such as an address or a customer. */
     about?: string;
     value: number;
     href: string;

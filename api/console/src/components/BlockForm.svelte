@@ -1,4 +1,6 @@
-<!-- The form for a manual block. Blocking the user's own address or a virtual server needs confirmation. -->
+<!--
+  The form for a manual block. Blocking the user's own address or a server needs confirmation.
+-->
 <script lang="ts">
   import { words } from '../words';
   import { isAddress } from '../lib/address';

@@ -20,7 +20,7 @@
   interface Props {
     rows: Row[];
     selection: Selection;
-    /** Of the rows that can be ticked. */
+    /** The keys of the rows that can be selected. */
     keys: readonly string[];
     refused: string | null;
     onunblock: (block: Block) => void;
@@ -28,7 +28,7 @@
 
   const { rows, selection, keys, refused, onunblock }: Props = $props();
 
-  /** A network can be free again only if people denied it. */
+  /** A network can be unblocked only if a user has denied it. */
   function reason(block: Block): string | null {
     return (
       refused ??
@@ -38,7 +38,7 @@
     );
   }
 
-  /** Stands in place of the countdown while an address is being unblocked. */
+  /** Replaces the countdown while an address is being unblocked. */
   function state(row: Row): string | null {
     const address = row.block.address;
     const progress = releases.progress(address);
@@ -281,7 +281,7 @@
       order: 7;
     }
 
-    /* A dash keeps a column in step; in a stack of lines it is a riddle. */
+    /* A dash keeps a column aligned, but means nothing once the cells are stacked. */
     tbody .none {
       display: none;
     }

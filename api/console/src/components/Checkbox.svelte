@@ -1,4 +1,3 @@
-<!-- A checkbox with its label. -->
 <script lang="ts">
   let { label, checked = $bindable() }: { label: string; checked: boolean } = $props();
 </script>

@@ -1,4 +1,4 @@
-<!-- Any number of some names. With `texts`, each has a line of its own. -->
+<!-- A choice of any number of names. With `texts`, each name has a line of its own. -->
 <script lang="ts" generics="Name extends string">
   import { words } from '../words';
   import { find } from '../lib/find';

@@ -1,4 +1,4 @@
-<!-- The dialog of an open question. -->
+<!-- Shows the open question of `questions` as a dialog. -->
 <script lang="ts">
   import { words } from '../words';
   import { questions } from '../state/questions.svelte';

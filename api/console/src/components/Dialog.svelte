@@ -4,7 +4,6 @@
 
   interface Props {
     title: string;
-    /** Whether the Escape key leaves the dialog open. */
     ignoresEscape?: boolean;
     onclose: () => void;
     children: Snippet;

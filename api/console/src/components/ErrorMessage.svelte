@@ -1,4 +1,6 @@
-<!-- Why something has failed. Other languages than English show the host's own words on request. -->
+<!--
+  Says why something has failed. Languages other than English show the host's own words on request.
+-->
 <script lang="ts">
   import { words } from '../words';
   import HostText from './HostText.svelte';

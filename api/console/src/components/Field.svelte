@@ -4,13 +4,13 @@
   import type { Sending } from '../state/sending.svelte';
 
   interface Props extends HTMLInputAttributes {
-    /** The member of the request. */
+    /** The name of the request's member that this field fills. */
     name: string;
     label: string;
     hint?: string;
     value: string;
     sending: Sending;
-    /** It has the focus when it appears. */
+    /** Whether the field takes the focus when it appears. */
     first?: boolean;
   }
 

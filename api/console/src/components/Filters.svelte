@@ -13,7 +13,7 @@
 
   const regionNames = new Intl.DisplayNames(words.locale, { type: 'region' });
   const wanted = $derived(route.params.get('country'));
-  /** The chosen country stays a choice when its last address is free. */
+  /** The chosen country stays in the list after its last address is unblocked. */
   const codes = $derived([
     ...new Set([...(wanted === null ? [] : [wanted]), ...countries.flatMap(({ country }) => country ?? [])]),
   ]);

@@ -70,7 +70,7 @@
     }
   }
 
-  /* On a phone: the address and its time, then why and where. */
+  /* On a phone, the address and its time come first, and the reason and the target below. */
   @media (max-width: 720px) {
     .left {
       order: 1;

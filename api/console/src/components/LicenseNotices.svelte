@@ -1,4 +1,6 @@
-<!-- A banner while the licence ends soon, has ended, or allows fewer hosts than the cluster has. -->
+<!--
+  A banner while the licence ends soon, has ended, or allows fewer hosts than the cluster has.
+-->
 <script lang="ts">
   import { words } from '../words';
   import { licenseWarnings } from '../lib/license';
@@ -14,7 +16,7 @@
     };
   });
 
-  /** The overview has them in its list of what needs attention. */
+  /** The overview already shows these warnings in its list of what needs attention. */
   const warnings = $derived(route.path === '/' ? [] : licenseWarnings(licensing.value));
 </script>
 

@@ -1,6 +1,9 @@
 <!-- A field with one value on each line. It takes the focus when a value is refused. -->
 <script lang="ts" module>
-  /** The lines of the field that are not empty; undefined if it has none, so that a request leaves the member out. */
+  /**
+   * The lines of the field that are not empty; undefined if it has none, so that a request leaves
+   * the member out.
+   */
   export function linesOf(text: string): string[] | undefined {
     const lines = text
       .split('\n')

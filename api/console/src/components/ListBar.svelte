@@ -1,11 +1,11 @@
-<!-- Stands over the rows of a list: ticks all of them, and offers what is new. Its height never changes. -->
+<!-- The bar above a list, which selects all rows and offers new ones. Its height never changes. -->
 <script lang="ts">
   import { words } from '../words';
   import type { Selection } from '../state/selection.svelte';
   import NewRowsButton from './NewRowsButton.svelte';
 
   interface Props {
-    /** Null: the user can do nothing with ticked rows. */
+    /** Null if the user can do nothing with selected rows. */
     selection: Selection | null;
     keys: readonly string[];
     fresh: number;

@@ -1,4 +1,4 @@
-<!-- What stands below the rows of a list: its pages, or why there are no rows. -->
+<!-- The footer of a list: its pager, or the reason why there are no rows. -->
 <script lang="ts">
   import type { Snippet } from 'svelte';
   import { words } from '../words';
@@ -7,7 +7,7 @@
   import ErrorMessage from './ErrorMessage.svelte';
   import Pager from './Pager.svelte';
 
-  /** `children` teach what the list is for while it is empty. */
+  /** `children` explain what the list is for while it is empty. */
   const { list, children }: { list: Listing<unknown>; children: Snippet } = $props();
 </script>
 

@@ -1,4 +1,4 @@
-<!-- Stands for a document that has not arrived, and says why if it failed. -->
+<!-- A placeholder for a document that has not arrived. It says why if the request failed. -->
 <script lang="ts">
   import { words } from '../words';
   import { safeText } from '../lib/text';

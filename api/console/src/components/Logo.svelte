@@ -1,4 +1,4 @@
-<!-- The palisade, in the colour of the text around it. -->
+<!-- The logo takes the colour of the text around it. -->
 <script lang="ts">
   const { size = 24 }: { size?: number } = $props();
 </script>

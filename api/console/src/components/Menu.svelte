@@ -1,4 +1,7 @@
-<!-- A menu beside the button that has its id as `popovertarget`. It closes when one of its items is chosen. -->
+<!--
+  A menu beside the button that has its id as `popovertarget`. It closes when one of its items is
+  chosen.
+-->
 <script lang="ts">
   import type { Snippet } from 'svelte';
 
@@ -7,13 +10,16 @@
   const MARGIN = 8;
   let menu: HTMLElement | undefined;
 
-  /** Of several buttons, the one with the focus. Safari gives a clicked button no focus. */
+  /**
+   * Finds the button that opened the menu. The focus tells several apart, but Safari gives a
+   * clicked button no focus.
+   */
   function opener(): Element | null {
     const [only = null, second] = document.querySelectorAll(`[popovertarget="${id}"]`);
     return second === undefined ? only : document.activeElement;
   }
 
-  /** Below the button that opened it, or above where there is no room. */
+  /** Places the menu below its button, or above it if there is no room. */
   function place(event: ToggleEvent): void {
     if (event.newState !== 'open' || menu === undefined) return;
     const button = opener()?.getBoundingClientRect() ?? new DOMRect();

@@ -1,4 +1,7 @@
-<!-- Offers rows that came since the list was opened: nothing moves under the pointer. -->
+<!--
+  Offers the rows that arrived since the list was opened. Adding them at once would move rows under
+  the pointer.
+-->
 <script lang="ts">
   import { words } from '../words';
 

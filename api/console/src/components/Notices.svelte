@@ -14,7 +14,7 @@
   import LicenseNotices from './LicenseNotices.svelte';
   import Notice from './Notice.svelte';
 
-  /** These pages have them among their alerts. */
+  /** These pages already show the notices among their alerts. */
   const hasAlerts = $derived(/^\/(?:$|alerts$)/.test(route.path));
   const notices = $derived(hasAlerts ? [] : hostNotices(hosts.cluster?.hosts ?? []));
   const list = new Intl.ListFormat(words.locale);

@@ -1,4 +1,4 @@
-<!-- The heading of a page, what it shows, and what can be done with all of it. -->
+<!-- The heading of a page, with a short description and the actions for the whole page. -->
 <script lang="ts">
   import type { Snippet } from 'svelte';
   import { words } from '../words';

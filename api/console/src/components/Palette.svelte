@@ -1,4 +1,7 @@
-<!-- Ctrl K: pages, customers, servers, users, accounts of phones, calls, hosts, and any address typed here. -->
+<!--
+  The command palette (Ctrl+K). It finds pages, customers, servers, users, phone accounts, calls,
+  hosts and addresses.
+-->
 <script lang="ts">
   import Search from '@lucide/svelte/icons/search';
   import { words } from '../words';
@@ -19,7 +22,7 @@
   let text = $state('');
   let at = $state(0);
   let chord = 0;
-  /** What the host has found, by kind. */
+  /** The results of the host's searches, one list for each kind. */
   let answers = $state<Target[][]>([]);
   let search = $state<'asking' | 'done' | 'failed'>('done');
   /** Enter was pressed before the answers came. */
@@ -27,7 +30,7 @@
 
   const typed = $derived(text.trim());
   const wanted = $derived(typed.toLowerCase());
-  /** What the browser finds by itself. */
+  /** The results that need no request. */
   const localResults = $derived.by((): Target[] => {
     if (may('sip.read') && isAddress(wanted))
       return [{ name: wanted, about: words.addressMenu.why, href: `/ip/${wanted}` }];
@@ -121,7 +124,10 @@
     );
   }
 
-  /** Keys of the whole page: Ctrl K, `/` for the search of the page, `g` and a letter for a page. */
+  /**
+   * Handles the global shortcuts: Ctrl+K, `/` for the page's search, and `g` with a letter for a
+   * page.
+   */
   function listen(event: KeyboardEvent): void {
     if ((event.ctrlKey || event.metaKey) && event.key.toLowerCase() === 'k') {
       event.preventDefault();

@@ -1,4 +1,4 @@
-<!-- The moment that the whole console shows, while it is not the present; chooses another one. -->
+<!-- Names the past moment that the whole console shows, and lets the user choose another. -->
 <script lang="ts">
   import { words } from '../words';
   import { past, showsPast } from '../state/past.svelte';
@@ -32,7 +32,7 @@
 
 <div class="moment" role="region" aria-label={words.past.label}>
   <strong>{showsPast() ? words.past.label : words.past.onlyNow}</strong>
-  <!-- Only Events has the numbers of entries. -->
+  <!-- Only the page Events shows the numbers of entries. -->
   {#if isEntry && route.path === '/events'}
     <span class="tabular">{words.past.entry(Number(at))}</span>
     <button type="button" class="button small" onclick={() => route.go(route.with({ at: Number(at) - 1 }))}>

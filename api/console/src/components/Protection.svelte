@@ -12,7 +12,7 @@
   const rows = $derived(protection(hosts));
   const more = $derived(hosts.reduce((sum, host) => sum + host.protection.length, 0) - rows.length);
 
-  /** Without its port, as attacks name it. */
+  /** Leaves the port out, since attacks name a system without it. */
   function attacksOn(system: string): string {
     return `/attacks?q=${encodeURIComponent(`to:${system.replace(/:\d+$/, '').replace(/^\[(.*)\]$/, '$1')}`)}`;
   }

@@ -3,7 +3,7 @@
   import { route } from '../state/route.svelte';
 
   interface Props {
-    /** The parameter. */
+    /** The name of the parameter in the address bar. */
     name: string;
     label: string;
     /** Whether the label is visible, not only read out. */

@@ -35,7 +35,7 @@
     max-width: 620px;
   }
 
-  /* It wins over the labels of a dialog's form. */
+  /* This selector must win over the rule for labels in a dialog's form. */
   .options label {
     display: grid;
     grid-template-columns: 16px minmax(0, 1fr);

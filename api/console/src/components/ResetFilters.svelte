@@ -1,9 +1,9 @@
-<!-- Takes the search and all filters off a list. -->
+<!-- Clears the search and all filters of a list. -->
 <script lang="ts">
   import { words } from '../words';
   import { route } from '../state/route.svelte';
 
-  /** These parameters leave no rows out. */
+  /** These parameters are no filters, so a reset keeps them. */
   const KEPT = ['at', 'per', 'group'];
 
   function reset({ currentTarget }: MouseEvent & { currentTarget: HTMLElement }): void {

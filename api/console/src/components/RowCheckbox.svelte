@@ -1,11 +1,11 @@
-<!-- The checkbox of a row. With Shift it takes the rows between as well. -->
+<!-- The checkbox of a row. With Shift it also selects the rows in between. -->
 <script lang="ts">
   import { words } from '../words';
   import type { Selection } from '../state/selection.svelte';
 
   interface Props {
     selection: Selection;
-    /** The row's key, among those of all rows in their order. */
+    /** The key of this row, which is one of `keys`. */
     key: string;
     keys: readonly string[];
     name: string;

@@ -1,4 +1,3 @@
-<!-- A selection list of a form, with its label. -->
 <script lang="ts" generics="Value">
   import type { Snippet } from 'svelte';
 

@@ -1,4 +1,7 @@
-<!-- What can be done with the ticked rows. It sticks to the bottom of the window: no row moves for it. -->
+<!--
+  The actions for the selected rows. The bar sticks to the bottom of the window, so that no row
+  moves when it appears.
+-->
 <script lang="ts">
   import type { Snippet } from 'svelte';
   import { words } from '../words';
@@ -8,7 +11,7 @@
 
   let bar = $state<HTMLElement>();
 
-  /** The focus must not get lost with the button that had it. */
+  /** Moves the focus elsewhere before the button that has it disappears. */
   $effect.pre(() => {
     if (count === 0 && bar?.contains(document.activeElement))
       document.querySelector<HTMLElement>('[data-pick-all]')?.focus();

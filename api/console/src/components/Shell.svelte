@@ -297,7 +297,7 @@
     outline: none;
   }
 
-  /* Colour is drained rather than contrast: what is old must stay readable. */
+  /* Stale data loses colour rather than contrast, since it must stay readable. */
   .stale {
     filter: grayscale(1);
   }

@@ -1,4 +1,6 @@
-<!-- Says since when this console's host is silent, and leads to the same page at the other hosts. -->
+<!--
+  Says since when this console's host is silent, and leads to the same page at the other hosts.
+-->
 <script lang="ts">
   import { words } from '../words';
   import { otherConsoles } from '../lib/cluster';

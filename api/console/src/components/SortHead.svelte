@@ -1,13 +1,15 @@
-<!-- The heading of a column that sorts its list: `?sort=name` ascends, and `?sort=-name` descends. -->
+<!--
+  The heading of a column that sorts its list: `?sort=name` ascends, and `?sort=-name` descends.
+-->
 <script lang="ts">
   import type { Snippet } from 'svelte';
   import { route } from '../state/route.svelte';
 
   interface Props {
     by: string;
-    /** The order after one click. */
+    /** The direction of the sort after the first click. */
     first?: 'asc' | 'desc';
-    /** The list's order while the address names none. */
+    /** The list's order while the address bar names none. */
     defaultOrder?: string;
     class?: string;
     children: Snippet;

@@ -1,4 +1,4 @@
-<!-- The time until a block ends, by the server's clock, over a line that gets shorter. -->
+<!-- The time until a block ends, by the host's clock, above a shrinking line. -->
 <script lang="ts">
   import { words } from '../words';
   import { remaining } from '../lib/countdown';

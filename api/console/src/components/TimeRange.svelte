@@ -1,4 +1,6 @@
-<!-- The range of time of a page: the last hour to the last three months, or bounds of its own. -->
+<!--
+  The time range of a page: a preset from the last hour to the last three months, or custom bounds.
+-->
 <script lang="ts">
   import { words } from '../words';
   import { RANGES, type Range } from '../lib/range';

@@ -1,4 +1,4 @@
-/** Checks the form of an address, to show typing errors at once. The host has the last word. Pure. */
+/** Checks the form of an address, to show typing errors at once. The host checks it again. Pure. */
 
 const V4 = /^(?:(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(?:\.(?!$)|$)){4}$/;
 const GROUP = /^[0-9a-f]{1,4}$/i;
@@ -16,7 +16,9 @@ function isV6(text: string): boolean {
   return halves.length === 2 ? count < 8 : count === 8;
 }
 
-/** The number of 16-bit groups in this half, an IPv4 tail counting as two; NaN if one is invalid. */
+/**
+ * The number of 16-bit groups in this half, an IPv4 tail counting as two; NaN if one is invalid.
+ */
 function groupsOf(half: string): number {
   if (half === '') return 0;
   const parts = half.split(':');

@@ -1,9 +1,9 @@
 import * as api from './api';
 import type { Page } from './dto';
 
-/** The most rows that the API gives at once, of nearly every list. */
+/** The most rows that nearly every list of the API returns at once. */
 const PER = 200;
-/** Enough for the 4,096 networks and 3,000 servers that a cluster can have. */
+/** This is enough for the 4,096 networks and 3,000 servers that a cluster can have. */
 const MAX_PAGES = 21;
 
 /** Every row of a list. A row that moves to the next page meanwhile counts once. */

@@ -10,17 +10,17 @@ const PREFIX = '/api/v1';
 export const download = (path: string, params: Params) =>
   PREFIX + path + query({ at: hooks.at(path), ...params });
 
-/** Without the topic `entry`, which would bring the whole log. */
+/** The topic `entry` is left out, since it would bring the whole log. */
 export const EVENTS_URL = `${PREFIX}/events?topics=attack,block,release,denied,allowed,delisted,settings,hosts`;
 
 export const socketUrl = (path: string) => location.origin.replace(/^http/, 'ws') + PREFIX + path;
 
-/** Gets every server time, with the times of the request and of its answer. */
+/** Receives the host's time from each answer, with the times of the request and of the answer. */
 type ClockListener = (serverNow: string, sentAt: number, receivedAt: number) => void;
 
 interface Hooks {
   csrfToken: () => string;
-  /** The moment at which this path is read; null: the present. */
+  /** Returns the moment at which this path is read, or null for the present. */
   at: (path: string) => string | null;
   /** Whether the user has chosen a moment of the past. */
   isReadOnly: () => boolean;
@@ -45,7 +45,7 @@ let hooks: Hooks = {
   acceptsHarm: () => Promise.resolve(false),
 };
 
-/** Connects the client with session and clock, once at start. */
+/** Connects the client to the session and the clock. It is called once, at the start. */
 export function connect(to: Partial<Hooks>): void {
   hooks = { ...hooks, ...to };
 }
@@ -56,12 +56,18 @@ interface Send {
   signal?: AbortSignal;
 }
 
-/** A busy host is asked again so many times. It is busy, too, until it has found the wanted moment in its log. */
+/**
+ * The most retries of a request to a busy host. A host is also busy while it searches its log for a
+ * past moment.
+ */
 const MAX_ASKED_AGAIN = 60;
 
 export type Params = Record<string, string | number | null | undefined>;
 
-/** Reads `path`, which may have a query, as of the moment that the console shows. Waits while the host reads its log. */
+/**
+ * Reads `path`, which may have a query, as of the moment that the console shows. Waits while the
+ * host reads its log.
+ */
 export async function get<Answer>(path: string, params: Params = {}, signal?: AbortSignal): Promise<Answer> {
   const more = query({ at: hooks.at(path), ...params });
   const url = path + (path.includes('?') ? more.replace('?', '&') : more);
@@ -88,7 +94,10 @@ export async function get<Answer>(path: string, params: Params = {}, signal?: Ab
   }
 }
 
-/** Changes something; a `Blob` goes as it is, anything else as JSON. The same key makes a repeated request take effect once. */
+/**
+ * Sends a change: a `Blob` as it is, anything else as JSON. A request that is repeated with the
+ * same key takes effect once.
+ */
 export function write<Answer>(
   method: 'POST' | 'PUT' | 'PATCH' | 'DELETE',
   path: string,
@@ -108,7 +117,9 @@ export const upload = <Answer>(
   signal: AbortSignal,
 ) => send<Answer>(method, path + query(params), { body: file, signal });
 
-/** Reads an answer of the present piece by piece. Leaving the loop early ends the request. */
+/**
+ * Reads an answer piece by piece, always from the present. Leaving the loop early ends the request.
+ */
 export async function* stream(
   path: string,
   params: Params,
@@ -171,7 +182,10 @@ async function request(
   return response;
 }
 
-/** The same, but a change whose harm the host names is repeated if the user accepts that. */
+/**
+ * Like `request`, but repeats a change that the host has refused as harmful if the user accepts the
+ * harm.
+ */
 async function confirming(method: string, path: string, options: Send): Promise<Response> {
   try {
     return await request(method, path, options);
@@ -197,7 +211,7 @@ async function send<Answer>(method: string, path: string, options: Send = {}): P
   return answer;
 }
 
-/** A query string; what is empty is left out. */
+/** Builds a query string, and leaves out empty values. */
 export function query(params: Params): string {
   const search = new URLSearchParams();
   for (const [name, value] of Object.entries(params))
@@ -214,8 +228,9 @@ export function newIdempotencyKey(): string {
 }
 
 /**
- * Whether the host answers at all. It asks for a small file without the cookie: that uses no session, and does not
- * wait for a connection behind the page's other requests. A proxy answers for a dead host with 5xx.
+ * Whether the host answers at all. It asks for a small file without the cookie: that uses no
+ * session, and does not wait for a connection behind the page's other requests. A proxy answers for
+ * a dead host with 5xx.
  */
 export async function answers(signal: AbortSignal): Promise<boolean> {
   try {

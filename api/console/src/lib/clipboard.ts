@@ -1,4 +1,7 @@
-/** Copies text to the clipboard. The Clipboard API needs a secure context; the older way works everywhere. */
+/**
+ * Copies text to the clipboard. The Clipboard API needs a secure context; the older way works
+ * everywhere.
+ */
 export async function copyText(text: string): Promise<boolean> {
   if ('clipboard' in navigator) {
     return navigator.clipboard.writeText(text).then(

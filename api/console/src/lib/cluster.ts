@@ -12,7 +12,9 @@ export function blocking(hosts: readonly Host[]): Host[] {
   return hosts.filter((host) => isResponding(host) && host.firewall.mode === 'enforcing');
 }
 
-/** How many hosts should block, which a witness need not; how many do; how many are silent. */
+/**
+ * Counts the hosts that should block (all but witnesses), those that do, and those that are silent.
+ */
 export function blockers(hosts: readonly Host[]): [number, number, number] {
   const all = hosts.filter((host) => !host.witness);
   return [all.length, blocking(all).length, all.filter((host) => !isResponding(host)).length];
@@ -23,13 +25,18 @@ export function enforcing(hosts: readonly Host[], index: number): Host[] {
   return blocking(hosts).filter((host) => host.enforced !== null && host.enforced >= index);
 }
 
-/** The hosts that enforce a block: by their newest reports, or else by the list. */
+/**
+ * The hosts that enforce a block, by their newest reports if there are any, or else by the block's
+ * own list.
+ */
 export function enforcedOn(block: Block, cluster: Cluster | null): string[] {
   if (cluster === null) return block.enforced_on ?? [];
   return enforcing(cluster.hosts, block.log_index).map((host) => host.id);
 }
 
-/** Hosts that have carried out everything up to `index`; those that only watch have nothing to undo. */
+/**
+ * Hosts that have carried out everything up to `index`; those that only watch have nothing to undo.
+ */
 export function caughtUp(hosts: readonly Host[], index: number): Host[] {
   return hosts.filter((host) => {
     const reached = host.firewall.mode === 'enforcing' ? host.enforced : host.applied;
@@ -37,7 +44,7 @@ export function caughtUp(hosts: readonly Host[], index: number): Host[] {
   });
 }
 
-/** Passed telephone systems on the dashboard; all others are always shown. */
+/** The dashboard shows at most this many systems that passed their test, and all that did not. */
 const MAX_PASSED = 5;
 
 /** The tests of all telephone systems, failed ones first. */
@@ -47,14 +54,15 @@ export function protection(hosts: readonly Host[]): { host: Host; test: Protecti
   return [...all.filter(({ test }) => test.outcome !== 'passed'), ...passed.slice(0, MAX_PASSED)];
 }
 
-/** The leader by the roles of the hosts; null if none leads. */
+/** Finds the leader by the roles of the hosts. Returns null if none leads. */
 export function leaderOf(hosts: readonly Host[]): string | null {
   return hosts.find((host) => host.role === 'leader')?.id ?? null;
 }
 
 /**
- * The consoles of the other hosts that answered last. Hosts report only their address in the cluster, so each console
- * is taken to be there, on the `port` of this one. A loopback address says nothing about a console.
+ * The consoles of the other hosts that answered last. Hosts report only their cluster address, so
+ * each console is assumed to be there, on this console's `port`. A loopback address says nothing
+ * about a console.
  */
 export function otherConsoles(hosts: readonly Host[], port: string): { name: string; origin: string }[] {
   return hosts.flatMap((host) => {

@@ -1,4 +1,4 @@
-/** Remaining times, by the server's clock. Pure. */
+/** Remaining times, by the host's clock. Pure. */
 
 /** Below this a block is about to end, and its line turns amber. */
 export const SOON_MS = 5 * 60_000;
@@ -28,7 +28,9 @@ export function remaining(since: string, until: string | null, now: number): Rem
   return { state: 'running', ms, text: duration(ms), share: Math.min(ms / whole, 1), soon: ms < SOON_MS };
 }
 
-/** The two largest units: `3 d 4 h`, `57 min 27 s`, `48 s`. Rounds up: zero means that it has ended. */
+/**
+ * The two largest units: `3 d 4 h`, `57 min 27 s`, `48 s`. Rounds up: zero means that it has ended.
+ */
 export function duration(ms: number): string {
   const seconds = Math.ceil(Math.max(ms, 0) / SECOND) * SECOND;
   if (seconds >= DAY) return pair(seconds, DAY, 'd', HOUR, 'h');

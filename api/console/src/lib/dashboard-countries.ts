@@ -1,4 +1,4 @@
-/** Countries on the dashboard: their names, and how hot each is on the map. Pure. */
+/** The names of countries on the dashboard, and their shades on the map. Pure. */
 
 import { words } from '../words';
 import type { Count } from './dashboard-counts';
@@ -11,13 +11,15 @@ export interface CountryTotal {
   n: number;
 }
 
-/** Null for codes without a country. Withdrawn codes have a name too, but stand for another code. */
+/**
+ * Null for codes without a country. Withdrawn codes have a name too, but stand for another code.
+ */
 export function countryName(code: string): string | null {
   if (!/^[A-Z]{2}$/.test(code) || Intl.getCanonicalLocales(`und-${code}`)[0] !== `und-${code}`) return null;
   return regionNames.of(code) ?? null;
 }
 
-/** Countries in their order, and the sum of all places that are none. */
+/** Returns the known countries in their order, and the sum of all counts without a country. */
 export function countryTotals(counts: readonly Count[]): { known: CountryTotal[]; unknown: number } {
   const known: CountryTotal[] = [];
   let unknown = 0;
@@ -29,7 +31,7 @@ export function countryTotals(counts: readonly Count[]): { known: CountryTotal[]
   return { known, unknown };
 }
 
-/** The numbers that have one colour on the map. */
+/** The range of numbers that share one colour on the map. */
 export interface Shade {
   min: number;
   max: number;
@@ -39,7 +41,10 @@ export interface Shade {
 
 const HEATS = 5;
 
-/** Shades from the least to the most of these numbers. Each is the same multiple of the one before: with equal steps, one country would make all others pale. */
+/**
+ * Splits the range of these numbers into shades. The bounds grow geometrically: with equal steps,
+ * one country would make all others pale.
+ */
 export function shades(numbers: readonly number[]): Shade[] {
   if (numbers.length === 0) return [];
   const min = Math.min(...numbers);

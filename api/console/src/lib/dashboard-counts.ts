@@ -1,14 +1,20 @@
-/** Ranked numbers of the dashboard: fetched, counted up by live events, and kept in their order for a while. Pure. */
+/**
+ * Ranked numbers of the dashboard: fetched, counted up by live events, and kept in their order for
+ * a while. Pure.
+ */
 
 export interface Count {
-  /** An address, or a country's two letters; empty: unknown. */
+  /** An address, or a country's two letters. It is empty if unknown. */
   key: string;
   n: number;
   name: string | null;
   customer: string | null;
 }
 
-/** One more for each of `keys`. A row that is new can only be told from one on a later page if there is none. */
+/**
+ * Adds one to the row of each key. A missing row is added only if the list is complete, since it
+ * could otherwise be on a later page.
+ */
 export function incremented(rows: readonly Count[], keys: readonly string[], complete: boolean): Count[] {
   const more = new Map<string, number>();
   for (const key of keys) more.set(key, (more.get(key) ?? 0) + 1);

@@ -1,4 +1,7 @@
-/** The dashboard's range of time: how long its bars are, and the links to the attacks behind them. Pure. */
+/**
+ * The dashboard's range of time: how long its bars are, and the links to the attacks behind them.
+ * Pure.
+ */
 
 import { query } from './api';
 import { readRange, type Between, type Range } from './range';
@@ -18,12 +21,12 @@ const STEPS: Record<Range, number> = {
 };
 const BARS = 60;
 
-/** The chosen range; null: bounds of the user's own. */
+/** Returns the chosen preset, or null for custom bounds. */
 export function chosen(params: URLSearchParams): Range | null {
   return params.has('since') || params.has('until') ? null : (readRange(params.get('range')) ?? DEFAULT_RANGE);
 }
 
-/** Seconds of a bar. */
+/** The length of a bar, in seconds. */
 export function stepOf(params: URLSearchParams, bounds: Between, now: number): number {
   const range = chosen(params);
   if (range !== null) return STEPS[range];
@@ -32,7 +35,10 @@ export function stepOf(params: URLSearchParams, bounds: Between, now: number): n
   return Math.max(MINUTE, Math.ceil((end - Date.parse(bounds.since)) / 1000 / BARS / MINUTE) * MINUTE);
 }
 
-/** A bar for each step from `since` to `until`: the API has none before the first attack and after the last. */
+/**
+ * A bar for each step from `since` to `until`: the API has none before the first attack and after
+ * the last.
+ */
 export function fill(
   buckets: readonly { since: string; attacks: number }[],
   since: number,

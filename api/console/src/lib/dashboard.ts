@@ -3,12 +3,12 @@
 import type { Attack, Block, LiveEvent, Summary } from './dto';
 import { blockKey } from './list';
 
-/** Rows of the two lists on the dashboard. */
+/** The number of rows in each of the dashboard's two lists. */
 export const LATEST = 8;
 
 /**
- * The summary after one event. Attacks are counted at once. Only the host can count blocked addresses, since a block
- * may renew another: {@link wantsRefresh} has the summary fetched again.
+ * The summary after one event. Attacks are counted at once. Only the host can count blocked
+ * addresses, since a block may renew another, so {@link wantsRefresh} asks for a new summary.
  */
 export function reduceSummary(summary: Summary, event: LiveEvent): Summary {
   switch (event.kind) {
@@ -32,7 +32,6 @@ export function reduceSummary(summary: Summary, event: LiveEvent): Summary {
   }
 }
 
-/** Whether the summary must be fetched again. */
 export function wantsRefresh(event: LiveEvent): boolean {
   switch (event.kind) {
     case 'block':
@@ -51,7 +50,7 @@ export function wantsRefresh(event: LiveEvent): boolean {
 }
 
 function withAttack(summary: Summary, attack: Attack): Summary {
-  // The stream repeats it after a reconnection; the fetched summary has it already.
+  // The stream repeats attacks after a reconnection, and the fetched summary already has them.
   if (attack.log_index <= summary.as_of) return summary;
   if (summary.latest_attacks.some((listed) => listed.id === attack.id)) return summary;
   const minutes = [...summary.attacks_per_minute];

@@ -1,4 +1,6 @@
-/** The API's types, which `npm run types` generates from its OpenAPI document, under shorter names. */
+/**
+ * The API's types, which `npm run types` generates from its OpenAPI document, under shorter names.
+ */
 
 import type { components } from '$openapi';
 
@@ -51,7 +53,7 @@ export type Sanction = Block['sanction'];
 export type Role = Host['role'];
 export type FirewallMode = Host['firewall']['mode'];
 
-/** In the order of the selection list. */
+/** The selection list shows the types in this order. */
 export const ATTACK_TYPES: readonly AttackType[] = ['REGISTER', 'OPTIONS', 'INVITE', 'TFTP', 'DNS', 'OTHER'];
 
 export interface Page<Item> {

@@ -1,4 +1,7 @@
-/** The text of a refused request in the reader's language. It is fetched with its words at the first error. */
+/**
+ * The text of a refused request in the reader's language. It is fetched with its words at the first
+ * error.
+ */
 
 import { loadWords, words } from '../words';
 import type { Words } from '../words/en';

@@ -43,7 +43,7 @@ export function minuteOfDay(at: number): string {
   return minute.format(at);
 }
 
-/** Time of day for today, with the day before it otherwise. */
+/** Formats the time of day, preceded by the date unless it is today. */
 export function shortTime(text: string, now: number): string {
   const at = instant(text);
   return new Date(at).toDateString() === new Date(now).toDateString()

@@ -19,7 +19,7 @@ export function licenseDay(text: string): string {
   return day.format(instant(text));
 }
 
-/** What keeps hosts from joining, now or soon. */
+/** Warns of what keeps hosts from joining, now or soon. */
 export function licenseWarnings(licensing: Licensing | null): LicenseWarning[] {
   if (!licensing?.license) return [];
   const { license, hosts } = licensing;

@@ -32,11 +32,14 @@ export interface BlockList {
   rows: Row[];
   total: number;
   asOf: number;
-  /** Blocks that are new and match the filter: keys of {@link blockKey}. */
+  /** The {@link blockKey} of each new block that matches the filter. */
   fresh: string[];
 }
 
-/** Identifies a row: an address may have blocks of several ports and at several systems, a row for each. */
+/**
+ * Identifies a row: an address may have blocks of several ports and at several systems, a row for
+ * each.
+ */
 export function blockKey(block: Block): string {
   const part = block.port === null ? block.address : `${block.address} ${block.port}`;
   return block.system === undefined ? part : `${part} at ${block.system}`;
@@ -51,7 +54,7 @@ export function fromPage(page: Page<Block>): BlockList {
   };
 }
 
-/** Whether nothing is shown although there is something to show. */
+/** Whether the list shows no row although blocks match. */
 export function hidesAll(list: BlockList): boolean {
   return list.rows.length === 0 && list.fresh.length > 0;
 }
@@ -62,7 +65,6 @@ export function isAfter({ data }: LiveEvent, index: number): boolean {
   return (logIndex ?? asOf ?? 0) > index;
 }
 
-/** The list after one event. */
 export function reduceList(list: BlockList, event: LiveEvent, filter: BlocksFilter, now: number): BlockList {
   switch (event.kind) {
     case 'block':
@@ -100,8 +102,8 @@ export function passTime(list: BlockList, now: number): BlockList {
 }
 
 /**
- * The list after a gap in the stream, from a page with all matching blocks: visible rows are updated or marked as
- * gone, new ones are counted, nothing moves.
+ * The list after a gap in the stream, from a page with all matching blocks: visible rows are
+ * updated or marked as gone, new ones are counted, nothing moves.
  */
 export function catchUp(list: BlockList, all: Page<Block>, filter: BlocksFilter, now: number): BlockList {
   const current = new Map(all.items.map((block) => [blockKey(block), block]));
@@ -124,7 +126,10 @@ export function uncover(list: BlockList, blocks: readonly Block[]): BlockList {
   return { ...list, rows };
 }
 
-/** Whether the filter would show this block; the host's own answer decides once the list is fetched again. */
+/**
+ * Whether the filter would show this block; the host's own answer decides once the list is fetched
+ * again.
+ */
 export function matches(block: Block, { q, type, sanction, country }: BlocksFilter): boolean {
   if (type !== '' && block.type !== type) return false;
   if (sanction !== '' && block.sanction !== sanction) return false;
@@ -161,7 +166,7 @@ function withRelease(list: BlockList, address: string, how: Gone['how'], now: nu
   };
 }
 
-/** A temporary block of the same address stays: only the row of the denial is removed. */
+/** Removes only the row of the denial. A temporary block of the same address stays. */
 function withoutDenial(list: BlockList, { network, cause }: Delisted, now: number): BlockList {
   const gone: Gone = { how: cause === 'expired' ? 'lifted' : 'unblocked', at: now };
   const isMeant = ({ block, gone }: Row) =>

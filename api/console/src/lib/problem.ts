@@ -11,7 +11,7 @@ export class Problem extends Error {
     readonly retryAfterSeconds: number | null = null,
     /** Everything that the answer says, such as the `field` that is wrong. */
     readonly members: Readonly<Record<string, unknown>> = {},
-    /** The message for a place beside its field, without that field's name. */
+    /** The message without the field's name, to be shown beside that field. */
     readonly reason = detail,
   ) {
     super(detail);
@@ -24,7 +24,7 @@ export async function readProblem(response: Response): Promise<Problem> {
   const text = (name: string): string | null => (typeof body[name] === 'string' ? body[name] : null);
   const code = text('code') ?? `http_${response.status}`;
   const hostText = text('brief') ?? text('detail') ?? text('title') ?? `HTTP ${response.status}`;
-  // These two are answers that no page shows, so they fetch no words.
+  // No page shows these two errors, so their texts are not fetched.
   const isQuiet = code === 'unauthenticated' || code === 'still_folding';
   const translate = async (english: string) =>
     words.failure.byCode[code] ??

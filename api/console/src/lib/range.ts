@@ -21,7 +21,7 @@ export function readRange(text: string | null): Range | null {
   return RANGES.find((range) => range === text) ?? null;
 }
 
-/** The bounds for the API. A start of its own rules over a range that ends now. */
+/** The bounds for the API. An explicit start takes precedence over a preset range. */
 export function between(params: URLSearchParams, now: number, defaultRange: Range | null = null): Between {
   const since = params.get('since');
   const until = params.get('until');

@@ -133,7 +133,7 @@ export function sampleService(change: Partial<Service> = {}): Service {
   };
 }
 
-/** Only the members that tell how a server is. */
+/** It has only the members that describe a server's state. */
 export function sampleServer(change: Partial<Server> = {}): Server {
   const nics = [{ addresses: [{ address: '10.1.0.5' }] }];
   const place = {

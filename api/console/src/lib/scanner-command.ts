@@ -1,4 +1,6 @@
-/** A bash command that sends one packet which every host detects: the quickest way to see a block. */
+/**
+ * A bash command that sends one packet which every host detects: the quickest way to see a block.
+ */
 
 /** A placeholder, if no host has reported its address. */
 const NO_ADDRESS = 'HOST';

@@ -6,7 +6,10 @@ import type { Server } from '../pages/compute/dto';
 import type { Endpoint, FailingAccount, Customer, Phone, PhoneList, User } from './dto';
 import { safeText } from './text';
 
-/** Most telephone systems have an extension 100. The calls of so many are offered one by one. */
+/**
+ * Most telephone systems have an extension 100, so the calls of at most this many systems are
+ * offered one by one.
+ */
 const MAX_SYSTEMS = 3;
 
 export interface Target {
@@ -24,7 +27,10 @@ export const customerFound = ({
   href: `/customers/${encodeURIComponent(name)}`,
 });
 
-/** With the address that is being typed, or else with its primary one. `wanted` is in lower case. */
+/**
+ * Shows the server with the address that is being typed, or else with its primary one. `wanted` is
+ * in lower case.
+ */
 export function serverFound({ id, name, partition: customer, address, nics }: Server, wanted: string): Target {
   const typed = nics.flatMap((nic) => nic.addresses).find((entry) => entry.address.includes(wanted));
   return {
@@ -46,7 +52,10 @@ export const systemFound = ({ name, network }: Endpoint): Target => ({
   href: `/settings/endpoints?q=${encodeURIComponent(network)}`,
 });
 
-/** One for each account; of the phones at a wanted address, one for each telephone system. */
+/**
+ * Returns one result for each matching account, and one for each telephone system with phones at a
+ * matching address.
+ */
 export function phonesFound(phones: readonly Phone[], wanted: string): Target[] {
   const found = new Map<string, Target>();
   const counts = new Map<string, number>();
@@ -66,7 +75,7 @@ export function phonesFound(phones: readonly Phone[], wanted: string): Target[] 
   return [...found.values()];
 }
 
-/** Those of strangers only if the whole account is typed, since a guesser tries many. */
+/** Accounts that unknown sources have tried match only in full, since an attacker tries many. */
 export function failingFound(failing: readonly FailingAccount[], wanted: string): Target[] {
   const found = new Map<string, Target>();
   for (const { account, address, server, system, stranger } of failing) {
@@ -81,7 +90,10 @@ export function failingFound(failing: readonly FailingAccount[], wanted: string)
 /** Whether it is a telephone number as people write it. */
 export const isNumber = (text: string): boolean => /^[+(*#]*\d[\d\s()/*#-]+$/.test(text);
 
-/** Links to the calls of an account or a number. The search reads no calls itself, since reading is audited. */
+/**
+ * Links to the calls of an account or a number. The search reads no calls itself, since reading is
+ * audited.
+ */
 export function callsFound(
   { items, failing }: Pick<PhoneList, 'items' | 'failing'>,
   wanted: string,

@@ -1,9 +1,8 @@
 /**
- * The live stream, once per browser.
- *
- * Browsers allow six HTTP/1.1 connections to one origin, and an event stream keeps one open: the seventh tab would
- * hang. So one tab holds a Web Lock and the connection, and forwards messages through a BroadcastChannel. When it
- * closes, another tab gets the lock. Both need a secure context; without one every tab has its own connection.
+ * The live stream, once per browser. Browsers allow six HTTP/1.1 connections to one origin, and an
+ * event stream keeps one open: the seventh tab would hang. So one tab holds a Web Lock and the
+ * connection, and forwards messages through a BroadcastChannel. When it closes, another tab gets
+ * the lock. Both need a secure context; without one every tab has its own connection.
  */
 
 import { LIVE_EVENT_KINDS, type LiveEvent } from './dto';
@@ -13,7 +12,7 @@ export type StreamStatus = 'live' | 'lost';
 export interface StreamListener {
   onEvent: (event: LiveEvent) => void;
   onStatus: (status: StreamStatus) => void;
-  /** The host refused the stream: the session may be over. */
+  /** Called when the host refuses the stream, which may mean that the session has ended. */
   onRefused: () => void;
 }
 
@@ -65,7 +64,7 @@ export function openStream(url: string, listener: StreamListener): Stream {
       });
     });
   navigator.locks.request(NAME, { signal: stopped.signal }, lead).catch(() => {
-    // Stopped while another tab held the lock: nothing to close.
+    // The stream was stopped while another tab held the lock, so there is nothing to close.
   });
   return {
     renew: () => (connection === null ? channel.postMessage({ renew: true } satisfies Told) : connection.renew()),
@@ -76,7 +75,10 @@ export function openStream(url: string, listener: StreamListener): Stream {
   };
 }
 
-/** One connection. The browser reconnects by itself with the last id; after a refusal this does. */
+/**
+ * Opens one connection. The browser reconnects by itself with the last id, but after a refusal this
+ * function must do so.
+ */
 function connectStream(url: string, listener: StreamListener): Stream {
   let source: EventSource | null = null;
   let timer: ReturnType<typeof setTimeout> | undefined;

@@ -1,12 +1,15 @@
 /**
- * Untrusted text. It only ever becomes a text node; this escapes characters that could hide, reorder or break the
- * text around it. The API does the same: this is a second line of defence.
+ * Untrusted text. It only ever becomes a text node; this escapes characters that could hide,
+ * reorder or break the text around it. The API does the same: this is a second line of defence.
  */
 
 /** Longer text is cut. */
 export const SHOWN_CHARACTERS = 200;
 
-/** Controls, format characters (bidi, zero width, tags), line and paragraph separators, lone surrogates, private use. */
+/**
+ * Controls, format characters (bidi, zero width, tags), line and paragraph separators, lone
+ * surrogates, private use.
+ */
 const INVISIBLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Cs}\p{Co}\u115f\u1160\u3164\uffa0\u2800]/u;
 
 function escape(character: string): string {
@@ -31,7 +34,7 @@ export function safeText(text: string): string {
   return shown;
 }
 
-/** A host's reason as a sentence among others: reasons come without a full stop. */
+/** Adds a full stop to a host's reason, so that it can stand among other sentences. */
 export function sentence(reason: string): string {
   const shown = safeText(reason);
   return /[.!?…]$/.test(shown) ? shown : `${shown}.`;

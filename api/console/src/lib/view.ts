@@ -1,4 +1,4 @@
-/** The view of the active blocks, as the address bar holds it (the URL is the view). Pure. */
+/** The filters and the page of the active blocks, as the address bar holds them. Pure. */
 
 import { ATTACK_TYPES, type Sanction } from './dto';
 
@@ -8,7 +8,7 @@ export const DEFAULT_PER_PAGE = 15;
 export const MAX_SEARCH = 200;
 export const SANCTIONS: readonly Sanction[] = ['soft-block', 'block', 'permanent'];
 
-/** What leaves rows out; the API takes it as it is. Empty: all rows. */
+/** The filters, in the form that the API takes. An empty value matches all rows. */
 export interface BlocksFilter {
   q: string;
   type: string;

@@ -1,11 +1,11 @@
 /**
- * Notices that the host has fallen silent. A dead machine causes no error, and EventSource hides the stream's heartbeat.
- *
- * It counts ticks instead of reading a clock, so that a tab that was frozen or asleep first asks.
+ * Notices that the host has fallen silent. A dead machine causes no error, and EventSource hides
+ * the stream's heartbeat. It counts ticks instead of reading a clock, so that a tab that was frozen
+ * or asleep first asks.
  */
 
 export const TICK_MS = 1000;
-/** In ticks. */
+/** This and the next limit count ticks. */
 const ASK_AFTER = 3;
 const SILENT_AFTER = 10;
 /** A connection that was opened to a dead machine may never notice its return. */
@@ -16,7 +16,10 @@ export class Watchdog {
   #sinceAsked = Number.POSITIVE_INFINITY;
   #request: AbortController | null = null;
 
-  /** `ask` tells whether the host has answered, and never fails. `onChange` gets whether the host is silent. */
+  /**
+   * `ask` tells whether the host has answered, and never fails. `onChange` gets whether the host is
+   * silent.
+   */
   constructor(
     readonly ask: (signal: AbortSignal) => Promise<boolean>,
     readonly onChange: (isSilent: boolean) => void,

@@ -62,7 +62,7 @@
         : words.lists.blocks.results(list.total),
   );
 
-  /** The rows that something can be done with: not those that are leaving. */
+  /** Rows that are about to disappear offer no actions. */
   const open = $derived(
     (list?.rows ?? []).filter((row) => row.gone === null && releases.progress(row.block.address) === null),
   );

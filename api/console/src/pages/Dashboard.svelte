@@ -1,4 +1,3 @@
-<!-- Attacks and blocks in figures, over time, by country and by telephone system. -->
 <script lang="ts">
   import { words } from '../words';
   import { blockers } from '../lib/cluster';
@@ -19,7 +18,7 @@
 
   const page = new SummaryPage();
   $effect(() => page.follow());
-  // Again once the user resumes live updates.
+  // This runs again when the user resumes live updates.
   $effect(() => void page.load());
 
   const summary = $derived(page.summary);
@@ -30,7 +29,10 @@
     return dynamic + soft + denied;
   });
   const quiet = $derived(summary !== null && summary.attacks.total === 0 && blocked === 0);
-  /** What the summary lacks is asked for after it, so that nothing is asked that an empty dashboard does not show. */
+  /**
+   * Further data is requested only after the summary, so that an empty dashboard requests nothing
+   * that it does not show.
+   */
   const ready = $derived((summary !== null && !quiet) || (summary === null && page.problem !== null));
 
   const now = (): number => clock.read();

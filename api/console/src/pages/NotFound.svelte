@@ -2,7 +2,7 @@
   import { words } from '../words';
   import { may } from '../state/session.svelte';
 
-  /** `lacks`: the page exists, but needs this privilege. */
+  /** With `lacks`, the page exists but needs that privilege. */
   const { lacks }: { lacks: string | null } = $props();
 
   const title = $derived(lacks === null ? words.notFound.title : words.notFound.closed);

@@ -1,4 +1,4 @@
-<!-- Who is signed in at any host, and the way to end a session. -->
+<!-- Lists the sessions at all hosts, and lets the user end them. -->
 <script lang="ts">
   import type { components } from '$openapi';
   import { words } from '../words';

@@ -33,7 +33,7 @@ class Addresses {
     return done !== null;
   }
 
-  /** Puts a network on the allowlist or the denylist, and offers the way back. */
+  /** Puts a network on the allowlist or the denylist, and offers to undo that. */
   async list(list: 'allow' | 'deny', network: string, note = ''): Promise<boolean> {
     const path = `/lists/${list}/${encodeURIComponent(network)}`;
     const put = (entry: { note: string; expires?: string | null }) =>

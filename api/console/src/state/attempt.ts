@@ -1,4 +1,4 @@
-/** Writes with their messages: what went wrong, and the question before a change that could lock the user out. */
+/** Runs writes, reports their errors, and asks before a change that could lock the user out. */
 
 import { Problem } from '../lib/problem';
 import { safeText } from '../lib/text';
@@ -8,8 +8,8 @@ import { questions } from './questions.svelte';
 import { toasts } from './toasts.svelte';
 
 /**
- * Runs `write`. A change that would lock out the user or a virtual server is asked about, then repeated with `confirm`.
- * Returns null if it was refused; the user has read why.
+ * Runs `write`. A change that would lock out the user or a server needs confirmation, and is then
+ * repeated with `confirm`. Returns null if it was refused, after showing why.
  */
 export async function attempt<Answer>(
   about: string,
@@ -37,7 +37,10 @@ export async function attempt<Answer>(
   }
 }
 
-/** The warning for a change that would cut off a virtual server; null if the refusal is about something else. */
+/**
+ * The warning for a change that would cut off a server; null if the refusal is about something
+ * else.
+ */
 export function serverWarning({ members: { server, address } }: Problem): string | null {
   return typeof server === 'string' ? words.lockOut.server(safeText(server), String(address)) : null;
 }

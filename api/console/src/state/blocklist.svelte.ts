@@ -174,7 +174,10 @@ export class BlocklistPage {
     }
   }
 
-  /** Fetches a page, with the events that overtook it: without them an unblocked row would come back. */
+  /**
+   * Fetches a page, with the events that arrived during the request. Without them an unblocked row
+   * would come back.
+   */
   async #fetchPage(
     query: api.BlocksQuery,
     signal?: AbortSignal,

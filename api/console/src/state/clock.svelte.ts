@@ -1,4 +1,7 @@
-/** An estimate of the server's clock, for countdowns: the browser's own clock may be wrong. In the past it stands at the moment that is shown. */
+/**
+ * An estimate of the host's clock for countdowns, since the browser's own clock may be wrong. While
+ * the past is shown, it stands still at that moment.
+ */
 
 import { instant } from '../lib/countdown';
 import { past } from './past.svelte';
@@ -17,12 +20,15 @@ class ServerClock {
     setInterval(() => this.#tick(), TICK_MS);
   }
 
-  /** Milliseconds since the epoch by the server's clock, once a second. */
+  /** Milliseconds since the epoch by the host's clock, once a second. */
   get now(): number {
     return past.time ?? this.#now;
   }
 
-  /** Takes an answer of `serverNow`, assumed to be halfway between the two times of the browser's clock. */
+  /**
+   * Takes an answer of `serverNow`, assumed to be halfway between the two times of the browser's
+   * clock.
+   */
   sample(serverNow: string, sentAt: number, receivedAt: number): void {
     const roundTrip = receivedAt - sentAt;
     if (roundTrip > this.#bestRoundTrip && receivedAt - this.#sampledAt < BEST_SAMPLE_AGE_MS) return;
@@ -36,7 +42,7 @@ class ServerClock {
     return past.time ?? this.present();
   }
 
-  /** Also while the past is shown. */
+  /** Returns the present time, even while the past is shown. */
   present(): number {
     return Date.now() + this.#offset;
   }

@@ -52,7 +52,10 @@ class Hosts {
     else if (event.kind === 'hosts' || event.kind === 'hello' || event.kind === 'resync') void this.load();
   }
 
-  /** The stream has no leader: if the roles of the hosts do not match the known one, the cluster is fetched. */
+  /**
+   * The stream does not name the leader, so the cluster is fetched when the hosts' roles contradict
+   * the known leader.
+   */
   #take(cluster: Cluster, page: Page<Host>): void {
     this.cluster = { ...cluster, hosts: page.items, as_of: page.as_of };
     live.heard(page.as_of);

@@ -1,4 +1,7 @@
-/** The question before a change that would do more than it says. It is loaded when a host names a harm. */
+/**
+ * The question before a change that would do more than it says. It is loaded when a host names a
+ * harm.
+ */
 
 import { safeText } from '../lib/text';
 import { words } from '../words';

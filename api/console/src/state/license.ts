@@ -1,4 +1,6 @@
-/** The cluster's licence. The frame of the console keeps it up to date, for users who may see hosts. */
+/**
+ * The cluster's licence. The frame of the console keeps it up to date, for users who may see hosts.
+ */
 
 import type { Licensing } from '../lib/license';
 import { Resource } from './resource.svelte';

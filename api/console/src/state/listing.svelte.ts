@@ -17,14 +17,14 @@ interface Options {
   params: readonly string[];
   /** The list has a range of time: `range`, `since` and `until`. */
   range?: Range | 'all';
-  /** Whether an event makes a new row, to offer it. */
+  /** Whether an event adds a row, which is then offered to the user. */
   isNew?: (event: LiveEvent) => boolean;
   /** The rows of a page, unless the address bar says another number. */
   per?: number;
 }
 
 export class Listing<Item> {
-  /** May change with the page: a function of the state. */
+  /** It is a function, since the path may change with the page's state. */
   readonly path: () => string;
   readonly options: Options;
 
@@ -37,7 +37,7 @@ export class Listing<Item> {
   problem = $state.raw<Problem | null>(null);
   /** Other rows than the visible ones are being fetched. */
   isSwitching = $state(false);
-  /** New rows that are not shown, so that nothing moves under the pointer. */
+  /** Counts the new rows. They are not shown, so that nothing moves under the pointer. */
   fresh = $state(0);
 
   get page(): number {
@@ -64,8 +64,8 @@ export class Listing<Item> {
   #request: AbortController | null = null;
 
   /**
-   * Keeps the list in step with the address bar until the returned function is called. Call it in an `$effect`: it
-   * runs again when the view changes.
+   * Keeps the list in step with the address bar until the returned function is called. Call it in
+   * an `$effect`: it runs again when the view changes.
    */
   follow(): () => void {
     const filters = this.filters(clock.read());

@@ -1,4 +1,4 @@
-/** Changes of the allowlist and the denylist: one or several entries, each change with its way back. */
+/** Changes one or several entries of the allowlist or the denylist. Each change can be undone. */
 
 import * as api from '../lib/api';
 import { instant } from '../lib/countdown';
@@ -13,17 +13,17 @@ export type ListName = 'allow' | 'deny';
 export interface Entry {
   network: string;
   note: string;
-  /** Null: never. */
+  /** Null means that the entry never expires. */
   expires: string | null;
 }
 
 /** The most items that the API takes in one request. */
 export const MAX_AT_ONCE = 64;
 
-/** What undoes a change: removing the new entries, nothing, or something of its own. */
+/** How a change is undone: by removing the new entries, not at all, or by a custom function. */
 type Undo = 'remove' | 'nothing' | (() => void);
 
-/** Adds entries, or replaces them. Returns how many were written; the user has read why others were not. */
+/** Adds or replaces entries. Returns how many were written, after showing why others were not. */
 export async function addToList(
   list: ListName,
   entries: readonly Entry[],
@@ -38,7 +38,7 @@ export async function addToList(
   return done.length;
 }
 
-/** Removes entries. `undo` is nothing where this is itself the way back. */
+/** Removes entries. `undo` is 'nothing' if this call is itself an undo. */
 export async function removeFromList(
   list: ListName,
   entries: readonly Entry[],
@@ -67,7 +67,7 @@ function confirmed(confirm: boolean): { confirm?: true } {
   return confirm ? { confirm } : {};
 }
 
-/** One entry by its name, several by their number. */
+/** Names a single entry, or counts several. */
 function nameOf(entries: readonly Entry[]): string {
   const [first, ...rest] = entries;
   return first !== undefined && rest.length === 0 ? first.network : words.blocks.entries(entries.length);

@@ -16,7 +16,7 @@ class Live {
   status = $state<Status>('connecting');
   /** The user has paused live updates. */
   #held = $state(false);
-  /** When this tab last heard the host, by the server's clock. */
+  /** When this tab last heard the host, by the host's clock. */
   heardAt = $state<number | null>(null);
   /** The last log index that the host has applied. */
   index = $state(0);
@@ -30,7 +30,7 @@ class Live {
   #lostTimer: ReturnType<typeof setTimeout> | undefined;
   #stream: Stream | null = null;
 
-  /** Nothing moves: the user has paused live updates, or looks at the past. */
+  /** Whether the page is frozen, because the user has paused live updates or looks at the past. */
   get paused(): boolean {
     return this.#held || route.at !== null;
   }

@@ -6,8 +6,8 @@ import { route } from './route.svelte';
 import { reachesAll } from './session.svelte';
 
 /**
- * Whether this page shows the chosen moment. It must then leave out live data, which has no past: phones, load, progress.
- * Any other page shows the present, and the banner says so.
+ * Whether this page shows the chosen moment. It must then leave out live data, which has no past:
+ * phones, load, progress. Any other page shows the present, and the banner says so.
  */
 export function showsPast(): boolean {
   return route.at !== null && pageHasPast(route.path, reachesAll());
@@ -26,7 +26,10 @@ class Past {
   #at = $state('');
   #time = $state(0);
 
-  /** The time of the moment that the page shows. Null in the present, and until the host has named the time of an entry. */
+  /**
+   * The time of the moment that the page shows. Null in the present, and until the host has named
+   * the time of an entry.
+   */
   get time(): number | null {
     if (!showsPast()) return null;
     const at = route.at ?? '';

@@ -1,4 +1,7 @@
-/** A document that the live stream does not report, fetched again and again while the page is visible. */
+/**
+ * A document that the live stream does not report, fetched again and again while the page is
+ * visible.
+ */
 
 import * as api from '../lib/api';
 import { Problem } from '../lib/problem';
@@ -6,18 +9,21 @@ import { live } from './live.svelte';
 
 const IDLE_MS = 5000;
 const BUSY_MS = 1000;
-/** A slow host gets a rest of so many times what its answer took. */
+/**
+ * The pause before the next request is at least this many times as long as the last answer took, to
+ * spare a slow host.
+ */
 const REST = 2;
 
 const followed = new Set<{ load: () => Promise<void> }>();
 
-/** Fetches all that the page shows: after a write. */
+/** Fetches all polled documents again. Call it after a write. */
 export async function refresh(): Promise<void> {
   await Promise.all([...followed].map((polled) => polled.load()));
 }
 
 interface Options<Document> {
-  /** Whether something is at work, and changes by the second. */
+  /** Whether work is in progress, so that the document changes every second. */
   isBusy?: (value: Document) => boolean;
   fetch?: (path: string, signal: AbortSignal) => Promise<Document>;
   idleMs?: number;
@@ -44,7 +50,9 @@ export class Polled<Document> {
     return this.#answer?.path === this.#path ? this.#answer.problem : null;
   }
 
-  /** Keeps the document up to date until the returned function is called. Call it in an `$effect`. */
+  /**
+   * Keeps the document up to date until the returned function is called. Call it in an `$effect`.
+   */
   follow(): () => void {
     followed.add(this);
     void this.load();

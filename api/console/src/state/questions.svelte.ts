@@ -5,9 +5,9 @@ export interface Question {
   text: string;
   /** What the answer concerns, as a list below the text. */
   items?: readonly string[];
-  /** The label of the button that goes on. */
+  /** The label of the button that confirms. */
   yes: string;
-  /** What must be typed first: the name of what is destroyed. */
+  /** The text that the user must type first, which is the name of what is destroyed. */
   typed?: string;
 }
 

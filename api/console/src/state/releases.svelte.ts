@@ -1,4 +1,7 @@
-/** Unblocking: requested, decided, carried out by each host. Shows only what hosts have reported. */
+/**
+ * Tracks the unblocking of addresses: requested, decided, and carried out by each host. It shows
+ * only what hosts have reported.
+ */
 
 import { SvelteMap } from 'svelte/reactivity';
 import * as api from '../lib/api';
@@ -101,7 +104,7 @@ class Releases {
     if (block.sanction === 'permanent')
       return { label: words.blocks.undoDenied, run: () => void addToList('deny', [denial(block)]) };
     const left = remaining(block.since, block.until, clock.read());
-    // By hand only whole addresses are blocked: that would be more than before.
+    // A manual block covers a whole address, which would block more than before.
     if (left.state !== 'running' || block.port !== null || block.system !== undefined) return null;
     return { label: words.blocks.undo(left.text), run: () => void this.#blockAgain(block, left.ms) };
   }

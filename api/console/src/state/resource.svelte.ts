@@ -26,7 +26,9 @@ export class Resource<Document> {
     } = {},
   ) {}
 
-  /** Keeps the document up to date until the returned function is called. Call it in an `$effect`. */
+  /**
+   * Keeps the document up to date until the returned function is called. Call it in an `$effect`.
+   */
   follow(): () => void {
     void this.load();
     const { changedBy, every } = this.options;

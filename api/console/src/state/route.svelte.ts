@@ -1,4 +1,4 @@
-/** The current page. Only the address bar stores it: the URL is the view. */
+/** The current page and its view. The address bar is the only place that stores them. */
 
 import { movedTo } from '../lib/redirects';
 
@@ -11,7 +11,10 @@ class Route {
   arrivals = $state(0);
 
   params = $derived(new URLSearchParams(this.search));
-  /** The moment that the whole console shows: the number of an entry, or a time. Null: the present. */
+  /**
+   * The moment that the whole console shows: the number of an entry, a time, or null for the
+   * present.
+   */
   at = $derived(this.params.get('at'));
 
   constructor() {
@@ -24,7 +27,9 @@ class Route {
     document.addEventListener('click', (click) => this.#follow(click));
   }
 
-  /** Opens another page, or the same one with another view, with an entry in the browser's history. */
+  /**
+   * Opens another page, or the same one with another view, with an entry in the browser's history.
+   */
   go(to: string): void {
     const arrived = new URL(to, location.href).pathname !== this.path;
     history.pushState(null, '', to);
@@ -41,13 +46,16 @@ class Route {
     this.#read();
   }
 
-  /** Changes the view without an entry in the history: while typing. */
+  /** Changes the view without an entry in the history, such as while the user types. */
   amend(search: string): void {
     history.replaceState(null, '', location.pathname + search);
     this.#read();
   }
 
-  /** This page with some parameters changed; null or '' removes one. Another view begins with its first page. */
+  /**
+   * This page with some parameters changed; null or '' removes one. Another view begins with its
+   * first page.
+   */
   with(change: Change): string {
     const params = new URLSearchParams(this.search);
     if (!('page' in change)) params.delete('page');
@@ -58,12 +66,12 @@ class Route {
     return this.path + (params.size === 0 ? '' : `?${params}`);
   }
 
-  /** {@link with}, shown at once and without an entry in the history. */
+  /** Applies {@link with} at once, without an entry in the history. */
   filter(change: Change): void {
     this.amend(this.with(change).slice(this.path.length));
   }
 
-  /** Another page at the moment that is shown: a link in the past stays in the past. */
+  /** Adds the shown moment to a link, so that a link in the past stays in the past. */
   #keepMoment(link: HTMLAnchorElement): string {
     const params = new URLSearchParams(link.search);
     if (this.at === null || params.has('at') || link.dataset['now'] !== undefined)

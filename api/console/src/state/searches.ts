@@ -1,4 +1,6 @@
-/** The palette's questions to the host. They are asked side by side, so that a slow one holds up no other. */
+/**
+ * The palette's searches at the host. They run in parallel, so that a slow one holds up no other.
+ */
 
 import * as api from '../lib/api';
 import type { Page, PhoneList } from '../lib/dto';
@@ -15,12 +17,12 @@ import {
 import type { Server } from '../pages/compute/dto';
 import { isProvider, may } from './session.svelte';
 
-/** Of each kind. */
+/** The limit applies to each kind of result. */
 const MAX_RESULTS = 5;
 /** The phones of one address are counted, so more of them are read. */
 const MAX_PHONES = 200;
 
-/** In the order in which their results are shown. */
+/** Returns the searches in the order in which their results are shown. */
 export function searches(q: string, signal: AbortSignal): Promise<Target[]>[] {
   const wanted = q.toLowerCase();
 
@@ -36,7 +38,8 @@ export function searches(q: string, signal: AbortSignal): Promise<Target[]>[] {
   }
 
   async function accounts(): Promise<Target[]> {
-    // In "Park 103", the words before the account name its server or its customer. A number may have spaces.
+    // In "Park 103", the words before the account name its server or its customer. A number may
+    // have spaces.
     const parts = /\p{L}/u.test(wanted) ? wanted.split(/\s+/) : [wanted];
     const account = parts.pop() ?? '';
     const ownerWords = parts;

@@ -1,17 +1,20 @@
-/** The rows of a list that the user has ticked, by key. */
+/** The rows of a list that the user has selected, by key. */
 
 import { SvelteSet } from 'svelte/reactivity';
 
 export class Selection {
   readonly #picked = new SvelteSet<string>();
-  /** Where a range begins that is ticked with Shift. */
+  /** The row at which a range begins that is selected with Shift. */
   #last: string | null = null;
 
   has(key: string): boolean {
     return this.#picked.has(key);
   }
 
-  /** Ticks a row or takes its tick away; `toHere`: also all rows between it and the last one, as `keys` has them. */
+  /**
+   * Selects or deselects a row. With `toHere`, it also does so for all rows between it and the last
+   * one, in the order of `keys`.
+   */
   pick(key: string, on: boolean, keys: readonly string[], toHere: boolean): void {
     const index = keys.indexOf(key);
     const from = toHere && this.#last !== null ? keys.indexOf(this.#last) : -1;

@@ -18,7 +18,10 @@ export class Sending {
     this.problem = new Problem(422, 'invalid_field', text, null, { field });
   }
 
-  /** Returns null if the request was refused or aborted. `texts` replace the host's words about a field. */
+  /**
+   * Returns null if the request was refused or aborted. `texts` replace the host's words about a
+   * field.
+   */
   async run<Answer>(
     request: () => Promise<Answer>,
     texts: Record<string, string> = {},

@@ -1,5 +1,3 @@
-/** The current session. */
-
 import * as api from '../lib/api';
 import type { Credentials, Me, Privilege, Session } from '../lib/dto';
 import { Problem } from '../lib/problem';
@@ -65,7 +63,7 @@ class Sessions {
     this.state = { kind: 'out', ended: false };
   }
 
-  /** The session has ended on the host. */
+  /** Call it when the host has ended the session. */
   ended(): void {
     if (this.state.kind !== 'out') this.state = { kind: 'out', ended: this.state.kind === 'in' };
   }
@@ -73,13 +71,17 @@ class Sessions {
 
 export const sessions = new Sessions();
 
-/** Whether the user has a privilege. It only decides what is offered: the host checks each request. */
+/**
+ * Whether the user has a privilege. It only decides what is offered: the host checks each request.
+ */
 export function may(privilege: Privilege): boolean {
   const { me } = sessions;
   return me !== null && !me.must_set_up_second_factor && me.privileges.includes(privilege);
 }
 
-/** Whether the user has a privilege of the protection for the systems of the user's own partitions. */
+/**
+ * Whether the user has a privilege of the protection for the systems of the user's own customers.
+ */
 export function mayInOwn(privilege: Privilege): boolean {
   const { me } = sessions;
   return me !== null && !me.must_set_up_second_factor && me.partition_privileges.includes(privilege);
@@ -89,12 +91,12 @@ export function mayInOwn(privilege: Privilege): boolean {
 export const ownCustomers = (): string[] =>
   sessions.me?.partitions.filter((name) => name !== 'system') ?? [];
 
-/** Whether the user reaches the partition `system`. Any other user is a customer. */
+/** Whether the user reaches the customer `system`. Any other user is a customer. */
 export function isProvider(): boolean {
   return sessions.me?.partitions.includes('system') ?? false;
 }
 
-/** Whether the user reaches every partition, also future ones. */
+/** Whether the user reaches every customer, also future ones. */
 export function reachesAll(): boolean {
   return sessions.me?.all_partitions ?? false;
 }

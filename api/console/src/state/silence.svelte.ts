@@ -1,4 +1,7 @@
-/** Whether the host of this console has fallen silent. That refuses nothing: the host may only be slow. */
+/**
+ * Tracks whether this console's host has fallen silent. Writes stay allowed, since the host may
+ * only be slow.
+ */
 
 import * as api from '../lib/api';
 import { TICK_MS, Watchdog } from '../lib/watchdog';

@@ -1,4 +1,7 @@
-/** The dashboard's figures: fetched, updated by live events, and fetched again when only the host can count. */
+/**
+ * The dashboard's totals: fetched, updated by live events, and fetched again when only the host can
+ * count.
+ */
 
 import * as api from '../lib/api';
 import { reduceSummary, wantsRefresh } from '../lib/dashboard';
@@ -21,7 +24,9 @@ export class SummaryPage {
   #loadedAt = 0;
   #newestAttack = 0;
 
-  /** Updates the figures until the returned function is called. {@link load} fetches the first ones. */
+  /**
+   * Updates the totals until the returned function is called. {@link load} fetches the first ones.
+   */
   follow(): () => void {
     const poll = setInterval(() => void this.load(), POLL_MS);
     const forget = live.listen((event) => this.#receive(event));

@@ -1,4 +1,7 @@
-/** Light, dark, or as the system has it. `/theme.js` applies the stored choice before the first paint. */
+/**
+ * The theme is light, dark, or that of the system. `/theme.js` applies the stored choice before the
+ * first paint.
+ */
 
 export type Theme = 'system' | 'light' | 'dark';
 

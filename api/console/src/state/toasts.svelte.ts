@@ -4,7 +4,7 @@ export interface Toast {
   id: number;
   text: string;
   tone: 'plain' | 'bad';
-  /** The address that it is about: a newer message about the same address replaces it. */
+  /** The address that the message is about. A newer message about the same address replaces it. */
   about: string;
   action: { label: string; run: () => void } | null;
   /** Milliseconds until it disappears; paused while it has the pointer or the focus. */
@@ -13,7 +13,7 @@ export interface Toast {
 
 const LIFE_MS = 8000;
 const TICK_MS = 250;
-/** More would cover the page: the oldest is removed. */
+/** More messages would cover the page, so the oldest is removed. */
 const MAX_TOASTS = 4;
 
 class Toasts {

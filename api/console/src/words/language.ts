@@ -27,7 +27,10 @@ export function currentLanguage(): Language {
   return bestLanguage(globalThis.navigator?.languages ?? []);
 }
 
-/** Stores the choice and loads the page again: every text comes from the one object that is made at the start. */
+/**
+ * Stores the choice and loads the page again: every text comes from the one object that is made at
+ * the start.
+ */
 export function chooseLanguage(language: Language): void {
   localStorage.setItem(KEY, language);
   location.reload();

@@ -26,7 +26,7 @@
   $effect(() => networks.follow());
 
   const isServer = $derived(server.has_volume && !server.known);
-  /** A network of null: none. An empty one: those that the server had. */
+  /** A network of null means no network, and an empty one means those that the server had. */
   const draft = $state(
     untrack(() => ({
       name: server.name,

@@ -1,4 +1,7 @@
-<!-- The servers that an alert affects. Those with a fate show their first rows at once; the rest is folded. -->
+<!--
+  The servers that an alert affects. If their fate is known, the first rows show at once and the
+  rest is folded.
+-->
 <script lang="ts">
   import { words } from '../../words';
   import { duration } from '../../lib/countdown';

@@ -1,4 +1,4 @@
-<!-- Lifts what a burst of calls has stopped at the servers of these alerts. -->
+<!-- Allows the calls again that a burst has stopped at the servers of these alerts. -->
 <script lang="ts">
   import { words } from '../../words';
   import * as api from '../../lib/api';
@@ -11,7 +11,6 @@
   import { may } from '../../state/session.svelte';
   import ActionButton from '../../components/ActionButton.svelte';
 
-  /** `what`: their headline. */
   const { alerts, headline }: { alerts: readonly Alert[]; headline: string } = $props();
 
   const texts = words.alerts.allowCalls;

@@ -1,4 +1,6 @@
-<!-- The overview's alerts: hosts that are lost, then its answers, then what else needs attention. -->
+<!--
+  The overview's alerts: first the lost hosts, then its answers, then all else that needs attention.
+-->
 <script lang="ts">
   import type { Snippet } from 'svelte';
   import { words } from '../../words';

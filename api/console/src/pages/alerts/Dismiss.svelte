@@ -1,4 +1,4 @@
-<!-- Ends those of some alerts that a person may end, after saying what that means. -->
+<!-- Dismisses those of the given alerts that a user may dismiss, after explaining the effect. -->
 <script lang="ts">
   import { words } from '../../words';
   import * as api from '../../lib/api';
@@ -11,7 +11,6 @@
   import { may } from '../../state/session.svelte';
   import ActionButton from '../../components/ActionButton.svelte';
 
-  /** `what`: their headline. */
   const { alerts, headline }: { alerts: readonly Alert[]; headline: string } = $props();
 
   const texts = words.alerts;

@@ -1,4 +1,7 @@
-<!-- Something that is wrong, as an item of a list: its headline, the advice, details, and what can be done. -->
+<!--
+  Something that is wrong, as an item of a list: its headline, the advice, details, and what can be
+  done.
+-->
 <script lang="ts">
   import type { Snippet } from 'svelte';
   import { words } from '../../words';
@@ -11,7 +14,7 @@
     advice: string;
     actions: Snippet;
     children?: Snippet;
-    /** Follows the actions, over the whole width. */
+    /** It is shown below the actions, over the whole width. */
     below?: Snippet | undefined;
   }
 

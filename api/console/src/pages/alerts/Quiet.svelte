@@ -1,4 +1,4 @@
-<!-- The two buttons that make alerts quiet. -->
+<!-- The buttons that silence and dismiss alerts. -->
 <script lang="ts">
   import type { Alert } from '../../lib/dto';
   import Dismiss from './Dismiss.svelte';

@@ -12,7 +12,6 @@
   import ActionButton from '../../components/ActionButton.svelte';
   import Menu from '../../components/Menu.svelte';
 
-  /** `what`: their headline. */
   const { alerts, headline }: { alerts: readonly Alert[]; headline: string } = $props();
 
   const texts = words.alerts;

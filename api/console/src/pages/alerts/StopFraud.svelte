@@ -1,4 +1,4 @@
-<!-- Lets the server of an alert about toll fraud call only at home. -->
+<!-- Restricts the server of a toll fraud alert to domestic calls. -->
 <script lang="ts">
   import { words } from '../../words';
   import * as api from '../../lib/api';
@@ -11,7 +11,6 @@
   import { may } from '../../state/session.svelte';
   import ActionButton from '../../components/ActionButton.svelte';
 
-  /** `what`: their headline. */
   const { alerts, headline }: { alerts: readonly Alert[]; headline: string } = $props();
 
   const texts = words.alerts.fraud;

@@ -3,7 +3,7 @@
   import { affectedBy, tally } from './affected';
   import { openAlerts } from './open';
 
-  /** `hosts`: their ids. */
+  /** `hosts` holds the ids of the hosts. */
   const { hosts }: { hosts: readonly string[] } = $props();
 
   const open = openAlerts(() => ({ kind: 'host-inactive' }));

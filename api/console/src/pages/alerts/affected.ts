@@ -4,7 +4,6 @@ import { words } from '../../words';
 import type { Affected, Alert, Fate } from '../../lib/dto';
 import { safeText } from '../../lib/text';
 
-/** In the order of a headline. */
 const HEADLINE_ORDER: readonly Fate[] = [
   'moved',
   'being_taken_over',
@@ -14,7 +13,7 @@ const HEADLINE_ORDER: readonly Fate[] = [
   'unknown',
   'stays_plugged_in',
 ];
-/** In the order of a table: what needs a person comes first. */
+/** A table lists the fates in this order, so that servers that need a person come first. */
 const URGENT: readonly (Fate | null)[] = [
   'needs_person',
   'no_point',
@@ -29,7 +28,7 @@ const URGENT: readonly (Fate | null)[] = [
 export const hasFates = ({ affected }: Pick<Alert, 'affected'>): boolean =>
   affected.some(({ fate }) => fate !== null);
 
-/** Each server once. */
+/** Lists each server once, even if several alerts affect it. */
 export function affectedBy(alerts: readonly Alert[]): Affected[] {
   const all = new Map(alerts.flatMap(({ affected }) => affected.map((item) => [item.server.id, item] as const)));
   const { compare } = new Intl.Collator(words.locale, { numeric: true });
@@ -38,7 +37,10 @@ export function affectedBy(alerts: readonly Alert[]): Affected[] {
   );
 }
 
-/** `1 server is back, 2 wait for you, 26 have no copy.` Empty without fates. */
+/**
+ * For example: `1 server is back, 2 wait for you, 26 have no copy.` It is empty if no fate is
+ * known.
+ */
 export function tally(affected: readonly Affected[]): string {
   const texts = words.alerts;
   const parts = HEADLINE_ORDER.map((fate) => ({ fate, n: affected.filter((item) => item.fate === fate).length }))

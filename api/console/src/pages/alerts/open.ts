@@ -1,5 +1,3 @@
-/** The open alerts. */
-
 import { getAllBy } from '../../lib/all';
 import { query, type Params } from '../../lib/api';
 import type { Alert } from '../../lib/dto';
@@ -8,7 +6,10 @@ import { Polled } from '../../state/polled.svelte';
 /** The most alerts that the API gives at once. */
 const PER = 5000;
 
-/** A large cluster may have thousands, so a page asks only for its own. While `only` is null, none is fetched. */
+/**
+ * A large cluster may have thousands of alerts, so a page asks only for those that concern it.
+ * While `only` returns null, none is fetched.
+ */
 export function openAlerts(only: () => Params | null = () => ({})): Polled<Alert[]> {
   const pathOf = (params: Params | null) => params && `/alerts${query(params)}`;
   return new Polled<Alert[]>(() => pathOf(only()), {

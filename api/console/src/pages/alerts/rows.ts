@@ -1,4 +1,7 @@
-/** Alerts as rows of a list: their words in the reader's language, and the page that mends them. Pure. */
+/**
+ * Alerts as rows of a list: their words in the reader's language, and the page that mends them.
+ * Pure.
+ */
 
 import { words } from '../../words';
 import type { HeadlineAndAdvice } from '../../words/en/alerts';
@@ -15,26 +18,26 @@ export interface Link {
   href: string;
 }
 
-/** Alerts of one kind and severity that are silenced alike. */
+/** A row groups the alerts of one kind and severity that are silenced until the same time. */
 export interface Row {
   key: string;
   alerts: [Alert, ...Alert[]];
   headline: string;
   advice: string;
   link: Link | null;
-  /** The rows of its table; none if the alerts themselves name each server. */
+  /** The servers for the row's table. It is empty if the alerts themselves name each server. */
   affected: Affected[];
 }
 
 type Place = [text: keyof typeof words.alerts.see, href: string];
 
 const MAX_NAMES = 3;
-/** The alerts of a row that have a line of their own. The link of the row leads to all. */
+/** This many alerts of a row get a line of their own. The row's link leads to all. */
 export const DETAILED = 3;
 /** Kinds whose alerts each lead to a page of their own. */
 const ALONE =
   /^(?:host-inactive|failover-held|drain-stuck|pool-.*|site-.*|run-failed|slow-link|job-empty|cycle-too-short)$/;
-/** Kinds of which the console's own words say all. */
+/** Kinds that the console's own texts describe completely, so the host's detail is left out. */
 const COMPLETE =
   /^(?:host-(?:inactive|stalled)|engines-down|failover-held|pool-(?:gone|read-only)|server-(?:silent|paused)|job-empty|watch-only|no-leader)$/;
 /** Kinds whose details and buttons are on the page Failover. */
@@ -60,7 +63,7 @@ const PLACES: Record<string, Place> = {
   license: ['license', '/settings/license'],
   'alerts-reach-nobody': ['notifications', '/settings/notifications'],
 };
-/** The tab of a server that mends a kind, unless it is the first. */
+/** For each kind, the tab of a server on which it is mended, unless that is the first tab. */
 const TABS: Record<string, [text: Place[0], part: string]> = {
   'no-copy': ['recovery', 'recovery'],
   'late-copy': ['recovery', 'recovery'],
@@ -81,7 +84,7 @@ function wordsOf({ kind, subject }: Alert): HeadlineAndAdvice | undefined {
   return new Map(Object.entries(words.alerts.kinds)).get(kind);
 }
 
-/** In the host's order, with the silenced ones last. */
+/** Keeps the host's order, but puts silenced alerts last. */
 export function rowsOf(alerts: readonly Alert[]): Row[] {
   const groups = new Map<string, Row['alerts']>();
   for (const alert of alerts) {
@@ -126,7 +129,9 @@ export function describeAlerts(alerts: Row['alerts']): Pick<Row, 'headline' | 'a
   };
 }
 
-/** What only the host's English words say, such as figures; null if nothing. */
+/**
+ * Returns what only the host's English text says, such as measurements, or null if it adds nothing.
+ */
 export function detailOf(alert: Alert): string | null {
   if (COMPLETE.test(alert.kind) || GAPS.test(alert.kind)) return null;
   if (!hasFates(alert)) return alert.text;
@@ -163,8 +168,8 @@ const isAboutLostServers = ({ kind, servers }: Pick<Alert, 'kind' | 'servers'>):
   LOSES_SERVERS.test(kind) && servers.length > 0;
 
 /**
- * The overview's share of the alerts: hosts that are lost stand above its answers, and the rest below them.
- * It leaves out mere notices, and what the answers say if it `hasAnswers`.
+ * Splits the alerts for the overview: lost hosts go above its answers, and the rest below. Mere
+ * notices are left out, and with `hasAnswers` also what the answers already say.
  */
 export function forOverview(alerts: readonly Alert[], hasAnswers: boolean): { lost: Alert[]; rest: Alert[] } {
   const isLost = (alert: Alert) =>

@@ -1,4 +1,4 @@
-<!-- What a pass of a machine that moves in has changed in its files. -->
+<!-- The changes that an import has made to a machine's files. -->
 <script lang="ts">
   import { words } from '../../words';
   import { safeText } from '../../lib/text';

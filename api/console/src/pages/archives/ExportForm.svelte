@@ -17,7 +17,10 @@
 
   const texts = words.archives;
 
-  /** An export is too large to hold in the page, and too costly to start twice. The host names the file. */
+  /**
+   * An export is too large to hold in the page, and too costly to start twice. The host names the
+   * file.
+   */
   function download(): void {
     startDownload(
       api.download(point === null ? `/vps/${server.id}/export` : `/points/${point.id}/export`, { at: null }),

@@ -1,4 +1,6 @@
-<!-- Makes a new server of an exported file or a machine's root, or sends a second pass. -->
+<!--
+  Makes a new server from an exported file or a machine's root file system, or sends a second pass.
+-->
 <script lang="ts">
   import { words } from '../../words';
   import { getAll } from '../../lib/all';
@@ -33,7 +35,7 @@
 
   const customers = sessions.me?.partitions ?? [];
   const places = $derived(placesOf(storage.value?.items ?? []));
-  /** A network of null: none. */
+  /** A network of null means no network. */
   const draft = $state({
     name: '',
     network: '' as string | null,

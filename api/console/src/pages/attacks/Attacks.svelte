@@ -41,7 +41,7 @@
 
   const group = $derived(readGroup(route.params.get('group')));
   const list: Listing<unknown> = $derived(lists[group]);
-  /** Another view is another list; an opened row is not. */
+  /** Opening a row does not count as a change of the view. */
   const view = $derived(route.with({ open: null, page: route.params.get('page') }));
   const shown = $derived(
     list.answer === null
@@ -70,7 +70,7 @@
         );
   });
   $effect(() => {
-    // Nothing can move in an empty list.
+    // An empty list shows new attacks at once, since no row can move under the pointer.
     if (newAttacks.count > 0 && list.answer?.items.length === 0) untrack(() => void list.show());
   });
 </script>
@@ -174,7 +174,7 @@
     font-weight: 600;
   }
 
-  /* As high with news as without, so that the rows stay where they are. */
+  /* The height is the same with and without new attacks, so that the rows stay where they are. */
   .news {
     display: flex;
     flex: 0 1 320px;
@@ -183,7 +183,7 @@
     height: 36px;
   }
 
-  /* Not for quick answers. */
+  /* The delay keeps a quick answer from making the list flicker. */
   .old {
     opacity: 0.55;
     transition: opacity 150ms 250ms;

@@ -1,4 +1,7 @@
-<!-- How often each telephone system, customer or country occurs. Each row leads to its attacks, and to them as a file. -->
+<!--
+  How often each telephone system, customer or country occurs. Each row leads to its attacks, and to
+  them as a file.
+-->
 <script lang="ts">
   import Download from '@lucide/svelte/icons/download';
   import { words } from '../../words';
@@ -15,13 +18,13 @@
     endpoints: readonly EndpointCount[];
     customers: readonly CustomerCount[];
     countries: readonly CountryCount[];
-    /** Of the list, for the files. */
+    /** The list's filters, which the exported files use too. */
     filters: Record<string, string | null>;
   }
 
   const { group, endpoints, customers, countries, filters }: Props = $props();
 
-  /** How the search text finds what has no country or no customer. */
+  /** The search value that matches attacks without a country or without a customer. */
   const NONE = 'none';
   const regionNames = new Intl.DisplayNames(words.locale, { type: 'region' });
   const { attackLog } = words;

@@ -9,14 +9,14 @@
   const { attack }: { attack: Attack } = $props();
 
   const texts = words.attackLog;
-  /** What applied at the host when it saw the attack. */
+  /** The settings that applied at the host when it saw the attack. */
   const then = $derived([
     [texts.geo, attack.geo_protection === null ? null : attack.geo_protection ? texts.geoOn : texts.geoOff],
     [texts.version, attack.host_version],
     [texts.kernel, attack.host_kernel],
   ] as const);
   const find = (field: string, value: string) => `/attacks?q=${encodeURIComponent(term(field, value))}`;
-  /** Guessing for which the sensor asked no block. It names several accounts. */
+  /** The sensor asked for no block of this password guessing, which names several accounts. */
   const isSpared = $derived(
     attack.sanction === 'observe' &&
       ['bad-registrations', 'slow-guessing', 'very-slow-guessing'].includes(attack.rule),

@@ -1,4 +1,7 @@
-<!-- A selection list that writes a field of the search text. It is there while there is something to choose. -->
+<!--
+  A selection list that writes a field of the search text. It is shown only while there is something
+  to choose.
+-->
 <script lang="ts">
   import { route } from '../../state/route.svelte';
   import { fieldIn, withField } from './query';

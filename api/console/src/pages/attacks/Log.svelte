@@ -22,7 +22,10 @@
   /** The most attacks of one entry that are searched for the linked one. */
   const MAX_IN_ENTRY = 50;
 
-  /** A link may lead to an attack that is on another page by now: it is the first row until it is closed. */
+  /**
+   * A link may lead to an attack that is on another page by now: it is the first row until it is
+   * closed.
+   */
   const linked = route.params.get('open') ?? '';
   const around = new Resource<Page<Attack>>(() => '/attacks', {
     params: () => ({ as_of: Number.parseInt(linked), per: MAX_IN_ENTRY }),

@@ -1,4 +1,6 @@
-<!-- Teaches the search text: a click on an example adds it. The examples are from an attack in the list. -->
+<!--
+  Explains the search syntax. A click adds an example, which is taken from an attack in the list.
+-->
 <script lang="ts">
   import { words } from '../../words';
   import type { Attack } from '../../lib/dto';

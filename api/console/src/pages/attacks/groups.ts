@@ -26,7 +26,7 @@ export const PATHS: Record<Group, string> = {
 
 export const GROUPS = Object.keys(PATHS) as Group[];
 
-/** Reads the parameter `group`; the log itself if it names none. */
+/** Reads the parameter `group`. Without a valid one, the log is not grouped. */
 export function readGroup(text: string | null): Group {
   return GROUPS.find((group) => group === text) ?? 'attack';
 }

@@ -1,11 +1,14 @@
-/** How many attacks came since a list was fetched. The host counts: only it knows which ones the filters find. */
+/**
+ * How many attacks came since a list was fetched. The host counts: only it knows which ones the
+ * filters find.
+ */
 
 import * as api from '../../lib/api';
 import type { Page } from '../../lib/dto';
 import { Problem } from '../../lib/problem';
 import { live } from '../../state/live.svelte';
 
-/** A flood of attacks leads to one question in this time. */
+/** A flood of attacks leads to at most one request in this time. */
 const ASK_AFTER_MS = 1000;
 
 interface Shown {
@@ -18,7 +21,9 @@ export class NewAttacks {
 
   #timer: ReturnType<typeof setTimeout> | undefined;
 
-  /** Counts from what is shown, until the returned function is called. */
+  /**
+   * Counts the attacks that are newer than the shown list, until the returned function is called.
+   */
   follow(shown: Shown): () => void {
     this.count = 0;
     let over = false;

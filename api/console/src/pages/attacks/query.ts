@@ -1,4 +1,6 @@
-/** The search text of the attack log: words that must all match, some of them with a field. Pure. */
+/**
+ * The search text of the attack log: words that must all match, some of them with a field. Pure.
+ */
 
 /** A word with its quoted parts; the last quotes may be open while the user types. */
 const WORD = /(?:[^\s"]|"[^"]*(?:"|$))+/g;

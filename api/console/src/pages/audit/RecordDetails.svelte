@@ -9,7 +9,7 @@
   const { record }: { record: AuditRecord } = $props();
 
   const texts = words.audit;
-  /** An import has up to a thousand. */
+  /** An import has up to a thousand changes, of which only these are shown. */
   const SHOWN = 50;
   const joined = (...parts: (string | number | null)[]) => parts.filter((part) => part !== null).join(' ');
 </script>

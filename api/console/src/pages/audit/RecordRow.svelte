@@ -10,7 +10,7 @@
   import RecordDetails from './RecordDetails.svelte';
   import { describeRecord } from './describe';
 
-  /** With the weekday: people ask what happened on Sunday. */
+  /** The date includes the weekday, since people ask what happened on Sunday. */
   const day = new Intl.DateTimeFormat(words.locale, {
     weekday: 'short',
     day: 'numeric',

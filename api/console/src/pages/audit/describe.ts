@@ -15,7 +15,7 @@ const NAMELESS = [
   'chapter',
   'alert',
 ];
-/** The targets that are named; the record's details have all. */
+/** This many targets are named. The record's details list all. */
 const SHOWN = 3;
 
 /** The action with its targets, or the host's own sentence if `actions` lacks it. */

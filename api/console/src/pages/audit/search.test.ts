@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { AuditRecord } from '../../lib/dto';
 import { MAX_REQUESTS, ROWS, search, type Found } from './search';
 
-/** Each answer is a number of records and `next`; the last one repeats. */
+/** Each answer gives a number of records and `next`. The last answer repeats. */
 async function check(...answers: [number, number | null][]) {
   const requests: unknown[] = [];
   const ask = async (...request: unknown[]): Promise<Found> => {

@@ -1,11 +1,13 @@
-/** Fills a page of audit records. The host does bounded work, so an answer may be short or empty. */
+/**
+ * Fills a page of audit records. The host does bounded work, so an answer may be short or empty.
+ */
 
 import type { components } from '$openapi';
 
 export type Found = components['schemas']['AuditRecordList'];
 
 export const ROWS = 50;
-/** After so many requests the user decides whether to search further. */
+/** After this many requests the user decides whether to search further. */
 export const MAX_REQUESTS = 40;
 
 /** Yields all that is found so far after each answer. */

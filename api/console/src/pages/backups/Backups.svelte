@@ -16,7 +16,7 @@
   const datasets = new Polled<Page<Dataset>>(() => (may('host.read') ? '/datasets' : null));
   $effect(() => datasets.follow());
 
-  /** Users of other partitions see their backups only. */
+  /** Customers see only their backups, so this part is loaded on demand. */
   const setup = new Lazy(() => import('./Setup.svelte'));
   $effect(() => {
     if (may('host.read')) void setup.load();

@@ -38,7 +38,10 @@
   const draft = $state(untrack(() => draftOf(dataset)));
   let keys = $state<Keys>({});
   const name = $derived(draft.name.trim());
-  /** The password that the cluster has made. Another attempt sends it, since the failed one may have made the repository. */
+  /**
+   * The password that the cluster has generated. A retry sends it, since the failed attempt may
+   * have created the repository.
+   */
   let made = $state<string | null>(null);
   /** The task that opens the repository. */
   let opening = $state<string | null>(null);

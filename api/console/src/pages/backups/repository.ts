@@ -8,7 +8,7 @@ export type Keys = Partial<Record<Variable, string>>;
 export type Kind = keyof typeof KINDS;
 
 interface Described {
-  /** What its address begins with. */
+  /** The beginning of such a repository's address. */
   prefix: string;
   example: string;
   needed: Variable[];
@@ -40,7 +40,10 @@ export const KINDS: Record<'folder' | 's3' | 'sftp' | 'rest', Described> = {
 export const kindOf = (location: string): Kind =>
   (Object.keys(KINDS) as Kind[]).find((kind) => location.startsWith(KINDS[kind].prefix)) ?? 'folder';
 
-/** The address as restic takes it. The user has chosen the kind already, and may leave its prefix out. */
+/**
+ * The address as restic takes it. The user has chosen the kind already, and may leave its prefix
+ * out.
+ */
 export function locationOf(kind: Kind, typed: string): string {
   const { prefix, example } = KINDS[kind];
   const text = typed.trim();
@@ -51,7 +54,7 @@ export function locationOf(kind: Kind, typed: string): string {
   return prefix + text;
 }
 
-/** The keys of this kind only: those that were typed for another kind are not sent. */
+/** Sends only the keys of this kind, not those that were typed for another. */
 export function variablesOf(kind: Kind, keys: Keys): Record<string, string> {
   const { needed, optional } = KINDS[kind];
   const lacking = needed.find((name) => !keys[name]?.trim());

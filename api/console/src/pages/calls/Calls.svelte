@@ -1,4 +1,4 @@
-<!-- The calls of all telephone systems, or of one that is no virtual server. -->
+<!-- The calls of all telephone systems, or of one that is no server. -->
 <script lang="ts">
   import { words } from '../../words';
   import { safeText } from '../../lib/text';
@@ -10,5 +10,8 @@
 </script>
 
 <PageHeader title={words.titles.calls} about={safeText(system)} />
-<!-- The page outlives its address for a moment, in which it would read the calls of all systems. -->
+<!--
+  The page stays mounted for a moment after the path changes, and would then read the calls of all
+  systems.
+-->
 {#if route.path === '/calls'}<Views scope={system === '' ? {} : { system }} />{/if}

@@ -12,7 +12,7 @@
   import { announceDone, mayAct } from '../compute/writes';
   import type { Home } from './dto';
 
-  /** Without `partition`: the cluster. */
+  /** Without `customer`, it is the cluster's home country. */
   const { customer }: { customer?: string } = $props();
 
   const texts = words.calls.home;

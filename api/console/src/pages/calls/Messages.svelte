@@ -18,7 +18,7 @@
   interface Props {
     title: string;
     trace: Trace;
-    /** What the trace was asked with. */
+    /** The parameters with which the trace was requested. */
     params: Params;
     /** The name of the capture file, without its ending. */
     file: string;
@@ -27,7 +27,7 @@
 
   const { title, trace, params, file, isLive }: Props = $props();
 
-  /** An account's ladder opens with so many messages, so that the newest is on the screen. */
+  /** An account's ladder opens with this many messages, so that the newest is on the screen. */
   const NEWEST = 12;
   const texts = words.calls;
   const sending = new Sending();

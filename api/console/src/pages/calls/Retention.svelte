@@ -20,7 +20,7 @@
   /** Without a customer it is the cluster's page. */
   const { customer }: { customer?: string } = $props();
 
-  /** The days of a new cluster, which the form proposes while nothing is kept. */
+  /** The form proposes the defaults of a new cluster while nothing is kept. */
   const DEFAULT_DAYS = { summary_days: 30, message_days: 7 };
   const texts = words.calls.retention;
   const title = words.titles.callRetention;

@@ -1,4 +1,4 @@
-<!-- What toll fraud leads to at one customer. -->
+<!-- Shows and changes the response to toll fraud at one customer. -->
 <script lang="ts">
   import { words } from '../../words';
   import * as api from '../../lib/api';

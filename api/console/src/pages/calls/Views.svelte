@@ -1,4 +1,7 @@
-<!-- What the address bar asks for: a list of calls, one call, the messages of an account, or the quality. -->
+<!--
+  What the address bar asks for: a list of calls, one call, the messages of an account, or the
+  quality.
+-->
 <script lang="ts">
   import { words } from '../../words';
   import { query } from '../../lib/api';

@@ -1,5 +1,3 @@
-/** The API's types of calls. */
-
 import type { components } from '$openapi';
 
 type Schemas = components['schemas'];

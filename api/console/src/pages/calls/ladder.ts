@@ -3,7 +3,7 @@
 import { escapeInvisible } from '../../lib/text';
 import type { Leg, Message, Trace } from './dto';
 
-/** A ladder that stays open for days keeps so many messages. */
+/** A ladder that stays open for days keeps this many messages. */
 export const MAX_MESSAGES = 1000;
 
 export interface Rung {
@@ -45,7 +45,7 @@ export const isRefusal = ({ label }: Message): boolean => /^(?!401|407|487)[4-6]
 export const textOf = ({ text }: Message): string =>
   text.trimEnd().split(/\r?\n/).map(escapeInvisible).join('\n');
 
-/** A trace with the messages that have followed it. After a hole, only the newer ones stay. */
+/** Appends newer messages to a trace. After a gap, only the newer ones stay. */
 export function extended(before: Trace | null, newer: Trace): Trace {
   if (before === null || newer.more) return newer;
   const all = [...before.messages, ...newer.messages];

@@ -3,7 +3,10 @@
 import { query, type Params } from '../../lib/api';
 import type { Phone } from '../../lib/dto';
 
-/** A server's id, or the address or network of another system. With neither: all that the user may see, or a customer's. */
+/**
+ * Names a server by its id, or another system by its address or network. With neither, it covers
+ * all that the user may see, or all of one customer.
+ */
 export type Scope = { vps?: string; system?: string; partition?: string };
 
 export const scopeOf = ({ server, system }: Pick<Phone, 'server' | 'system'>): Scope =>

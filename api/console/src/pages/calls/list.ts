@@ -27,7 +27,10 @@ export function sinceOf(params: URLSearchParams, now: number): string | null {
   return new Date(new Date(now).setHours(0, 0, 0, 0)).toISOString();
 }
 
-/** The rows that are shown, brought up to date. New calls stay out, since they would move the rows under the pointer. */
+/**
+ * Updates the rows that are shown. New calls stay out, since they would move the rows under the
+ * pointer.
+ */
 export function steady(shown: CallList | null, latest: CallList): CallList {
   const byId = new Map(latest.items.map((call) => [call.id, call]));
   const oldest = latest.more ? (latest.items.at(-1)?.id ?? '') : '';

@@ -9,7 +9,7 @@ type Member = (typeof MEMBERS)[number];
 export type Typed = Record<Member, string>;
 type Change = Partial<Record<Member, number>>;
 
-/** Only the changed members. Call it within `Sending.run`. */
+/** Returns only the changed members. Call it within `Sending.run`. */
 export function changeOf(before: Settings, typed: Typed): Change {
   const days = whole('summary_days', typed.summary_days, 0, before.max_summary_days);
   const after = {

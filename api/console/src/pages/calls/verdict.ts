@@ -1,4 +1,4 @@
-/** The sentences that say how a call went, from its codes and figures. Pure. */
+/** The sentences that say how a call went, from its codes and numbers. Pure. */
 
 import { words } from '../../words';
 import { duration } from '../../lib/countdown';

@@ -24,7 +24,7 @@
   import GivenNames from './GivenNames.svelte';
 
   const PER = 50;
-  /** The states of tasks whose colours these have. */
+  /** Each state of a certificate borrows the colour of a task's state. */
   const COLOURS = {
     ordering: 'running',
     installing: 'running',

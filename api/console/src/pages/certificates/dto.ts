@@ -1,5 +1,3 @@
-/** The API's types for certificates. */
-
 import type { components } from '$openapi';
 
 export type Certificate = components['schemas']['Certificate'];

@@ -1,4 +1,6 @@
-<!-- The backups of all servers, of a partition's or of one, in the dataset that the address bar names. -->
+<!--
+  The backups of all servers, of a customer's or of one, in the dataset that the address bar names.
+-->
 <script lang="ts">
   import { words } from '../../words';
   import * as api from '../../lib/api';

@@ -1,4 +1,4 @@
-<!-- Stands for an empty list, and says what it is for. -->
+<!-- A placeholder for an empty list, which says what the list is for. -->
 <script lang="ts">
   const { text, help = '' }: { text: string; help?: string } = $props();
 </script>

@@ -15,15 +15,18 @@
   interface Props {
     network: string;
     address: string;
-    /** Its networks are offered, and those of the partition `system` that the user reaches. */
+    /** The form offers this customer's networks, and those of `system` that the user may use. */
     customer: string;
-    /** The networks of the server or its original, which it may use even if the user cannot list them. */
+    /**
+     * The networks of the server or its original, which it may use even if the user cannot list
+     * them.
+     */
     currentNetworks?: string[];
-    /** Is set to the link of the chosen network; null if that is not known. */
+    /** The component sets it to the link of the chosen network, or to null if that is unknown. */
     link?: Link | null;
-    /** Shown below the network. */
+    /** It is shown below the network's field. */
     hint?: string;
-    /** Of the address. */
+    /** The label of the address field. */
     label?: string;
     sending: Sending;
   }

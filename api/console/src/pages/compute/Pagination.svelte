@@ -1,4 +1,4 @@
-<!-- The pages of a list, by a parameter of the address bar. -->
+<!-- The pager of a list, which keeps the page's number in the address bar. -->
 <script lang="ts" module>
   import { route } from '../../state/route.svelte';
   import { readWhole } from './units';
@@ -9,7 +9,7 @@
 <script lang="ts">
   import Pager from '../../components/Pager.svelte';
 
-  /** `isStale`: the total is that of an earlier view. */
+  /** `isStale` means that the total belongs to an earlier view. */
   const {
     name,
     total,

@@ -3,7 +3,7 @@
   import { words } from '../../words';
   import QuerySelect from '../../components/QuerySelect.svelte';
 
-  /** The texts by their value of `sort`, besides the usual one. */
+  /** `orders` maps each value of `sort` to its text, except for the default order. */
   const { orders }: { orders: Record<string, string> } = $props();
 
   const texts = words.compute;

@@ -22,7 +22,7 @@
   interface Props {
     points: readonly Point[];
     label: string;
-    /** Whether they are of several servers. */
+    /** Whether the points belong to several servers. */
     isMixed?: boolean;
     more?: Snippet<[Point]>;
   }
@@ -31,7 +31,7 @@
 
   const texts = words.compute;
   const id = $props.id();
-  /** The drill of a backup is called its check. */
+  /** The API calls the restore test of a backup a check. */
   const restoreTest = $derived(
     points[0]?.kind === 'backup'
       ? { run: texts.check, last: texts.lastCheck, none: texts.notChecked }

@@ -1,4 +1,7 @@
-<!-- A reason in the console's language, followed by the host's English detail. Other languages fold that away. -->
+<!--
+  A reason in the console's language, followed by the host's English detail. Other languages fold
+  that away.
+-->
 <script lang="ts">
   import HostText from '../../components/HostText.svelte';
   import type { Reason } from './reason';

@@ -1,4 +1,6 @@
-<!-- Makes a new server of a backup or a recovery point, or gives its own server that state again. -->
+<!--
+  Makes a new server of a backup or a recovery point, or gives its own server that state again.
+-->
 <script lang="ts">
   import { untrack } from 'svelte';
   import { words } from '../../words';

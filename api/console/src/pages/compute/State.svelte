@@ -5,15 +5,15 @@
   interface Props {
     state: keyof typeof words.compute.states;
     isTask?: boolean;
-    /** In place of the state's own colour. */
+    /** It replaces the state's own colour. */
     tone?: 'warn' | 'bad' | undefined;
-    /** In place of the state's own name. */
+    /** It replaces the state's own name. */
     text?: string;
   }
 
   const { state, isTask = false, tone, text }: Props = $props();
 
-  /** A server runs; a task is at work. */
+  /** The state `running` has a different text for a task than for a server. */
   const shown = $derived(isTask && state === 'running' ? 'working' : state);
 </script>
 

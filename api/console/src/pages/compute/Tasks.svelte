@@ -19,7 +19,7 @@
   import { took } from './units';
   import { runAction, mayAct } from './writes';
 
-  /** With a `filter` it fills a page, which has the heading. */
+  /** With a `filter` the list fills a page, which then provides the heading. */
   const { server = null, per, filter }: { server?: string | null; per: number; filter?: api.Params } = $props();
 
   const texts = words.compute;

@@ -6,7 +6,10 @@
   import Field from '../../components/Field.svelte';
   import { DEFAULT_DEADLINE } from './spans';
 
-  /** `deadline` is null while the work does not wait. `calls`: those in progress, if known. */
+  /**
+   * `deadline` is null if the work does not wait. `calls` counts the calls in progress, if they are
+   * known.
+   */
   let {
     sending,
     calls = null,

@@ -1,4 +1,4 @@
-/** For a form that waits for its task. */
+/** Lets a form wait for the end of its task. */
 
 import { words } from '../../words';
 import * as api from '../../lib/api';
@@ -9,7 +9,10 @@ import { announceTask } from './writes';
 
 const LOOK_MS = 700;
 
-/** Waits until the task has completed, or `signal` is aborted. Any other end is thrown as a refusal, with the task's `problem` among its members. */
+/**
+ * Waits until the task has completed, or `signal` is aborted. Any other end is thrown as a refusal,
+ * with the task's `problem` among its members.
+ */
 export async function completion(id: string | null, signal: AbortSignal): Promise<void> {
   while (id !== null) {
     const { state, problem } = await api.get<Task>(`/vps-tasks/${id}`, {}, signal);
@@ -26,7 +29,10 @@ export async function completion(id: string | null, signal: AbortSignal): Promis
   }
 }
 
-/** The short task of a form. If the user closes the form first, a message says how the task has ended. */
+/**
+ * A short task for which a form waits. If the user closes the form first, a message says how the
+ * task has ended.
+ */
 export class Awaited {
   #waiting = new AbortController();
   #tell: (() => void) | null = null;

@@ -1,4 +1,4 @@
-/** The API's types of virtual servers and their copies. */
+/** The API's types of servers and their copies. */
 
 import type { components } from '$openapi';
 

@@ -1,4 +1,4 @@
-/** How a task has ended. */
+/** Reports how a task has ended. */
 
 import { words } from '../../words';
 import * as api from '../../lib/api';
@@ -12,7 +12,7 @@ const WATCH_MS = 1500;
 /** After a quarter of an hour only the list of tasks shows the end. */
 const MAX_LOOKS = 600;
 
-/** Waits for the end of a task, and tells it in a message. */
+/** Waits for the end of a task, and reports it in a message. */
 export async function watch(about: string, name: string, id: string): Promise<void> {
   for (let looks = 0; looks < MAX_LOOKS; looks += 1) {
     await new Promise((resolve) => setTimeout(resolve, WATCH_MS));

@@ -1,4 +1,7 @@
-/** Reads the fields of a form. A wrong one is thrown as the host would refuse it. Pure. */
+/**
+ * Reads the fields of a form. An invalid field throws the same problem that the host would return.
+ * Pure.
+ */
 
 import { words } from '../../words';
 import { Problem } from '../../lib/problem';

@@ -1,4 +1,4 @@
-/** The bridge and the VLAN of a network: one card serves all networks that share both. Pure. */
+/** The bridge and the VLAN of a network: one NIC serves all networks that share both. Pure. */
 
 import type { Network, Nic } from './dto';
 

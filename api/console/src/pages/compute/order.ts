@@ -1,4 +1,7 @@
-/** Returns a function that keeps each row where it first stood, through renames too. New rows come last. */
+/**
+ * Returns a function that keeps each row where it first stood, through renames too. New rows come
+ * last.
+ */
 export function steadyOrder<Row>(keyOf: (row: Row) => string): (rows: readonly Row[]) => Row[] {
   let places = new Map<string, number>();
   const placeOf = (row: Row) => places.get(keyOf(row)) ?? places.size;

@@ -5,7 +5,7 @@ import { Polled } from '../../state/polled.svelte';
 import { isProvider } from '../../state/session.svelte';
 import type { Network } from './dto';
 
-/** The provider may choose in all. A customer may only in those that the customer's partitions own. */
+/** The provider may choose addresses in all networks, and a customer only in those that it owns. */
 export function ownNetworks() {
   const listed = new Polled<Network[]>(() => (isProvider() ? null : '/networks'), { fetch: getAll });
   const owned = () => (listed.value ?? []).filter(({ partition: customer }) => customer !== 'system');

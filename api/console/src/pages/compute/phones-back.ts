@@ -7,7 +7,7 @@ type Count = NonNullable<Service['phones_back']>;
 
 export const missingOf = ({ phones, back, unheard }: Count): number => phones - back - unheard;
 
-/** `412 of 420 phones are back. Missing: 8 at 203.0.113.7.` */
+/** For example: `412 of 420 phones are back. Missing: 8 at 203.0.113.7.` */
 export function phonesBack(count: Count, isAwaited = false): string {
   const texts = words.compute.phones;
   const others = count.offices.reduce((left, { phones }) => left - phones, missingOf(count));

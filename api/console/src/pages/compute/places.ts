@@ -1,10 +1,10 @@
-/** The pools of all hosts that open, as the choices of a form. Pure. */
+/** The usable pools of all hosts, as the choices of a form. Pure. */
 
 import type { HostStorage } from './dto';
 
 export const placeName = (host: string, pool: string): string => `${host}: ${pool}`;
 
-/** The members of a request, by the text of their choice. */
+/** Maps the text of each choice to the members of its request. */
 export function placesOf(hosts: readonly HostStorage[]): Map<string, { host: string; pool: string }> {
   return new Map(
     hosts.flatMap(({ host, pools }) =>

@@ -35,7 +35,7 @@ const STEPS: Partial<Record<keyof typeof words.tasks.doing, Step[]>> = {
   checking: ['check_service', 'await_service'],
 };
 
-/** `Copying the data · 40 MiB of 100 MiB · 20 Mbps · about 26 s left` */
+/** For example: `Copying the data · 40 MiB of 100 MiB · 20 Mbps · about 26 s left` */
 export function progressText(
   task: Pick<Task, 'steps' | 'steps_done' | 'done_bytes' | 'total_bytes' | 'attempt'> & {
     rate: { mbps: number } | null;

@@ -4,7 +4,7 @@ import { words } from '../../words';
 import type { HostStorage, Lack, Templates, Server } from './dto';
 import { translateReason, type Reason } from './reason';
 
-/** A pool is added in a form, so this lack needs no command. */
+/** A pool is added in a form, so the user needs no command for it. */
 export const lacksOnlyPool = ({ cause }: Lack): boolean => cause?.code === 'no_pool';
 
 export function lackOf({ what, cause }: Lack): Reason {
@@ -54,7 +54,9 @@ export function canRun(
   );
 }
 
-/** Whether a server can move to a host: its data can only be received by a pool of the same kind. */
+/**
+ * Whether a server can move to a host: its data can only be received by a pool of the same kind.
+ */
 export function canReceive(
   target: HostStorage,
   server: Pick<Server, 'engine' | 'pool' | 'allow_emulation'>,
@@ -73,7 +75,10 @@ export function canReceive(
 export const canBeTakenOver = ({ recovery, shared_with }: Pick<Server, 'recovery' | 'shared_with'>): boolean =>
   Boolean(shared_with ? shared_with.length : recovery?.host);
 
-/** The other pools of a host that take a server's snapshots. A shared pool takes all but those of ZFS. */
+/**
+ * The other pools of a host that take a server's snapshots. A shared pool takes all but those of
+ * ZFS.
+ */
 export function poolsToMoveTo(target: HostStorage, server: Server, source: HostStorage | undefined): string[] {
   const isZfs = source?.pools.some(({ name, kind }) => name === server.pool && kind === 'zfs');
   return poolsFor(target, server.engine)

@@ -18,7 +18,10 @@ export interface Failure {
   cause?: Cause | null;
 }
 
-/** The console's text for a code, with the error that the host quotes; without a text, the host's sentence. */
+/**
+ * The console's text for a code, with the error that the host quotes; without a text, the host's
+ * sentence.
+ */
 export function translateReason(
   text: string | null | undefined,
   error: string | null | undefined,

@@ -11,11 +11,15 @@ interface List {
 }
 
 export class Searched<Answer extends List> extends Polled<Answer> {
-  /** The last answer. It stays until that of another view comes, so that the page does not flash while the user types. */
+  /**
+   * The last answer. It stays until that of another view comes, so that the page does not flash
+   * while the user types.
+   */
   shown = $state.raw<Answer | null>(null);
 
   constructor(path: () => string, options: Polled<Answer>['options']) {
-    // A page outlives its address for a moment, in which it would send the next page's filters.
+    // A page stays mounted for a moment after the path changes, and would then send the next page's
+    // filters.
     const home = route.path;
     super(() => (route.path === home ? path() : null), options);
   }
@@ -24,7 +28,10 @@ export class Searched<Answer extends List> extends Polled<Answer> {
     return this.value === null;
   }
 
-  /** Call it while the component starts. Rows keep their places, until the view changes or new trouble must come first. */
+  /**
+   * Call it while the component starts. Rows keep their places, until the view changes or new
+   * trouble must come first.
+   */
   show(keyOf: (row: Answer['items'][number]) => string): this {
     let order = steadyOrder(keyOf);
     $effect(() => this.follow());

@@ -7,7 +7,7 @@ const SECONDS = { d: 86_400, h: 3600, m: 60, s: 1 } as const;
 
 export const DEFAULT_DEADLINE = '30m';
 
-/** Seconds of `90s`, `30 min` or `1h 30m`. Only 0 needs no unit. */
+/** Reads `90s`, `30 min` or `1h 30m` as seconds. Only 0 needs no unit. */
 export function readSpan(text: string): number | null {
   const plain = text.toLowerCase().replace(/\s+/g, '').replace('min', 'm');
   if (plain === '0') return 0;
@@ -25,7 +25,7 @@ export function writeSpan(seconds: number): string {
   return `${seconds / length}${unit}`;
 }
 
-/** The seconds of a field. Call it within `Sending.run`. */
+/** Reads a field as seconds. Call it within `Sending.run`. */
 export function span(field: string, text: string, min: number, max: number): number {
   const seconds = readSpan(text);
   return seconds !== null && min <= seconds && seconds <= max

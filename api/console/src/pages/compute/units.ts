@@ -24,7 +24,10 @@ export function took(ms: number): string {
   return ms < 1000 ? `${ms} ms` : duration(ms - (ms % 1000));
 }
 
-/** Bytes of `512M`, `1.5 GiB` or `1,5g`. Only 0 needs no unit: nobody means bytes. */
+/**
+ * Reads `512M`, `1.5 GiB` or `1,5g` as bytes. Only 0 needs no unit, since a bare number is never
+ * meant as bytes.
+ */
 export function readSize(text: string): number | null {
   if (text.trim() === '0') return 0;
   const [, number, suffix] =

@@ -1,4 +1,4 @@
-/** What forms and buttons share: who is offered a write, and telling how it or its task ended. */
+/** Helpers of forms and buttons: who is offered a write, and the messages that report its end. */
 
 import { words } from '../../words';
 import type { Privilege } from '../../lib/dto';
@@ -18,7 +18,7 @@ export function announceDone(about: string, text: string): void {
   void refresh();
 }
 
-/** The write of a button. */
+/** Runs the write of a button, and reports the result. */
 export async function runAction(about: string, text: string, write: () => Promise<unknown>): Promise<void> {
   if ((await attempt(about, write)) !== null) announceDone(about, text);
 }

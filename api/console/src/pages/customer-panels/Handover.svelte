@@ -16,7 +16,8 @@
 
   const texts = words.customers;
   const { name, admin, server: created, jobs, notes } = $derived(added);
-  // The host has chosen the address, and the first copy ends while this is open.
+  // The server is polled, since the host chooses its address and its first replication ends while
+  // this is open.
   const polledServer = new Polled<ServerWithUsage>(() => (created?.vps ? `/vps/${created.vps}` : null), {
     idleMs: 2000,
   });

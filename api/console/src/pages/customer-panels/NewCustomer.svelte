@@ -1,4 +1,4 @@
-<!-- A new customer in one form: partition, first user, telephone system and quotas. -->
+<!-- Creates a customer with a first user, a telephone system and quotas, in one form. -->
 <script lang="ts">
   import { words } from '../../words';
   import { getAll } from '../../lib/all';
@@ -88,7 +88,7 @@
     ]);
     return {
       name: draft.name.trim(),
-      // A name that the host keeps as it is needs no second form.
+      // A display name is sent only if the host would not keep the name as it is.
       ...(/[^a-z\d-]/.test(draft.name.trim()) && { display_name: draft.name.trim() }),
       contact: given(draft.contact),
       ...(quotas.length > 0 && { quota: Object.fromEntries(quotas) }),
@@ -100,7 +100,7 @@
   async function send(): Promise<void> {
     const answer = await sending.run(() => api.write<CustomerAdded>('POST', '/partitions', request()));
     if (answer === null) return;
-    // Forms take their partitions from the session.
+    // Forms take their list of customers from the session.
     await sessions.refresh();
     announceDone(answer.name, computeTexts.added(answer.name));
     if (answer.server !== null) announceTask(texts.systemOf(answer.name), 'create', answer.server);

@@ -43,6 +43,6 @@
     {customer}
     per={5}
   />{/if}
-<!-- The host has no past of one partition's backups. -->
+<!-- The host has no past of one customer's backups. -->
 {#if backups.Component !== null && !showsPast()}<backups.Component {customer} datasets={[]} />{/if}
 {#if may('user.read') && users.Component !== null}<users.Component {customer} />{/if}

@@ -1,4 +1,4 @@
-<!-- One customer: all of it for the provider, quota and usage for the customer. -->
+<!-- One customer. The provider sees everything, and the customer sees quotas and usage. -->
 <script lang="ts">
   import { words } from '../../words';
   import { shortTime } from '../../lib/format';

@@ -1,4 +1,4 @@
-<!-- What the servers of a partition have used in a month. -->
+<!-- What the servers of a customer have used in a month. -->
 <script lang="ts">
   import { untrack } from 'svelte';
   import { words } from '../../words';

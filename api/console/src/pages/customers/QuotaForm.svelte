@@ -1,4 +1,4 @@
-<!-- Sets the quotas of a partition, and the limits of its servers. -->
+<!-- Sets the quotas of a customer, and the limits of its servers. -->
 <script lang="ts">
   import { untrack } from 'svelte';
   import { words } from '../../words';
@@ -21,7 +21,7 @@
   const limits = $state(typedLimits(original.limits));
   const units: Partial<Record<Limit, string>> = words.limits.units;
 
-  /** The API tells a default only while it applies. */
+  /** The API reports a default only while it applies. */
   const placeholder = (amount: Amount) =>
     original.quota === null || isSet(original, amount)
       ? texts.default

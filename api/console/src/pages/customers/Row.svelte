@@ -1,4 +1,4 @@
-<!-- A customer's line of health. -->
+<!-- A customer's row in the list, with its health. -->
 <script lang="ts">
   import { words } from '../../words';
   import type { Customer } from '../../lib/dto';

@@ -1,4 +1,4 @@
-<!-- What a partition uses, beside its quotas. -->
+<!-- What a customer uses, beside its quotas. -->
 <script lang="ts">
   import { words } from '../../words';
   import type { Quotas } from '../compute/dto';

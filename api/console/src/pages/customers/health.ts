@@ -13,7 +13,10 @@ interface Status {
   text: string;
 }
 
-/** The worst that is known. Only registered phones make it green: a server that runs proves nothing. */
+/**
+ * Returns the worst known state. Only registered phones make it green, since a running server
+ * proves nothing.
+ */
 export function statusOf(customerState: string, health: Health | null): Status {
   const texts = words.customers.health;
   const trouble = (tone: 'warn' | 'bad', text: string): Status => ({ state: 'running', tone, text });
@@ -36,7 +39,10 @@ export function counted(health: Health, metric: 'phones' | 'calls'): string {
   return health[metric] === 0 ? texts.notCounted : texts.health.atLeast(formatNumber(health[metric]));
 }
 
-/** The worst gap in the safety of a customer's servers, and the list that shows them. Null: there is none. */
+/**
+ * The worst gap in the safety of a customer's servers, and the list that shows them. Returns null
+ * if there is none.
+ */
 export function gapOf(customer: string, health: Health): { text: string; href: string } | null {
   const texts = words.customers.health;
   const gap = (text: string, view = {}) => ({ text, href: `/servers${query({ customer, ...view })}` });

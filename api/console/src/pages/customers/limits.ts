@@ -1,4 +1,4 @@
-/** The limits that a partition gives each of its servers, as they are typed. Pure. */
+/** The limits that a customer gives each of its servers, as they are typed. Pure. */
 
 import { words } from '../../words';
 import type { Quotas } from '../compute/dto';
@@ -21,7 +21,10 @@ export function typedLimits(limits: Limits): TypedLimits {
   ) as TypedLimits;
 }
 
-/** The members of a request for the changed fields, with null for none. `refuse` gets the first wrong one. */
+/**
+ * The members of a request for the changed fields, with null for none. `refuse` gets the first
+ * wrong one.
+ */
 export function changedLimits(
   typed: TypedLimits,
   original: Limits,

@@ -1,4 +1,4 @@
-/** The quotas of a partition, as they are shown and typed. Pure. */
+/** The quotas of a customer, as they are shown and typed. Pure. */
 
 import { words } from '../../words';
 import type { Quotas } from '../compute/dto';
@@ -16,7 +16,7 @@ export const AMOUNTS: readonly Amount[] = [
   'users',
   'roles',
 ];
-/** Far more than a cluster can have. */
+/** This is far more than a cluster can have. */
 const MAX_COUNT = 1_000_000;
 const shown = new Intl.NumberFormat(words.locale, { maximumFractionDigits: 2 });
 const plain = new Intl.NumberFormat(words.locale, { maximumFractionDigits: 2, useGrouping: false });
@@ -56,7 +56,10 @@ export function readQuota(amount: Amount, text: string, refuse: Refuse): number 
     : refuse(amount, words.customers.notCpus(text));
 }
 
-/** The members of a request for the changed fields, with null for the default. `refuse` gets the first wrong one. */
+/**
+ * The members of a request for the changed fields, with null for the default. `refuse` gets the
+ * first wrong one.
+ */
 export function changedQuotas(
   typed: TypedQuotas,
   original: Quotas,

@@ -1,4 +1,4 @@
-/** Removes a customer, after saying what will go. */
+/** Removes a customer, after showing what will be deleted. */
 
 import { words } from '../../words';
 import * as api from '../../lib/api';
@@ -9,7 +9,7 @@ import { may, sessions } from '../../state/session.svelte';
 import type { Quotas } from '../compute/dto';
 import { announceDone } from '../compute/writes';
 
-/** The names of one kind that the question shows. */
+/** The question shows at most this many names of each kind. */
 const NAMED = 5;
 
 function whatGoes({ copies, ...named }: NonNullable<Quotas['contents']>): string[] {
@@ -28,7 +28,7 @@ function whatGoes({ copies, ...named }: NonNullable<Quotas['contents']>): string
 export async function remove(name: string): Promise<boolean> {
   const texts = words.customers;
   const path = `/partitions/${name}`;
-  // A user who cannot see what goes removes only an empty partition.
+  // A user who cannot see what would be deleted may remove only an empty customer.
   const shown = may('vps.read') ? await attempt(name, () => api.get<Quotas>(path)) : { contents: null };
   if (shown === null) return false;
   const goes = shown.contents === null ? [] : whatGoes(shown.contents);
@@ -44,7 +44,7 @@ export async function remove(name: string): Promise<boolean> {
     return false;
   if ((await attempt(name, () => api.write('DELETE', isEmpty ? path : `${path}?contents=true`))) === null)
     return false;
-  // Forms take their partitions from the session.
+  // Forms take their list of customers from the session.
   await sessions.refresh();
   announceDone(name, isEmpty ? words.access.removed(name) : texts.beingRemoved(name));
   return true;

@@ -126,7 +126,7 @@
     gap: 16px 40px;
   }
 
-  /* Its place is kept while it loads. */
+  /* The map's space is reserved while it loads. */
   .map {
     aspect-ratio: 1000 / 530;
   }

@@ -10,7 +10,7 @@
   import Endpoints from './Endpoints.svelte';
 
   interface Props {
-    /** Null if it could not be loaded: the other parts do not need it. */
+    /** It is null if it could not be loaded, since the other parts do not need it. */
     summary: Summary | null;
     blocked: number;
     bounds: () => Between;

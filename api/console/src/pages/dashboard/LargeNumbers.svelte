@@ -1,4 +1,7 @@
-<!-- Large figures above their names: each a `div` with `dt` and `dd`. A `.split` in a name takes a line below it. -->
+<!--
+  Large numbers above their names. Each is a `div` with `dt` and `dd`, and a `.split` in a name
+  takes a line below it.
+-->
 <script lang="ts">
   import type { Snippet } from 'svelte';
 

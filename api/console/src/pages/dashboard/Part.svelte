@@ -1,4 +1,6 @@
-<!-- A part of the dashboard with its heading. One that cannot be loaded fails alone. -->
+<!--
+  A part of the dashboard with its heading. If it cannot be loaded, the other parts still work.
+-->
 <script lang="ts">
   import type { Snippet } from 'svelte';
   import { words } from '../../words';
@@ -11,7 +13,7 @@
     problem?: string | null;
     retry?: () => void;
     waiting?: boolean;
-    /** Beside the heading. */
+    /** It is shown beside the heading. */
     aside?: Snippet;
     children: Snippet;
   }

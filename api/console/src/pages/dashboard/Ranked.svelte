@@ -1,4 +1,7 @@
-<!-- Bars whose numbers tick, but which change places seldom, and never under the pointer. -->
+<!--
+  Ranked bars whose numbers update live. They are sorted again only rarely, and never under the
+  pointer.
+-->
 <script lang="ts">
   import { untrack, type ComponentProps } from 'svelte';
   import Bars from '../../components/Bars.svelte';

@@ -7,7 +7,7 @@
   import { route } from '../../state/route.svelte';
   import LargeNumbers from './LargeNumbers.svelte';
 
-  /** `inRange`: attacks of the chosen range; null until they are known. */
+  /** `inRange` counts the attacks of the chosen range. It is null until they are known. */
   const { summary, inRange }: { summary: Summary; inRange: number | null } = $props();
 
   const range = $derived(chosen(route.params));

@@ -1,4 +1,7 @@
-<!-- A map of countries, coloured by their numbers. It is one stop of the Tab key; the arrow keys move within it. -->
+<!--
+  A map of countries, coloured by their numbers. It is one stop of the Tab key; the arrow keys move
+  within it.
+-->
 <script lang="ts">
   import { words } from '../../words';
   import { shades, type CountryTotal } from '../../lib/dashboard-countries';
@@ -7,7 +10,7 @@
   import world from './world.json';
 
   interface Props {
-    /** Those with most first. */
+    /** The countries are sorted by their numbers, the highest first. */
     countries: readonly CountryTotal[];
     label: string;
     describe: (n: number, place: string) => string;
@@ -120,7 +123,7 @@ hovered = code;
     stroke-width: 0.7;
   }
 
-  /* Pale to deep on paper, dim to bright in the dark. */
+  /* The shades run from pale to deep in the light theme, and from dim to bright in the dark one. */
   [data-heat='1'] path {
     --heat: color-mix(in oklab, var(--warn) 36%, var(--panel));
   }
@@ -145,7 +148,7 @@ hovered = code;
     fill: var(--heat);
   }
 
-  /* As wide on a phone as on a large screen, so that it can be hit. */
+  /* A dot is as wide on a phone as on a large screen, so that it can be tapped. */
   .dot path {
     stroke: var(--heat);
     stroke-width: 4px;

@@ -1,4 +1,6 @@
-/** A ranked figure of the dashboard: fetched for the chosen range, and counted up by live attacks. */
+/**
+ * A ranking of the dashboard. It is fetched for the chosen range, and counted up by live attacks.
+ */
 
 import type { components } from '$openapi';
 import { incremented, type Count } from '../../lib/dashboard-counts';
@@ -8,19 +10,28 @@ import { Resource } from '../../state/resource.svelte';
 
 type Row = EndpointCount | BlockedCountry | components['schemas']['CountryCount'];
 
-/** The range moves on without any event, and rows that are not on the fetched page are not counted here. */
+/**
+ * The range moves on without any event, and rows that are not on the fetched page are not counted
+ * here.
+ */
 const POLL_MS = 30_000;
 /** Many blocks at once lead to one request in this time. */
 const BLOCKS_MS = 2000;
-/** Attacks that an answer on its way may lack. */
+/** This many recent attacks are kept, since an answer that is on its way may lack them. */
 const MAX_RECENT = 2000;
 
 interface Options {
   path: string;
   params: () => Record<string, string | number | null>;
-  /** Which rows the parameters ask for: other rows must not show under the new heading. */
+  /**
+   * Identifies the rows that the parameters ask for, so that old rows never show under a new
+   * heading.
+   */
   view: () => string;
-  /** The row that an attack belongs to; absent: blocks change the figure, and only the host can count them. */
+  /**
+   * Returns the row that an attack belongs to. It is absent for rankings of blocks, which only the
+   * host can count.
+   */
   keyOf?: (attack: Attack) => string;
 }
 

@@ -10,13 +10,13 @@ import { Resource } from '../../state/resource.svelte';
 import { route } from '../../state/route.svelte';
 
 const POLL_MS = 30_000;
-/** Attacks that an answer on its way may lack. */
+/** This many recent attacks are kept, since an answer that is on its way may lack them. */
 const MAX_LATER = 2000;
 
 export class Trend {
   readonly #rate: Resource<Page<components['schemas']['RateBucket']>>;
   #view = '';
-  /** Attacks since the last answer, by their place in the log. */
+  /** The log indexes of the attacks since the last answer. */
   #later = $state.raw<readonly number[]>([]);
 
   /** What the last request asked for, in milliseconds. */

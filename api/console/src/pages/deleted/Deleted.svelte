@@ -1,4 +1,6 @@
-<!-- The deleted servers or the removed customers that can come back. It is absent if there are none. -->
+<!--
+  The deleted servers or the removed customers that can come back. It is absent if there are none.
+-->
 <script lang="ts">
   import { words } from '../../words';
   import { getAll } from '../../lib/all';

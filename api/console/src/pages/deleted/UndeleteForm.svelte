@@ -13,7 +13,7 @@
   interface Props {
     kind: 'servers' | 'customers';
     path: string;
-    /** The name that it had. */
+    /** The name that it had before its deletion. */
     former: string;
     onclose: () => void;
   }
@@ -31,7 +31,7 @@
     if (kind === 'servers') {
       announceTask(name, 'restore', started);
     } else {
-      // Forms take their partitions from the session.
+      // Forms take their list of customers from the session.
       await sessions.refresh();
       announceDone(name, texts.comesBack(name));
     }

@@ -18,7 +18,7 @@
   import { Names, PER } from './names';
   import Unnamed from './Unnamed.svelte';
 
-  /** So many of the most attacked systems are looked through for those without a name. */
+  /** This many of the most attacked systems are searched for those without a name. */
   const LOOKED_THROUGH = 200;
   const OFFERED = 8;
   const CUSTOMERS = 'known-customers';
@@ -29,7 +29,7 @@
   const attacked = new Resource<Page<EndpointCount>>(() => '/stats/endpoints', {
     params: () => ({ ...between(new URLSearchParams({ range: '30d' }), clock.read()), per: LOOKED_THROUGH }),
   });
-  /** What the form changes; 'new' for a system that is not offered. */
+  /** The system that the form changes, or 'new' for one that is not in the list. */
   let open = $state.raw<Endpoint | 'new' | null>(null);
 
   $effect(() => names.follow());

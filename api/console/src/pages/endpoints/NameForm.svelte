@@ -9,7 +9,7 @@
     names: Names;
     /** Null for a new name. */
     before: Naming | null;
-    /** The id of the list of known ones. */
+    /** The id of the `datalist` of known customers. */
     customers: string;
     onclose: () => void;
   }

@@ -9,7 +9,7 @@
   interface Props {
     systems: readonly EndpointCount[];
     names: Names;
-    /** The id of the list of known ones. */
+    /** The id of the `datalist` of known customers. */
     customers: string;
   }
 
@@ -17,7 +17,10 @@
 
   const MAX_LENGTH = 100;
   const texts = words.endpoints;
-  /** A system that was named here stays, so that the next field does not move away from the fingers. */
+  /**
+   * A system that was named here stays in the list, so that the next field does not move while the
+   * user types.
+   */
   const { given } = $derived(names);
   const refused = $derived(hosts.writesRefused);
 

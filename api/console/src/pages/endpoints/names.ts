@@ -1,4 +1,4 @@
-/** The names of telephone systems. Each change has its way back. */
+/** The names of telephone systems. Each change can be undone. */
 
 import { SvelteMap } from 'svelte/reactivity';
 import * as api from '../../lib/api';
@@ -27,7 +27,9 @@ export class Names extends Resource<Page<Endpoint>> {
     });
   }
 
-  /** Returns whether it worked; the user has read why not. `before` is the name that it replaces. */
+  /**
+   * Returns whether it worked, and shows the reason if not. `before` is the name that it replaces.
+   */
   async give(naming: Naming, before: Naming | null): Promise<boolean> {
     const { network, name, customer } = naming;
     const done = await attempt(network, () => api.write<Written>('PUT', pathOf(network), { name, customer }));

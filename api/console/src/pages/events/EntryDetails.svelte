@@ -1,4 +1,4 @@
-<!-- The fields of an entry's events, and the console right before and after it. -->
+<!-- The fields of an entry's events, with links to the console just before and after the entry. -->
 <script lang="ts">
   import { words } from '../../words';
   import { copyText } from '../../lib/clipboard';

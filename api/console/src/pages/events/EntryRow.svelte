@@ -10,12 +10,12 @@
   import EntryDetails from './EntryDetails.svelte';
   import Sentence from './Sentence.svelte';
 
-  /** `events`: those that the page's filter is about. */
+  /** `events` are those that match the page's filter. */
   const { entry, events, open }: { entry: Entry; events: EntryEvent[]; open: boolean } = $props();
 
   const texts = words.events;
   const COLUMNS = 5;
-  /** Sentences of an entry that was not opened: an import may have hundreds. */
+  /** A closed entry shows only this many sentences, since an import may have hundreds. */
   const SHOWN = 3;
 
   const by = $derived(author(entry));

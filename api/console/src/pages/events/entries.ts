@@ -236,7 +236,7 @@ export function matching(entry: Entry, group: Group | null): EntryEvent[] {
 /** Whether it is meant as the name of a server, a customer, a host or a user. */
 export const isName = (text: string): boolean => /[a-z]/i.test(text) && !/^[\da-f]*:[\da-f:./]*$/i.test(text);
 
-/** Whether the API understands it as an address or network; while typing it does not yet. */
+/** Whether the API accepts the text as an address or network. Half-typed text is not accepted. */
 export function isSource(text: string): boolean {
   const [address = '', length, ...rest] = text.split('/');
   const max = address.includes(':') ? 128 : 32;
@@ -258,7 +258,10 @@ export function subject(event: EntryEvent): string | null {
   return network?.replace(/^([\d.]+)\/32$|^([\da-f:]+)\/128$/, '$1$2') ?? null;
 }
 
-/** An event in the reader's language where that has words for it; `host` names a host. */
+/**
+ * Describes an event in the reader's language if that has a sentence for it. `host` returns a
+ * host's name.
+ */
 export function describeEvent(event: EntryEvent, host: (id: string) => string): string {
   const rule = (name: string) => (words.rules as Record<string, string>)[name] ?? name;
   const fieldText = (name: string) => [event.fields.find((candidate) => candidate.name === name)?.value ?? ''].flat().join(', ');
@@ -269,7 +272,10 @@ export function describeEvent(event: EntryEvent, host: (id: string) => string): 
   );
 }
 
-/** The sentence around its subject, which is shown as a link; without one it is all `before`. */
+/**
+ * Splits the sentence at its subject, which is shown as a link. Without a subject, all of it is in
+ * `before`.
+ */
 export function splitAtSubject(
   event: EntryEvent,
   sentence = event.sentence,
@@ -283,7 +289,7 @@ export function splitAtSubject(
   return { before: sentence.slice(0, at), subject: about, after: sentence.slice(end) };
 }
 
-/** A whole sentence: only its single words are cut. */
+/** Escapes a sentence word by word, so that only overlong words are cut. */
 export const escapeWords = (sentence: string) =>
   sentence
     .split(/(?<=\s)/)

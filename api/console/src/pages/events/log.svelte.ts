@@ -9,7 +9,10 @@ import { route } from '../../state/route.svelte';
 import { isName, isSource, KINDS, readGroup, type Entry } from './entries';
 
 const ROWS = 50;
-/** The API ends a page early if it had to read much of the log: so many pages are fetched for one view. */
+/**
+ * The API ends a page early if it had to read much of the log, so one view fetches up to this many
+ * pages.
+ */
 const MAX_PAGES = 4;
 const FRESH_EVERY_MS = 3000;
 const MAX_FRESH = 200;
@@ -28,7 +31,7 @@ export class LogPage {
   fresh = $state(0);
   #request: AbortController | null = null;
 
-  /** What the page shows, as one text: it changes only with the filters, not with an opened row. */
+  /** Identifies the view. It changes with the filters, but not when a row is opened. */
   get view(): string {
     return JSON.stringify(
       ['kind', 'source', 'host', 'range', 'since', 'until', 'page', 'at'].map((name) =>
@@ -37,7 +40,10 @@ export class LogPage {
     );
   }
 
-  /** The last entry of the page, if it is not the newest. `page` because every change of a filter removes it. */
+  /**
+   * The last entry of the page, unless it is the newest. The parameter is named `page`, because
+   * every change of a filter removes that one.
+   */
   get last(): string | null {
     const page = route.params.get('page');
     return page !== null && /^\d+$/.test(page) ? page : null;

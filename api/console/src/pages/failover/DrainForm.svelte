@@ -32,7 +32,7 @@
   const moving = $derived(
     (allServers.value ?? []).filter((server) => (verb === 'undrain' ? server.former_host : server.host)?.id === host.id),
   );
-  /** Nobody is to confirm before the warnings show. */
+  /** The user must not confirm before the warnings are shown. */
   const isLoading = $derived(allServers.value === null && allServers.problem === null);
 
   async function send(): Promise<void> {

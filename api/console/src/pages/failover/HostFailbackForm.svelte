@@ -18,7 +18,7 @@
   const sending = new Sending();
   const allServers = new Polled<Server[]>(() => '/vps', { fetch: getAll });
   $effect(() => allServers.follow());
-  /** The servers work where they are, so there is no hurry that is worth a call. */
+  /** The servers work where they are, so by default the move waits until no call would be cut. */
   let deadline = $state<string | null>(DEFAULT_DEADLINE);
 
   const request = () => api.write<HostTasks>('POST', `/hosts/${host.id}/failback`, whenIdle(deadline));

@@ -1,4 +1,6 @@
-<!-- The servers of a host as a whole: take them over, fail them back, drain the host and undrain it. -->
+<!--
+  The servers of a host as a whole: take them over, fail them back, drain the host and undrain it.
+-->
 <script lang="ts">
   import { words } from '../../words';
   import { isResponding } from '../../lib/cluster';

@@ -1,4 +1,6 @@
-<!-- What each form for a takeover says and asks: the wait, the reason, the force and the confirmation. -->
+<!--
+  What each form for a takeover says and asks: the wait, the reason, the force and the confirmation.
+-->
 <script lang="ts" module>
   export const newDraft = () => ({ reason: '', isOff: false, typed: '' });
 </script>
@@ -13,7 +15,7 @@
   import Remark from '../compute/Remark.svelte';
   import Wait from './Wait.svelte';
 
-  /** `word`: what the user types to confirm. */
+  /** `word` is what the user types to confirm. */
   let {
     servers,
     word,

@@ -14,7 +14,7 @@
   import Targets from './Targets.svelte';
   import Warnings from './Warnings.svelte';
 
-  /** Without a `point`, each server goes on from its newest. */
+  /** Without a `point`, each server starts from its newest recovery point. */
   const {
     servers,
     point,

@@ -1,11 +1,11 @@
-<!-- Where each of several servers goes on after a takeover, and with which state. -->
+<!-- Shows on which host each server starts after a takeover, and from which state. -->
 <script lang="ts">
   import { words } from '../../words';
   import { shortTime } from '../../lib/format';
   import { clock } from '../../state/clock.svelte';
   import type { Server } from '../compute/dto';
 
-  /** `off`: those that stay since they are switched off. */
+  /** `off` are the servers that stay because they are switched off. */
   const { servers, off = [] }: { servers: readonly Server[]; off?: readonly Server[] } = $props();
 
   const texts = words.failover;

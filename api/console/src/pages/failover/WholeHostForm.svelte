@@ -1,4 +1,6 @@
-<!-- A form that starts a task for each server of a host. If servers are skipped, it then says why. -->
+<!--
+  A form that starts a task for each server of a host. If servers are skipped, it then says why.
+-->
 <script lang="ts">
   import type { Snippet } from 'svelte';
   import { words } from '../../words';

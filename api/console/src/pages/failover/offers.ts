@@ -7,7 +7,10 @@ export type Offer = 'takeOverAll' | 'failBackAll' | 'drain' | 'drainAgain' | 'un
 export const isDrainAtWork = ({ drain }: HostServers): boolean =>
   drain.some(({ state }) => state === 'queued' || state === 'moving' || state === 'waiting_for_calls');
 
-/** `isDown`: the host or its engine service does not answer. A host that runs no servers gets no offer. */
+/**
+ * `isDown` means that the host or its engine service does not answer. A host without servers gets
+ * no offer.
+ */
 export function offers(host: HostServers, isDown: boolean): Offer[] {
   const { lease, draining, here, moved_away: away } = host;
   const isUp = !isDown && lease.state === 'running';

@@ -5,7 +5,9 @@ import { duration, instant } from '../../lib/countdown';
 import { shortTime } from '../../lib/format';
 import type { HostServers, Server } from '../compute/dto';
 
-/** What a takeover waits beyond a lease, as in `projections/src/decide/compute/failover/leases.rs`. */
+/**
+ * A takeover waits this long beyond a lease. The value must match the cluster's rule for leases.
+ */
 const UNPLUG_MARGIN_SECONDS = 2;
 const STOP_MARGIN_SECONDS = 10;
 

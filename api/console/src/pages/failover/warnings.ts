@@ -10,7 +10,10 @@ export interface Warning {
   names: string[];
 }
 
-/** Each warning once, with its servers; mere notes come last. An unknown code has the host's words. */
+/**
+ * Lists each warning once, with its servers, and mere notes last. An unknown code gets the host's
+ * text.
+ */
 export function warningsOf(servers: readonly Server[]): Warning[] {
   const texts: Record<string, ((network: string) => string) | undefined> = words.failover.warnings;
   const found = new Map<string, Warning>();

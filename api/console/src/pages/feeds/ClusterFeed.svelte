@@ -6,7 +6,7 @@
   import { toasts } from '../../state/toasts.svelte';
 
   const texts = words.feeds.own;
-  /** Always the present: the past of this list is not kept. */
+  /** The link always shows the present, since the past of this list is not kept. */
   const path = api.download('/feed.txt', { at: null });
   const address = location.origin + path;
 

@@ -18,7 +18,7 @@
   const draft = $state(untrack(() => ({ ...(before ?? NEW) })));
   let busy = $state(false);
 
-  /** The usual times, and the one that the feed has. */
+  /** The choices are the usual durations and the feed's current one. */
   const lengths = Object.entries({ [draft.lasts_seconds]: texts.seconds(draft.lasts_seconds), ...texts.lengths });
   const error = $derived(
     !NAME.test(draft.name.trim()) ? texts.nameWrong : draft.url.trim() === '' ? texts.urlWrong : null,

@@ -1,4 +1,4 @@
-<!-- Blocklists of others that the cluster follows, and its own for others. -->
+<!-- The feeds that the cluster subscribes to, and the one that it publishes. -->
 <script lang="ts">
   import Plus from '@lucide/svelte/icons/plus';
   import { words } from '../../words';
@@ -13,7 +13,7 @@
 
   const texts = words.feeds;
   const feeds = new Subscriptions();
-  /** What the form changes; 'new' for a subscription. */
+  /** The feed that the form changes, or 'new' for a new subscription. */
   let open = $state.raw<Feed | 'new' | null>(null);
 
   $effect(() => feeds.follow());

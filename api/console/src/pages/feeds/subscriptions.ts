@@ -1,4 +1,4 @@
-/** The feeds that the cluster follows. Each change has its way back, or is asked about. */
+/** The feeds that the cluster subscribes to. Each change can be undone, or needs confirmation. */
 
 import type { components } from '$openapi';
 import * as api from '../../lib/api';
@@ -19,7 +19,7 @@ export type Subscription = Pick<Feed, 'name' | 'url' | 'lasts_seconds' | 'mode'>
 export const MODES: readonly Mode[] = ['enforce', 'observe', 'off'];
 /** Downloads end without an event. */
 const EVERY_MS = 5000;
-/** Stands for the sealed part of a URL, which no reader gets. */
+/** Replaces the secret part of a URL, which the API never returns. */
 const SEALED_REST = '/***';
 
 export class Subscriptions extends Resource<Page<Feed>> {
@@ -27,13 +27,16 @@ export class Subscriptions extends Resource<Page<Feed>> {
     super(() => '/feeds', { every: EVERY_MS });
   }
 
-  /** Returns whether it worked; the user has read why not. `before` is what it replaces. */
+  /**
+   * Returns whether it worked, and shows the reason if not. `before` is the subscription that it
+   * replaces.
+   */
   async subscribe(draft: Subscription, before: Subscription | null): Promise<boolean> {
     const { name, url, lasts_seconds, mode } = draft;
     const done = await attempt(name, () =>
       api.write<Written>('POST', '/feeds', { name, url, lasts_seconds, mode }),
     );
-    // Also after a refusal: the list of modes shows what is in force.
+    // The list is reloaded after a refusal too, so that it shows the mode that is in force.
     await this.load();
     if (done === null) return false;
     const run = () => void (before === null ? this.unsubscribe(draft) : this.subscribe(before, draft));

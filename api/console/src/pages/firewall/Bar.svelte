@@ -1,4 +1,6 @@
-<!-- What would change, in words, always in sight, with what can be done about it. -->
+<!--
+  A sticky bar that describes the unsaved changes, with the buttons that save or discard them.
+-->
 <script lang="ts">
   import { words } from '../../words';
   import { hosts } from '../../state/cluster.svelte';

@@ -1,4 +1,7 @@
-<!-- Addresses that get through from every country: the allowlist, without leaving the countries. -->
+<!--
+  Edits the allowlist within the page of countries, since its addresses get through from every
+  country.
+-->
 <script lang="ts">
   import { words } from '../../words';
   import { addresses } from '../../state/addresses.svelte';
@@ -32,7 +35,10 @@
 
 <Setting name={texts.name} about={texts.about} {error} control={id}>
   <div class="add">
-    <!-- It is no setting: a wrong address here does not keep the settings from being saved. -->
+    <!--
+      This field is no setting, so an invalid address here must not keep the settings from being
+      saved.
+    -->
     <input
       {id}
       class="field mono apart"

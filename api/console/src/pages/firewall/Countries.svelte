@@ -1,4 +1,4 @@
-<!-- Which countries get through, and who does in any case. -->
+<!-- Which countries get through, and which addresses always do. -->
 <script lang="ts">
   import { words } from '../../words';
   import type { Geo, Settings } from './settings';

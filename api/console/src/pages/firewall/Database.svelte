@@ -1,4 +1,7 @@
-<!-- The database that knows the country of an address: its age, where it comes from, and how to replace it. -->
+<!--
+  The database that knows the country of an address: its age, where it comes from, and how to
+  replace it.
+-->
 <script lang="ts">
   import { words } from '../../words';
   import { Problem } from '../../lib/problem';

@@ -36,7 +36,7 @@
   );
   const until = $derived(route.at === null ? (draft.base?.geo.confirm_until ?? null) : null);
 
-  /** Saves, unless a value is wrong: then it leads there. */
+  /** Saves the settings, or leads to the first invalid value. */
   async function save(): Promise<void> {
     const invalidField = form?.querySelector<HTMLElement>('[aria-invalid="true"]:not(.apart)');
     if (!invalidField) return draft.save();

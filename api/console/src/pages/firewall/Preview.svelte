@@ -25,7 +25,7 @@
   const back = $derived(BACK.find(({ value }) => value === route.params.get('back')) ?? BACK[0]);
 
   $effect(() => {
-    // Countries are not judged: half chosen ones need not keep the rest from being previewed.
+    // The preview ignores countries, so that an unfinished choice of them does not prevent it.
     const { geo: _, ...values } = valuesOf(settings);
     void ask(values, back.ms);
   });

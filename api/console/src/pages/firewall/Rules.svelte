@@ -115,7 +115,7 @@
     color: var(--accent);
   }
 
-  /* The whole label is the button; the radio keeps the keyboard. */
+  /* The whole label acts as the button, while the hidden radio button handles the keyboard. */
   input {
     position: absolute;
     inset: 0;

@@ -1,4 +1,7 @@
-<!-- One setting: its name and meaning at the left, its control at the right, and below that what is wrong with it. -->
+<!--
+  One setting: its name and meaning at the left, its control at the right, and below that what is
+  wrong with it.
+-->
 <script lang="ts">
   import type { Snippet } from 'svelte';
   import ErrorMessage from '../../components/ErrorMessage.svelte';
@@ -6,7 +9,10 @@
   interface Props {
     name: string;
     about: string;
-    /** The control that the name labels. Without it the children are a group, which the name labels too. */
+    /**
+     * The control that the name labels. Without it the children are a group, which the name labels
+     * too.
+     */
     control?: string;
     error?: string | null;
     children: Snippet;

@@ -1,4 +1,7 @@
-<!-- A setting that is typed. The value changes as soon as the text can be read; until then it says what is right. -->
+<!--
+  A setting in a text field. The value changes as soon as the text is valid, and until then the
+  field shows the expected form.
+-->
 <script lang="ts" generics="Value">
   import { untrack } from 'svelte';
   import Setting from './Setting.svelte';
@@ -6,7 +9,7 @@
   interface Props {
     name: string;
     about: string;
-    /** What a right text looks like. */
+    /** Describes a valid text. */
     right: string;
     value: Value;
     read: (text: string) => Value | null;
@@ -37,7 +40,8 @@
   const shown = $derived(show(value));
   const error = $derived(read(text) === null ? right : null);
 
-  // Another user's change, or a preset. Another way to write the same value stays as it was typed.
+  // Follows another user's change or a preset. Text that already means the same value stays as it
+  // was typed.
   $effect(() => {
     const from = shown;
     untrack(() => {

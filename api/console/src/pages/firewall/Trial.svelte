@@ -1,4 +1,6 @@
-<!-- Countries that could have locked someone out hold for two minutes, unless they are kept. -->
+<!--
+  A choice of countries that could lock a user out applies for two minutes, unless it is confirmed.
+-->
 <script lang="ts">
   import { words } from '../../words';
   import { duration, instant } from '../../lib/countdown';

@@ -15,7 +15,7 @@ export interface Change {
   text: string;
 }
 
-/** More rules that change alike are counted, not named. */
+/** If more rules than this change in the same way, they are counted instead of named. */
 const MAX_RULES = 3;
 const MAX_NAMES = 4;
 

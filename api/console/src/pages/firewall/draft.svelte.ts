@@ -30,16 +30,16 @@ export class Draft {
     changedBy: (event) => event.kind === 'settings',
   });
 
-  /** As the cluster has them. */
+  /** The settings as the cluster has them. */
   base = $state.raw<Settings | null>(null);
-  /** As the user wants them. */
+  /** The settings with the user's unsaved changes. */
   mine = $state.raw<Settings | null>(null);
   /** What others have changed since the user began. */
   theirs = $state.raw<Change[]>([]);
   /** Why the last attempt to save failed. */
   refused = $state<string | null>(null);
   busy = $state(false);
-  /** Counts the times that the user has given up the changes: what is half typed goes as well. */
+  /** Counts how often the user has discarded the changes, so that half-typed text is reset too. */
   discards = $state(0);
 
   changes = $derived(this.base === null || this.mine === null ? [] : changesBetween(this.base, this.mine));
@@ -53,7 +53,7 @@ export class Draft {
     return this.#document.follow();
   }
 
-  /** Takes what was loaded. Call it in an `$effect`. */
+  /** Merges the loaded settings into the draft. Call it in an `$effect`. */
   receive(): void {
     const settings = this.#document.value;
     if (settings !== null && !this.busy) untrack(() => this.#take(settings));
@@ -88,7 +88,7 @@ export class Draft {
       if (saved === null) return;
       const { version } = saved;
       this.base = { ...mine, version };
-      // With what the user has changed since.
+      // Changes that the user has made during the request are kept.
       this.mine = rebase(mine, this.mine ?? mine, this.base);
       this.theirs = [];
       this.#keep();
@@ -98,7 +98,7 @@ export class Draft {
       });
     } catch (problem) {
       if (!(problem instanceof Problem)) throw problem;
-      // Others were faster: what they changed is shown once it is loaded.
+      // Another user has saved first. Those changes are shown once they are loaded.
       this.refused = problem.status === 412 ? null : safeText(problem.message);
     } finally {
       await this.load();
@@ -118,7 +118,7 @@ export class Draft {
     await this.load();
   }
 
-  /** The new version; null if the user would rather not be locked out. */
+  /** Returns the new version, or null if the user has declined to risk a lockout. */
   async #put(version: number, settings: Settings): Promise<{ version: number; onTrial: boolean } | null> {
     const send = (confirm: string | null) =>
       api.write<{ version: number }>('PUT', PATH + api.query({ confirm }), valuesOf(settings), {
@@ -146,7 +146,7 @@ export class Draft {
   }
 
   #take(settings: Settings): void {
-    // An answer from before the last change.
+    // An answer from before the last change is ignored.
     if (this.base !== null && settings.version < this.base.version) return;
     const stored = this.base === null && route.at === null ? readKept<Stored>(KEY) : null;
     const base = this.base ?? stored?.base ?? settings;

@@ -7,7 +7,10 @@ const MAX_STEPS = 16;
 const SHORTEST = 60;
 const LONGEST = 31_536_000;
 
-/** Seconds of each unit, the longest first, by the letter that both languages' names of it begin with. */
+/**
+ * The seconds of each unit, the longest first. A unit is matched by its first letter, which is the
+ * same in both languages.
+ */
 const UNITS = [
   { seconds: 86_400, short: 'd', named: /^(?:d|days?|tage?n?)$/ },
   { seconds: 3600, short: 'h', named: /^(?:h|hours?|std|stunden?)$/ },
@@ -19,7 +22,7 @@ export function formatPorts(ports: readonly Ports[]): string {
   return ports.map(({ first, last }) => (first === last ? String(first) : `${first}-${last}`)).join(', ');
 }
 
-/** `5060, 5080-5090` */
+/** Reads a list such as `5060, 5080-5090`. */
 export function readPorts(text: string): Ports[] | null {
   const parts = text
     .replace(/\s*[-–]\s*/g, '-')
@@ -43,7 +46,7 @@ export function formatSpans(spans: readonly number[]): string {
   return spans.map(formatSpan).join(', ');
 }
 
-/** `1 h, 4 h, 1 day` */
+/** Reads a list such as `1 h, 4 h, 1 day`. */
 export function readSpans(text: string): number[] | null {
   const spans = text.split(/[,;]/).map((part) => {
     const [, amount = '', name = ''] = /^\s*(\d{1,8})\s*([a-z]+)\.?\s*$/i.exec(part) ?? [];

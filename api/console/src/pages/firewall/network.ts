@@ -1,4 +1,4 @@
-/** Networks as people type them. The host has the last word. Pure. */
+/** Networks as people type them. The host checks them again. Pure. */
 
 import { isAddress } from '../../lib/address';
 
@@ -16,7 +16,7 @@ export function isNetwork(text: string): boolean {
   return /^\d{1,3}$/.test(prefix) && widest <= Number(prefix) && Number(prefix) <= longest;
 }
 
-/** One network after another, however they are separated. */
+/** Splits a text into networks, whatever separates them. */
 export function networksIn(text: string): string[] {
   return [...new Set(text.split(/[\s,;]+/).filter((part) => part !== ''))];
 }

@@ -6,14 +6,14 @@ import { words } from '../../words';
 export type Backtested = components['schemas']['Backtested'];
 export type Penalty = components['schemas']['Penalty'];
 
-/** How far it can look back. The first is the usual one. */
+/** The periods over which the preview can look back. The first is the default. */
 export const BACK = [
   { value: '24h', ms: 86_400_000 },
   { value: '7d', ms: 7 * 86_400_000 },
   { value: '30d', ms: 30 * 86_400_000 },
 ] as const;
 
-/** `12 more addresses blocked, 1 of them registered as a phone.` */
+/** For example: `12 more addresses blocked, 1 of them registered as a phone.` */
 export function outcome({ counts, registered }: Pick<Backtested, 'counts' | 'registered'>): string {
   const texts = words.firewall.previewed;
   const parts = (['blocked', 'spared', 'harder', 'milder'] as const)

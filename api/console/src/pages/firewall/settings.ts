@@ -21,7 +21,7 @@ type PresetValues = Omit<Values, 'mode' | 'sip_ports' | 'block_scope' | 'geo' | 
 export const modesOf = (rule: string): readonly RuleMode[] =>
   rule === 'account-fraud' ? ['off', 'observe', 'stop-new', 'enforce'] : ['off', 'observe', 'enforce'];
 
-/** Each rule once, by what it protects from. */
+/** Lists each rule once, grouped by what it protects from. */
 export const RULE_GROUPS = {
   passwords: [
     'bad-registrations',
@@ -56,7 +56,10 @@ const STANDARD: PresetValues = {
   rules: { ...rules((rule) => (QUIET.includes(rule) ? 'observe' : 'enforce')), 'account-fraud': 'stop-new' },
 };
 
-/** What the host sets for `PUT /settings/firewall/preset`: here, so that it can be previewed and changed before it is saved. */
+/**
+ * These repeat what the host sets for `PUT /settings/firewall/preset`, so that a preset can be
+ * previewed and changed before it is saved.
+ */
 export const PRESETS: Record<Preset, PresetValues> = {
   standard: STANDARD,
   'sipprot-compat': {
@@ -84,7 +87,7 @@ export function same(a: unknown, b: unknown): boolean {
   return names.length === Object.keys(right).length && names.every((name) => same(left[name], right[name]));
 }
 
-/** What a trial of countries adds is no setting. */
+/** Leaves out the members that a trial of countries adds, since they are no settings. */
 function geoValues({ enabled, policy, countries }: Geo): Omit<Geo, 'confirm_until' | 'confirm_seconds'> {
   return { enabled, policy, countries: [...countries].sort() };
 }
@@ -99,7 +102,9 @@ export function valuesOf({
   return { ...values, geo: geoValues(values.geo) };
 }
 
-/** `mine`, which began as `base`, on top of what others have made of `base` meanwhile. */
+/**
+ * Applies the changes from `base` to `mine` on top of `theirs`, which others have saved meanwhile.
+ */
 export function rebase(base: Settings, mine: Settings, theirs: Settings): Settings {
   const merged: Settings = { ...theirs, rules: { ...theirs.rules } };
   const take = <Name extends keyof Values>(name: Name) => {
@@ -136,7 +141,7 @@ function rebaseGeo(base: Geo, mine: Geo, theirs: Geo): Geo {
   };
 }
 
-/** Their list with what I added, and without what I removed. */
+/** Returns `theirs` with the user's additions, and without the user's removals. */
 function union(base: string[], mine: string[], theirs: string[]): string[] {
   const kept = theirs.filter((item) => mine.includes(item) || !base.includes(item));
   return [...kept, ...mine.filter((item) => !base.includes(item) && !theirs.includes(item))];

@@ -1,4 +1,7 @@
-<!-- Copies a file or a folder out of a container, or out of one of its snapshots, recovery points or backups. -->
+<!--
+  Copies a file or a folder out of a container, or out of one of its snapshots, recovery points or
+  backups.
+-->
 <script lang="ts">
   import { words } from '../../words';
   import { fullTime } from '../../lib/format';

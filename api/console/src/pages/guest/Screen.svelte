@@ -50,7 +50,7 @@
     if (event.key === 'Tab' && event.shiftKey) event.stopPropagation();
   }
 
-  // Only the first connection starts by itself: each one stands in the audit log.
+  // Only the first connection starts by itself, since each one is recorded in the audit log.
   $effect(() => {
     if (server.booted && frame !== undefined && session === 'idle') untrack(connect);
   });

@@ -1,4 +1,7 @@
-<!-- A shell of root in a container, or the serial console of a machine. It ends when this component leaves the page. -->
+<!--
+  A shell of root in a container, or the serial console of a machine. It ends when this component
+  leaves the page.
+-->
 <script lang="ts">
   import { untrack } from 'svelte';
   import { words } from '../../words';
@@ -45,7 +48,7 @@
     shell?.terminal.focus();
   }
 
-  // Only the first shell starts by itself: each one stands in the audit log.
+  // Only the first shell starts by itself, since each one is recorded in the audit log.
   $effect(() => {
     if (isShown && isRunning && session.kind === 'idle') untrack(() => shell?.connect());
   });

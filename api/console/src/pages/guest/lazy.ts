@@ -1,7 +1,7 @@
 import { loadWords, type Part } from '../../words';
 import { Lazy } from '../dashboard/lazy.svelte';
 
-/** A component that is fetched together with its texts: by default, those of this folder. */
+/** A lazy component that is fetched together with its texts, by default those of this folder. */
 export function lazyWithTexts<Kind>(
   fetch: () => Promise<{ default: Kind }>,
   texts: Part | Part[] = 'guest',

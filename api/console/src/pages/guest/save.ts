@@ -7,7 +7,10 @@ const MAX_HELD_BYTES = 32 * 1024 * 1024;
 /** The time that the browser gets to begin saving a file from memory. */
 const SAVE_MS = 60_000;
 
-/** The page fetches the file itself where it can, since the browser's download would not show the host's error. */
+/**
+ * The page fetches the file itself where it can, since the browser's download would not show the
+ * host's error.
+ */
 export async function save(
   path: string,
   params: api.Params,

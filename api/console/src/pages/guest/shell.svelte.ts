@@ -9,7 +9,10 @@ import { inputFrames, readFrame, resizeFrame, type Ending } from './frames';
  * that prints faster than the terminal draws would otherwise fill the browser's memory.
  */
 const MAX_WAITING_BYTES = 16 * 1024 * 1024;
-/** Resets what a full-screen program may have left on: second screen, mouse, bracketed paste, hidden cursor, colours. */
+/**
+ * Resets what a full-screen program may have left on: second screen, mouse, bracketed paste, hidden
+ * cursor, colours.
+ */
 const RESET_MODES = '\x1b[?1047l\x1b[?1000l\x1b[!p';
 
 export type ShellState = { kind: 'idle' | 'connecting' | 'open' | 'refused' | 'cut' } | Ending;

@@ -1,4 +1,6 @@
-/** xterm.js, set up for the console's content security policy and for output that cannot be trusted. */
+/**
+ * xterm.js, set up for the console's content security policy and for output that cannot be trusted.
+ */
 
 import { FitAddon } from '@xterm/addon-fit';
 import { Terminal } from '@xterm/xterm';
@@ -7,9 +9,13 @@ import '@xterm/xterm/css/xterm.css';
 /** The escape sequence with which a program makes its text a link. */
 const OSC_LINK = 8;
 const SCROLLBACK_LINES = 5000;
-/** The ratio that WCAG asks of text. xterm.js lightens colours that have less, such as dark blue. */
+/**
+ * The ratio that WCAG asks of text. xterm.js lightens colours that have less, such as dark blue.
+ */
 const MIN_CONTRAST = 4.5;
-/** The terminal is dark in both themes, since programs choose their colours for a dark background. */
+/**
+ * The terminal is dark in both themes, since programs choose their colours for a dark background.
+ */
 const THEME = {
   background: '#0d1517',
   foreground: '#e9e8e2',
@@ -39,7 +45,10 @@ class AdoptedStyle extends HTMLElement {
 
 customElements.define('adopted-style', AdoptedStyle);
 
-/** Opens a terminal that fills this element. The guest gets no links, and no addon gives it the clipboard. */
+/**
+ * Opens a terminal that fills this element. The guest gets no links, and no addon gives it the
+ * clipboard.
+ */
 export function openTerminal(parent: HTMLElement): Terminal {
   const fontFamily = getComputedStyle(parent).getPropertyValue('--mono');
   const terminal = new Terminal({
@@ -67,7 +76,10 @@ export function openTerminal(parent: HTMLElement): Terminal {
   return terminal;
 }
 
-/** Shift+Tab leaves the terminal, which would otherwise trap the keyboard. Ctrl+C copies a selection. */
+/**
+ * Shift+Tab leaves the terminal, which would otherwise trap the keyboard. Ctrl+C copies a
+ * selection.
+ */
 function isForBrowser({ key, shiftKey, ctrlKey }: KeyboardEvent, terminal: Terminal): boolean {
   return (key === 'Tab' && shiftKey) || (key === 'c' && ctrlKey && terminal.hasSelection());
 }

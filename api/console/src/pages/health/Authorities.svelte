@@ -14,7 +14,7 @@
 
   const texts = words.health;
   const list = new Intl.ListFormat(words.locale);
-  /** Enough of the hash to tell two apart. */
+  /** This much of the hash is enough to tell two authorities apart. */
   const SHOWN = 16;
   const rows = $derived(authorities(cluster));
 

@@ -23,7 +23,7 @@
   const TITLES: Partial<Record<Role, string>> = { leader: texts.leaderTitle, learner: texts.learnerTitle };
   /** Certificates and one-time passwords tolerate less than this. */
   const CLOCK_WRONG_MS = 2000;
-  /** A difference that the measurement itself explains. */
+  /** A difference below this is within the error of the measurement. */
   const CLOCK_RIGHT_MS = 50;
 
   let next = $state<string | null>(null);

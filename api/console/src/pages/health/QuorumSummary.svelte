@@ -1,4 +1,4 @@
-<!-- How the cluster stands, in one sentence; without a leader also what still works. -->
+<!-- The state of the quorum in one sentence. Without a leader, it also says what still works. -->
 <script lang="ts">
   import { words } from '../../words';
   import type { Cluster, Host } from '../../lib/dto';

@@ -1,4 +1,4 @@
-/** How the cluster stands: who votes, who answers, and what it can still lose. Pure. */
+/** The cluster's quorum: which hosts vote, which answer, and how many more may fail. Pure. */
 
 import { isResponding } from '../../lib/cluster';
 import type { Cluster, Host } from '../../lib/dto';
@@ -7,7 +7,10 @@ import type { Cluster, Host } from '../../lib/dto';
 const IN_STEP = 50;
 
 export interface Quorum {
-  /** `electing`: a majority answers, and chooses a leader. `halted`: no majority answers. */
+  /**
+   * `electing` means that a majority answers and is choosing a leader. `halted` means that no
+   * majority answers.
+   */
   kind: 'led' | 'electing' | 'halted';
   hosts: number;
   silent: Host[];
@@ -31,7 +34,10 @@ export function quorumOf({ hosts, leader }: Pick<Cluster, 'hosts' | 'leader'>): 
   };
 }
 
-/** The cluster keeps its number of votes odd: of an even number of candidates, one silent host has none. */
+/**
+ * The cluster keeps its number of votes odd, so with an even number of candidates one silent host
+ * has no vote.
+ */
 function odd(max: number): number {
   return max % 2 === 1 ? max : Math.max(max - 1, 1);
 }
@@ -51,7 +57,7 @@ export interface Authority {
   hash: string;
   /** The newest one signs new certificates; the others wait to be retired. */
   signs: boolean;
-  /** The names of the hosts with a certificate of it. */
+  /** The names of the hosts whose certificate this authority has signed. */
   hosts: string[];
 }
 

@@ -41,10 +41,13 @@
     if (open === 'defaults') void defaultsForm.load();
   });
 
-  /** Names the first dataset in the defaults. Without any, that would choose against the safe ones. */
+  /**
+   * Puts the first dataset into the defaults, but only if the cluster has defaults already.
+   * Otherwise the write would choose against the safe ones.
+   */
   async function useNewDataset(): Promise<void> {
     open = null;
-    // Not `datasets`: the refresh after the form's write may drop its request.
+    // This does not read `datasets`, since the refresh after the form's write may drop its request.
     const added = await api.get<Page<Dataset>>('/datasets').catch(() => null);
     const [backup] = usableDatasets(added?.items ?? []);
     if (backup === undefined || !defaults?.chosen || defaults.backup !== null || whyNoDefaults() !== null)

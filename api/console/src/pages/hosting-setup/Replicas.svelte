@@ -1,4 +1,7 @@
-<!-- The first run's step for copies and failover. It is done when the servers have a copy on another host. -->
+<!--
+  The first run's step for replicas and failover. It is done when the servers have a replica on
+  another host.
+-->
 <script lang="ts">
   import type { Snippet } from 'svelte';
   import { words } from '../../words';

@@ -1,4 +1,6 @@
-<!-- One thing that a step of the first run sets up: whether it is done, and the button that does it. -->
+<!--
+  One thing that a step of the first run sets up: whether it is done, and the button that does it.
+-->
 <script lang="ts">
   import type { Snippet } from 'svelte';
   import { words } from '../../words';
@@ -6,7 +8,7 @@
   interface Props {
     name: string;
     isDone: boolean;
-    /** Its button stays when it is done. */
+    /** Whether its button stays after it is done. */
     isChangeable?: boolean;
     action?: Snippet;
     children: Snippet;

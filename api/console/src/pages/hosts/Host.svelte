@@ -28,7 +28,7 @@
   import { MEASURES, type Usage } from './usage';
 
   const texts = words.hosts;
-  /** The page stays as it is until the next one is loaded. */
+  /** The last id is kept, so that the page stays as it is until the next one is loaded. */
   let last = '';
   const wanted = $derived.by(() => (last = /^\/hosts\/(.+)/.exec(route.path)?.[1] ?? last));
   const allHosts = $derived(hosts.cluster?.hosts ?? []);
@@ -40,7 +40,7 @@
   $effect(() => open.follow());
 
   const usage = $derived(usages.value?.items.find((item) => item.host.id === host?.id));
-  /** The frame's banner tells of a host that is down. */
+  /** The frame's banner already reports a host that is down. */
   const alerts = $derived(
     (open.value ?? []).filter(
       ({ kind, severity, subject, host: at }) =>

@@ -9,9 +9,9 @@
 
   interface Props {
     host: NewHost;
-    /** Null: it must be printed on a host. */
+    /** It is null if the browser cannot make a token, which must then be printed on a host. */
     token: string | null;
-    /** When the token expires, by the server's clock. */
+    /** When the token expires, by the host's clock. */
     until: number;
     onclose: () => void;
   }

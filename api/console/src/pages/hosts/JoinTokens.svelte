@@ -15,7 +15,7 @@
 
   const texts = words.hosts;
   const EVERY_MS = 5000;
-  /** Enough of the id to tell two apart. */
+  /** This much of the id is enough to tell two tokens apart. */
   const SHOWN = 8;
   const tokens = new Resource<Page<JoinToken>>(() => '/join-tokens', { every: EVERY_MS });
   $effect(() => tokens.follow());

@@ -12,12 +12,12 @@
   import { toasts } from '../../state/toasts.svelte';
   import ActionButton from '../../components/ActionButton.svelte';
 
-  /** `isBrief`: shows only a licence that exists. */
+  /** With `isBrief`, nothing is shown unless there is a licence. */
   const { isBrief = false }: { isBrief?: boolean } = $props();
 
   const texts = words.license;
   const POLL_MS = 10_000;
-  /** Of the time that the page shows, which may be the past. */
+  /** This is the licence at the time that the page shows, which may be the past. */
   const licensing = new Resource<Licensing>(() => '/license', { every: POLL_MS });
   $effect(() => licensing.follow());
 

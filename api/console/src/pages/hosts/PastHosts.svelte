@@ -1,4 +1,6 @@
-<!-- The hosts of a past moment: the log knows which belonged to the cluster, and which answered. -->
+<!--
+  The hosts of a past moment: the log knows which belonged to the cluster, and which answered.
+-->
 <script lang="ts">
   import { words } from '../../words';
   import type { Host, Page } from '../../lib/dto';

@@ -18,7 +18,7 @@
 
   const texts = words.hosts;
   const EVERY_MS = 1500;
-  /** The host itself changes with every report. */
+  /** Effects depend on the id alone, since the host object changes with every report. */
   const id = $derived(host.id);
   const test = new Resource<Test>(() => '/selftest', { params: () => ({ host: id }), every: EVERY_MS });
   const mayWrite = $derived(hosts.writesRefused === null);
@@ -33,7 +33,7 @@
   const tester = $derived(
     hosts.cluster?.hosts.find((other) => other.id === test.value?.tester)?.name ?? null,
   );
-  /** Systems whose packets take another way: the log has no result of them. */
+  /** The packets of these systems take another path, so the log has no result for them. */
   const elsewhere = $derived((test.value?.systems ?? []).filter(({ outcome }) => outcome === null));
   const finished = $derived(test.value !== null && test.value.started !== null && !running);
 

@@ -1,4 +1,4 @@
-/** What can be done with a host: exclude it from protection, take it back, remove it. */
+/** The actions for a host: exclude it from protection, include it again, and remove it. */
 
 import { words } from '../../words';
 import * as api from '../../lib/api';
@@ -24,7 +24,9 @@ export async function setMode(host: Host, mode: 'watch' | 'block'): Promise<void
   await hosts.load();
 }
 
-/** What lies on a host or names it. A user who may only remove hosts gets no list. */
+/**
+ * Lists what is stored on a host or refers to it. A user who may only remove hosts gets no list.
+ */
 async function tiesOf(host: Host): Promise<string[]> {
   const hostServers = await api.get<HostServers>(`/hosts/${host.id}/servers`).catch(() => null);
   return (hostServers?.ties ?? []).map(({ kind, name, count }) => texts.ties[kind](name, count));

@@ -1,6 +1,6 @@
 /**
- * Join tokens: `J1.<authority>.<id>.<secret>`, as `palisade cluster token add` prints them. The browser makes the
- * secret and sends only the key that verifies it.
+ * Join tokens: `J1.<authority>.<id>.<secret>`, as `palisade cluster token add` prints them. The
+ * browser makes the secret and sends only the key that verifies it.
  */
 
 const ID_BYTES = 16;
@@ -16,7 +16,10 @@ export interface JoinToken {
   verifier: string;
 }
 
-/** A new token for the cluster with this authority; null where the browser cannot make one: it needs HTTPS or localhost. */
+/**
+ * A new token for the cluster with this authority; null where the browser cannot make one: it needs
+ * HTTPS or localhost.
+ */
 export async function makeToken(authority: string): Promise<JoinToken | null> {
   const id = crypto.getRandomValues(new Uint8Array(ID_BYTES));
   const secret = crypto.getRandomValues(new Uint8Array(SECRET_BYTES));

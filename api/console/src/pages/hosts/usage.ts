@@ -50,7 +50,10 @@ function troubleOf({ host, usage }: Row): number {
   return Number(host.firewall.mode === 'failing' || (usage?.health.down ?? 0) > 0);
 }
 
-/** Without `sort`, trouble comes first. A host whose figure is unknown comes last in both directions. */
+/**
+ * Without `sort`, trouble comes first. A host whose metric is unknown comes last in both
+ * directions.
+ */
 export function sorted(rows: readonly Row[], sort: string | null): Row[] {
   const named = rows.toSorted((a, b) => a.host.name.localeCompare(b.host.name, 'en', { numeric: true }));
   if (sort === null) return named.sort((a, b) => troubleOf(b) - troubleOf(a));

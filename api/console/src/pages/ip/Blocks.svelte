@@ -1,4 +1,6 @@
-<!-- All blocks that cover an address: its own, those of its ports, and those of networks around it. -->
+<!--
+  All blocks that cover an address: its own, those of its ports, and those of networks around it.
+-->
 <script lang="ts">
   import { words } from '../../words';
   import type { Block } from '../../lib/dto';

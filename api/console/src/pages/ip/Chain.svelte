@@ -1,4 +1,6 @@
-<!-- The steps of the decision in their order, with what each said and a link to what is behind it. -->
+<!--
+  The steps of the decision in their order, with what each said and a link to what is behind it.
+-->
 <script lang="ts">
   import { words } from '../../words';
   import type { Block, Explanation } from '../../lib/dto';
@@ -37,7 +39,7 @@
     };
   });
 
-  /** What the deciding step found. */
+  /** Describes what the deciding step found. */
   function why(): string {
     const found = [allowed?.network, allowed?.by, allowed?.note, ...(block === null ? [] : reasons(block))];
     if (explanation.step === 'feeds') found.push(...(explanation.feeds ?? []).map(({ feed }) => feed));

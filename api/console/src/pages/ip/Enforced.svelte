@@ -6,7 +6,10 @@
   import { safeText } from '../../lib/text';
   import { hosts } from '../../state/cluster.svelte';
 
-  /** `isSparedHere`: the host of this console never blocks the address, such as its own gateway. */
+  /**
+   * `isSparedHere` means that this console's host never blocks the address, such as its own
+   * gateway.
+   */
   const { block, isSparedHere }: { block: Block; isSparedHere: boolean } = $props();
 
   const allHosts = $derived(hosts.cluster?.hosts ?? []);

@@ -26,7 +26,8 @@
   import { addressIn, decisive } from './verdict';
   import Verdict from './Verdict.svelte';
 
-  // The page is made again for each address, and outlives a change of the path for a moment.
+  // The page is created again for each address, and stays mounted for a moment after the path
+  // changes.
   const typedAddress = addressIn(route.path);
   const regionNames = new Intl.DisplayNames(words.locale, { type: 'region' });
 

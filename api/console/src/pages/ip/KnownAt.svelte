@@ -1,4 +1,4 @@
-<!-- The standing of an address at telephone systems. -->
+<!-- The telephone systems at which an address is a known source. -->
 <script lang="ts">
   import { words } from '../../words';
   import type { Explanation } from '../../lib/dto';

@@ -1,4 +1,4 @@
-<!-- What happened with an address, from the log. Each scene opens the console at that moment. -->
+<!-- What happened with an address, from the log. Each item opens the console at that moment. -->
 <script lang="ts">
   import { loadWords, words } from '../../words';
   import type { LiveEvent, Page } from '../../lib/dto';
@@ -34,7 +34,10 @@
   });
   const timeline = $derived(log.value === null ? null : timelineOf(log.value.items, address));
 
-  /** The host's sentences are English. Another language has its own among the texts of the page Events. */
+  /**
+   * The host's sentences are English. Another language has its own among the texts of the page
+   * Events.
+   */
   const translator = new Lazy(async () => {
     const [{ describeEvent, escapeWords }, { hostName }] = await Promise.all([
       import('../events/entries'),

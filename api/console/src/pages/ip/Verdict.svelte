@@ -1,4 +1,7 @@
-<!-- The verdict with its countdown, the reason, and the three ways to change it. What is so already says it. -->
+<!--
+  The verdict with its countdown and reason, and the three actions that change it. An action that
+  already applies says so.
+-->
 <script lang="ts">
   import { words } from '../../words';
   import { remaining } from '../../lib/countdown';
@@ -28,7 +31,7 @@
   interface Action {
     name: string;
     needs: Privilege;
-    /** Why it cannot be done, besides what is said by its name. */
+    /** Why the action is impossible, unless its label already says so. */
     refused: string | null;
     run: (() => Promise<unknown>) | null;
   }
@@ -67,12 +70,14 @@
       await addresses.unblock(address);
       return;
     }
-    // A block that began since the last release is another one.
+    // A block that began after the last release is a new one, so that release is forgotten.
     releases.forget(address);
     await releases.unblock(block);
   }
 
-  /** An allowance of the same address would win: it goes first, and comes back with the undo. */
+  /**
+   * An allowlist entry of the same address would win, so it is removed first. The undo restores it.
+   */
   async function deny(): Promise<void> {
     if (explanation.allowed?.network !== address) {
       await addresses.list('deny', address);

@@ -5,7 +5,7 @@ import type { Explanation } from '../../lib/dto';
 import { SHOWN_CHARACTERS, safeText } from '../../lib/text';
 import { words } from '../../words';
 
-/** More would bury the reason. */
+/** More attacks would bury the reason. */
 const MAX_ATTACKS = 5;
 
 export function ticket(explanation: Explanation, verdict: string, link: string): string {
@@ -23,7 +23,10 @@ export function ticket(explanation: Explanation, verdict: string, link: string):
   ].join('\n');
 }
 
-/** A sentence of the API in full: it is longer than one untrusted text may be. */
+/**
+ * Escapes a sentence of the API without cutting it, since it may exceed the limit for untrusted
+ * text.
+ */
 export function sentence(text: string): string {
   const characters = [...text];
   const parts = Array.from({ length: Math.ceil(characters.length / SHOWN_CHARACTERS) }, (_, part) =>
@@ -32,7 +35,7 @@ export function sentence(text: string): string {
   return parts.join('');
 }
 
-/** `2026-01-02 03:04:05 UTC`: a ticket has readers in other time zones. */
+/** Formats a time as `2026-01-02 03:04:05 UTC`, since a ticket has readers in other time zones. */
 function utc(time: string): string {
   return `${time.slice(0, 19).replace('T', ' ')} UTC`;
 }

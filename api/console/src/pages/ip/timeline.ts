@@ -1,11 +1,14 @@
-/** What the log says of one address, as a short story. Pure. */
+/** The log's entries about one address, as a timeline. Pure. */
 
 import type { components } from '$openapi';
 
 export type Entry = components['schemas']['Entry'];
 type Event = components['schemas']['EntryEvent'];
 
-/** Kinds that decide something; the attacks that led to it stand in the same entry. */
+/**
+ * The kinds of events that decide something. The attacks that led to a decision are in the same
+ * entry.
+ */
 export const DECISIONS = [
   'AddressBlocked',
   'AddressReleased',
@@ -18,7 +21,7 @@ export const DECISIONS = [
 
 /** One entry of the log, or several with nothing but attacks. */
 export interface TimelineItem {
-  /** The newest entry. */
+  /** The log index of the newest entry. */
   index: number;
   at: string;
   host: string;
@@ -27,7 +30,10 @@ export interface TimelineItem {
   entries: number;
 }
 
-/** The entries with what is about the address; attacks without a decision between them are one scene. Newest first. */
+/**
+ * Keeps the events about the address, the newest first. Attacks without a decision between them
+ * become one item.
+ */
 export function timelineOf(entries: readonly Entry[], address: string): TimelineItem[] {
   const timeline: TimelineItem[] = [];
   for (const entry of entries) {
@@ -43,7 +49,9 @@ function isAttack(events: readonly Event[]): boolean {
   return events.every(({ kind }) => kind === 'AttackObserved');
 }
 
-/** An entry may block many addresses at once. Without an event about this one, its network is meant. */
+/**
+ * An entry may block many addresses at once. Without an event about this one, its network is meant.
+ */
 function eventsAbout(events: readonly Event[], address: string): Event[] {
   const aboutAddress = events.filter(({ fields }) =>
     fields.some(({ value }) =>

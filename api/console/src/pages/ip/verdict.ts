@@ -14,7 +14,7 @@ export function decisive(explanation: Explanation): Block | null {
   const fits = explanation.blocks.filter(
     (block) => block.until === explanation.until && (block.port === null || block.port === explanation.port),
   );
-  // The narrowest network is what the lists go by.
+  // In the lists, the narrowest network decides.
   return fits.toSorted((a, b) => prefix(b.address) - prefix(a.address))[0] ?? null;
 }
 
@@ -22,7 +22,7 @@ function prefix(network: string): number {
   return network.includes('/') ? Number(network.slice(network.indexOf('/') + 1)) : Number.POSITIVE_INFINITY;
 }
 
-/** What would keep the address out after its own blocks have ended; null: nothing. */
+/** Returns what would keep the address out after its own blocks have ended, or null. */
 export function remainingCause(
   explanation: Explanation,
 ): { by: 'network'; network: string } | { by: 'feeds' | 'countries' } | null {
@@ -33,7 +33,9 @@ export function remainingCause(
     : null;
 }
 
-/** The address in the path of its page; as it stands there if it cannot be decoded. */
+/**
+ * Reads the address from the path of its page. Text that cannot be decoded is returned as it is.
+ */
 export function addressIn(path: string): string {
   const text = path.slice('/ip/'.length);
   try {

@@ -1,4 +1,4 @@
-<!-- Which sources have standing at which telephone system. -->
+<!-- The known sources of each telephone system. -->
 <script lang="ts">
   import { untrack } from 'svelte';
   import { words } from '../../words';

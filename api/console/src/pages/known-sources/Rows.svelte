@@ -1,4 +1,4 @@
-<!-- Rows of standing. Removing one removes its source's standing at all systems. -->
+<!-- The rows of known sources. Removing one makes its address unknown at all systems. -->
 <script lang="ts">
   import { words } from '../../words';
   import * as api from '../../lib/api';

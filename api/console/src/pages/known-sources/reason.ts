@@ -1,4 +1,4 @@
-/** Why a source has standing, in the user's language. Pure. */
+/** Why a source is known, in the user's language. Pure. */
 
 import type { KnownSource } from '../../lib/dto';
 import { safeText } from '../../lib/text';

@@ -1,4 +1,4 @@
-<!-- The address filter of a server, and the packets that it has met. -->
+<!-- The address filter of a server, and the packets that it has matched. -->
 <script lang="ts">
   import { words } from '../../words';
   import { getAll } from '../../lib/all';

@@ -8,7 +8,7 @@
   import Select from '../../components/Select.svelte';
   import { modesFor, type Mode } from './filter';
 
-  /** `hasAddresses`: whether the user has any address to allow or to take back. */
+  /** `hasAddresses` says whether the user has any address to allow or to withdraw. */
   let {
     mode = $bindable(),
     allowed = $bindable(),

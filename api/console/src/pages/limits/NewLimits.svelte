@@ -30,7 +30,7 @@
     if ([...Object.keys(typed), 'allowed_addresses'].some((field) => sending.isWrong(field))) onrefused();
   });
 
-  /** Only what differs from the defaults. Call it within `Sending.run`. */
+  /** Returns only what differs from the defaults. Call it within `Sending.run`. */
   export function request(): object {
     const limits = changedLimits(
       typed,

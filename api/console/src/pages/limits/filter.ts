@@ -1,4 +1,6 @@
-/** The address filter of a server: what a user may choose, and what allows a filtered packet. Pure. */
+/**
+ * The address filter of a server: what a user may choose, and what allows a filtered packet. Pure.
+ */
 
 import type { Filtered, Network, Server } from '../compute/dto';
 import { isInRange } from './range';
@@ -19,7 +21,7 @@ export interface Rights {
   isProvider: boolean;
   editsServers: boolean;
   editsNetworks: boolean;
-  /** The networks that the user can list: for a customer, those that the partition owns. */
+  /** The networks that the user can list: for a customer, those that the customer owns. */
   networks: readonly Pick<Network, 'name' | 'range'>[];
 }
 

@@ -20,7 +20,7 @@ const ALL: readonly Limit[] = ['disk_bytes', 'processes', 'swap_bytes', 'io_mbps
 
 const isSize = (limit: Limit) => limit === 'disk_bytes' || limit === 'swap_bytes';
 
-/** A virtual machine has its processes and swap inside. */
+/** A virtual machine manages its own processes and swap, so those limits do not apply. */
 export const limitsOf = (engine: Server['engine']): readonly Limit[] =>
   engine === 'lxc' ? ALL : ['disk_bytes', 'io_mbps', 'bandwidth_mbps'];
 
@@ -61,7 +61,10 @@ export interface Terms {
   mayLoosen: boolean;
 }
 
-/** The members of a request for the fields that the user has changed. `refuse` gets the first wrong one. */
+/**
+ * The members of a request for the fields that the user has changed. `refuse` gets the first wrong
+ * one.
+ */
 export function changedLimits(
   typed: TypedLimits,
   { engine, memoryBytes, original, mayLoosen }: Terms,
@@ -80,7 +83,7 @@ export function changedLimits(
     ) {
       refuse(limit, words.limits.onlyLower(words.limits.names[limit], shownLimit(limit, max)));
     }
-    // The API takes 0 for the default, except for swap, of which 0 is an amount.
+    // The API reads 0 as the default, except for swap, where 0 is a valid amount.
     return [limit, limit === 'swap_bytes' ? value : (value ?? 0)];
   };
   return Object.fromEntries(

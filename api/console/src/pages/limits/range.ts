@@ -2,7 +2,10 @@
 
 import { isAddress } from '../../lib/address';
 
-/** `range` is written as the host writes it, such as `10.1.0.0/24`. Text that is no address lies in none. */
+/**
+ * `range` is written as the host writes it, such as `10.1.0.0/24`. Text that is no address lies in
+ * none.
+ */
 export function isInRange(address: string, range: string): boolean {
   const [first = '', prefix] = range.split('/');
   if (!isAddress(address) || !isAddress(first) || address.includes(':') !== first.includes(':')) return false;

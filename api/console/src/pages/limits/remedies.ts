@@ -8,7 +8,10 @@ import type { Network, Server } from '../compute/dto';
 import { runAction } from '../compute/writes';
 import type { Remedy } from './filter';
 
-/** Asks first: the guest decides what is on the list, and may have sent the packets to get them allowed. */
+/**
+ * Asks for confirmation first: the guest decides what is on the list, and may have sent the packets
+ * to get them allowed.
+ */
 export async function applyRemedy(remedy: Remedy, server: Server): Promise<void> {
   const subject = subjectOf(remedy, server);
   const { button, effect } = words.limits.remedies[remedy.kind];

@@ -1,4 +1,4 @@
-<!-- Adds one or several networks to a list. The host says while one types what they are to it. -->
+<!-- Adds one or several networks to a list. The host previews the effect while the user types. -->
 <script lang="ts">
   import { words } from '../../words';
   import { Problem } from '../../lib/problem';
@@ -64,7 +64,7 @@
       note: line.note ?? note.trim(),
       expires,
     }));
-    // Entries that were there before are replaced: removing them would not bring them back.
+    // Existing entries are replaced, so the undo removes entries only if all of them are new.
     const isNew = found !== null && found.new === good.length;
     const written = await addToList(list, entries, isNew ? 'remove' : 'nothing');
     busy = false;

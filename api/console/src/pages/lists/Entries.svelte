@@ -17,7 +17,7 @@
     list: ListName;
     rows: Row[];
     selection: Selection;
-    /** Of the rows that are still there. */
+    /** The keys of the rows that have not been removed. */
     keys: readonly string[];
     onedit: (row: Row) => void;
     onremove: (row: Row) => void;

@@ -1,4 +1,4 @@
-<!-- When an entry ends: never, after a usual time, or at a time of one's own. -->
+<!-- When an entry ends: never, after a preset duration, or at a custom time. -->
 <script lang="ts">
   import { words } from '../../words';
   import { clock } from '../../state/clock.svelte';

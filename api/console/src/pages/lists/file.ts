@@ -6,7 +6,10 @@ import type { ListName } from '../../state/lists';
 
 export type Imported = components['schemas']['Imported'];
 
-/** What is taken of a file: one set or all, and whether private networks and host addresses with a prefix. */
+/**
+ * Which parts of a file are imported: one set or all, and whether to include private networks and
+ * host addresses with a prefix.
+ */
 export interface Choice {
   set: string;
   doubtful: boolean;

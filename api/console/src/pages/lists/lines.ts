@@ -1,12 +1,15 @@
-/** The lines of the form that adds networks: `198.51.100.0/24 # why`. The host has the last word. Pure. */
+/**
+ * The lines of the form that adds networks, such as `198.51.100.0/24 # why`. The host checks them
+ * again. Pure.
+ */
 
 import { formatNumber } from '../../lib/format';
 
 export interface Line {
-  /** From 1. */
+  /** Lines are numbered from 1. */
   place: number;
   network: string;
-  /** Null: the form's note applies. */
+  /** If it is null, the form's note applies. */
   note: string | null;
 }
 
@@ -28,7 +31,7 @@ export function sizeOf(network: string): number {
   return 2 ** (bits - Number(prefix));
 }
 
-/** More than this is shown as a power of two: nobody reads 25 digits. */
+/** A larger number is shown as a power of two, since 25 digits are unreadable. */
 const LONGEST = 2 ** 32;
 const SUPERSCRIPT = '⁰¹²³⁴⁵⁶⁷⁸⁹';
 

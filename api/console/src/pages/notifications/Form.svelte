@@ -24,7 +24,7 @@
 
   const texts = words.notifications;
   const refused = $derived(hosts.writesRefused);
-  /** The problem of a field stands beside that field. */
+  /** The problem of a field is shown beside that field instead. */
   const problem = $derived(edits.about(...Object.keys(edits.fields)) === null ? edits.message : '');
 
   // A form without changes follows the host.
@@ -74,7 +74,7 @@
     padding-bottom: 18px;
   }
 
-  /* Below the column of the controls. */
+  /* On a wide screen, this lines up with the column of the controls. */
   @media (min-width: 861px) {
     .end {
       padding-inline-start: calc((100% - 40px) * 5 / 11 + 40px);

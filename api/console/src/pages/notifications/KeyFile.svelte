@@ -1,9 +1,11 @@
-<!-- The chooser of Google's JSON key file. The file's text is sent as the secret, and never shown. -->
+<!--
+  The chooser of Google's JSON key file. The file's text is sent as the secret, and never shown.
+-->
 <script lang="ts">
   import { words } from '../../words';
   import type { Sending } from '../../state/sending.svelte';
 
-  /** `isKept`: a stored key serves if no file is chosen. */
+  /** `isKept` means that a stored key is used if no file is chosen. */
   let { text = $bindable(), isKept, sending }: { text: string; isKept: boolean; sending: Sending } = $props();
 
   /** The longest secret that a host takes. */

@@ -1,4 +1,6 @@
-<!-- Subject and text of a mail. Its HTML has inline styles, which the content-security policy forbids. -->
+<!--
+  Subject and text of a mail. Its HTML has inline styles, which the content-security policy forbids.
+-->
 <script lang="ts">
   import type { components } from '$openapi';
   import { Resource } from '../../state/resource.svelte';

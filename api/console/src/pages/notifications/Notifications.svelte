@@ -1,4 +1,7 @@
-<!-- Mail and the webhook. Forms stay on the page while another part is shown, so they keep what was typed. -->
+<!--
+  Mail and the webhook. Forms stay on the page while another part is shown, so they keep what was
+  typed.
+-->
 <script lang="ts">
   import type { components } from '$openapi';
   import { words } from '../../words';

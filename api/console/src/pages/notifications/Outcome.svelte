@@ -1,4 +1,4 @@
-<!-- How a test went, with what both sides said. -->
+<!-- The result of a test, with the dialogue between the host and the receiver. -->
 <script lang="ts">
   import { words } from '../../words';
   import { safeText } from '../../lib/text';
@@ -13,7 +13,7 @@
   const { trial } = $derived(test);
   let outcome: HTMLElement | undefined;
 
-  // It may lie below the window.
+  // The result may appear below the visible part of the page.
   $effect(() => {
     if (trial !== null) outcome?.scrollIntoView({ block: 'nearest' });
   });

@@ -33,7 +33,7 @@ export class Edits<Fields extends Record<string, string | boolean>> extends Send
     return names.some((name) => this.isWrong(name)) ? (this.problem?.reason ?? '') : null;
   }
 
-  /** Writes, then shows what the host made of it. */
+  /** Writes the change, then shows what the host has stored. */
   async save(write: () => Promise<unknown>): Promise<void> {
     this.saved = false;
     await this.run(async () => {

@@ -5,7 +5,7 @@ import { safeText } from '../../lib/text';
 
 export type Encryption = MailServer['encryption'];
 
-/** The usual port of each encryption, in the order of the selection list. */
+/** The default port of each encryption, in the order of the selection list. */
 export const PORTS: Record<Encryption, string> = { tls: '465', starttls: '587', none: '25' };
 
 export type SignIn = 'password' | 'microsoft' | 'google' | 'none';
@@ -31,7 +31,8 @@ export function serverFields(server: MailServer | null) {
   } = server ?? {};
   const { tenant = '', client_id = '', token_url: url = '' } = oauth ?? {};
   const signIn: SignIn = oauth?.provider ?? (server !== null && user === '' ? 'none' : 'password');
-  // The host derives the usual URL from provider and tenant, so the field has only another one.
+  // The host derives the default URL from provider and tenant, so the field shows only a different
+  // one.
   const token_url = tenant !== '' || url === GOOGLE_TOKENS ? '' : url;
   return {
     signIn,
@@ -55,7 +56,10 @@ export function portFor(encryption: Encryption, port: string): string {
   return ['', ...Object.values(PORTS)].includes(port.trim()) ? PORTS[encryption] : port;
 }
 
-/** The fields after a change of the sign-in. A provider brings its server, and no secret is carried over. */
+/**
+ * The fields after a change of the sign-in. A provider brings its server, and no secret is carried
+ * over.
+ */
 export function withSignIn(fields: ServerFields, signIn: SignIn): ServerFields {
   const host = PROVIDERS[signIn];
   return {
@@ -91,7 +95,10 @@ export function serverRequest(fields: ServerFields) {
   };
 }
 
-/** Whether the host would use the stored secret: it sends it to no other server, and never less safely. */
+/**
+ * Whether the host would use the stored secret: it sends it to no other server, and never less
+ * safely.
+ */
 export function keepsPassword(fields: ServerFields, stored: MailServer | null): boolean {
   const { encryption, host, port, user } = fields;
   if (!stored?.has_password || (encryption === 'none' && stored.encryption !== 'none')) return false;

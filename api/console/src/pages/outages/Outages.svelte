@@ -15,7 +15,7 @@
   import Pagination, { pageIn } from '../compute/Pagination.svelte';
   import { byCause, costOf, lengthOf, type Group, type Outage } from './groups';
 
-  /** `isLastDay`: the section is there only if something has happened. */
+  /** With `isLastDay`, the section is shown only if something has happened. */
   const {
     server,
     customer,

@@ -8,7 +8,7 @@ import { shortTime } from '../../lib/format';
 export type Outage = components['schemas']['Outage'];
 export type Group = [Outage, ...Outage[]];
 
-/** Outages with the same cause at one host belong together if they begin so close to each other. */
+/** Outages with the same cause at one host belong together if they begin within this time. */
 const TOGETHER_MS = 15 * 60_000;
 
 /** Takes outages with the newest first, and keeps that order. */

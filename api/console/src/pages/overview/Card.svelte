@@ -3,7 +3,7 @@
   import { words } from '../../words';
   import type { Answer } from './answers';
 
-  /** `isMain`: its step is the page's main action. */
+  /** `isMain` means that its step is the page's main action. */
   const { answer, isMain }: { answer: Answer; isMain: boolean } = $props();
 
   const MARKS = {

@@ -15,7 +15,7 @@
   import AttackLine from './AttackLine.svelte';
   import Card from './Card.svelte';
 
-  /** Only a young cluster, by the length of its log, is asked whether somebody has set it up. */
+  /** The page checks whether the setup is done only while the log has fewer entries than this. */
   const YOUNG = 10_000;
   const texts = words.overview;
   const isNow = $derived(route.at === null);

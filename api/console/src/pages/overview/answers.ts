@@ -29,7 +29,7 @@ const sum = (counts: readonly (number | null)[]) => counts.reduce<number>((a, b)
 const when = (isSo: boolean, ...line: Line): Line[] => (isSo ? [line] : []);
 const counted = (n: number, text: (n: number) => string, ...href: [string?]) => when(n > 0, text(n), ...href);
 
-/** `nothing`: what to say if there is nothing to judge. */
+/** `nothing` is the text for the case that there is nothing to judge. */
 function verdictOf(answer: Overview['answers']['phones'], nothing: string): Answer['verdict'] {
   const texts = words.overview;
   const verdicts: Record<typeof answer, Answer['verdict']> = {
@@ -134,7 +134,7 @@ function alerts({ answers, alerts, gaps }: Overview): Answer {
   const [tone, text] = verdictOf(answers.alerts, '');
   const answer = (facts: Line[], ...next: Answer['next']): Answer => ({
     question: 'alerts',
-    // One test settles this, so it is worth a look.
+    // One test would settle this, so it is shown as a warning.
     verdict: [tone === 'plain' ? 'warn' : tone, text],
     troubles: counted(alerts.waiting, texts.waiting, OUTBOX),
     facts,
@@ -159,7 +159,9 @@ function alerts({ answers, alerts, gaps }: Overview): Answer {
 
 export const isTrouble = ({ verdict: [tone] }: Answer): boolean => tone === 'bad' || tone === 'warn';
 
-/** Each answer keeps its place. `systems`: the service of the external ones. */
+/**
+ * The order of the answers is fixed. `systems` holds the service of the external telephone systems.
+ */
 export function answersOf(overview: Overview, systems: readonly Service[], open: readonly Alert[]): Answer[] {
   return [phones(overview, systems, open), hosts(overview), backups(overview), alerts(overview)];
 }

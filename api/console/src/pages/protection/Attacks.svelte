@@ -1,4 +1,4 @@
-<!-- The attacks on a partition's systems, the newest first. -->
+<!-- The attacks on a customer's systems, the newest first. -->
 <script lang="ts">
   import { words } from '../../words';
   import * as api from '../../lib/api';

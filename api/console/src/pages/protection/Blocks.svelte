@@ -1,4 +1,4 @@
-<!-- The blocked offices of a partition, or its blocked attackers, each with its reason. -->
+<!-- The blocked offices of a customer, or its blocked attackers, each with its reason. -->
 <script lang="ts">
   import { words } from '../../words';
   import type { Page } from '../../lib/dto';

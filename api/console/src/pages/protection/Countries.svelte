@@ -1,4 +1,4 @@
-<!-- The countries that may reach a partition's systems. -->
+<!-- The countries that may reach a customer's systems. -->
 <script lang="ts">
   import { words } from '../../words';
   import { Polled } from '../../state/polled.svelte';

@@ -1,4 +1,4 @@
-<!-- Chooses the countries that may reach a partition's systems. -->
+<!-- Chooses the countries that may reach a customer's systems. -->
 <script lang="ts">
   import { untrack } from 'svelte';
   import { words } from '../../words';

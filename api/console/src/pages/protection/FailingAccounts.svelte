@@ -1,4 +1,4 @@
-<!-- The accounts that keep failing at a partition's systems; nothing if there are none. -->
+<!-- The accounts that keep failing at a customer's systems; nothing if there are none. -->
 <script lang="ts">
   import { words } from '../../words';
   import type { Page } from '../../lib/dto';

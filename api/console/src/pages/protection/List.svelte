@@ -1,4 +1,4 @@
-<!-- A partition's own allowlist or denylist. -->
+<!-- A customer's own allowlist or denylist. -->
 <script lang="ts">
   import { words } from '../../words';
   import { getAllBy } from '../../lib/all';

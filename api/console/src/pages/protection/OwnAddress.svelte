@@ -10,7 +10,7 @@
   import { reasonOf } from './reason';
   import { unblock } from './unblock';
 
-  /** Each partition takes a request. The page Protection has the blocks of the others. */
+  /** Each customer costs one request. The page Protection shows the blocks of the others. */
   const MAX_CUSTOMERS = 5;
   const texts = words.ownProtection;
   const names = $derived(ownCustomers().slice(0, MAX_CUSTOMERS));

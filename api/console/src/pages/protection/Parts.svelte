@@ -1,4 +1,4 @@
-<!-- The protection of one partition's systems. -->
+<!-- The protection of one customer's systems. -->
 <script lang="ts">
   import Attacks from './Attacks.svelte';
   import Blocks from './Blocks.svelte';

@@ -1,4 +1,4 @@
-/** Why an address is dropped at a partition's systems, in the reader's language. Pure. */
+/** Why an address is dropped at a customer's systems, in the reader's language. Pure. */
 
 import { words } from '../../words';
 import type { BlockCause } from '../compute/dto';
@@ -16,7 +16,9 @@ export function causeOf(
     : texts.attack(name, victim);
 }
 
-/** What the outcome says, or else the cause of the block. The user is signed in from this address. */
+/**
+ * What the outcome says, or else the cause of the block. The user is signed in from this address.
+ */
 export function reasonOf({ outcome, cause }: { outcome: string; cause: BlockCause | null }): string {
   return words.ownProtection.reasons[outcome] ?? (cause === null ? '' : causeOf(cause, 'offices'));
 }

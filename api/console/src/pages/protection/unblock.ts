@@ -1,4 +1,4 @@
-/** A partition's own unblock. */
+/** Lets a customer unblock an address for its own systems. */
 
 import { words } from '../../words';
 import * as api from '../../lib/api';
@@ -18,7 +18,10 @@ export async function unblock(customer: string, address: string): Promise<void> 
   await refresh();
 }
 
-/** A new office whose phones have never worked counts as an attacker too, so the way stays open behind a warning. */
+/**
+ * A new office whose phones have never worked counts as an attacker too, so unblocking stays
+ * possible after a warning.
+ */
 export async function unblockAttacker(customer: string, address: string): Promise<void> {
   const texts = words.ownProtection;
   const question = {

@@ -34,7 +34,7 @@
     draftOf,
   } from './draft';
 
-  /** `site`: the only target that a new job may have. */
+  /** `site` is the only target that a new job may have. */
   const {
     kind,
     job,

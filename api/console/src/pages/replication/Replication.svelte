@@ -1,4 +1,4 @@
-<!-- The jobs that keep copies of servers on other hosts and at sites. -->
+<!-- The jobs that keep replicas of servers on other hosts and at sites. -->
 <script lang="ts">
   import Plus from '@lucide/svelte/icons/plus';
   import { words } from '../../words';

@@ -19,7 +19,7 @@
 
   const texts = words.jobs;
   const computeTexts = words.compute;
-  /** Under the runs of a backup job stand the backups. */
+  /** A backup job shows its backups below its runs. */
   const per = $derived(job.kind === 'backup' ? 5 : 10);
   const runs = new Polled<Page<Run>>(
     () => `/schedules/${job.name}/runs${api.query({ per, page: pageIn('runs') })}`,

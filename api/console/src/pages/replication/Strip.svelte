@@ -118,7 +118,7 @@
     background: var(--accent);
   }
 
-  /* Taller too: colour is never the only mark. */
+  /* These are taller too, since colour is never the only mark. */
   .overlaps {
     inset-block: -1px;
     background: var(--warn);

@@ -1,11 +1,14 @@
-/** The form of a job, and the request that it makes. A wrong field is thrown as the host would refuse it. */
+/**
+ * The form of a job, and the request that it makes. An invalid field throws the same problem that
+ * the host would return.
+ */
 
 import { words } from '../../words';
 import type { Job } from '../compute/dto';
 import { readSpan, span, writeSpan } from '../compute/spans';
 import { given, refuse, whole } from '../compute/fields';
 
-/** In minutes. */
+/** The cycles are in minutes. */
 export const CYCLES = [1, 5, 15, 30, 60, 120, 240, 360, 480, 720, 1440];
 export const SHORTEST_WITH_START = 120;
 const MAX_KEPT = 64;
@@ -16,7 +19,7 @@ const MAX_AGE_SECONDS = [60, 31 * 86_400] as const;
 
 export type Draft = ReturnType<typeof draftOf>;
 
-/** No host's name has a space. */
+/** This prefix cannot clash with a host's name, which has no space. */
 const SITE = 'site ';
 export const siteTarget = (name: string): string => SITE + name;
 export const isToSite = ({ target }: Draft): boolean => target.startsWith(SITE);
@@ -24,7 +27,7 @@ export const isToSite = ({ target }: Draft): boolean => target.startsWith(SITE);
 /** The target with which the cluster chooses a host for each server. */
 export const ANY_HOST = 'auto';
 
-/** `site`: the target of a new job. */
+/** `site` is the target of a new job. */
 export function draftOf(job: Job | null, kind: Job['kind'], site: string | null = null) {
   const toSite = job?.to_site ?? site;
   return {
@@ -75,8 +78,8 @@ export function settings(draft: Draft, kind: Job['kind']) {
 }
 
 /**
- * The settings for a job that follows the defaults. Those may have changed since the form was opened, and the old cycle
- * would then end the following.
+ * The settings for a job that follows the defaults. Those may have changed since the form was
+ * opened, and sending the old cycle would then detach the job from them.
  */
 export function changedSettings(draft: Draft, before: Draft, kind: Job['kind']) {
   const { every_minutes, at, time_zone, ...rest } = settings(draft, kind);
@@ -87,10 +90,10 @@ export function changedSettings(draft: Draft, before: Draft, kind: Job['kind']) 
 export const failoverOf = ({ failover, every }: Draft) =>
   failover ?? (every <= LONGEST_AUTOMATIC ? 'automatic' : 'manual');
 
-/** In seconds: what the hosts use if the job sets no age. */
+/** The maximum age, in seconds, that the hosts use if the job sets none. */
 export const usualMaxAge = ({ every }: Draft): number => 2 * every * 60 + 3600;
 
-/** Only what differs from `before`, so that another user's change of the rest stays. */
+/** Returns only what differs from `before`, so that another user's change of the rest stays. */
 export function failover(draft: Draft, before: Draft, kind: Job['kind']) {
   if (kind === 'backup' || isToSite(draft)) return {};
   const mode = failoverOf(draft);

@@ -1,4 +1,4 @@
-/** Places on the strip of the next 24 hours, in per cent of its width. Pure. */
+/** Positions on the strip of the next 24 hours, in per cent of its width. Pure. */
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;

@@ -8,7 +8,7 @@
   import type { Server } from '../compute/dto';
   import Remark from '../compute/Remark.svelte';
 
-  /** With `silence`, it is an item among the server's troubles. */
+  /** With `silence`, it is shown as an item among the server's troubles. */
   const { server, silence }: { server: Server; silence?: Snippet<[kind: string, headline: string]> } = $props();
 
   const texts = words.routing;

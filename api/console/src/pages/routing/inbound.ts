@@ -28,7 +28,9 @@ export function sourcesOf({ who, networks, phones }: Draft): string[] {
   return who === 'everybody' ? ['everybody'] : [];
 }
 
-/** A new rule adds its sources to those that the ports have. One that `replaces` a rule does not. */
+/**
+ * A new rule adds its sources to those that the ports have. One that `replaces` a rule does not.
+ */
 export function changeOf(draft: Draft, replaces: boolean): object {
   const ports = itemsOf(draft.ports.replace(/\s*([-–/])\s*/g, '$1'));
   if (draft.who === 'closed') return { close: ports };

@@ -19,7 +19,7 @@
   $effect(() => balance.follow());
 
   const moves = $derived(balance.value?.moves ?? []);
-  // The longest that the API takes: no move here is worth a call.
+  // This is the longest deadline that the API takes, since no move here justifies cutting a call.
   let deadline = $state('24h');
 </script>
 

@@ -15,7 +15,7 @@
   import Names from './Names.svelte';
   import { choiceOf, differences, type Choice } from './settings';
 
-  /** `proposed`: what the form begins with in place of the present defaults. */
+  /** `proposed` holds initial values that replace the present defaults in the form. */
   const { proposed = {}, onclose }: { proposed?: Partial<Choice>; onclose: () => void } = $props();
 
   const GAINS = ['copied', 'failing_over', 'backed_up', 'proven'] as const;

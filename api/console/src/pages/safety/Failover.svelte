@@ -1,4 +1,6 @@
-<!-- What the death of each host would mean, the gaps with their remedies, and the cluster's defaults. -->
+<!--
+  What the death of each host would mean, the gaps with their remedies, and the cluster's defaults.
+-->
 <script lang="ts">
   import { words } from '../../words';
   import { Polled } from '../../state/polled.svelte';

@@ -5,7 +5,7 @@
   import type { ServerWithUsage } from '../compute/dto';
   import { fateInWords } from './answer';
 
-  /** `withCause`: a second sentence says why it would not be back by itself. */
+  /** With `withCause`, a second sentence says why the server would not recover by itself. */
   const { server, withCause = false }: { server: ServerWithUsage; withCause?: boolean } = $props();
 
   const { survival } = $derived(server);

@@ -1,4 +1,6 @@
-<!-- The choices of copies, failover and backup: the cluster's defaults, or a server's own settings. -->
+<!--
+  The choices of replicas, failover and backup: the cluster's defaults, or a server's own settings.
+-->
 <script lang="ts">
   import { words } from '../../words';
   import type { Page } from '../../lib/dto';
@@ -9,7 +11,7 @@
   import type { Dataset, DefaultsEffect } from '../compute/dto';
   import { capital, REPLICATION_CYCLES, every, summary, usableDatasets, type Choice } from './settings';
 
-  /** `isOfServer`: each choice can be left to the defaults. */
+  /** With `isOfServer`, each choice can be left to the defaults. */
   let { draft = $bindable(), isOfServer = false }: { draft: Choice; isOfServer?: boolean } = $props();
 
   const texts = words.safety;

@@ -12,7 +12,7 @@
 
   const defaults = lazyDefaults();
   const balance = lazyBalance();
-  /** The remedy whose dialog is open. It outlives its gap. */
+  /** The remedy whose dialog is open. The dialog stays open after its gap has closed. */
   let openRemedy = $state.raw<Remedy | null>(null);
   const onclose = () => (openRemedy = null);
   $effect(() => {

@@ -4,7 +4,7 @@
   import { safeText } from '../../lib/text';
   import { serverPage } from './answer';
 
-  /** `isPlain`: without links, which would leave a form. */
+  /** `isPlain` leaves out the links, which would lead away from a form. */
   const { names, isPlain = false }: { names: readonly string[]; isPlain?: boolean } = $props();
 
   const FIRST = 6;

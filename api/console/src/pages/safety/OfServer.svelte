@@ -1,4 +1,7 @@
-<!-- A server's fate, its settings for copies, failover and backups, and the buttons that copy it now. -->
+<!--
+  A server's fate, its settings for replicas, failover and backups, and the buttons that copy it
+  now.
+-->
 <script lang="ts">
   import { words } from '../../words';
   import { isProvider } from '../../state/session.svelte';

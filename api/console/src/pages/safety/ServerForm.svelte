@@ -1,4 +1,4 @@
-<!-- A server's own settings for copies, failover, backups and its place. -->
+<!-- A server's own settings for replicas, failover, backups and its place. -->
 <script lang="ts">
   import { untrack } from 'svelte';
   import { words } from '../../words';

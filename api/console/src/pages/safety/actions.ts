@@ -15,11 +15,16 @@ import type { Batch } from '../compute/dto';
 import { runAction, announceDone } from '../compute/writes';
 import type { Choice } from './settings';
 
-/** A job takes 16 runs at once, and each server's request is one. More servers are copied in a batch. */
+/**
+ * A job takes 16 runs at once, and each server's request is one. More servers are copied in a
+ * batch.
+ */
 const MAX_SINGLE_RUNS = 8;
 const MAX_NAMES_IN_QUESTION = 12;
 
-/** Why the user cannot do what needs these privileges; null if nothing is lacking. */
+/**
+ * Returns why the user may not do what needs these privileges, or null if the user has them all.
+ */
 export function lacking(...privileges: Privilege[]): string | null {
   const lacked = privileges.find((privilege) => !may(privilege));
   return lacked === undefined ? null : words.safety.needs(lacked);

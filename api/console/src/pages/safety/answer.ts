@@ -28,11 +28,11 @@ export function worstFirst(hosts: readonly HostReadiness[]): HostReadiness[] {
   );
 }
 
-/** How many servers another host could start from a copy, and how many lack one. */
+/** How many servers another host could start from a replica, and how many lack one. */
 export function replicaCounts({ hosts }: Pick<Readiness, 'hosts'>): { copied: number; lacking: number } {
   const servers = hosts.flatMap((host) => host.servers);
   const unreplicated = servers.filter(({ fate }) => fate === 'no_copy');
-  // A server that is left out for good has no gap.
+  // A server that is permanently excluded has no gap.
   return {
     copied: servers.length - unreplicated.length,
     lacking: unreplicated.filter(({ gap }) => gap !== null).length,

@@ -9,7 +9,7 @@ import { readSpan } from '../compute/spans';
 /** The times between two copies that the API takes. */
 export const REPLICATION_CYCLES = ['1m', '5m', '15m', '30m', '1h', '2h', '4h', '6h', '8h', '12h', '24h'];
 
-/** What a new cluster has. */
+/** The defaults of a new cluster. */
 export const SAFE = {
   copy_every: '5m',
   failover: 'automatic',
@@ -21,7 +21,7 @@ export interface Choice {
   copy_every: string;
   failover: string;
   backup: string;
-  /** Only the defaults have it. */
+  /** Only the defaults have this setting, not a single server. */
   prove_every?: string;
 }
 

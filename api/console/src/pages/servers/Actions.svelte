@@ -65,7 +65,10 @@
     { key: 'delete', text: texts.delete, isOffered: mayAct('vps.edit'), run: () => remove(server) },
   ]);
   const offered = $derived(all.filter(({ isOffered }) => isOffered));
-  /** A restart ends calls and fixes neither a block nor a trunk, so a row offers it only for a silent server. */
+  /**
+   * A restart ends calls and fixes neither a block nor a trunk, so a row offers it only for a
+   * silent server.
+   */
   const answers = $derived(server.state === 'running' && server.service.state !== 'silent');
   const main = $derived(inRow && answers ? undefined : offered.find(({ key }) => key === mainVerb(server)));
   const others = $derived(offered.filter((action) => action !== main));

@@ -21,7 +21,7 @@
   interface Props {
     action: Batch['action'];
     servers: readonly ServerName[];
-    /** Those that go to another host. */
+    /** The servers that go to another host. */
     moved: readonly Server[];
     onstarted: () => void;
     onclose: () => void;

@@ -31,7 +31,7 @@
   const polled = new Polled<Batch>(() => `${path}?per=${PER}&page=${pageIn('rows')}`, {
     isBusy: ({ state }) => state === 'running',
   });
-  /** It stays while the next page comes, so that the pager keeps the focus. */
+  /** The last answer stays while the next page loads, so that the pager keeps the focus. */
   let batch = $state.raw<Batch | null>(null);
   $effect(() => polled.follow());
   $effect(() => {
@@ -46,7 +46,7 @@
     return step === 'snapshot' ? texts.steps.snapshot : texts.steps.waiting;
   }
 
-  /** In English, the host's own text says all. */
+  /** In English, the host's own text is enough. */
   const refusalOf = (refusal: Failure) => ({
     ...reasonOf(refusal),
     text: translateError({ ...words.errors, withDetail: (lead) => lead }, refusal.code ?? '', ''),

@@ -1,4 +1,7 @@
-<!-- The actions for many servers that are at work or have just failed, and the progress that the address bar names. -->
+<!--
+  The actions for many servers that are at work or have just failed, and the progress that the
+  address bar names.
+-->
 <script lang="ts">
   import { words } from '../../words';
   import { instant } from '../../lib/countdown';
@@ -14,7 +17,7 @@
 
   /** A user who has closed the progress still learns of a failure. */
   const FAILED_SHOWN_MS = 3_600_000;
-  /** The updates of a night are looked at on the next day. */
+  /** Updates stay visible for a day, since those of a night are checked the next morning. */
   const UPDATES_SHOWN = { max: 3, ms: 86_400_000 };
   const texts = words.batches;
   const batches = new Polled<Page<Batch>>(() => (hasList ? '/vps-batches' : null), {

@@ -1,4 +1,3 @@
-<!-- What can be done with the ticked servers. -->
 <script lang="ts">
   import { words } from '../../words';
   import type { Privilege } from '../../lib/dto';
@@ -13,7 +12,7 @@
   import { fitting } from './health';
   import type { ServerSelection } from './selection.svelte';
 
-  /** `picked`: the ticked rows of this page. `total`: the servers that match. */
+  /** `selected` are the selected rows of this page, and `total` counts the servers that match. */
   const { selection, selected, total }: { selection: ServerSelection; selected: readonly Server[]; total: number } = $props();
 
   type Action = Batch['action'] | 'takeOver';

@@ -45,7 +45,7 @@
   );
   const customers = isProvider() ? (sessions.me?.partitions ?? []) : [];
 
-  /** Only what differs, so that another user's change of the rest stays. */
+  /** Returns only what differs, so that another user's change of the rest stays. */
   function changes() {
     const cpus = readCpus(draft.cpus, server.engine) ?? refuse('cpus', formTexts.notCpus[server.engine](draft.cpus));
     const before = { ...server, cpus: server.cpus ?? 0, time_zone: server.time_zone ?? '' };

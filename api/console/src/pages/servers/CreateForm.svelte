@@ -28,9 +28,12 @@
 
   const { onclose }: { onclose: () => void } = $props();
 
-  /** The choice of an image by its path. The other choices are `ENGINE TEMPLATE`, `image NAME` and `iso NAME`. */
+  /**
+   * The choice of an image by its path. The other choices are `ENGINE TEMPLATE`, `image NAME` and
+   * `iso NAME`.
+   */
   const BY_PATH = 'image';
-  /** The same for the disk of a virtual machine. */
+  /** The choice of a virtual machine's disk by its path. */
   const BY_DISK = 'image-of-machine';
   const texts = words.servers;
   const formTexts = words.serverForms;

@@ -1,4 +1,7 @@
-<!-- Whether a server starts by itself on another host. It shows what the host reports, never the click. -->
+<!--
+  Whether a server starts by itself on another host. It shows what the host reports, never the
+  click.
+-->
 <script lang="ts">
   import { words } from '../../words';
   import * as api from '../../lib/api';

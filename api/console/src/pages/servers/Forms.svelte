@@ -1,4 +1,4 @@
-<!-- The form that is asked for, and the accounts of a new telephone system. -->
+<!-- Shows the open form, and the accounts of a new telephone system. -->
 <script lang="ts">
   import { lazyWithTexts } from '../guest/lazy';
   import Accounts from './Accounts.svelte';

@@ -1,4 +1,4 @@
-<!-- The network cards of a server, each with its addresses, its forwards and its inbound ports. -->
+<!-- The NICs of a server, each with its addresses, its forwards and its inbound ports. -->
 <script lang="ts">
   import { words } from '../../words';
   import ActionButton from '../../components/ActionButton.svelte';
@@ -69,7 +69,7 @@
 
 <div class="cards">
   {#each server.nics as nic, index (nic.name)}
-    <!-- The host reads back and changes the MAC address of the first card only. -->
+    <!-- The host reads back and changes the MAC address of the first NIC only. -->
     {@const running = index === 0 ? server.running_mac : null}
     <Section title={texts.nic(nic.name)}>
       {#snippet actions()}
@@ -126,7 +126,7 @@
     flex: 1;
   }
 
-  /* The columns of all cards line up. */
+  /* The columns of all NICs line up. */
   thead th:first-child {
     width: 45%;
   }

@@ -1,4 +1,6 @@
-<!-- Stands for the empty list of servers, and says what the hosts lack for the first one. -->
+<!--
+  A placeholder for the empty list of servers, which says what the hosts lack for the first one.
+-->
 <script lang="ts">
   import { words } from '../../words';
   import { showsPast } from '../../state/past.svelte';

@@ -1,4 +1,4 @@
-<!-- Fetches the forms when the first one is asked for. -->
+<!-- Loads the forms when the first one is opened. -->
 <script lang="ts">
   import { lazyWithTexts } from '../guest/lazy';
   import { forms } from './open-form.svelte';

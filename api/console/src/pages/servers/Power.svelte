@@ -15,7 +15,7 @@
   const deadline = $derived(forms.deadlines[server.id]);
 </script>
 
-<!-- No space follows the state: it may end a sentence. -->
+<!-- No space follows the state, since it may end a sentence. -->
 <State
   {...statusOf(server, alerts)}
 />{#if !showsPast() && server.state === 'stopping' && deadline !== undefined && deadline > clock.now}

@@ -29,7 +29,7 @@
   $effect(() => all.follow());
   $effect(() => datasets.follow());
 
-  // Bases only serve the next incremental copy.
+  // Bases are left out, since they only serve the next incremental replication.
   const points = $derived(
     (all.value?.items ?? []).filter(({ kind }) => kind === 'replica' || kind === 'diverged'),
   );

@@ -21,7 +21,7 @@
     server: Server;
     alerts: readonly Alert[];
     hasCustomer: boolean;
-    /** Its checkbox. */
+    /** Renders the row's checkbox. */
     pick: Snippet<[Server]> | null;
   }
 
@@ -31,7 +31,7 @@
   const page = $derived(`/servers/${server.id}`);
   const { shown, more } = $derived(addressesInRow(server, route.params.get('q') ?? ''));
   const marks = $derived(marksOf(server, alerts).map((mark) => texts.marks[mark]));
-  /** It says why a server that looks well comes first. */
+  /** The row mentions the alert, to explain why a server that looks healthy comes first. */
   const hasOnlyAlert = $derived(server.troubles[0] === 'alert' && marks.length === 0 && filterMark(server) === '');
   const faults = $derived(
     [failoverMark(server), ...marks, hasOnlyAlert && texts.hasAlert].filter(Boolean).join(', '),

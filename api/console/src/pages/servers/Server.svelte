@@ -1,4 +1,4 @@
-<!-- One virtual server, by its id or its name. -->
+<!-- One server, by its id or its name. -->
 <script lang="ts">
   import { words } from '../../words';
   import { showsPast } from '../../state/past.svelte';
@@ -35,7 +35,7 @@
   $effect(() => open.follow());
 
   const server = $derived(polledServer.value);
-  /** Until the server's own answer comes, what the list knew of it. */
+  /** Until the server's own answer comes, the page shows what the list had cached. */
   const shown = $derived(server ?? (polledServer.problem === null ? cachedServer(typed) : null));
   const site = $derived(shown?.taken_over_by ?? shown?.from_site);
   const mayEnter = $derived(mayAct('vps.enter'));
@@ -98,7 +98,9 @@
     tasks,
     timeline,
   };
-  /** The server whose terminal was opened. Its shell goes on while another tab of that server shows. */
+  /**
+   * The server whose terminal was opened. Its shell goes on while another tab of that server shows.
+   */
   let entered = $state<string | null>(null);
 
   $effect(() => void lazyForms[part]?.load());
@@ -115,7 +117,7 @@
     if (part === 'terminal') entered = server?.id ?? null;
     else if (entered !== typed) entered = null;
   });
-  // A name in the address would lead nowhere after a rename.
+  // The address bar gets the id, since a name would lead nowhere after a rename.
   $effect(() => {
     if (server !== null && server.id !== typed) route.replace(`/servers/${server.id}${route.search}`);
   });

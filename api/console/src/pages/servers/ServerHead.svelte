@@ -8,7 +8,9 @@
   import Owner from './Owner.svelte';
   import Power from './Power.svelte';
 
-  /** `vps` is null until it arrives. The heading stays the same element, since it has the focus. */
+  /**
+   * `server` is null until it arrives. The heading stays the same element, since it has the focus.
+   */
   const { server, alerts }: { server: Server | null; alerts: readonly Alert[] } = $props();
 
   const title = $derived(server?.name ?? words.compute.server);

@@ -1,4 +1,4 @@
-<!-- The virtual servers that the user reaches, what is wrong with them, and their tasks. -->
+<!-- The servers that the user reaches, what is wrong with them, and their tasks. -->
 <script lang="ts">
   import Plus from '@lucide/svelte/icons/plus';
   import { words } from '../../words';
@@ -24,10 +24,10 @@
   import OpenForm from './OpenForm.svelte';
   import { filterOf, isAtWork, PER } from './servers';
 
-  /** With a partition, the list is a part of that customer's page. */
+  /** With a customer, the list is a part of that customer's page. */
   const { customer }: { customer?: string } = $props();
 
-  /** A customer takes so many in at a glance, without search, chips or ticks. */
+  /** A customer with at most this many servers gets no search, chips or checkboxes. */
   const FEW = 3;
   const texts = words.servers;
   const filter = $derived(filterOf(route.params, customer));
@@ -46,7 +46,10 @@
   const isEmpty = $derived(isWhole && servers.value?.total === 0);
   const isPlain = $derived(!isProvider() && isWhole && (list?.total ?? 0) <= FEW);
   const alerts = $derived(open.value ?? []);
-  /** The provider has all alerts on the overview, and here those of one customer. A dead host has its own remark. */
+  /**
+   * The provider sees all alerts on the overview, and here only those of one customer. A dead host
+   * has its own remark.
+   */
   const shownAlerts = $derived(
     may('sip.read') && !customer && !route.params.has('customer')
       ? []

@@ -1,4 +1,7 @@
-<!-- For each host that does not report on its servers: how many they are, and the button that takes them over. -->
+<!--
+  For each host that does not report on its servers: how many they are, and the button that takes
+  them over.
+-->
 <script lang="ts">
   import { words } from '../../words';
   import { getAll } from '../../lib/all';

@@ -1,4 +1,4 @@
-<!-- A page of servers, of which some can be ticked. -->
+<!-- A page of servers, of which some can be selected. -->
 <script lang="ts">
   import { words } from '../../words';
   import type { Alert } from '../../lib/dto';
@@ -16,7 +16,7 @@
     list: ServerList;
     filterQuery: string;
     alerts: readonly Alert[];
-    /** Without ticks. */
+    /** Whether the table has no checkboxes. */
     isPlain: boolean;
     isOfCustomer: boolean;
   }
@@ -27,7 +27,7 @@
   const computeTexts = words.compute;
   const bulkActions = lazyWithTexts(() => import('./BulkActions.svelte'), 'batches');
 
-  /** Another filter begins without ticks, since the ticked servers may be out of its sight. */
+  /** A new filter starts with an empty selection, since it may hide the selected servers. */
   const selection = $derived(new ServerSelection(filterQuery));
   const rows = $derived(list.items);
   const keys = $derived(rows.map(({ id }) => id));

@@ -1,4 +1,4 @@
-<!-- Says that a server's trunks are off or serve only its home, and switches them on. -->
+<!-- Says that a server's trunks are off or allow only domestic calls, and switches them on. -->
 <script lang="ts">
   import { words } from '../../words';
   import * as api from '../../lib/api';

@@ -7,7 +7,10 @@ import { refresh } from '../../state/polled.svelte';
 import { toasts } from '../../state/toasts.svelte';
 import type { Server } from '../compute/dto';
 
-/** Asks for each server in turn: a refusal does not keep the others back. Returns the refusals by the server's id. */
+/**
+ * Sends a request for each server in turn, and continues after a refusal. Returns the refusals by
+ * the server's id.
+ */
 export async function writeEach(
   verb: keyof typeof words.servers.several,
   servers: readonly Server[],

@@ -1,4 +1,4 @@
-/** The servers as their list last had them: a server's page shows that until its own answer comes. */
+/** Caches the servers of the last list, which a server's page shows until its own answer comes. */
 
 import * as api from '../../lib/api';
 import { route } from '../../state/route.svelte';

@@ -5,7 +5,10 @@ import type { Server } from '../compute/dto';
 
 const hundredths = new Intl.NumberFormat(words.locale, { maximumFractionDigits: 2, useGrouping: false });
 
-/** The number in `2`, `1.5` or `0,25`; 0 for an empty text, which means no limit. Null if the engine cannot have it. */
+/**
+ * The number in `2`, `1.5` or `0,25`; 0 for an empty text, which means no limit. Null if the engine
+ * cannot have it.
+ */
 export function readCpus(text: string, engine: Server['engine']): number | null {
   const typed = text.trim().replace(',', '.');
   // A third decimal is refused even if it is 0: `1,000` may mean a thousand.

@@ -49,7 +49,7 @@ export function marksOf(server: Server, alerts: readonly Alert[]): Mark[] {
   return server.wanted === 'running' ? marks.filter((mark) => mark !== false) : [];
 }
 
-/** `answering` without a tone is the only green: a process that runs proves nothing. */
+/** Only `answering` without a tone is green, since a running process proves nothing. */
 export function statusOf(
   server: Server,
   alerts: readonly Alert[],
@@ -65,7 +65,10 @@ export function statusOf(
   return marksOf(server, alerts).length > 0 ? { state, tone: 'warn' } : { state };
 }
 
-/** The site that has taken a server over, or what its automatic failover does while its host is down; empty otherwise. */
+/**
+ * The site that has taken a server over, or what its automatic failover does while its host is
+ * down; empty otherwise.
+ */
 export function failoverMark({ failover, fence, taken_over_by: site }: Server): string {
   if (site) return words.servers.runsAt(site);
   if (!failover) return '';
@@ -85,7 +88,10 @@ export function fits(verb: Verb, server: Server): boolean {
   return fit[verb];
 }
 
-/** The one action of a row. Null: no button mends it, and the server's page says why. */
+/**
+ * The main action of a row. It is null if no button would help, and the server's page then says
+ * why.
+ */
 export function mainVerb(server: Server): Verb | null {
   if (server.state === 'unknown') return fits('takeOver', server) ? 'takeOver' : null;
   if (['paused', 'keeps_ending', 'off_network'].includes(server.state) || server.taken_over_by) return null;

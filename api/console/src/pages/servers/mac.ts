@@ -11,7 +11,7 @@ export function readMac(text: string): string | null {
   return FORMS.test(typed) ? typed.replace(/[:.-]/g, '').replace(/..(?!$)/g, '$&:') : null;
 }
 
-/** Why no card can have this address. */
+/** Why no NIC can have this address. */
 export function flawOf(text: string): Flaw | null {
   const mac = readMac(text);
   if (mac === null) return 'form';

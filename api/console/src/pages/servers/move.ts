@@ -2,7 +2,7 @@
 
 import type { Server } from '../compute/dto';
 
-/** `to`: the host's name. `pool`: empty for one like its present pool. */
+/** `to` is the host's name. An empty `pool` means one like the server's present pool. */
 export function kindOfMove(
   server: Pick<Server, 'host' | 'pool' | 'shared_with'>,
   to: string,

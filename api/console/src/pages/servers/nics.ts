@@ -1,4 +1,4 @@
-/** The network cards of a server, and what a change of an address does to them. Pure. */
+/** The NICs of a server, and what a change of an address does to them. Pure. */
 
 import type { Nic, Server } from '../compute/dto';
 import { isOnLink, type Link } from '../compute/link';
@@ -14,25 +14,28 @@ export const networksOf = ({ nics }: Pick<Server, 'nics'>): string[] => [
   ...new Set(nics.flatMap((nic) => nic.addresses.map(({ network }) => network))),
 ];
 
-/** The card that has only this address, and so is removed with it. */
+/** The NIC that has only this address, and so is removed with it. */
 export const nicWithOnly = (nics: Nic[], address: string | null): Nic | undefined =>
   nics.find(({ addresses }) => addresses.length === 1 && addresses[0]?.address === address);
 
 export interface Placement {
-  /** Null for a new card. */
+  /** Null for a new NIC. */
   nic: Nic | null;
-  /** The card that loses its last address. */
+  /** The NIC that loses its last address. */
   removed: Nic | null;
 }
 
-/** Where the host puts an address of this network, in place of `old` if there is one. The link is null if the user cannot list the network. */
+/**
+ * Where the host puts an address of this network, in place of `old` if there is one. The link is
+ * null if the user cannot list the network.
+ */
 export function placement(nics: Nic[], network: string, link: Link | null, old: string | null): Placement {
   const onLink = nics.find(
     (nic) =>
       (link !== null && isOnLink(nic, link)) || nic.addresses.some((entry) => entry.network === network),
   );
   const emptied = nicWithOnly(nics, old) ?? null;
-  // A card follows its only address to a new link, so that it keeps its MAC address.
+  // A NIC follows its only address to a new link, so that it keeps its MAC address.
   const nic = onLink ?? emptied;
   return { nic, removed: emptied === nic ? null : emptied };
 }

@@ -1,4 +1,4 @@
-/** The open form about a server, and the actions that need none. */
+/** The open form for a server, and the actions that need no form. */
 
 import { words } from '../../words';
 import * as api from '../../lib/api';
@@ -38,10 +38,13 @@ export interface NewAccounts {
 }
 
 class Forms {
-  /** Accounts that the user has not confirmed yet. They outlive their form and their page, since the host cannot repeat them. */
+  /**
+   * Accounts that the user has not confirmed yet. They outlive their form and their page, since the
+   * host cannot repeat them.
+   */
   accounts = $state.raw<NewAccounts[]>([]);
   open = $state.raw<FormRequest | null>(null);
-  /** When the grace time ends of each server that this browser has stopped. */
+  /** For each server that this browser has stopped, the time at which its grace period ends. */
   deadlines = $state<Record<string, number>>({});
 }
 

@@ -1,4 +1,4 @@
-/** The ticked servers of one filtered list, over all its pages. */
+/** The selected servers of one filtered list, over all its pages. */
 
 import { SvelteMap } from 'svelte/reactivity';
 import { getAll } from '../../lib/all';
@@ -8,7 +8,9 @@ import { Selection } from '../../state/selection.svelte';
 import type { Server, ServerName } from '../compute/dto';
 
 export class ServerSelection extends Selection {
-  /** The names by id. There are no more than the cluster has had servers while the list was open. */
+  /**
+   * The names by id. There are no more than the cluster has had servers while the list was open.
+   */
   readonly #seen = new SvelteMap<string, string>();
 
   servers = $derived<ServerName[]>(
@@ -23,7 +25,7 @@ export class ServerSelection extends Selection {
     for (const { id, name } of servers) this.#seen.set(id, name);
   }
 
-  /** Ticks those that match now. A server that matches later is left alone. */
+  /** Selects the servers that match now. A server that matches later is not selected. */
   async allThatMatch(): Promise<void> {
     const { items } = await api.get<Page<ServerName>>(`/vps-names${this.filterQuery}`);
     this.see(items);
@@ -34,7 +36,7 @@ export class ServerSelection extends Selection {
     );
   }
 
-  /** All about the ticked servers that still match. */
+  /** Fetches the full records of the selected servers that still match. */
   async fetch(): Promise<Server[]> {
     return (await getAll<Server>(`/vps${this.filterQuery}`)).filter(({ id }) => this.has(id));
   }

@@ -9,7 +9,10 @@ const ADDRESSES_IN_ROW = 1;
 
 export const PER = 25;
 
-/** What leaves servers out, as the API takes it. `partition`: the list is a part of that customer's page. */
+/**
+ * The filters, in the form that the API takes. With `customer`, the list is a part of that
+ * customer's page.
+ */
 export function filterOf(params: URLSearchParams, customer?: string): Params {
   if (customer !== undefined) return { partition: customer };
   return {

@@ -18,7 +18,7 @@
   }: { address: string; isSystem: boolean; hasPhones: boolean } = $props();
 
   const texts = words.service;
-  // The page is made again for each address.
+  // The page is created again for each address, so the value need not be tracked.
   const pageAddress = untrack(() => address);
   const from = polledPhones(() => '/phones', { q: pageAddress });
   const served = polledPhones(() => (isSystem ? '/phones' : null), { system: pageAddress });

@@ -36,7 +36,7 @@
       : draft.kind;
   }
 
-  /** Only what differs, so that another user's change of the rest stays. */
+  /** Returns only what differs, so that another user's change of the rest stays. */
   function changes() {
     const check = draftCheck();
     return {

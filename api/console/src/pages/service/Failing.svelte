@@ -14,9 +14,9 @@
 
   interface Props {
     accounts: readonly FailingAccount[];
-    /** Whether they stand above their own messages. */
+    /** Whether the list is shown above the account's own messages. */
     isOfAccount?: boolean;
-    /** Whether they differ in their telephone system. */
+    /** Whether the accounts belong to different telephone systems. */
     namesSystem?: boolean;
   }
 

@@ -1,4 +1,4 @@
-<!-- One figure over time, with one line or two. -->
+<!-- One metric over time, with one line or two. -->
 <script lang="ts">
   import { words } from '../../words';
   import { minuteOfDay } from '../../lib/format';
@@ -8,9 +8,9 @@
     title: string;
     lines: readonly Line[];
     shown: (value: number) => string;
-    /** 2 for bytes. */
+    /** Use 2 for bytes. */
     base: 2 | 10;
-    /** The top of the axis, for a figure with a fixed scale. Each of its values gets a dot. */
+    /** The top of the axis, for a metric with a fixed scale. Each of its values gets a dot. */
     ceiling?: number | undefined;
     from: number;
     to: number;
@@ -27,7 +27,7 @@
   const BOTTOM = 88;
   /** A label of the time axis nearer than this to the edge would be cut. */
   const HALF_LABEL = 28;
-  /** The newest point counts as the present for so many steps. */
+  /** The newest point counts as the present for this many steps. */
   const RECENT_STEPS = 3;
   const texts = words.service;
   const day = new Intl.DateTimeFormat(undefined, { month: 'short', day: 'numeric' });
@@ -104,7 +104,7 @@
     color: var(--accent);
   }
 
-  /* A value between two gaps would be a speck. */
+  /* Without a dot, a single value between two gaps would be hard to see. */
   .dots {
     stroke-width: 5;
   }

@@ -16,7 +16,7 @@
 
   const { id, kind = 'vps' }: { id: string; kind?: 'vps' | 'hosts' } = $props();
 
-  /** A short history is drawn over so many steps at least. */
+  /** A short history is drawn over at least this many steps. */
   const MIN_STEPS = 60;
   const texts = words.service;
   const step = $derived(route.params.get('step') === 'hour' ? 'hour' : 'minute');

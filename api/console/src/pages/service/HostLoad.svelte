@@ -1,4 +1,4 @@
-<!-- A host's own figures and its busiest processes. -->
+<!-- A host's own metrics and its busiest processes. -->
 <script lang="ts">
   import { words } from '../../words';
   import { Polled } from '../../state/polled.svelte';

@@ -1,4 +1,4 @@
-<!-- The figures of a server: its own failing accounts, its history and its processes. -->
+<!-- The metrics of a server: its own failing accounts, its history and its processes. -->
 <script lang="ts">
   import { words } from '../../words';
   import type { FailingAccount } from '../../lib/dto';

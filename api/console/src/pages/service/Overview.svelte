@@ -1,4 +1,6 @@
-<!-- A server's first tab: whether its phones work, what is wrong if not, and the figures behind that. -->
+<!--
+  A server's first tab: whether its phones work, what is wrong if not, and the metrics behind that.
+-->
 <script lang="ts">
   import type { Snippet } from 'svelte';
   import { words } from '../../words';
@@ -14,7 +16,9 @@
   import Recent from './Recent.svelte';
   import { blockedAddresses, copies, counts, flaws, whyUnknown } from './verdict';
 
-  /** `load` is undefined while only the list's row is known. `children` end the verdict. */
+  /**
+   * `load` is undefined while only the list's row is known. `children` are shown after the verdict.
+   */
   const {
     server: reported,
     alerts,

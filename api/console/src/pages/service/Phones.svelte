@@ -17,7 +17,7 @@
   interface Props {
     phones: readonly Phone[];
     label: string;
-    /** Whether they share an address and differ in their telephone system. */
+    /** Whether the phones share an address and belong to different telephone systems. */
     isOfAddress?: boolean;
   }
 

@@ -13,7 +13,7 @@
     name: string;
     cpu_percent: number;
     memory_bytes: number;
-    /** Of a host's process: the server that it belongs to. */
+    /** For a host's process, this is the server that it belongs to. */
     server?: { id: string; name: string } | null;
   }
 

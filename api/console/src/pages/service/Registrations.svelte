@@ -18,7 +18,7 @@
   $effect(() => phones.follow());
 
   const failing = $derived(phones.value?.failing ?? []);
-  /** The attempts of strangers come after the phones, unless the search has led to one. */
+  /** The attempts of unknown sources come after the phones, unless the search has led to one. */
   const isUrgent = $derived(
     failing.some(({ stranger, account }) => !stranger || account === route.params.get('phone')),
   );

@@ -1,4 +1,7 @@
-<!-- The phones of one telephone system. Having none differs from not being seen. -->
+<!--
+  The phones of one telephone system. It distinguishes a system without phones from one that is not
+  monitored.
+-->
 <script lang="ts">
   import { words } from '../../words';
   import type { PhoneList } from '../../lib/dto';

@@ -25,10 +25,10 @@
   import { isHeld } from '../servers/servers';
   import { blockedAddresses, causeOf, trunkTroubles } from './verdict';
 
-  /** `alerts`: those that concern the server. */
+  /** `alerts` are those that concern the server. */
   const { server, phones, alerts }: { server: Server; phones: readonly Phone[]; alerts: readonly Alert[] } = $props();
 
-  /** The list of phones has the others. */
+  /** Further blocked addresses appear only in the list of phones. */
   const MAX_BLOCKED = 5;
   const texts = words.service;
   const refused = $derived(isHeld(server) ? words.servers.busy : null);
@@ -39,7 +39,7 @@
   );
   /** `unreachable` says more about a missing route, which no restart mends. */
   const offNetwork = $derived(server.off_network === 'not_routed' ? null : server.off_network);
-  /** The kinds of alerts that an item below tells, with more to it. */
+  /** The kinds of alerts for which an item below gives more detail. */
   const hasOwnItem = $derived<Record<string, boolean>>({
     'host-inactive': server.state === 'unknown',
     'server-silent': server.state === 'not_answering',

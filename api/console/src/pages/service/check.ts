@@ -1,4 +1,6 @@
-/** A server's `check`, which the API writes as `auto`, `off`, `sip:PORT` or `command:LINE`. Pure. */
+/**
+ * A server's `check`, which the API writes as `auto`, `off`, `sip:PORT` or `command:LINE`. Pure.
+ */
 
 import { words } from '../../words';
 

@@ -18,7 +18,9 @@ const DAY = 24 * HOUR;
 const TICKS = [15 * MINUTE, HOUR, 3 * HOUR, 6 * HOUR, DAY, 2 * DAY, 7 * DAY, 14 * DAY, 28 * DAY];
 const MAX_TICKS = 4;
 
-/** The top of an axis that starts at 0: at least `most` and 2, and its half is a round number too. */
+/**
+ * The top of an axis that starts at 0: at least `most` and 2, and its half is a round number too.
+ */
 export function top(max: number, base: 2 | 10): number {
   const power = base ** Math.floor(Math.log(Math.max(max, 2)) / Math.log(base));
   const factors = base === 2 ? [1, 2] : [1, 2, 4, 6, 8, 10];

@@ -7,10 +7,10 @@ import { shortTime } from '../../lib/format';
 import { safeText } from '../../lib/text';
 import type { Server } from '../compute/dto';
 
-/** A system that grants no more needs no advice. */
+/** A system that grants registrations of at most this length needs no advice. */
 const SHORT_REGISTRATION_SECONDS = 150;
 
-/** `42 phones at 3 addresses, 5 calls.` */
+/** For example: `42 phones at 3 addresses, 5 calls.` */
 export function counts({ phones, at_least_phones: min, addresses, calls }: Service): string {
   const texts = words.service;
   if (phones === null && min === null && calls === null) return `${texts.bothUnknown}.`;
@@ -75,7 +75,7 @@ export function whyUnknown({ state, service, check, nics }: Server): string {
   return check === 'auto' ? texts.unasked : check === 'off' ? texts.off : texts.noReply;
 }
 
-/** `Copy 40 s old, backup checked at 02:41.` */
+/** For example: `Copy 40 s old, backup checked at 02:41.` */
 export function copies(
   { recovery, backup, shared_with }: Server,
   now: number,

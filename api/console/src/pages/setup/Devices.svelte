@@ -1,4 +1,7 @@
-<!-- The network devices of this host: those that are not watched, with the line that watches them. -->
+<!--
+  The network devices of this host that are not watched, with the configuration line that would
+  watch them.
+-->
 <script lang="ts">
   import { words } from '../../words';
   import { copyText } from '../../lib/clipboard';

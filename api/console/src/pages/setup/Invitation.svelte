@@ -1,4 +1,4 @@
-<!-- One line that leads to the first run, or nothing. -->
+<!-- One line that leads to the first run, while that is still to be done. -->
 <script lang="ts">
   import { words } from '../../words';
   import { Resource } from '../../state/resource.svelte';

@@ -1,4 +1,4 @@
-<!-- Watch first, or block at once. -->
+<!-- The choice between only watching at first and blocking at once. -->
 <script lang="ts">
   import { words } from '../../words';
   import RadioGroup from '../../components/RadioGroup.svelte';

@@ -1,4 +1,4 @@
-<!-- Addresses that are never to be blocked: the user's own, and those of the house. -->
+<!-- Addresses that are never to be blocked: the user's own, and those of the user's company. -->
 <script lang="ts">
   import { words } from '../../words';
   import type { SetupFacts } from '../../lib/dto';

@@ -90,7 +90,7 @@
     keep(KEY, answers);
   }
 
-  /** The next step, unless an answer is wrong: then it leads there. */
+  /** Goes to the next step, or leads to the first invalid answer. */
   async function go(event: SubmitEvent): Promise<void> {
     event.preventDefault();
     const invalidField = page?.querySelector<HTMLElement>('[aria-invalid="true"]');

@@ -18,14 +18,14 @@
     answers: Answers;
     hrefOf: (step: Step) => string;
     ondone: () => void;
-    /** Others have changed the settings meanwhile. */
+    /** Called when another user has changed the settings meanwhile. */
     onstale: () => void;
   }
 
   const { settings, wanted, facts, answers, hrefOf, ondone, onstale }: Props = $props();
 
   const texts = words.setup.summary;
-  /** The API takes so many networks at once. */
+  /** The API takes at most this many networks at once. */
   const AT_ONCE = 64;
 
   let busy = $state(false);
@@ -44,7 +44,7 @@
     busy = true;
     problem = null;
     try {
-      // First the own addresses, so that no block can get between.
+      // The user's addresses are allowed first, so that no block can hit them in between.
       for (let from = 0; from < networks.length; from += AT_ONCE) {
         const items = networks.slice(from, from + AT_ONCE).map((network) => ({ network, note: texts.note }));
         await api.write('POST', '/lists/allow', { items });
@@ -54,7 +54,7 @@
           'if-match': `"${settings.version}"`,
         });
       } else if (!settings.chosen) {
-        // Every browser invites until a user has chosen settings.
+        // Every browser offers the first run until a user has chosen settings.
         await api.write('POST', '/settings/firewall/confirm', {});
       }
       ondone();

@@ -12,7 +12,7 @@ function isSkipped(): boolean {
   }
 }
 
-/** Until somebody has chosen settings, or this browser has skipped it. */
+/** The first run is offered until a user has chosen settings, or this browser has skipped it. */
 export function needsSetup(settings: Settings): boolean {
   return !settings.chosen && !isSkipped();
 }

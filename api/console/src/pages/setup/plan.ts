@@ -1,4 +1,4 @@
-/** What the answers of the first run come to. Pure. */
+/** Turns the answers of the first run into settings. Pure. */
 
 import type { Privilege, SetupFacts } from '../../lib/dto';
 import { networksIn } from '../firewall/network';
@@ -25,19 +25,22 @@ export const isFurther = (step: Step): step is FurtherStep =>
   step === 'storage' || step === 'mail' || step === 'backups' || step === 'copies';
 
 export interface Answers {
-  /** Null: as suggested. */
+  /** Null means the suggested ports. */
   ports: Ports[] | null;
   /** Whether the user's own address is always allowed. */
   self: boolean;
   /** The user's own networks, as typed. */
   networks: string;
-  /** Null: as it is. */
+  /** Null keeps the present mode. */
   mode: Settings['mode'] | null;
 }
 
 export const UNANSWERED: Answers = { ports: null, self: true, networks: '', mode: null };
 
-/** The ports that are watched now, and those on which a program listens. SIP over TLS and WebSocket has ports of its own. */
+/**
+ * The ports that are watched now, and those on which a program listens. SIP over TLS and WebSocket
+ * has ports of its own.
+ */
 export function suggestedPorts(watched: readonly Ports[], listeners: SetupFacts['listeners']): Ports[] {
   const covers = (port: number) => watched.some(({ first, last }) => first <= port && port <= last);
   const listening = new Set(
@@ -55,7 +58,10 @@ export function allowed({ self, networks }: Answers, facts: SetupFacts | null): 
   return [...new Set([...callerAddresses, ...networksIn(networks)])];
 }
 
-/** The line of `palisade.toml` that watches every device. A bridge shows the packets of its ports, so these are left out. */
+/**
+ * The line of `palisade.toml` that watches every device. A bridge shows the packets of its ports,
+ * so these are left out.
+ */
 export function deviceLine(devices: SetupFacts['devices']): string {
   return `devices = [${devices
     .filter(({ seen_on }) => seen_on.length === 0)
@@ -63,7 +69,10 @@ export function deviceLine(devices: SetupFacts['devices']): string {
     .join(', ')}]`;
 }
 
-/** A host that does not say what it found has no devices to ask about. A further step is left out if the user may not do it. */
+/**
+ * A host that does not say what it found has no devices to ask about. A further step is left out if
+ * the user may not do it.
+ */
 export function stepsWith(facts: SetupFacts | null, may: (privilege: Privilege) => boolean): Step[] {
   const needs: Partial<Record<Step, Privilege[]>> = {
     storage: ['host.read', 'vps.read', 'storage.edit'],

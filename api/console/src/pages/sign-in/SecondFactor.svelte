@@ -1,4 +1,7 @@
-<!-- The second step. The host keeps nothing of the first, so all is sent again. -->
+<!--
+  The second step of signing in. The host keeps nothing of the first, so all credentials are sent
+  again.
+-->
 <script lang="ts">
   import { words } from '../../words';
   import { safeText } from '../../lib/text';

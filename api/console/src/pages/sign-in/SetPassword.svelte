@@ -1,4 +1,4 @@
-<!-- The page of a password link. Its secret stands behind #, so no server log has it. -->
+<!-- The page of a password link. Its secret is in the URL's fragment, so no server log has it. -->
 <script lang="ts">
   import type { components } from '$openapi';
   import { words } from '../../words';

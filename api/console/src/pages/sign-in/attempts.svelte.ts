@@ -9,7 +9,7 @@ export class Attempts extends Sending {
   override async run<Answer>(request: () => Promise<Answer>): Promise<Answer | null> {
     const answer = await super.run(request);
     this.openAt = performance.now() + (this.problem?.retryAfterSeconds ?? 0) * 1000;
-    // The button's countdown says it.
+    // The button's countdown already tells the user to wait.
     if (this.problem?.status === 429 && this.problem.retryAfterSeconds !== null) this.problem = null;
     return answer;
   }

@@ -11,7 +11,7 @@
   import { given, refuse } from '../compute/fields';
   import { announceDone } from '../compute/writes';
 
-  /** `names`: those that are taken. The host would replace the pairing of such a site. */
+  /** `names` are those in use. The host would replace the pairing of a site with such a name. */
   const {
     site,
     names = [],

@@ -1,4 +1,4 @@
-<!-- The form that is asked for on a site's page. -->
+<!-- Shows the open form of a site's page. -->
 <script lang="ts">
   import type { Site } from '../compute/dto';
   import AddForm from './AddForm.svelte';

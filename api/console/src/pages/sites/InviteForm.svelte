@@ -17,7 +17,7 @@
   import { changedTerms, termsOf } from './sites';
   import TermsFields from './TermsFields.svelte';
 
-  /** `names`: those that are taken. The host would end the pairing of such a source. */
+  /** `names` are those in use. The host would end the pairing of a source with such a name. */
   const {
     site,
     names = [],

@@ -1,4 +1,6 @@
-<!-- What a drill, a takeover or a failback has skipped, and what differs from the source. -->
+<!--
+  What a restore test, a takeover or a failback has skipped, and what differs from the source.
+-->
 <script lang="ts">
   import { words } from '../../words';
   import { safeText } from '../../lib/text';

@@ -1,4 +1,6 @@
-<!-- The recovery points that a site keeps of its source. At the source, the list comes from the site. -->
+<!--
+  The recovery points that a site keeps of its source. At the source, the list comes from the site.
+-->
 <script lang="ts">
   import { words } from '../../words';
   import * as api from '../../lib/api';

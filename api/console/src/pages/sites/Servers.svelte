@@ -1,4 +1,6 @@
-<!-- The servers that are copied to a site or from a source, with drill, takeover and failback. -->
+<!--
+  The servers that are copied to a site or from a source, with restore test, takeover and failback.
+-->
 <script lang="ts">
   import { words } from '../../words';
   import { safeText } from '../../lib/text';

@@ -6,7 +6,7 @@
 
   const { state }: Pick<Site, 'state'> = $props();
 
-  /** The states of servers whose colours fit. */
+  /** Each state of a pairing borrows the colour of a server's state. */
   const LIKE = {
     connected: 'answering',
     paired: 'answering',

@@ -1,4 +1,4 @@
-<!-- The clusters that keep copies of this one, and those that send theirs here. -->
+<!-- The clusters that keep replicas of this one, and those that send theirs here. -->
 <script lang="ts">
   import Plus from '@lucide/svelte/icons/plus';
   import { words } from '../../words';

@@ -1,4 +1,6 @@
-<!-- Starts servers of a source in this cluster, once the user has confirmed that they are off there. -->
+<!--
+  Starts servers of a source in this cluster, once the user has confirmed that they are off there.
+-->
 <script lang="ts">
   import { words } from '../../words';
   import { shortTime } from '../../lib/format';
@@ -15,7 +17,7 @@
   import { unmapped } from './sites';
   import { report, startTasks } from './tasks';
 
-  /** `point`: for one server, in place of its newest. */
+  /** With `point`, a single server starts from that recovery point instead of its newest. */
   const {
     site,
     servers,

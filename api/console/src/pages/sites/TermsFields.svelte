@@ -1,4 +1,7 @@
-<!-- How much a source may keep here, and for how long its points are safe from it. -->
+<!--
+  The fields for how much a source may store here, and for how long it cannot delete its recovery
+  points.
+-->
 <script lang="ts">
   import { words } from '../../words';
   import type { Sending } from '../../state/sending.svelte';

@@ -18,7 +18,10 @@ export function termsOf(site: Pick<Site, 'quota_bytes' | 'keep_days'> | null) {
   };
 }
 
-/** Only what differs from `before`: a quota from the command line may not be a size that the field can read. */
+/**
+ * Returns only what differs from `before`, since a quota from the command line may be a size that
+ * the field cannot read.
+ */
 export function changedTerms({ quota, days }: Terms, before: Terms) {
   return {
     ...(quota !== before.quota && { quota_bytes: quota.trim() === '' ? 0 : bytes('quota_bytes', quota) }),

@@ -1,4 +1,4 @@
-/** Starts a drill, a takeover or a failback for some servers of a site. */
+/** Starts a restore test, a takeover or a failback for some servers of a site. */
 
 import { words } from '../../words';
 import * as api from '../../lib/api';

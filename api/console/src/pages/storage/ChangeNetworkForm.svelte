@@ -1,4 +1,7 @@
-<!-- Changes a network: how its addresses follow, its fence, name servers, NAT, given addresses and neighbours. -->
+<!--
+  Changes a network: how its addresses follow, its fence, name servers, NAT, given addresses and
+  neighbours.
+-->
 <script lang="ts">
   import { untrack } from 'svelte';
   import { words } from '../../words';

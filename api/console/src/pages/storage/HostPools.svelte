@@ -40,7 +40,10 @@
     if (adopting) void adoptForm.load();
   });
 
-  /** Only a pool in a loop file can be grown here, and the engine service gives each such file this name. */
+  /**
+   * Only a pool in a loop file can be grown here, and the engine service gives each such file this
+   * name.
+   */
   const isInFile = ({ location }: Pool) => location.endsWith('/pool.img');
   const named = (verb: string, { name }: Pool) => texts.poolOn(computeTexts.named(verb, name), row.host.name);
 

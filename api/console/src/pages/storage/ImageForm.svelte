@@ -1,4 +1,4 @@
-<!-- A new image, or the partitions to which an existing image is offered. -->
+<!-- A new image, or the customers to which an existing image is offered. -->
 <script lang="ts">
   import { untrack } from 'svelte';
   import { words } from '../../words';

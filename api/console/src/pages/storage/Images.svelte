@@ -1,4 +1,4 @@
-<!-- The images from which containers are made, and the partitions to which each is offered. -->
+<!-- The images from which containers are made, and the customers to which each is offered. -->
 <script lang="ts">
   import Plus from '@lucide/svelte/icons/plus';
   import { words } from '../../words';

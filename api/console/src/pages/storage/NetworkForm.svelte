@@ -17,7 +17,7 @@
   import PolicyFields from './PolicyFields.svelte';
   import Services, { addressesIn } from './Services.svelte';
 
-  /** `proposal`: a network that a server of another cluster had. */
+  /** `proposal` is a network that a server of another cluster had. */
   const {
     proposal,
     onclose,
@@ -43,7 +43,10 @@
     })),
   );
   let policy = $state(policyOf(null));
-  /** The hosts then make the bridge. Only such a bridge can have NAT, and only another one VLANs. */
+  /**
+   * The hosts then create the bridge. Only such a bridge can have NAT, and only an existing one can
+   * have VLANs.
+   */
   const hasNoBridge = $derived(draft.routed || given(draft.bridge) === undefined);
   /** Tunnels join the hosts, and no address has to move at a provider. */
   const isTunnelled = $derived(hasNoBridge && !draft.routed);

@@ -1,4 +1,7 @@
-<!-- The fields for the addresses that a network gives, who reaches it, who may use it, and whether it reaches the console. -->
+<!--
+  The fields for the addresses that a network gives, who reaches it, who may use it, and whether it
+  reaches the console.
+-->
 <script lang="ts">
   import { words } from '../../words';
   import type { Sending } from '../../state/sending.svelte';

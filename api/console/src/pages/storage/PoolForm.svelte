@@ -1,4 +1,7 @@
-<!-- A new pool on a host. The form stays open until the pool is made, since only the host knows whether a place suits. -->
+<!--
+  A new pool on a host. The form stays open until the pool is made, since only the host knows
+  whether a place suits.
+-->
 <script lang="ts">
   import { untrack } from 'svelte';
   import { words } from '../../words';

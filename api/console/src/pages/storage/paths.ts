@@ -17,7 +17,7 @@ const named = (hosts: readonly { name: string }[]) => safeText(hosts.map(({ name
 export const hostsWith = ({ paths }: Probed, reached: boolean | null): string =>
   named(paths.filter((path) => path.reached === reached).map(({ host }) => host));
 
-/** A host that phones do not reach is not heard either, which is not said again. */
+/** A host that phones do not reach is not heard either, so only the first problem is reported. */
 export function troublesOf({ name, bridge, paths }: Probed): Trouble[] {
   const texts = words.storage;
   const lost = new Set(paths.filter(({ reached }) => reached === false).map(({ host }) => host.id));

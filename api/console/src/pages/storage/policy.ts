@@ -3,13 +3,13 @@
 import type { Network } from '../compute/dto';
 
 export interface Policy {
-  /** Empty for all of the range. */
+  /** It is empty for the whole range. */
   give: string;
   open_to: string[];
-  /** Partitions, or only `all`. */
+  /** It holds the names of customers, or only `all`. */
   offered_to: string[];
   reaches_console: boolean;
-  /** Separated by commas or spaces. */
+  /** The entries are separated by commas or spaces. */
   reaches: string;
 }
 
@@ -24,7 +24,7 @@ export function policyOf(network: Pick<Network, keyof Policy> | null): Policy {
   };
 }
 
-/** Only what differs, so that another user's change of the rest stays. */
+/** Returns only what differs, so that another user's change of the rest stays. */
 export function changedPolicy(
   original: Policy,
   draft: Policy,
@@ -42,7 +42,10 @@ export function changedPolicy(
   };
 }
 
-/** The partitions to which a network can be opened. All reach a network of `system`, and `system` reaches all. */
+/**
+ * The customers to which a network can be opened. All customers reach a network of `system`, and
+ * `system` reaches all networks.
+ */
 export function customersOtherThan(owner: string, customers: readonly string[]): string[] {
   return owner === 'system'
     ? []

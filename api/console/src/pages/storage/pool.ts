@@ -23,8 +23,8 @@ export function whyNoPool(row: HostStorage): string | null {
 }
 
 /**
- * The first place always works. Only qcow2 lives on any file system; btrfs needs the folder of the engine service to be
- * on btrfs, and ZFS cannot use that folder.
+ * The first place always works. Only qcow2 lives on any file system; btrfs needs the folder of the
+ * engine service to be on btrfs, and ZFS cannot use that folder.
  */
 const PLACES: Record<string, Place[] | undefined> = {
   qcow2: ['usual', 'loop', 'existing'],

@@ -1,4 +1,4 @@
-/** Where the API has tokens: a user's own are below /me, which needs no privilege. */
+/** The API's paths of tokens. A user's own are below /me, which needs no privilege. */
 
 import type { User } from '../../lib/dto';
 import { sessions } from '../../state/session.svelte';

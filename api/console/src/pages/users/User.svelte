@@ -27,7 +27,8 @@
   const texts = words.users;
   const accessTexts = words.access;
   const time = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'short' });
-  // The page has the same path as its document, and outlives a change of the path for a moment.
+  // The page has the same path as its document, and stays mounted for a moment after the path
+  // changes.
   const found = new Resource<User>(() => route.path);
   $effect(() => {
     if (route.path.startsWith('/users/')) return found.follow();

@@ -25,7 +25,7 @@
     id: string | null;
     start: Draft;
     mail: LoginMail;
-    /** `byMail`: the new user is to get log-in details by mail. */
+    /** `byMail` means that the new user is to get log-in details by mail. */
     ondone: (done: UserWritten, byMail: boolean) => void;
     onclose: () => void;
   }
@@ -58,7 +58,7 @@
   const mayChoose = $derived(role?.privileges.includes('sip.read') ?? false);
   const reach = $derived(isAdministrator ? [] : draft.partitions);
   const mayChooseAlerts = $derived(role !== undefined && mayGetAlerts(role, reach));
-  /** Administrators get alerts unasked once the cluster has defaults. */
+  /** Administrators get alerts automatically once the cluster has defaults. */
   const cluster = new Polled<DefaultsEffect>(() =>
     tab === 'notifications' && isAdministrator ? '/readiness/defaults' : null,
   );

@@ -1,4 +1,4 @@
-<!-- The users in the caller's partitions. `?add=ROLE` opens the form for a new one. -->
+<!-- The users in the caller's customers. `?add=ROLE` opens the form for a new one. -->
 <script lang="ts">
   import Plus from '@lucide/svelte/icons/plus';
   import { words } from '../../words';

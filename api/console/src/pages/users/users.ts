@@ -12,11 +12,14 @@ export const stateOf = (user: User) =>
   user.status === 'active' && !user.has_password ? 'invited' : user.status;
 export const customersOf = (user: User) => user.partitions.join(', ') || words.access.allCustomers;
 
-/** Without partitions, a user reaches all. */
+/** A user without a list of customers reaches all of them. */
 export const isOfCustomer = (customers: readonly string[]): boolean =>
   customers.length > 0 && !customers.includes('system');
 
-/** Whether a new user can choose alerts: a customer those of the own servers, the provider only all of them. */
+/**
+ * Whether a new user can choose alerts. A customer's user gets those of its servers, and the
+ * provider's user can only get all.
+ */
 export function mayGetAlerts(
   { privileges }: Pick<UserRole, 'privileges'>,
   customers: readonly string[],

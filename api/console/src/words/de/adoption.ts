@@ -1,4 +1,3 @@
-/** Adopting a pool, in German. */
 import type { Words } from '../en';
 import { many } from './counts';
 

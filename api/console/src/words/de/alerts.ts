@@ -1,4 +1,3 @@
-/** Alerts, in German. */
 import type { Words } from '../en';
 import { count } from './counts';
 

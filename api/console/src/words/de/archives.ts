@@ -1,4 +1,3 @@
-/** Export and import, in German. */
 import type { Words } from '../en';
 
 export const archives: Words['archives'] = {

@@ -1,4 +1,3 @@
-/** The audit log, in German. */
 import type { Words } from '../en';
 import { count } from './counts';
 

@@ -1,4 +1,3 @@
-/** Datasets, in German. */
 import type { Words } from '../en';
 import { many } from './counts';
 

@@ -1,4 +1,3 @@
-/** One action for many servers, in German. */
 import type { Words } from '../en';
 import { count } from './counts';
 

@@ -1,4 +1,3 @@
-/** Certificates and their CA, in German. */
 import type { Words } from '../en';
 
 export const certificates: Words['certificates'] = {

@@ -1,4 +1,3 @@
-/** Partitions, in German. */
 import type { Words } from '../en';
 import { count, many } from './counts';
 

@@ -1,4 +1,3 @@
-/** Dashboard, in German. */
 import type { Words } from '../en';
 import { count, many } from './counts';
 

@@ -1,4 +1,3 @@
-/** Deleted servers and removed customers, in German. */
 import type { Words } from '../en';
 
 export const deleted: Words['deleted'] = {

@@ -1,4 +1,3 @@
-/** Names of telephone systems, in German. */
 import type { Words } from '../en';
 import { many } from './counts';
 

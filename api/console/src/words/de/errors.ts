@@ -1,4 +1,3 @@
-/** The errors of requests, in German. */
 import type { Words } from '../en';
 import { common } from './common';
 

@@ -1,4 +1,3 @@
-/** Events, in German. */
 import { duration } from '../../lib/countdown';
 import type { Words } from '../en';
 import type { EventContext } from '../en/events';

@@ -1,4 +1,3 @@
-/** Firewall settings, in German. */
 import type { Words } from '../en';
 import { count, many } from './counts';
 

@@ -1,4 +1,3 @@
-/** Health of the cluster, in German. */
 import type { Words } from '../en';
 import { count, many } from './counts';
 

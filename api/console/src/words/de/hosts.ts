@@ -1,4 +1,3 @@
-/** Hosts, in German. */
 import type { Words } from '../en';
 import { count, many } from './counts';
 

@@ -1,4 +1,3 @@
-/** One address, in German. */
 import type { Explanation } from '../../lib/dto';
 import { safeText } from '../../lib/text';
 import { decisive } from '../../pages/ip/verdict';
@@ -34,7 +33,7 @@ function whyFree({
   return `Keine Sperre gilt. Ihr letzter Angriff: ${common.rules[last.rule]}, ${count.format(last.count)}-mal gezählt.${forged}`;
 }
 
-/** Only plain cases: everything else keeps the sentence of the API. */
+/** Translates only plain cases. All others keep the API's sentence. */
 function reason(explanation: Explanation): string | null {
   if (explanation.decision === 'never-block')
     return 'Die Adresse gehört einem Host oder ist eine besondere, etwa Loopback oder Multicast.';

@@ -1,4 +1,3 @@
-/** Denylist and allowlist, in German. */
 import type { Words } from '../en';
 import { count, many } from './counts';
 

@@ -1,4 +1,3 @@
-/** Mail and the webhook, in German. */
 import type { Words } from '../en';
 import { count, many } from './counts';
 

@@ -1,4 +1,3 @@
-/** Outages and timelines, in German. */
 import type { Words } from '../en';
 import { count, many } from './counts';
 

@@ -1,4 +1,3 @@
-/** The overview's four answers, in German. */
 import type { Words } from '../en';
 import { count, many } from './counts';
 

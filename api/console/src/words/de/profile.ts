@@ -1,4 +1,3 @@
-/** The user's own account, in German. */
 import type { Words } from '../en';
 import { many } from './counts';
 

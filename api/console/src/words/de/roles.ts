@@ -1,4 +1,3 @@
-/** Roles, in German. */
 import type { Words } from '../en';
 import { many } from './counts';
 

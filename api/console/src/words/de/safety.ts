@@ -1,4 +1,7 @@
-/** Whether the servers would survive their host, the cluster's defaults, and the balance of the hosts, in German. */
+/**
+ * Whether the servers would survive their host, the cluster's defaults, and the balance of the
+ * hosts, in German.
+ */
 import type { Words } from '../en';
 import { count, many } from './counts';
 

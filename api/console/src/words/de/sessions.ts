@@ -1,4 +1,3 @@
-/** Sessions, in German. */
 import type { Words } from '../en';
 import { many } from './counts';
 

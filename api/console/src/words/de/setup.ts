@@ -1,4 +1,3 @@
-/** First run, in German. */
 import type { Words } from '../en';
 import { many } from './counts';
 

@@ -1,4 +1,3 @@
-/** Sites, in German. */
 import type { Words } from '../en';
 import { many } from './counts';
 

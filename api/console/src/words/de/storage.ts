@@ -1,4 +1,3 @@
-/** Pools, networks and images, in German. */
 import type { Words } from '../en';
 
 export const storage: Words['storage'] = {

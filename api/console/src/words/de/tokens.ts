@@ -1,4 +1,3 @@
-/** API tokens, in German. */
 import type { Words } from '../en';
 import { many } from './counts';
 

@@ -1,4 +1,3 @@
-/** Users, in German. */
 import type { Words } from '../en';
 
 export const users: Words['users'] = {

@@ -1,4 +1,3 @@
-/** Adopting a pool, in English. */
 import { many } from './counts';
 
 export const adoption = {

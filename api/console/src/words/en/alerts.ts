@@ -1,8 +1,9 @@
-/** Alerts, in English. */
 import type { Fate } from '../../lib/dto';
 import { count, many } from './counts';
 
-/** The headline of some alerts of one kind, from the names of their `n` subjects, and the advice. */
+/**
+ * The headline of some alerts of one kind, from the names of their `n` subjects, and the advice.
+ */
 export type HeadlineAndAdvice = [what: (names: string, n: number) => string, advice: string];
 
 const verb = (n: number, one: string, several: string): string => (n === 1 ? one : several);
@@ -415,7 +416,7 @@ export const alerts = {
   details: 'Show the details',
   severities: { critical: 'Critical', warning: 'Warning', notice: 'Notice' },
   kinds: kinds as Record<keyof typeof kinds, HeadlineAndAdvice>,
-  /** `system-silent` about a server. */
+  /** The texts of `system-silent` when it is about a server. */
   serverUnheard: [
     (names) => `Phones of ${names} get no response.`,
     'The server passes its health check. Look at the firewall inside it, and at its route.',
@@ -454,7 +455,7 @@ export const alerts = {
 
   /** The first number of a headline has the noun. */
   counted: (n: number, isFirst: boolean) => (isFirst ? many(n, 'server', 'servers') : count.format(n)),
-  /** Of one server, and of several. */
+  /** Each fate has a text for one server and a text for several. */
   tally: {
     moved: ['is back', 'are back'],
     being_taken_over: ['is being taken over', 'are being taken over'],

@@ -1,5 +1,3 @@
-/** Export and import, in English. */
-
 export const archives = {
   exportsNow: (name: string) =>
     `Saves ${name} as one .tar.zst file, with its data and its settings. The server keeps running.`,

@@ -1,4 +1,3 @@
-/** Attack log, in English. */
 import type { Attack } from '../../lib/dto';
 import { count, many } from './counts';
 

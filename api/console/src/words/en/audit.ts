@@ -1,4 +1,3 @@
-/** The audit log, in English. */
 import { count } from './counts';
 
 export const audit = {

@@ -1,4 +1,3 @@
-/** Datasets, in English. */
 import { many } from './counts';
 
 export const backups = {

@@ -1,4 +1,3 @@
-/** One action for many servers, in English. */
 import { count, many } from './counts';
 
 const title = (verb: string) => (n: number) => `${verb} ${many(n, 'server', 'servers')}`;

@@ -1,5 +1,3 @@
-/** Certificates and their CA, in English. */
-
 export const certificates = {
   add: 'Add a certificate',
   none: 'No certificates yet.',

@@ -316,7 +316,9 @@ export const common = {
     to: 'to',
   },
 
-  /** The button that shows a host's own words; empty: they are shown at once. */
+  /**
+   * The label of the button that shows a host's own words. If it is empty, they are shown at once.
+   */
   original: '',
   hostSays: 'The host says:',
   copy: 'Copy',

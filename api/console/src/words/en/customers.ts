@@ -1,4 +1,3 @@
-/** Partitions, in English. */
 import { count, many } from './counts';
 
 export const customers = {
@@ -52,7 +51,7 @@ export const customers = {
   linkMailed: 'The link works for 24 hours, and is on its way by mail.',
   linkNotMailed: 'The link works for 24 hours. It was not mailed: pass it on yourself.',
   copiedBy: (jobs: string) => `The server is in these jobs: ${jobs}.`,
-  /** By the host's words. */
+  /** The keys are the host's own words. */
   notes: {
     no_address: 'The server has no address. Add a network, then give it one under its Settings.',
     not_mailed: 'The link was not mailed.',

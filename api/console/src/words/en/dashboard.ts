@@ -1,4 +1,3 @@
-/** Dashboard, in English. */
 import type { Range } from '../../lib/range';
 import { count, many } from './counts';
 

@@ -1,5 +1,3 @@
-/** Deleted servers and removed customers, in English. */
-
 export const deleted = {
   titles: { servers: 'Deleted servers', customers: 'Removed customers' },
   about: 'Their data is kept for seven days, and is not billed.',

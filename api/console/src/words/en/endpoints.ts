@@ -1,4 +1,3 @@
-/** Names of telephone systems, in English. */
 import { many } from './counts';
 
 export const endpoints = {

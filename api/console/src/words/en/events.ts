@@ -1,7 +1,6 @@
-/** Events, in English. */
 import { count, many } from './counts';
 
-/** An event to be told: its fields, and the names of hosts and rules. */
+/** What a sentence about an event needs: its fields, and the names of hosts and rules. */
 export interface EventContext {
   field: (field: string) => string;
   host: (id: string) => string;
@@ -59,7 +58,9 @@ export const events = {
   erased: 'Its details were erased when their retention ended.',
   command: 'Command',
 
-  /** Sentences by kind of event. The hosts write English; what another language lacks stays English. */
+  /**
+   * Sentences by kind of event. The hosts write English; what another language lacks stays English.
+   */
   sentences: {} as Partial<Record<string, (event: EventContext) => string | null>>,
 
   older: 'Older',

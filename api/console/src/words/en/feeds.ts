@@ -1,4 +1,3 @@
-/** Feeds, in English. */
 import { count, many } from './counts';
 
 export const feeds = {

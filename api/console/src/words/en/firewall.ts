@@ -1,4 +1,3 @@
-/** Firewall settings, in English. */
 import { count, many } from './counts';
 
 export const firewall = {

@@ -1,4 +1,3 @@
-/** Health of the cluster, in English. */
 import { count, many } from './counts';
 
 const NUMBERS = [

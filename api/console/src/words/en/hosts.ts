@@ -1,4 +1,3 @@
-/** Hosts, in English. */
 import { count, many } from './counts';
 
 export const hosts = {

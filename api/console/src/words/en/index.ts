@@ -1,4 +1,7 @@
-/** All texts of the console, as English has them. Another language has the same files with the same members. */
+/**
+ * All texts of the console, as English has them. Another language has the same files with the same
+ * members.
+ */
 
 import type { access } from './access';
 import type { adoption } from './adoption';

@@ -1,4 +1,3 @@
-/** One address, in English. */
 import type { Explanation } from '../../lib/dto';
 import { count, many } from './counts';
 
@@ -28,7 +27,7 @@ export const ip = {
   } satisfies Record<Explanation['decision'], string>,
   forAnother: (verdict: string, left: string) => `${verdict} for another ${left}`,
   ending: (verdict: string) => `${verdict}, about to end`,
-  /** The reason for the verdict; null: the API's own sentence, which is English. */
+  /** Returns the reason for the verdict, or null to show the API's own English sentence. */
   reason: (_explanation: Explanation): string | null => null,
   /** Other texts for reasons that the API gives. */
   passed: {} as Record<string, ((ports: number) => string) | undefined>,

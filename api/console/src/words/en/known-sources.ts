@@ -1,4 +1,3 @@
-/** Known sources of telephone systems, in English. */
 import { many } from './counts';
 
 export const knownSources = {

@@ -1,4 +1,3 @@
-/** Denylist and allowlist, in English. */
 import type { Sanction } from '../../lib/dto';
 import { count, many } from './counts';
 

@@ -1,4 +1,3 @@
-/** Mail and the webhook, in English. */
 import { count, many } from './counts';
 
 export const notifications = {

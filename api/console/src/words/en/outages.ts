@@ -1,4 +1,3 @@
-/** Outages and timelines, in English. */
 import { count, many } from './counts';
 
 export const outages = {

@@ -1,4 +1,3 @@
-/** The overview's four answers, in English. */
 import { count, many } from './counts';
 
 const have = (n: number) => many(n, 'server has', 'servers have');

@@ -1,4 +1,3 @@
-/** The user's own account, in English. */
 import { many } from './counts';
 
 export const profile = {

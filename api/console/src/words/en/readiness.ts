@@ -28,7 +28,7 @@ export const readiness = {
     software_kvm: 'The kernel provides KVM in software only.',
     kvm_run_failed: 'A test VM did not start.',
   } as Record<string, string | undefined>,
-  /** By name. The host's own description is English. */
+  /** The keys are the names of templates. The host's own description is English. */
   templates: {} as Record<string, string | undefined>,
   notReady: (name: string) => `${name} (no host is ready)`,
   noHostFor: {

@@ -1,4 +1,3 @@
-/** Roles, in English. */
 import { many } from './counts';
 
 export const roles = {

@@ -1,4 +1,7 @@
-/** Whether the servers would survive their host, the cluster's defaults, and the balance of the hosts, in English. */
+/**
+ * Whether the servers would survive their host, the cluster's defaults, and the balance of the
+ * hosts, in English.
+ */
 import type { GapKind } from '../../pages/compute/dto';
 import { count, many } from './counts';
 

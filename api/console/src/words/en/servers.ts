@@ -1,4 +1,3 @@
-/** Virtual servers, in English. */
 import { count, many } from './counts';
 
 export const servers = {

@@ -1,4 +1,3 @@
-/** Sessions, in English. */
 import { many } from './counts';
 
 export const sessions = {

@@ -1,4 +1,3 @@
-/** First run, in English. */
 import { many } from './counts';
 
 export const setup = {

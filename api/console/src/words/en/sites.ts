@@ -1,4 +1,3 @@
-/** Sites, in English. */
 import { many } from './counts';
 
 export const sites = {

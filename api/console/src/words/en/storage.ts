@@ -1,5 +1,3 @@
-/** Pools, networks and images, in English. */
-
 export const storage = {
   showAll: 'Show all hosts, networks and images',
   poolsOf: (host: string) => `Pools of ${host}`,

@@ -1,4 +1,3 @@
-/** API tokens, in English. */
 import { many } from './counts';
 
 export const tokens = {

@@ -1,5 +1,3 @@
-/** Users, in English. */
-
 import type { components } from '$openapi';
 
 type Step = components['schemas']['AccessStep'];
@@ -60,6 +58,8 @@ export const users = {
   denied: 'Not allowed',
   yes: 'yes',
   no: 'no',
-  /** The steps of the decision, by code. Any other shows the host's own sentence, which is English. */
+  /**
+   * The steps of the decision, by code. Any other shows the host's own sentence, which is English.
+   */
   steps: {} as Partial<Record<Step['code'], (values: Step['values']) => string>>,
 };
