@@ -29,7 +29,9 @@ const formatAndLint = (paths) => [run('prettier', '--check', ...paths), run('esl
 function quick(names) {
   const files = names.map((name) => resolve(ROOT, name));
   // A deleted file, or one that the console reads from elsewhere, matters only to types and tests.
-  const checked = files.filter((file) => existsSync(file) && (isIn(CONSOLE, file) || isIn(BROWSER_TESTS, file)));
+  const checked = files.filter(
+    (file) => existsSync(file) && (isIn(CONSOLE, file) || isIn(BROWSER_TESTS, file)),
+  );
   const isConsoleTouched = files.some((file) => !isIn(BROWSER_TESTS, file));
   return [
     ...(checked.length > 0 ? formatAndLint(checked) : []),

@@ -77,9 +77,9 @@ function ringsOf(country) {
   };
   const context = {
     moveTo: (x, y) => {
-rings.push([]);
-add(x, y);
-},
+      rings.push([]);
+      add(x, y);
+    },
     lineTo: add,
     closePath: () => {},
     arc: () => {},

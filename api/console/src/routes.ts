@@ -413,9 +413,7 @@ export function entries(): Entry[] {
   if (sessions.me?.must_set_up_second_factor) return [];
   const open = ({ name, Icon, pages: all }: Entry): Entry[] => {
     const pages = all.filter(isOpen);
-    return pages[0] === undefined
-      ? []
-      : [{ name: pages.length === 1 ? pages[0].name : name, Icon, pages }];
+    return pages[0] === undefined ? [] : [{ name: pages.length === 1 ? pages[0].name : name, Icon, pages }];
   };
   return (isProvider() ? ENTRIES : entriesOfCustomer()).flatMap(open);
 }

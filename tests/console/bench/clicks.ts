@@ -19,9 +19,9 @@ async function measure(element: HTMLElement, typed: string | undefined) {
   window.fetch = (...request) => {
     open += 1;
     return fetch(...request).finally(() => {
-open -= 1;
-last = performance.now();
-});
+      open -= 1;
+      last = performance.now();
+    });
   };
   const observer = new MutationObserver(changed);
   observer.observe(document.body, { subtree: true, childList: true });

@@ -106,7 +106,8 @@ test.describe.serial('the leader is killed', () => {
     follower = HOSTS.find((host) => host !== dead)!;
     const page = await open(watch, follower, '/cluster');
     const left = await open(watch, dead, '/');
-    for (const consolePage of [page, left]) await expect(consolePage.getByText('Live', { exact: true })).toBeVisible();
+    for (const consolePage of [page, left])
+      await expect(consolePage.getByText('Live', { exact: true })).toBeVisible();
 
     // The browser's name for a broken connection depends on the moment at which the host dies.
     watch.expectError(/Failed to load resource: net::ERR_/);

@@ -13,7 +13,8 @@ export async function englishOn(page: Page): Promise<string[]> {
     .evaluateAll((elements) =>
       elements
         .filter(
-          (element) => (element.closest('select') ?? element).checkVisibility() && element.closest('pre, code') === null,
+          (element) =>
+            (element.closest('select') ?? element).checkVisibility() && element.closest('pre, code') === null,
         )
         .flatMap((element) => [
           ...Array.from(element.childNodes, (node) => (node instanceof Text ? node.data : '')),

@@ -42,7 +42,9 @@ export async function checkFitsPhone(page: Page, name: string): Promise<void> {
   const tooWide = () =>
     page
       .locator('html, dialog[open]')
-      .evaluateAll((elements) => Math.max(...elements.map((element) => element.scrollWidth - element.clientWidth)));
+      .evaluateAll((elements) =>
+        Math.max(...elements.map((element) => element.scrollWidth - element.clientWidth)),
+      );
   await expect.poll(tooWide, { message: `${name} is wider than a phone` }).toBe(0);
   await screenshot(page, `${name}-phone`);
   if (size !== null) await page.setViewportSize(size);

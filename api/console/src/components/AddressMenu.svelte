@@ -12,7 +12,9 @@
   const address = $derived(addresses.chosen ?? '');
   const explanation = $derived(addresses.explanation);
   const isNetwork = $derived(address.includes('/'));
-  const blocked = $derived(explanation !== null && ['blocked', 'soft-blocked', 'denied'].includes(explanation.decision));
+  const blocked = $derived(
+    explanation !== null && ['blocked', 'soft-blocked', 'denied'].includes(explanation.decision),
+  );
 
   async function copy(): Promise<void> {
     if (await copyText(address)) toasts.show(address, words.addressMenu.copied(address));
@@ -21,7 +23,9 @@
 
 <Menu id="address-menu" label={words.addressMenu.open(address)}>
   <p class="mono strong">{address}</p>
-  {#if !isNetwork}<p class="dim small said">{explanation === null ? '…' : safeText(explanation.sentence)}</p>{/if}
+  {#if !isNetwork}<p class="dim small said">
+      {explanation === null ? '…' : safeText(explanation.sentence)}
+    </p>{/if}
   {#if !isNetwork}<a class="item" href="/ip/{address}">{words.addressMenu.why}</a>{/if}
   {#if !isNetwork && may('sip.block')}
     <button

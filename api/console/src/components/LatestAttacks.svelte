@@ -32,7 +32,9 @@
             </td>
             <td><TypeBadge type={attack.type} /></td>
             <td class="cut agent"><UserAgent text={attack.user_agent} known={attack.known_user_agent} /></td>
-            <td class="when" title={words.dashboard.seenBy(attack.host.name)}><Timestamp at={attack.at} /></td>
+            <td class="when" title={words.dashboard.seenBy(attack.host.name)}>
+              <Timestamp at={attack.at} />
+            </td>
           </tr>
         {/each}
       </tbody>

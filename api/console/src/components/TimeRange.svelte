@@ -14,7 +14,8 @@
   const value = $derived(isCustom ? CUSTOM : (route.params.get('range') ?? defaultRange));
 
   function choose(chosen: string): void {
-    if (chosen === CUSTOM) route.filter({ range: null, since: new Date(Date.now() - 86_400_000).toISOString() });
+    if (chosen === CUSTOM)
+      route.filter({ range: null, since: new Date(Date.now() - 86_400_000).toISOString() });
     else route.filter({ since: null, until: null, range: chosen === defaultRange ? null : chosen });
   }
 

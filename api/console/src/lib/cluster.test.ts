@@ -1,6 +1,14 @@
 import { expect, test } from 'vitest';
 import { words } from '../words';
-import { blocking, caughtUp, enforcedOn, hostNotices, isResponding, protection, otherConsoles } from './cluster';
+import {
+  blocking,
+  caughtUp,
+  enforcedOn,
+  hostNotices,
+  isResponding,
+  protection,
+  otherConsoles,
+} from './cluster';
 import type { Cluster } from './dto';
 import { sampleBlock, sampleHost } from './samples';
 

@@ -67,7 +67,8 @@ export function leaderOf(hosts: readonly Host[]): string | null {
 export function otherConsoles(hosts: readonly Host[], port: string): { name: string; origin: string }[] {
   return hosts.flatMap((host) => {
     const address = /^([\d.]+|\[[\da-f:.]+\]):\d+$/i.exec(host.address ?? '')?.[1];
-    if (host.this || !isResponding(host) || address === undefined || /^(?:127\.|\[::1\])/.test(address)) return [];
+    if (host.this || !isResponding(host) || address === undefined || /^(?:127\.|\[::1\])/.test(address))
+      return [];
     return { name: host.name, origin: `https://${address}${port === '' ? '' : `:${port}`}` };
   });
 }

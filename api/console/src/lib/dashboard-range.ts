@@ -23,7 +23,9 @@ const BARS = 60;
 
 /** Returns the chosen preset, or null for custom bounds. */
 export function chosen(params: URLSearchParams): Range | null {
-  return params.has('since') || params.has('until') ? null : (readRange(params.get('range')) ?? DEFAULT_RANGE);
+  return params.has('since') || params.has('until')
+    ? null
+    : (readRange(params.get('range')) ?? DEFAULT_RANGE);
 }
 
 /** The length of a bar, in seconds. */

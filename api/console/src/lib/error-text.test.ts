@@ -10,7 +10,8 @@ test('German has words for every code of the API', () => {
   expect(codes.length).toBeGreaterThan(100);
   expect(
     codes.filter(
-      (code) => common.failure.byCode[code] === undefined && translateError(german, code, 'English') === 'English',
+      (code) =>
+        common.failure.byCode[code] === undefined && translateError(german, code, 'English') === 'English',
     ),
   ).toEqual([]);
 });

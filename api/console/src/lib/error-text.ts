@@ -13,7 +13,11 @@ export async function errorText(code: string, detail: string): Promise<string> {
   return translateError(words.errors, code, forPage(detail, Date.now()));
 }
 
-export function translateError({ whole, leads, withDetail }: Words['errors'], code: string, detail: string): string {
+export function translateError(
+  { whole, leads, withDetail }: Words['errors'],
+  code: string,
+  detail: string,
+): string {
   const find = (texts: Record<string, string>) =>
     Object.entries(texts).find(([codes]) => codes.split(' ').includes(code))?.[1];
   const lead = find(leads);

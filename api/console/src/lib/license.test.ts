@@ -22,7 +22,8 @@ function licensing(state: NonNullable<Licensing['license']>['state'], hosts = 4)
   };
 }
 
-const warningsOf = (given: Licensing | null) => licenseWarnings(given).map(({ headline, why }) => `${headline} ${why}`);
+const warningsOf = (given: Licensing | null) =>
+  licenseWarnings(given).map(({ headline, why }) => `${headline} ${why}`);
 
 test('no licence and a valid one need no attention', () => {
   expect([null, { hosts: 31, license: null }, licensing('valid')].flatMap(warningsOf)).toEqual([]);

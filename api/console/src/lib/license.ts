@@ -26,8 +26,11 @@ export function licenseWarnings(licensing: Licensing | null): LicenseWarning[] {
   const texts = words.license;
   const warnings: LicenseWarning[] = [];
   if (license.state !== 'valid') {
-    const headline = (license.state === 'expiring' ? texts.expires : texts.expired)(licenseDay(license.expires_at));
-    const joining = license.state === 'expired' ? texts.noJoin : texts.joinUntil(licenseDay(license.grace_until));
+    const headline = (license.state === 'expiring' ? texts.expires : texts.expired)(
+      licenseDay(license.expires_at),
+    );
+    const joining =
+      license.state === 'expired' ? texts.noJoin : texts.joinUntil(licenseDay(license.grace_until));
     warnings.push({ key: 'license expiry', headline, why: `${joining} ${texts.protects}` });
   }
   if (hosts > license.host_limit) {

@@ -34,6 +34,7 @@ export async function readProblem(response: Response): Promise<Problem> {
   const [message, reason] = await Promise.all([translate(hostText), translate(text('reason') ?? hostText)]);
   const id = text('request_id');
   // The id of an internal error leads to the host's log.
-  const detail = response.status === 500 && id !== null ? `${message} (${words.failure.requestId(id)})` : message;
+  const detail =
+    response.status === 500 && id !== null ? `${message} (${words.failure.requestId(id)})` : message;
   return new Problem(response.status, code, detail, retryAfter > 0 ? retryAfter : null, body, reason);
 }

@@ -31,7 +31,10 @@ export const customerFound = ({
  * Shows the server with the address that is being typed, or else with its primary one. `wanted` is
  * in lower case.
  */
-export function serverFound({ id, name, partition: customer, address, nics }: Server, wanted: string): Target {
+export function serverFound(
+  { id, name, partition: customer, address, nics }: Server,
+  wanted: string,
+): Target {
   const typed = nics.flatMap((nic) => nic.addresses).find((entry) => entry.address.includes(wanted));
   return {
     name,
@@ -103,7 +106,11 @@ export function callsFound(
     found.set(href, { name: words.palette.calls(safeText(owner)), about, href });
   for (const item of [...failing, ...items])
     if (item.account.toLowerCase() === wanted && found.size < MAX_SYSTEMS)
-      add(item.account, item.server?.name ?? item.system, callsPage(scopeOf(item), { account: item.account }));
+      add(
+        item.account,
+        item.server?.name ?? item.system,
+        callsPage(scopeOf(item), { account: item.account }),
+      );
   if (isNumber(wanted)) add(wanted, words.palette.allSystems, callsPage({}, { number: wanted }));
   return [...found.values()];
 }

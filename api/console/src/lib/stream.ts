@@ -67,7 +67,8 @@ export function openStream(url: string, listener: StreamListener): Stream {
     // The stream was stopped while another tab held the lock, so there is nothing to close.
   });
   return {
-    renew: () => (connection === null ? channel.postMessage({ renew: true } satisfies Told) : connection.renew()),
+    renew: () =>
+      connection === null ? channel.postMessage({ renew: true } satisfies Told) : connection.renew(),
     close: () => {
       stopped.abort();
       channel.close();

@@ -35,7 +35,10 @@ export class Watchdog {
     this.#quiet += 1;
     this.#sinceAsked += 1;
     if (this.#quiet === SILENT_AFTER) this.onChange(true);
-    if (this.#quiet >= ASK_AFTER && this.#sinceAsked >= (this.#request === null ? ASK_AFTER : ASK_AGAIN_AFTER))
+    if (
+      this.#quiet >= ASK_AFTER &&
+      this.#sinceAsked >= (this.#request === null ? ASK_AFTER : ASK_AGAIN_AFTER)
+    )
       void this.#ask();
   }
 

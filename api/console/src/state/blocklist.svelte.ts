@@ -140,7 +140,11 @@ export class BlocklistPage {
     if (this.list === null || live.paused) return;
     try {
       const view = this.view;
-      const { page: all, later } = await this.#fetchPage({ ...filterOf(view), page: 1, per: MAX_PER_REQUEST });
+      const { page: all, later } = await this.#fetchPage({
+        ...filterOf(view),
+        page: 1,
+        per: MAX_PER_REQUEST,
+      });
       if (this.view !== view || this.list === null || all.as_of < this.list.asOf) return;
       if (all.items.length === all.total) this.#set(catchUp(this.list, all, view, clock.read()), later);
       else await this.#fetch(view);

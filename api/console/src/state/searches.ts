@@ -47,11 +47,19 @@ export function searches(q: string, signal: AbortSignal): Promise<Target[]>[] {
       may('vps.read') && account.length > 1
         ? await api.get<PhoneList>('/phones', { q: account, per: MAX_PHONES }, signal)
         : { items: [], failing: [] };
-    const isMeant = ({ server, partition: customer = '' }: { server: { name: string } | null; partition?: string }) =>
-      ownerWords.every((word) => `${server?.name ?? ''} ${customer}`.toLowerCase().includes(word));
+    const isMeant = ({
+      server,
+      partition: customer = '',
+    }: {
+      server: { name: string } | null;
+      partition?: string;
+    }) => ownerWords.every((word) => `${server?.name ?? ''} ${customer}`.toLowerCase().includes(word));
     const phones = { items: all.items.filter(isMeant), failing: all.failing.filter(isMeant) };
     return [
-      ...[...failingFound(phones.failing, account), ...phonesFound(phones.items, account)].slice(0, MAX_RESULTS),
+      ...[...failingFound(phones.failing, account), ...phonesFound(phones.items, account)].slice(
+        0,
+        MAX_RESULTS,
+      ),
       ...(may('calls.read') ? callsFound(phones, account) : []),
     ];
   }

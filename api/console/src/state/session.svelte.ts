@@ -3,7 +3,9 @@ import type { Credentials, Me, Privilege, Session } from '../lib/dto';
 import { Problem } from '../lib/problem';
 
 type State =
-  { kind: 'unknown'; problem: string | null } | { kind: 'out'; ended: boolean } | { kind: 'in'; session: Session };
+  | { kind: 'unknown'; problem: string | null }
+  | { kind: 'out'; ended: boolean }
+  | { kind: 'in'; session: Session };
 
 const RETRY_MS = 2000;
 /** Another user may change the role or end the session, and not every role has a live stream. */
@@ -88,8 +90,7 @@ export function mayInOwn(privilege: Privilege): boolean {
 }
 
 /** The customers that the user reaches. */
-export const ownCustomers = (): string[] =>
-  sessions.me?.partitions.filter((name) => name !== 'system') ?? [];
+export const ownCustomers = (): string[] => sessions.me?.partitions.filter((name) => name !== 'system') ?? [];
 
 /** Whether the user reaches the customer `system`. Any other user is a customer. */
 export function isProvider(): boolean {

@@ -16,8 +16,12 @@
   import { writeSize } from '../compute/units';
   import { announceDone } from '../compute/writes';
 
-  const { server, path, host, onclose }: { server: PoolServer; path: string; host: string; onclose: () => void } =
-    $props();
+  const {
+    server,
+    path,
+    host,
+    onclose,
+  }: { server: PoolServer; path: string; host: string; onclose: () => void } = $props();
 
   const texts = words.adoption;
   const computeTexts = words.compute;

@@ -20,7 +20,9 @@
   const texts = words.adoption;
   const computeTexts = words.compute;
   const path = $derived(`/storage/pools/${encodeURIComponent(pool)}/holdings`);
-  const poolServers = new Polled<Page<PoolServer>>(() => path + api.query({ host: host.id }), { idleMs: IDLE_MS });
+  const poolServers = new Polled<Page<PoolServer>>(() => path + api.query({ host: host.id }), {
+    idleMs: IDLE_MS,
+  });
   $effect(() => poolServers.follow());
 
   const title = $derived(texts.contentsOf(pool, host.name));
@@ -40,7 +42,9 @@
     <table class="rows" aria-label={title}>
       <thead>
         <tr>
-          <th>{computeTexts.server}</th><th>{computeTexts.state}</th><th>{texts.networks}</th><th>{texts.copies}</th><th>
+          <th>{computeTexts.server}</th><th>{computeTexts.state}</th><th>{texts.networks}</th><th>
+            {texts.copies}
+          </th><th>
             <span class="unseen">{words.blocks.actions}</span>
           </th>
         </tr>
@@ -50,7 +54,9 @@
           {@const isNew = server.has_volume && !server.known}
           <tr>
             <th scope="row" class="wide">
-              {#if server.known}<a href="/servers/{server.id}"><strong>{server.name}</strong></a>{:else}<strong>
+              {#if server.known}<a href="/servers/{server.id}">
+                  <strong>{server.name}</strong>
+                </a>{:else}<strong>
                   <bdi>{server.name}</bdi>
                 </strong>{/if}
               <div class="dim small">
@@ -65,7 +71,9 @@
                 <div>
                   {poolNetwork.name} <span class="dim tabular">{poolNetwork.range}</span>
                   {#if isNew && !poolNetwork.exists}<span class="small warn">{texts.missing}</span>
-                    <ActionButton kind="small" onclick={() => (network = poolNetwork)}>{texts.addNetwork(poolNetwork.name)}</ActionButton>{/if}
+                    <ActionButton kind="small" onclick={() => (network = poolNetwork)}>
+                      {texts.addNetwork(poolNetwork.name)}
+                    </ActionButton>{/if}
                 </div>
               {/each}
             </td>

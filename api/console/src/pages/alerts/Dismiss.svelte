@@ -37,5 +37,7 @@
 </script>
 
 {#if dismissibleAlerts.length > 0 && may('host.operate') && route.at === null}
-  <ActionButton kind="small" label="{texts.dismiss}: {headline}" onclick={dismiss}>{texts.dismiss}</ActionButton>
+  <ActionButton kind="small" label="{texts.dismiss}: {headline}" onclick={dismiss}>
+    {texts.dismiss}
+  </ActionButton>
 {/if}

@@ -39,7 +39,9 @@
   <Loading resource={all} />
   {#if ended.length > 0}
     <table class="rows" aria-label={texts.ended}>
-      <thead><tr><th>{texts.alert}</th><th>{texts.began}</th><th>{texts.end}</th><th>{texts.lasted}</th></tr></thead>
+      <thead>
+        <tr><th>{texts.alert}</th><th>{texts.began}</th><th>{texts.end}</th><th>{texts.lasted}</th></tr>
+      </thead>
       <tbody>
         {#each ended.slice((pageIn('ended') - 1) * PER, pageIn('ended') * PER) as { alert, end } (`${alert.id} ${end}`)}
           {@const { headline } = describeAlerts([alert])}

@@ -23,7 +23,10 @@
 
 <li data-severity={isSilenced ? 'silenced' : severity}>
   <div class="text">
-    <p><span class="unseen">{words.alerts.severities[severity]}:</span> <strong>{headline}</strong> {advice}</p>
+    <p>
+      <span class="unseen">{words.alerts.severities[severity]}:</span> <strong>{headline}</strong>
+      {advice}
+    </p>
     {@render children?.()}
   </div>
   <div class="actions">{@render actions()}</div>

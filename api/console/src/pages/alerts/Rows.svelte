@@ -56,7 +56,9 @@
         {@const alertLink = linkOf([alert])}
         {@const detail = detailOf(alert)}
         <p class="dim small">
-          {#if alertLink !== null && alertLink.href !== link?.href}<a href={alertLink.href}>{nameOf(alert)}</a>{/if}
+          {#if alertLink !== null && alertLink.href !== link?.href}<a href={alertLink.href}>
+              {nameOf(alert)}
+            </a>{/if}
           {#if alert.partition !== null && alert.partition !== 'system' && ['/', '/alerts'].includes(route.path) && (hasDetails || alerts.length === 1)}<a
               href="/servers?customer={encodeURIComponent(alert.partition)}"
             >

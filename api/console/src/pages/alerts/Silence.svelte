@@ -35,7 +35,12 @@
 
 {#if until !== null}<span class="dim small nowrap">{texts.silenced(shortTime(until, clock.now))}</span>{/if}
 {#if alerts.length > 0 && may('host.operate') && route.at === null}
-  <button type="button" class="button small plain" popovertarget={id} aria-label={texts.silenceNamed(headline)}>
+  <button
+    type="button"
+    class="button small plain"
+    popovertarget={id}
+    aria-label={texts.silenceNamed(headline)}
+  >
     {texts.silence}
   </button>
   <Menu {id} label={texts.silence}>
@@ -46,7 +51,9 @@
       >
         {text}
       </ActionButton>{/each}
-    {#if until !== null}<ActionButton kind="item" onclick={() => silence(null)}>{texts.endSilence}</ActionButton>{/if}
+    {#if until !== null}<ActionButton kind="item" onclick={() => silence(null)}>
+        {texts.endSilence}
+      </ActionButton>{/if}
   </Menu>
 {/if}
 

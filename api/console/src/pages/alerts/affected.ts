@@ -30,7 +30,9 @@ export const hasFates = ({ affected }: Pick<Alert, 'affected'>): boolean =>
 
 /** Lists each server once, even if several alerts affect it. */
 export function affectedBy(alerts: readonly Alert[]): Affected[] {
-  const all = new Map(alerts.flatMap(({ affected }) => affected.map((item) => [item.server.id, item] as const)));
+  const all = new Map(
+    alerts.flatMap(({ affected }) => affected.map((item) => [item.server.id, item] as const)),
+  );
   const { compare } = new Intl.Collator(words.locale, { numeric: true });
   return [...all.values()].sort(
     (a, b) => URGENT.indexOf(a.fate) - URGENT.indexOf(b.fate) || compare(a.server.name, b.server.name),
@@ -43,7 +45,10 @@ export function affectedBy(alerts: readonly Alert[]): Affected[] {
  */
 export function tally(affected: readonly Affected[]): string {
   const texts = words.alerts;
-  const parts = HEADLINE_ORDER.map((fate) => ({ fate, n: affected.filter((item) => item.fate === fate).length }))
+  const parts = HEADLINE_ORDER.map((fate) => ({
+    fate,
+    n: affected.filter((item) => item.fate === fate).length,
+  }))
     .filter(({ n }) => n > 0)
     .map(({ fate, n }, index) => `${texts.counted(n, index === 0)} ${texts.tally[fate][n === 1 ? 0 : 1]}`);
   return parts.length === 0 ? '' : `${parts.join(', ')}.`;

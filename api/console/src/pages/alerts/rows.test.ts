@@ -65,7 +65,10 @@ test('an unknown kind shows the headline of the host, and no command', () => {
     alert('constructor', 'server', 'a', { headline: 'a\u202e is odd' }),
     alert('constructor', 'server', 'b'),
   ]);
-  expect(rows.map(({ headline, advice }) => headline + advice)).toEqual([String.raw`a\u202e is odd`, 'a headline']);
+  expect(rows.map(({ headline, advice }) => headline + advice)).toEqual([
+    String.raw`a\u202e is odd`,
+    'a headline',
+  ]);
 });
 
 test('a dead host counts the fates of its servers, and lists first those that wait', () => {

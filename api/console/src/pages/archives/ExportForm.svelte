@@ -38,7 +38,9 @@
   {onclose}
 >
   <p>
-    {point === null ? texts.exportsNow(server.name) : texts.exportsPoint(server.name, fullTime(point.taken_at))}
+    {point === null
+      ? texts.exportsNow(server.name)
+      : texts.exportsPoint(server.name, fullTime(point.taken_at))}
     {texts.exportHelp}
   </p>
   <Remark>{texts.notEncrypted}</Remark>

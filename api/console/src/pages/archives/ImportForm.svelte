@@ -62,7 +62,9 @@
 
   async function upload(): Promise<void> {
     const networkFields =
-      draft.network === null ? { isolated: 'true' } : { network: draft.network, address: given(draft.address) };
+      draft.network === null
+        ? { isolated: 'true' }
+        : { network: draft.network, address: given(draft.address) };
     const params = {
       name: given(draft.name),
       ...networkFields,
@@ -140,7 +142,10 @@
           {#each places.keys() as place (place)}<option>{place}</option>{/each}
         </Select>
       {/if}
-      {#if draft.network !== null}<Checkbox label={computeTexts.withTrunks} bind:checked={draft.withTrunks} />{/if}
+      {#if draft.network !== null}<Checkbox
+          label={computeTexts.withTrunks}
+          bind:checked={draft.withTrunks}
+        />{/if}
       {#if isProvider()}<Checkbox label={computeTexts.keepSettings} bind:checked={draft.keepSettings} />{/if}
     {/if}
     <Checkbox label={texts.start} bind:checked={draft.start} />

@@ -63,7 +63,9 @@
   {#if attack.account !== ''}
     <div>
       <dt>{texts.account}</dt>
-      <dd><a class="mono" href={find('account', attack.account)}><bdi>{safeText(attack.account)}</bdi></a></dd>
+      <dd>
+        <a class="mono" href={find('account', attack.account)}><bdi>{safeText(attack.account)}</bdi></a>
+      </dd>
     </div>
   {/if}
   <div>

@@ -28,7 +28,9 @@
   const open = $derived(route.params.get('open') === String(seq));
   const description = $derived(describeRecord(record, texts.actions));
   const actorName = $derived(actor.email ?? actor.name);
-  const actorKind = $derived(actor.kind === 'user' ? '' : `${texts.kinds[actor.kind]} ${actor.token_name ?? ''}`);
+  const actorKind = $derived(
+    actor.kind === 'user' ? '' : `${texts.kinds[actor.kind]} ${actor.token_name ?? ''}`,
+  );
 </script>
 
 <tr>
@@ -45,10 +47,14 @@
     <p class="dim small">{timeOfDay(instant(at))}, {ago(at, clock.now)}</p>
   </th>
   <td class="wide who">
-    {#if actorName !== ''}<a href={route.with({ user: actorName, upto: null })}><bdi>{safeText(actorName)}</bdi></a>{/if}
+    {#if actorName !== ''}<a href={route.with({ user: actorName, upto: null })}>
+        <bdi>{safeText(actorName)}</bdi>
+      </a>{/if}
     <p class="dim small">
       <bdi>
-        {safeText([actor.name === actorName ? '' : actor.name, actorKind].filter((text) => text !== '').join(', '))}
+        {safeText(
+          [actor.name === actorName ? '' : actor.name, actorKind].filter((text) => text !== '').join(', '),
+        )}
       </bdi>
     </p>
   </td>

@@ -58,7 +58,9 @@
   <p>
     <span class="dim">{kept.value.days === null ? texts.keptAlways : texts.kept(kept.value.days)}</span>
     {#if may('audit.edit')}<ActionButton kind="small" onclick={edit}>{texts.retention}</ActionButton>{/if}
-    {#if old.value?.expire === false}<ActionButton kind="small" onclick={expireOld}>{texts.expireOld.title}</ActionButton>{/if}
+    {#if old.value?.expire === false}<ActionButton kind="small" onclick={expireOld}>
+        {texts.expireOld.title}
+      </ActionButton>{/if}
   </p>
 {/if}
 
@@ -71,7 +73,14 @@
     onsubmit={save}
     onclose={() => (editing = false)}
   >
-    <Field name="days" inputmode="numeric" label={texts.days} hint={texts.daysHint} {sending} bind:value={text} />
+    <Field
+      name="days"
+      inputmode="numeric"
+      label={texts.days}
+      hint={texts.daysHint}
+      {sending}
+      bind:value={text}
+    />
   </DialogForm>
 {/if}
 

@@ -17,7 +17,11 @@ export async function* search(
 ): AsyncGenerator<Found> {
   let found = await ask(until, ROWS);
   yield found;
-  for (let requestCount = 1; requestCount < MAX_REQUESTS && found.next !== null && found.items.length < ROWS; requestCount += 1) {
+  for (
+    let requestCount = 1;
+    requestCount < MAX_REQUESTS && found.next !== null && found.items.length < ROWS;
+    requestCount += 1
+  ) {
     const older = await ask(found.next, ROWS - found.items.length);
     found = { ...older, items: [...found.items, ...older.items] };
     yield found;

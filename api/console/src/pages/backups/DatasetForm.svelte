@@ -118,7 +118,9 @@
     made = written.password ?? made;
     opening = written.task;
     await completion(opening, waiting.signal).finally(() => (opening = null));
-    found = (await api.get<Page<Dataset>>('/datasets')).items.find((candidate) => candidate.name === name)?.backups ?? 0;
+    found =
+      (await api.get<Page<Dataset>>('/datasets')).items.find((candidate) => candidate.name === name)
+        ?.backups ?? 0;
   }
 
   async function send(): Promise<void> {

@@ -70,7 +70,10 @@
 </script>
 
 <Section title={texts.datasets}>
-  {#snippet actions()}{#if mayAct('replication.edit')}<ActionButton kind="small" onclick={() => (editing = null)}>
+  {#snippet actions()}{#if mayAct('replication.edit')}<ActionButton
+        kind="small"
+        onclick={() => (editing = null)}
+      >
         {texts.add}
       </ActionButton>{/if}{/snippet}
   <Loading resource={datasets} />
@@ -80,7 +83,9 @@
     <table class="rows" aria-label={texts.datasets}>
       <thead>
         <tr>
-          <th>{computeTexts.dataset}</th><th>{texts.keptIn}</th><th>{texts.retention}</th><th>{texts.checks}</th><th>
+          <th>{computeTexts.dataset}</th><th>{texts.keptIn}</th><th>{texts.retention}</th><th>
+            {texts.checks}
+          </th><th>
             {words.titles.backups}
           </th><th><span class="unseen">{words.blocks.actions}</span></th>
         </tr>
@@ -104,7 +109,9 @@
                 {:else if problem === null}<div class="dim small">
                     {texts.verifiedAt(verifiedAt && shortTime(verifiedAt, clock.now))}
                   </div>{/if}
-                {#if withState}<div class="dim small">{texts.stateAt(at && shortTime(at, clock.now))}</div>{/if}
+                {#if withState}<div class="dim small">
+                    {texts.stateAt(at && shortTime(at, clock.now))}
+                  </div>{/if}
                 {#if problem !== null}<div class="small problem"><Reason {...reasonOf(problem)} /></div>{/if}
               </td>
             {:else}
@@ -112,7 +119,9 @@
             {/if}
             <td data-label={texts.retention}>{retention(dataset)}</td>
             <td data-label={texts.checks}>{dataset.check ? computeTexts.on : computeTexts.off}</td>
-            <td><a href={route.with({ dataset: dataset.name })}>{computeTexts.backups(dataset.backups)}</a></td>
+            <td>
+              <a href={route.with({ dataset: dataset.name })}>{computeTexts.backups(dataset.backups)}</a>
+            </td>
             <td class="act">
               {#if mayAct('replication.edit')}
                 {#if dataset.repository?.open}<ActionButton

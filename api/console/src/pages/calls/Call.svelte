@@ -28,7 +28,9 @@
   const call = $derived(trace.value?.call ?? null);
 </script>
 
-{#if trace.problem?.status === 404}<EmptyState text={texts.unknownCall} />{:else}<Loading resource={trace} />{/if}
+{#if trace.problem?.status === 404}<EmptyState text={texts.unknownCall} />{:else}<Loading
+    resource={trace}
+  />{/if}
 {#if call !== null}
   {@const { headline, why } = verdictOf(call)}
   <section aria-label={texts.result}>

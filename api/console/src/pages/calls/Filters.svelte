@@ -21,7 +21,9 @@
   <QuerySelect name="range" label={texts.range} choices={choices(texts.ranges)} />
   {#if !isOfAll}
     <div>
-      {#if account !== ''}<a href={route.with({ trace: account })}>{texts.messagesOf(safeText(account))}</a>{/if}
+      {#if account !== ''}<a href={route.with({ trace: account })}>
+          {texts.messagesOf(safeText(account))}
+        </a>{/if}
       <a href={route.with({ quality: 'true' })}>{texts.quality}</a>
     </div>
   {/if}

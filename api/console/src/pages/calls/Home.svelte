@@ -42,7 +42,9 @@
       </ActionButton>{/if}
   {/snippet}
   <Loading resource={home} />
-  {#if home.value !== null}<p>{home.value.country === null ? texts.none : texts.is(home.value.country)}</p>{/if}
+  {#if home.value !== null}<p>
+      {home.value.country === null ? texts.none : texts.is(home.value.country)}
+    </p>{/if}
 </Section>
 
 {#if form !== null}

@@ -49,7 +49,9 @@
 <Section title={texts.legs} about={call.joined_by_guess ? `${texts.guessed} ${texts.guessedHelp}` : ''}>
   <table class="rows" aria-label={texts.legs}>
     <thead>
-      <tr><th>{texts.peer}</th><th>{texts.address}</th><th>{words.blocks.userAgent}</th><th>{texts.result}</th></tr>
+      <tr>
+        <th>{texts.peer}</th><th>{texts.address}</th><th>{words.blocks.userAgent}</th><th>{texts.result}</th>
+      </tr>
     </thead>
     <tbody>
       {#each call.legs as leg, index (index)}
@@ -88,7 +90,9 @@
                 {stream.source} → {stream.destination} · <bdi>{safeText(stream.codec)}</bdi>
               </div>
             </th>
-            {#each METRICS as [name, valueOf] (name)}<td class="number" data-label={name}>{valueOf(stream)}</td>{/each}
+            {#each METRICS as [name, valueOf] (name)}<td class="number" data-label={name}>
+                {valueOf(stream)}
+              </td>{/each}
           </tr>
         {/each}
       </tbody>

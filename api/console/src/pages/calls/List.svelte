@@ -54,7 +54,9 @@
         <tr>
           <th>{texts.call}</th><th>{texts.began}</th>
           {#if isOfAll}<th>{texts.system}</th>{/if}
-          <th class="number">{texts.length}</th><th class="number">MOS</th><th class="result">{texts.result}</th>
+          <th class="number">{texts.length}</th><th class="number">MOS</th><th class="result">
+            {texts.result}
+          </th>
         </tr>
       </thead>
       <tbody>
@@ -86,7 +88,10 @@
       </tbody>
     </table>
   {:else if !shown.gaps.some(({ code }) => code === 'off')}
-    <EmptyState text={isFiltered ? texts.noneFound : texts.none} help={isFiltered ? texts.noneFoundHelp : ''} />
+    <EmptyState
+      text={isFiltered ? texts.noneFound : texts.none}
+      help={isFiltered ? texts.noneFoundHelp : ''}
+    />
   {/if}
   {#snippet turn(text: string, to: string | null)}
     <a class="button" href={route.with({ page: to })} onclick={() => scrollTo(0, 0)}>{text}</a>

@@ -26,8 +26,18 @@ test('a failed call names who refused it, with the status that began it', () => 
   expect([
     verdictText({ state: 'failed', status: 404, ended_by: 'server' }),
     verdictText({ state: 'failed', status: 499, ended_by: 'server' }),
-    verdictText({ state: 'failed', status: 503, ended_by: 'callee', legs: [PHONE, { ...CARRIER, status: 402 }] }),
-    verdictText({ state: 'failed', status: 503, ended_by: 'server', legs: [PHONE, { ...CARRIER, status: null }] }),
+    verdictText({
+      state: 'failed',
+      status: 503,
+      ended_by: 'callee',
+      legs: [PHONE, { ...CARRIER, status: 402 }],
+    }),
+    verdictText({
+      state: 'failed',
+      status: 503,
+      ended_by: 'server',
+      legs: [PHONE, { ...CARRIER, status: null }],
+    }),
     verdictText({ state: 'failed', status: null }),
   ]).toEqual([
     'Failed with SIP 404. Refused by the telephone system: the number is unknown.',
@@ -41,8 +51,15 @@ test('a failed call names who refused it, with the status that began it', () => 
 test('a failed leg is named, also behind an answer', () => {
   const legs = [PHONE, { ...CARRIER, side_is_guess: true }];
   expect([
-    verdictText({ state: 'completed', legs, failure: { code: 'no_response', leg: 1, by_peer: true, status: null } }),
-    verdictText({ state: 'dropped', failure: { code: 'no_acknowledgement', leg: 0, by_peer: true, status: null } }),
+    verdictText({
+      state: 'completed',
+      legs,
+      failure: { code: 'no_response', leg: 1, by_peer: true, status: null },
+    }),
+    verdictText({
+      state: 'dropped',
+      failure: { code: 'no_acknowledgement', leg: 0, by_peer: true, status: null },
+    }),
   ]).toEqual([
     'Answered by the telephone system. No response came from the peer 192.0.2.9.',
     'Dropped. No ACK came from phone 101 (2001:db8::7). Look at NAT and SIP ALG.',

@@ -41,7 +41,9 @@
 
 <Section title={texts.authority}>
   {#snippet actions()}
-    {#if mayAct('settings.edit')}<ActionButton kind="small" onclick={edit}>{texts.chooseAuthority}</ActionButton>{/if}
+    {#if mayAct('settings.edit')}<ActionButton kind="small" onclick={edit}>
+        {texts.chooseAuthority}
+      </ActionButton>{/if}
   {/snippet}
   {#if acme.directory === null}<p>{texts.noAuthority}</p>{:else}<Facts
       facts={[

@@ -83,14 +83,21 @@
         <tr>
           <th scope="row" class="wide">
             <strong>{name}</strong>
-            {#if certificate.problem !== null}<div class="dim small"><HostText text={certificate.problem} /></div>{/if}
+            {#if certificate.problem !== null}<div class="dim small">
+                <HostText text={certificate.problem} />
+              </div>{/if}
           </th>
           <td data-label={texts.owner}>
-            {#if certificate.vps === null}{texts.console}{:else}<a class="nowrap" href="/servers/{certificate.vps}">
+            {#if certificate.vps === null}{texts.console}{:else}<a
+                class="nowrap"
+                href="/servers/{certificate.vps}"
+              >
                 {certificate.vps}
               </a>{/if}
           </td>
-          <td data-label={computeTexts.state}><State state={COLOURS[certificate.state]} text={texts.states[certificate.state]} /></td>
+          <td data-label={computeTexts.state}>
+            <State state={COLOURS[certificate.state]} text={texts.states[certificate.state]} />
+          </td>
           <td data-label={texts.expires}>
             {#if certificate.expires_at !== null}{fullTime(certificate.expires_at)}{/if}
           </td>
@@ -99,10 +106,18 @@
           </td>
           <td class="act wide">
             {#if mayAct('vps.edit')}
-              <ActionButton kind="small" label={computeTexts.named(texts.renew, name)} onclick={() => renew(name)}>
+              <ActionButton
+                kind="small"
+                label={computeTexts.named(texts.renew, name)}
+                onclick={() => renew(name)}
+              >
                 {texts.renew}
               </ActionButton>
-              <ActionButton kind="small" label={computeTexts.named(computeTexts.remove, name)} onclick={() => remove(name)}>
+              <ActionButton
+                kind="small"
+                label={computeTexts.named(computeTexts.remove, name)}
+                onclick={() => remove(name)}
+              >
                 {computeTexts.remove}
               </ActionButton>
             {/if}

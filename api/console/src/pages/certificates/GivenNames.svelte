@@ -48,6 +48,13 @@
     onsubmit={() => sending.run(save)}
     onclose={() => (typed = null)}
   >
-    <LinesField name="names" rows={4} label={texts.names} hint={texts.namesHint} {sending} bind:value={typed} />
+    <LinesField
+      name="names"
+      rows={4}
+      label={texts.names}
+      hint={texts.namesHint}
+      {sending}
+      bind:value={typed}
+    />
   </DialogForm>
 {/if}

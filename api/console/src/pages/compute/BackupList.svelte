@@ -25,7 +25,8 @@
   const texts = words.compute;
   const dataset = $derived(route.params.get('dataset'));
   const backups = new Polled<Page<Point>>(
-    () => `/backups${api.query({ dataset, vps: server, partition: customer, per: PER, page: pageIn('page') })}`,
+    () =>
+      `/backups${api.query({ dataset, vps: server, partition: customer, per: PER, page: pageIn('page') })}`,
   );
   $effect(() => backups.follow());
 
@@ -56,7 +57,10 @@
   {/snippet}
   <Loading resource={backups} />
   {#if backups.value?.total === 0}
-    <EmptyState text={dataset === null ? texts.noBackups : texts.noBackupsIn(dataset)} help={texts.noBackupsHelp} />
+    <EmptyState
+      text={dataset === null ? texts.noBackups : texts.noBackupsIn(dataset)}
+      help={texts.noBackupsHelp}
+    />
   {:else if backups.value !== null}
     <Points points={backups.value.items} label={words.titles.backups} isMixed={server === null} />
     <Pagination name="page" total={backups.value.total} per={PER} />

@@ -48,7 +48,10 @@
 
   const networks = $derived(
     (allNetworks.value ?? []).filter(
-      (candidate) => candidate.partition === customer || candidate.partition === 'system' || currentNetworks.includes(candidate.name),
+      (candidate) =>
+        candidate.partition === customer ||
+        candidate.partition === 'system' ||
+        currentNetworks.includes(candidate.name),
     ),
   );
   const unlisted = $derived(
@@ -62,12 +65,14 @@
   const free = $derived(offered.find(({ name }) => name === network)?.next_free_address ?? '');
   /** In a network of the provider a customer gets the next free address. */
   const mayChoose = $derived(
-    isProvider() || networks.some((candidate) => candidate.name === network && candidate.partition !== 'system'),
+    isProvider() ||
+      networks.some((candidate) => candidate.name === network && candidate.partition !== 'system'),
   );
   let proposed = '';
 
   $effect(() => {
-    if (allNetworks.value !== null && !offered.some(({ name }) => name === network)) network = offered[0]?.name ?? '';
+    if (allNetworks.value !== null && !offered.some(({ name }) => name === network))
+      network = offered[0]?.name ?? '';
   });
   $effect(() => {
     link = linkOf(network, networks);

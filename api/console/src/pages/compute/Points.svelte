@@ -78,7 +78,9 @@
 <table class="rows" aria-label={label}>
   <thead>
     <tr>
-      {#if isMixed}<th>{texts.server}</th>{/if}<th>{texts.taken}</th><th>{texts.keptBy}</th><th>{texts.host}</th><th>
+      {#if isMixed}<th>{texts.server}</th>{/if}<th>{texts.taken}</th><th>{texts.keptBy}</th><th>
+        {texts.host}
+      </th><th>
         {texts.size}
       </th><th>{restoreTest.last}</th><th><span class="unseen">{words.blocks.actions}</span></th>
     </tr>

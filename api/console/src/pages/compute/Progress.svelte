@@ -14,7 +14,10 @@
   const share = $derived(task.total_bytes ? Math.min((task.done_bytes ?? 0) / task.total_bytes, 1) : 0);
 </script>
 
-{#if !showsPast()}<progress max={task.steps.length} value={task.steps_done + share} aria-label={texts.progress}
+{#if !showsPast()}<progress
+    max={task.steps.length}
+    value={task.steps_done + share}
+    aria-label={texts.progress}
   ></progress>{/if}
 <div class="dim small">{progressText(task)}</div>
 {#if task.idle !== null}<div class="small">

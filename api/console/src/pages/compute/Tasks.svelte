@@ -20,7 +20,11 @@
   import { runAction, mayAct } from './writes';
 
   /** With a `filter` the list fills a page, which then provides the heading. */
-  const { server = null, per, filter }: { server?: string | null; per: number; filter?: api.Params } = $props();
+  const {
+    server = null,
+    per,
+    filter,
+  }: { server?: string | null; per: number; filter?: api.Params } = $props();
 
   const texts = words.compute;
   const tasks = new Polled<Page<Task>>(

@@ -10,5 +10,7 @@ const isOnlyObserved = ({ address_filter: filter, nics }: Server): boolean =>
 /** Returns an empty text if the filter needs no attention. */
 export function filterMark(server: Server): string {
   const { filtered, observed } = words.compute.filterMarks;
-  return [server.filtered.length > 0 && filtered, isOnlyObserved(server) && observed].filter(Boolean).join(' · ');
+  return [server.filtered.length > 0 && filtered, isOnlyObserved(server) && observed]
+    .filter(Boolean)
+    .join(' · ');
 }

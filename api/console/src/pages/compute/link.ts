@@ -16,7 +16,10 @@ export function linkOf(
   const match = networks.find(({ name }) => name === network);
   return match === undefined
     ? null
-    : { bridge: match.bridge, apart: networks.filter(({ vlan }) => vlan !== match.vlan).map(({ name }) => name) };
+    : {
+        bridge: match.bridge,
+        apart: networks.filter(({ vlan }) => vlan !== match.vlan).map(({ name }) => name),
+      };
 }
 
 export const isOnLink = (nic: Nic, { bridge, apart }: Link): boolean =>

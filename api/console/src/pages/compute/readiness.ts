@@ -72,14 +72,21 @@ export function canReceive(
 }
 
 /** Whether another host has a server's pool, or a recovery point of it. */
-export const canBeTakenOver = ({ recovery, shared_with }: Pick<Server, 'recovery' | 'shared_with'>): boolean =>
+export const canBeTakenOver = ({
+  recovery,
+  shared_with,
+}: Pick<Server, 'recovery' | 'shared_with'>): boolean =>
   Boolean(shared_with ? shared_with.length : recovery?.host);
 
 /**
  * The other pools of a host that take a server's snapshots. A shared pool takes all but those of
  * ZFS.
  */
-export function poolsToMoveTo(target: HostStorage, server: Server, source: HostStorage | undefined): string[] {
+export function poolsToMoveTo(
+  target: HostStorage,
+  server: Server,
+  source: HostStorage | undefined,
+): string[] {
   const isZfs = source?.pools.some(({ name, kind }) => name === server.pool && kind === 'zfs');
   return poolsFor(target, server.engine)
     .filter(({ name, kind }) => (kind === 'zfs') === isZfs && (target !== source || name !== server.pool))

@@ -39,7 +39,9 @@ test('a task says what it does and how long it needs, and names no step', () => 
   expect(progressText(task).replaceAll('\u00a0', ' ')).toBe(
     'Copying the data · 1 MiB of 11 MiB · 8 Mbps · about 11 s left · trying again',
   );
-  expect(progressText({ ...task, steps_done: 2, done_bytes: null, rate: null, attempt: 1 })).toBe('In progress');
+  expect(progressText({ ...task, steps_done: 2, done_bytes: null, rate: null, attempt: 1 })).toBe(
+    'In progress',
+  );
 });
 
 test('the wait of a takeover ends at a time of the page’s zone, and an unknown wait stays as it is', () => {

@@ -25,7 +25,9 @@
 
   const lines = $derived([
     ...(admin?.link ? [texts.linkFor(safeText(admin.email)), location.origin + admin.link, ''] : []),
-    ...(polledServer.value === null ? [] : [words.servers.sipServer(polledServer.value.address ?? polledServer.value.name)]),
+    ...(polledServer.value === null
+      ? []
+      : [words.servers.sipServer(polledServer.value.address ?? polledServer.value.name)]),
     ...(created?.accounts ?? []).map(({ number, password }) => words.servers.account(number, password)),
     ...(created?.echo_number ? [words.servers.echoNumber(created.echo_number)] : []),
   ]);

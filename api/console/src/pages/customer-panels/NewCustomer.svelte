@@ -63,7 +63,9 @@
     if (defaults === undefined) return '';
     return texts.asDefaults(summary(defaults));
   });
-  const shareable = $derived((networks.value ?? []).filter(({ partition: customer }) => customer === 'system'));
+  const shareable = $derived(
+    (networks.value ?? []).filter(({ partition: customer }) => customer === 'system'),
+  );
   $effect(() => {
     if (!shareable.some(({ name }) => name === draft.network)) draft.network = shareable[0]?.name ?? '';
   });
@@ -122,7 +124,13 @@
     {onclose}
   >
     <Field name="name" label={computeTexts.name} hint={texts.nameHint} {sending} bind:value={draft.name} />
-    <Field name="contact" label={texts.contact} hint={texts.contactHint} {sending} bind:value={draft.contact} />
+    <Field
+      name="contact"
+      label={texts.contact}
+      hint={texts.contactHint}
+      {sending}
+      bind:value={draft.contact}
+    />
     {#if may('user.edit')}<Field
         name="admin.email"
         inputmode="email"
@@ -138,7 +146,9 @@
         {#each offered as { name, missing } (name)}<option value={name}>
             {missing === null ? name : words.readiness.notReady(name)}
           </option>{/each}
-        {#each ownImages as { id, name } (id)}<option value="image {name}">{firstServerTexts.image(name)}</option>{/each}
+        {#each ownImages as { id, name } (id)}<option value="image {name}">
+            {firstServerTexts.image(name)}
+          </option>{/each}
       </Select>
     {/if}
     {#if template ?? image}

@@ -32,7 +32,9 @@
 {#if !showsPast()}
   <Section title={words.servers.phones} about={phones.value?.total ? String(phones.value.total) : ''}>
     <Loading resource={phones} />
-    {#if phones.value?.total === 0}<EmptyState text={phones.value.complete ? texts.noPhones : texts.phonesUnknown} />
+    {#if phones.value?.total === 0}<EmptyState
+        text={phones.value.complete ? texts.noPhones : texts.phonesUnknown}
+      />
     {:else if phones.value !== null && list.Component !== null}<list.Component
         phones={phones.value.items}
         label={words.servers.phones}

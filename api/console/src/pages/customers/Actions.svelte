@@ -31,7 +31,8 @@
 
 {#if customer.state === 'suspended'}<ActionButton
     kind="main"
-    onclick={() => runAction(name, texts.resumed(name), () => api.write('POST', `/partitions/${name}/resume`))}
+    onclick={() =>
+      runAction(name, texts.resumed(name), () => api.write('POST', `/partitions/${name}/resume`))}
   >
     {texts.resume}
   </ActionButton>{/if}
@@ -40,7 +41,9 @@
     {words.compute.edit}
   </ActionButton>
   <MoreMenu label={words.compute.menu(name)} inHead>
-    {#if customer.state === 'active'}<ActionButton kind="item" onclick={() => (reason = '')}>{texts.suspend}</ActionButton>{/if}
+    {#if customer.state === 'active'}<ActionButton kind="item" onclick={() => (reason = '')}>
+        {texts.suspend}
+      </ActionButton>{/if}
     <ActionButton
       kind="item"
       label={words.access.removeNamed(name)}

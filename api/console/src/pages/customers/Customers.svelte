@@ -69,7 +69,9 @@
 {#if list === null || list.counts}<Chips label={words.compute.show} {chips} />{/if}
 <div class="filters">
   <Search hint={texts.searchHint} />
-  <PhoneSort orders={{ name: words.compute.name, '-phones': texts.phones, '-servers': words.titles.servers }} />
+  <PhoneSort
+    orders={{ name: words.compute.name, '-phones': texts.phones, '-servers': words.titles.servers }}
+  />
 </div>
 {#if list === null || customers.problem !== null}<Loading resource={customers} />{/if}
 {#if list?.total === 0}

@@ -45,7 +45,14 @@
   />
   <Field name="contact" label={texts.contact} hint={texts.contactHint} {sending} bind:value={draft.contact} />
   <div class="note">
-    <LinesField name="note" label={texts.note} hint={texts.reasonHint} rows={5} {sending} bind:value={draft.note} />
+    <LinesField
+      name="note"
+      label={texts.note}
+      hint={texts.reasonHint}
+      rows={5}
+      {sending}
+      bind:value={draft.note}
+    />
   </div>
 </DialogForm>
 

@@ -47,7 +47,9 @@
         max === null ? texts.notCounted : number.format(max),
       ),
       duration((row.down_seconds + row.planned_down_seconds) * 1000),
-      row.availability_percent === null ? texts.notCounted : `${share.format(row.availability_percent)}\u00a0%`,
+      row.availability_percent === null
+        ? texts.notCounted
+        : `${share.format(row.availability_percent)}\u00a0%`,
     ];
   }
 </script>
@@ -61,7 +63,10 @@
   </tr>
 {/snippet}
 
-<Section title={texts.usage} about={usage.value === null ? '' : usage.value.closed ? texts.closed : texts.open}>
+<Section
+  title={texts.usage}
+  about={usage.value === null ? '' : usage.value.closed ? texts.closed : texts.open}
+>
   {#snippet actions()}
     <QuerySelect name="month" label={texts.month} {choices} />
     <a

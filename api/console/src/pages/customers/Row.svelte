@@ -43,7 +43,11 @@
     </td>
   {/if}
   <td class="number" data-label={words.titles.users}>
-    {#if may('user.read')}<a class="quiet" href="/users?partition={name}" aria-label={accessTexts.users(users)}>
+    {#if may('user.read')}<a
+        class="quiet"
+        href="/users?partition={name}"
+        aria-label={accessTexts.users(users)}
+      >
         {formatNumber(users)}
       </a>{:else}{formatNumber(users)}{/if}
   </td>
@@ -64,7 +68,11 @@
             >
               {texts.invite}
             </a>{/if}
-          {#if mayRemove}<ActionButton kind="item" label={accessTexts.removeNamed(name)} onclick={() => remove(name)}>
+          {#if mayRemove}<ActionButton
+              kind="item"
+              label={accessTexts.removeNamed(name)}
+              onclick={() => remove(name)}
+            >
               {accessTexts.remove}
             </ActionButton>{/if}
         </MoreMenu>

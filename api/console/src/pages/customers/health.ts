@@ -20,7 +20,8 @@ interface Status {
 export function statusOf(customerState: string, health: Health | null): Status {
   const texts = words.customers.health;
   const trouble = (tone: 'warn' | 'bad', text: string): Status => ({ state: 'running', tone, text });
-  if (customerState !== 'active') return { state: 'stopped', text: words.customers.states[customerState] ?? customerState };
+  if (customerState !== 'active')
+    return { state: 'stopped', text: words.customers.states[customerState] ?? customerState };
   if (health === null) return { state: 'running', text: texts.active };
   if (health.down > 0) return trouble('bad', texts.down(health.down));
   if (health.failing > 0) return trouble('bad', texts.failing(health.failing));
@@ -29,7 +30,9 @@ export function statusOf(customerState: string, health: Health | null): Status {
   if (health.alerts > 0) return trouble('warn', texts.alerts(health.alerts));
   if (health.state === 'empty' || health.state === 'stopped')
     return { state: 'stopped', text: texts[health.state] };
-  return health.phones > 0 ? { state: 'answering', text: texts.works } : { state: 'running', text: texts.runs };
+  return health.phones > 0
+    ? { state: 'answering', text: texts.works }
+    : { state: 'running', text: texts.runs };
 }
 
 /** A sum that lacks some servers is a lower bound. */

@@ -35,7 +35,9 @@
   const reached = $derived(stop !== null && byCode.has(stop) ? stop : countries[0]?.code);
   const caption = $derived.by(() => {
     const country = hovered === null ? undefined : byCode.get(hovered);
-    return country === undefined ? words.dashboard.inCountries(total, countries.length) : describe(country.n, country.name);
+    return country === undefined
+      ? words.dashboard.inCountries(total, countries.length)
+      : describe(country.n, country.name);
   });
 
   function move(press: KeyboardEvent, code: string): void {
@@ -70,9 +72,9 @@
       onpointerenter={() => (hovered = code)}
       onpointerleave={() => (hovered = null)}
       onfocus={() => {
-stop = code;
-hovered = code;
-}}
+        stop = code;
+        hovered = code;
+      }}
       onblur={() => (hovered = null)}
       onkeydown={(press) => move(press, code)}
       onclick={(click) => open(click, code)}

@@ -36,7 +36,12 @@
   }
 
   async function erase({ id, name }: Deleted): Promise<void> {
-    const question = { title: texts.eraseNamed(name), text: texts.erases[kind], yes: texts.erase, typed: name };
+    const question = {
+      title: texts.eraseNamed(name),
+      text: texts.erases[kind],
+      yes: texts.erase,
+      typed: name,
+    };
     if (await questions.ask(question))
       await runAction(name, texts.erased(name), () => api.write('DELETE', `${path}/${id}`));
   }
@@ -59,13 +64,19 @@
               <strong>{item.name}</strong>
               <div class="dim small">{remark(item)}</div>
             </th>
-            <td data-label={texts.since}><Timestamp at={'servers' in item ? item.removed_at : item.deleted_at} /></td>
+            <td data-label={texts.since}>
+              <Timestamp at={'servers' in item ? item.removed_at : item.deleted_at} />
+            </td>
             <td class="tabular" data-label={texts.until}>{fullTime(item.until)}</td>
             <td class="act wide">
               {#if mayAct(kind === 'servers' ? 'vps.edit' : 'partition.edit')}
                 <div class="buttons">
                   {#if 'servers' in item || !item.partition_removed}
-                    <ActionButton kind="small" label={texts.undeleteNamed(item.name)} onclick={() => (returning = item)}>
+                    <ActionButton
+                      kind="small"
+                      label={texts.undeleteNamed(item.name)}
+                      onclick={() => (returning = item)}
+                    >
                       {texts.undelete}
                     </ActionButton>
                   {/if}

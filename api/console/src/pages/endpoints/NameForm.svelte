@@ -29,7 +29,11 @@
   let busy = $state(false);
 
   const missing = $derived(
-    naming.network.trim() === '' ? texts.networkMissing : naming.name.trim() === '' ? texts.nameMissing : null,
+    naming.network.trim() === ''
+      ? texts.networkMissing
+      : naming.name.trim() === ''
+        ? texts.nameMissing
+        : null,
   );
 
   async function submit(): Promise<void> {

@@ -1,6 +1,15 @@
 import { expect, test } from 'vitest';
 import { events as german } from '../../words/de/events';
-import { splitAtSubject, asText, author, field, isSource, matching, type Entry, type EntryEvent } from './entries';
+import {
+  splitAtSubject,
+  asText,
+  author,
+  field,
+  isSource,
+  matching,
+  type Entry,
+  type EntryEvent,
+} from './entries';
 
 function event(kind: string, sentence: string, fields: Record<string, string>): EntryEvent {
   return {
@@ -43,7 +52,8 @@ test('the address of a sentence is found where the sentence has it', () => {
   const network = event('AddressDenied', '203.0.113.0/24 is blocked.', { network: '203.0.113.0/24' });
   expect(splitAtSubject(network).subject).toBe('203.0.113.0/24');
   expect(
-    splitAtSubject(event('AddressBlocked', 'Network 203.0.113.0/24 is blocked.', { source: '203.0.113.0' })).subject,
+    splitAtSubject(event('AddressBlocked', 'Network 203.0.113.0/24 is blocked.', { source: '203.0.113.0' }))
+      .subject,
   ).toBeNull();
   expect(splitAtSubject(event('HostActive', 'Host "a" answers again.', { host: '1' })).subject).toBeNull();
 });

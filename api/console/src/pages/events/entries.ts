@@ -264,7 +264,8 @@ export function subject(event: EntryEvent): string | null {
  */
 export function describeEvent(event: EntryEvent, host: (id: string) => string): string {
   const rule = (name: string) => (words.rules as Record<string, string>)[name] ?? name;
-  const fieldText = (name: string) => [event.fields.find((candidate) => candidate.name === name)?.value ?? ''].flat().join(', ');
+  const fieldText = (name: string) =>
+    [event.fields.find((candidate) => candidate.name === name)?.value ?? ''].flat().join(', ');
   if (event.fields.length === 0) return words.events.erased;
   return (
     words.events.sentences[event.kind]?.({ field: fieldText, host, rule }) ??

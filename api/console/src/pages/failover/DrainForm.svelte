@@ -30,7 +30,9 @@
   $effect(() => allServers.follow());
   let deadline = $state(DEFAULT_DEADLINE);
   const moving = $derived(
-    (allServers.value ?? []).filter((server) => (verb === 'undrain' ? server.former_host : server.host)?.id === host.id),
+    (allServers.value ?? []).filter(
+      (server) => (verb === 'undrain' ? server.former_host : server.host)?.id === host.id,
+    ),
   );
   /** The user must not confirm before the warnings are shown. */
   const isLoading = $derived(allServers.value === null && allServers.problem === null);

@@ -48,7 +48,9 @@
         {#if here > 0}<a href="/servers?host={host.id}">{texts.seeThem}</a>.{/if}
         {#if away > 0 && !draining}{texts.movedAway(away)}{/if}
         {#if draining}{here + dependents.length > 0 ? texts.draining : texts.drained}{/if}
-        {#if deadline !== null && isDrainAtWork(hostServers.value)}{texts.movesBy(shortTime(deadline, clock.now))}{/if}
+        {#if deadline !== null && isDrainAtWork(hostServers.value)}{texts.movesBy(
+            shortTime(deadline, clock.now),
+          )}{/if}
       </p>
       {#each draining ? dependents : [] as { vps: serverId, name, code, address } (serverId)}
         <p><a href="/servers/{serverId}/network">{name}</a> {texts.depends[code](address)}</p>

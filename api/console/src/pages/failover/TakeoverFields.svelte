@@ -21,7 +21,12 @@
     word,
     sending,
     draft = $bindable(),
-  }: { servers: readonly Server[]; word: string; sending: Sending; draft: ReturnType<typeof newDraft> } = $props();
+  }: {
+    servers: readonly Server[];
+    word: string;
+    sending: Sending;
+    draft: ReturnType<typeof newDraft>;
+  } = $props();
 
   const texts = words.failover;
   const sources = $derived([...new Map(servers.map(({ host }) => [host.id, host])).values()]);

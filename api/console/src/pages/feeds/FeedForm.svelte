@@ -19,7 +19,10 @@
   let busy = $state(false);
 
   /** The choices are the usual durations and the feed's current one. */
-  const lengths = Object.entries({ [draft.lasts_seconds]: texts.seconds(draft.lasts_seconds), ...texts.lengths });
+  const lengths = Object.entries({
+    [draft.lasts_seconds]: texts.seconds(draft.lasts_seconds),
+    ...texts.lengths,
+  });
   const error = $derived(
     !NAME.test(draft.name.trim()) ? texts.nameWrong : draft.url.trim() === '' ? texts.urlWrong : null,
   );

@@ -48,7 +48,11 @@ export class Subscriptions extends Resource<Page<Feed>> {
   async unsubscribe(from: Subscription): Promise<void> {
     const texts = words.feeds;
     const canUndo = !from.url.endsWith(SEALED_REST);
-    const question = { title: texts.unsubscribeNamed(from.name), text: texts.erasesUrl, yes: texts.unsubscribe };
+    const question = {
+      title: texts.unsubscribeNamed(from.name),
+      text: texts.erasesUrl,
+      yes: texts.unsubscribe,
+    };
     if (!canUndo && !(await questions.ask(question))) return;
     const done = await attempt(from.name, () => api.write<Written>('DELETE', pathOf(from.name)));
     if (done === null) return;

@@ -61,7 +61,9 @@
       await replaceDatabase(source, false);
     } catch (problem) {
       if (!(problem instanceof Problem) || problem.code !== 'countries_change') throw problem;
-      if (!(await questions.ask({ title: texts.differs, text: sentence(problem.message), yes: texts.anyway })))
+      if (
+        !(await questions.ask({ title: texts.differs, text: sentence(problem.message), yes: texts.anyway }))
+      )
         return;
       await replaceDatabase(source, true);
     }

@@ -54,7 +54,9 @@
   }
 
   const penalty = (imposed: Penalty | null) =>
-    imposed === null ? texts.notBlocked : `${words.sanctions[imposed.sanction]}, ${words.rules[imposed.rule as Rule]}`;
+    imposed === null
+      ? texts.notBlocked
+      : `${words.sanctions[imposed.sanction]}, ${words.rules[imposed.rule as Rule]}`;
 </script>
 
 <div class="filters">

@@ -43,7 +43,11 @@ export function changesBetween(before: Settings, now: Settings): Change[] {
     words.firewall.scopes[now.block_scope].name,
   );
   if (!same(before.blocked_user_agents, now.blocked_user_agents)) {
-    add('blocking', fields.userAgents, difference(before.blocked_user_agents, now.blocked_user_agents, safeText));
+    add(
+      'blocking',
+      fields.userAgents,
+      difference(before.blocked_user_agents, now.blocked_user_agents, safeText),
+    );
   }
   compare(fields.quorum, String(before.feed_quorum), String(now.feed_quorum));
   compare(
@@ -91,7 +95,11 @@ export function geoText({ enabled, policy, countries }: Geo): string {
   return words.firewall.countriesAre[policy](few(countries.map(countryName)));
 }
 
-function difference(before: readonly string[], now: readonly string[], show: (item: string) => string): string {
+function difference(
+  before: readonly string[],
+  now: readonly string[],
+  show: (item: string) => string,
+): string {
   const added = now.filter((item) => !before.includes(item)).map(show);
   const removed = before.filter((item) => !now.includes(item)).map(show);
   const parts = [

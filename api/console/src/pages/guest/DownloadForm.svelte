@@ -52,6 +52,13 @@
   {onclose}
 >
   {#if point !== null}<p>{texts.asOf(fullTime(point.taken_at))}</p>{/if}
-  <Field name="path" autocapitalize="off" label={texts.path} hint={texts.pathHint} {sending} bind:value={typed} />
+  <Field
+    name="path"
+    autocapitalize="off"
+    label={texts.path}
+    hint={texts.pathHint}
+    {sending}
+    bind:value={typed}
+  />
   <Checkbox label={texts.asArchive} bind:checked={isArchive} />
 </DialogForm>

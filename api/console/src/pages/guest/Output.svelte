@@ -64,7 +64,9 @@
 
 <div class="filters">
   <p role="status" class:dim={ending === null}><ErrorMessage text={ending ?? texts.following} /></p>
-  {#if ending !== null}<ActionButton kind="small" onclick={() => void follow()}>{texts.reconnect}</ActionButton>{/if}
+  {#if ending !== null}<ActionButton kind="small" onclick={() => void follow()}>
+      {texts.reconnect}
+    </ActionButton>{/if}
   <a class="button small" href={api.download(path, { at: null })} download="{server.name}.log">
     {texts.downloadOutput}
   </a>

@@ -60,12 +60,18 @@
 <section aria-label={words.servers.parts.screen}>
   <div class="filters">
     <p role="status" class:dim={!hasEnded}>{status}</p>
-    {#if hasEnded}<ActionButton kind="small" refused={server.booted ? null : words.servers.notRunning} onclick={connect}>
+    {#if hasEnded}<ActionButton
+        kind="small"
+        refused={server.booted ? null : words.servers.notRunning}
+        onclick={connect}
+      >
         {texts.reconnect}
       </ActionButton>{/if}
     {#if session === 'open'}
       <ActionButton kind="small" onclick={() => screen?.focus()}>{texts.screen.type}</ActionButton>
-      <ActionButton kind="small" onclick={() => screen?.sendCtrlAltDel()}>{texts.screen.ctrlAltDel}</ActionButton>
+      <ActionButton kind="small" onclick={() => screen?.sendCtrlAltDel()}>
+        {texts.screen.ctrlAltDel}
+      </ActionButton>
     {/if}
   </div>
   <div class="frame" bind:this={frame} onkeydowncapture={leaveOnShiftTab}></div>

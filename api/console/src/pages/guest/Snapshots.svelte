@@ -77,7 +77,9 @@
   <Section title={texts.files}>
     <p class="dim">{server.engine === 'qemu' ? texts.needsAgent : texts.filesHelp}</p>
     <div class="filters">
-      <ActionButton onclick={() => (open = { form: 'download', point: null })}>{computeTexts.downloadFile}</ActionButton>
+      <ActionButton onclick={() => (open = { form: 'download', point: null })}>
+        {computeTexts.downloadFile}
+      </ActionButton>
       <ActionButton {refused} onclick={() => (open = { form: 'upload' })}>{texts.uploadFile}</ActionButton>
     </div>
   </Section>

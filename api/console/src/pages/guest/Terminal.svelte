@@ -63,7 +63,11 @@
 <section aria-label={words.servers.parts.terminal} hidden={!isShown}>
   <div class="filters">
     <p role="status" class:dim={!hasEnded}>{describe(session)}</p>
-    {#if hasEnded}<ActionButton kind="small" refused={isRunning ? null : words.servers.notRunning} onclick={reconnect}>
+    {#if hasEnded}<ActionButton
+        kind="small"
+        refused={isRunning ? null : words.servers.notRunning}
+        onclick={reconnect}
+      >
         {texts.reconnect}
       </ActionButton>{/if}
     {#if isRunning}<ActionButton kind="small" onclick={() => (forms.open = { form: 'password', server })}>

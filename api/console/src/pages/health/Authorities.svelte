@@ -20,7 +20,8 @@
 
   async function rotate(): Promise<void> {
     if (hosts.writesRefused !== null) return;
-    if (!(await questions.ask({ title: texts.rotateTitle, text: texts.rotateText, yes: texts.rotateYes }))) return;
+    if (!(await questions.ask({ title: texts.rotateTitle, text: texts.rotateText, yes: texts.rotateYes })))
+      return;
     const done = await attempt('authority', () => api.write('POST', '/authorities'));
     if (done !== null) toasts.show('authority', texts.rotated);
     await hosts.load();
@@ -31,7 +32,8 @@
 
   async function retire(authority: Authority): Promise<void> {
     if (refused(authority) !== null) return;
-    if (!(await questions.ask({ title: texts.retireTitle, text: texts.retireText, yes: texts.retireYes }))) return;
+    if (!(await questions.ask({ title: texts.retireTitle, text: texts.retireText, yes: texts.retireYes })))
+      return;
     const done = await attempt('authority', () => api.write('DELETE', `/authorities/${authority.hash}`));
     if (done !== null) toasts.show('authority', texts.retired);
     await hosts.load();

@@ -60,7 +60,9 @@
   <table class="rows" aria-labelledby="members">
     <thead>
       <tr>
-        <th>{texts.member}</th><th>{texts.role}</th><th>{texts.lag}</th><th>{texts.clock}</th><th>{texts.heard}</th>
+        <th>{texts.member}</th><th>{texts.role}</th><th>{texts.lag}</th><th>{texts.clock}</th><th>
+          {texts.heard}
+        </th>
         <th><span class="unseen">{texts.actions}</span></th>
       </tr>
     </thead>
@@ -87,8 +89,8 @@
             {responding ? clockOf(host.clock_offset_ms) : '–'}
           </td>
           <td data-label={texts.heard}>
-            {#if host.unknown_since !== null}<Timestamp at={host.unknown_since} />{:else if responding}{words.time
-                .justNow}{:else}–{/if}
+            {#if host.unknown_since !== null}<Timestamp at={host.unknown_since} />{:else if responding}{words
+                .time.justNow}{:else}–{/if}
           </td>
           <td class="act">
             {#if may('host.operate')}

@@ -58,7 +58,11 @@
   {:else if projections.value !== null}
     <table class="rows" aria-labelledby="projections">
       <thead>
-        <tr><th>{texts.projection}</th><th>{texts.progress}</th><th>{texts.checkpoint}</th><th>{texts.check}</th></tr>
+        <tr>
+          <th>{texts.projection}</th><th>{texts.progress}</th><th>{texts.checkpoint}</th><th>
+            {texts.check}
+          </th>
+        </tr>
       </thead>
       <tbody>
         {#each rows as row (row.name)}

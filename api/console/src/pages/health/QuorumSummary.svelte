@@ -10,7 +10,11 @@
   const list = new Intl.ListFormat(words.locale);
   const quorum = $derived(quorumOf(cluster));
   const tone = $derived(
-    quorum.kind !== 'led' ? 'bad' : quorum.silent.length + quorum.behind.length > 0 || quorum.hosts === 1 ? 'warn' : 'good',
+    quorum.kind !== 'led'
+      ? 'bad'
+      : quorum.silent.length + quorum.behind.length > 0 || quorum.hosts === 1
+        ? 'warn'
+        : 'good',
   );
 
   const names = (members: readonly Host[]) => list.format(members.map((host) => host.name));

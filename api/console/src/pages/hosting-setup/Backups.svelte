@@ -52,7 +52,9 @@
     const [backup] = usableDatasets(added?.items ?? []);
     if (backup === undefined || !defaults?.chosen || defaults.backup !== null || whyNoDefaults() !== null)
       return;
-    await runAction(texts.daily, texts.named(backup), () => api.write('PUT', '/readiness/defaults', { backup }));
+    await runAction(texts.daily, texts.named(backup), () =>
+      api.write('PUT', '/readiness/defaults', { backup }),
+    );
   }
 </script>
 
@@ -65,7 +67,10 @@
   {@const { items, total } = datasets.value}
   <Requirement name={words.compute.dataset} isDone={total > 0}>
     <p class="dim">{items.map(({ name }) => name).join(', ') || words.backups.noneHelp}</p>
-    {#snippet action()}<ActionButton refused={hasNoPool ? texts.poolFirst : null} onclick={() => (open = 'dataset')}>
+    {#snippet action()}<ActionButton
+        refused={hasNoPool ? texts.poolFirst : null}
+        onclick={() => (open = 'dataset')}
+      >
         {words.backups.add}
       </ActionButton>{/snippet}
   </Requirement>

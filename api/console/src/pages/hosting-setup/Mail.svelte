@@ -43,7 +43,9 @@
   <Server {server} reload={() => mail.load()} />
   <Requirement name={mailTexts.proof} isDone={server !== null && acceptedAt !== null}>
     <p class="dim">
-      {server === null || acceptedAt === null ? mailTexts.unproven : mailTexts.accepted(shortTime(acceptedAt, clock.now))}
+      {server === null || acceptedAt === null
+        ? mailTexts.unproven
+        : mailTexts.accepted(shortTime(acceptedAt, clock.now))}
     </p>
   </Requirement>
 {/if}

@@ -59,7 +59,9 @@
       {networks.value.map(({ name, range }) => `${name} (${range})`).join(', ') ||
         words.storage.noNetworksHelp}
     </p>
-    {#snippet action()}<ActionButton onclick={() => (adding = 'network')}>{words.storage.addNetwork}</ActionButton>{/snippet}
+    {#snippet action()}<ActionButton onclick={() => (adding = 'network')}>
+        {words.storage.addNetwork}
+      </ActionButton>{/snippet}
   </Requirement>
 {/if}
 {@render buttons(hosts.some(isReady) && Boolean(networks.value?.length))}

@@ -32,7 +32,9 @@
   let last = '';
   const wanted = $derived.by(() => (last = /^\/hosts\/(.+)/.exec(route.path)?.[1] ?? last));
   const allHosts = $derived(hosts.cluster?.hosts ?? []);
-  const host = $derived(allHosts.find(({ id }) => id === wanted) ?? allHosts.find(({ name }) => name === wanted));
+  const host = $derived(
+    allHosts.find(({ id }) => id === wanted) ?? allHosts.find(({ name }) => name === wanted),
+  );
   const isNow = $derived(route.at === null);
   const usages = new Polled<Page<Usage>>(() => (isNow ? '/host-usage' : null));
   const open = openAlerts(() => (host === undefined ? null : { host: host.id }));

@@ -34,7 +34,11 @@
         <tr>
           <th scope="row" class="first mono">{host.name}</th>
           <td class:bad={activity === 'silent'}>
-            {activity === 'silent' ? words.cluster.noAnswer : activity === 'excluded' ? texts.excluded : texts.answers}
+            {activity === 'silent'
+              ? words.cluster.noAnswer
+              : activity === 'excluded'
+                ? texts.excluded
+                : texts.answers}
           </td>
           <td data-label={texts.heard}>
             {#if host.unknown_since === null}–{:else}<Timestamp at={host.unknown_since} />{/if}

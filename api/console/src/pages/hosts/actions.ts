@@ -20,7 +20,11 @@ export async function setMode(host: Host, mode: 'watch' | 'block'): Promise<void
   );
   if (done === null) return;
   const undo = { label: texts.undo, run: () => void setMode(host, mode === 'watch' ? 'block' : 'watch') };
-  toasts.show(host.id, mode === 'watch' ? texts.excludedToast(host.name) : texts.includedToast(host.name), undo);
+  toasts.show(
+    host.id,
+    mode === 'watch' ? texts.excludedToast(host.name) : texts.includedToast(host.name),
+    undo,
+  );
   await hosts.load();
 }
 

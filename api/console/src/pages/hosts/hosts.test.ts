@@ -11,7 +11,10 @@ test('a host that does not answer is not shown as blocking, nor one that is excl
     activityOf({ ...sampleHost(), excluded: { since: '2026-01-02T02:50:00.000000Z', by: 'ana', note: '' } }),
   ).toBe('excluded');
   expect(
-    activityOf({ ...sampleHost(SILENT), excluded: { since: '2026-01-02T02:50:00.000000Z', by: 'ana', note: '' } }),
+    activityOf({
+      ...sampleHost(SILENT),
+      excluded: { since: '2026-01-02T02:50:00.000000Z', by: 'ana', note: '' },
+    }),
   ).toBe('silent');
 });
 

@@ -23,7 +23,8 @@ export function outdated(hosts: readonly Host[]): Set<string> {
   return new Set(older.map((host) => host.id));
 }
 
-const compareVersions = (first: string, second: string) => first.localeCompare(second, 'en', { numeric: true });
+const compareVersions = (first: string, second: string) =>
+  first.localeCompare(second, 'en', { numeric: true });
 
 export const unprotected = (tests: readonly Protection[]) =>
   tests.filter((test) => test.outcome === 'unprotected');

@@ -62,7 +62,9 @@
           </td>
           <td><TypeBadge type={attack.type} /></td>
           <td class="cut"><UserAgent text={attack.user_agent} known={attack.known_user_agent} /></td>
-          <td class="act"><a class="when" href="{link(sourceTerm)}&open={attack.id}"><Timestamp at={attack.at} /></a></td>
+          <td class="act">
+            <a class="when" href="{link(sourceTerm)}&open={attack.id}"><Timestamp at={attack.at} /></a>
+          </td>
         </tr>
       {/each}
     </tbody>

@@ -66,13 +66,18 @@
       explanation.decision === 'free' &&
       explanation.server === null &&
       explanation.system_name === null &&
-      explanation.attacks_total + explanation.notes_total + explanation.standing_total + explanation.blocks.length === 0,
+      explanation.attacks_total +
+        explanation.notes_total +
+        explanation.standing_total +
+        explanation.blocks.length ===
+        0,
   );
 
   // Few addresses have these parts.
   const hasBlocks = $derived(
     explanation !== null &&
-      (explanation.blocks.length > 1 || explanation.blocks.some(({ port, system }) => port !== null || system !== undefined)),
+      (explanation.blocks.length > 1 ||
+        explanation.blocks.some(({ port, system }) => port !== null || system !== undefined)),
   );
   const blocks = new Lazy(() => import('./Blocks.svelte'));
   const notes = new Lazy(() => import('./Notes.svelte'));
@@ -111,13 +116,19 @@
   <PageHeader title={words.ip.wrong(safeText(typedAddress))} />
   <div class="wrong">
     <p>{words.ip.wrongHelp}</p>
-    <p><a href="/attacks?q={encodeURIComponent(typedAddress)}">{words.ip.searchInstead(safeText(typedAddress))}</a></p>
+    <p>
+      <a href="/attacks?q={encodeURIComponent(typedAddress)}">
+        {words.ip.searchInstead(safeText(typedAddress))}
+      </a>
+    </p>
   </div>
 {:else}
   <div class="address">
     <PageHeader title={address} about={about.join(' · ')}>
       {#if explanation !== null}
-        {#if explanation.port !== null}<a class="button" href={route.with({ port: null })}>{words.ip.allPorts}</a>{/if}
+        {#if explanation.port !== null}<a class="button" href={route.with({ port: null })}>
+            {words.ip.allPorts}
+          </a>{/if}
         {#if explanation.server !== null && route.at === null && may('vps.read')}<a
             class="button"
             href="/servers/{encodeURIComponent(explanation.server.name)}"
@@ -160,9 +171,17 @@
             isSparedHere={explanation.never_dropped_here !== null}
           />{/if}
         {#if hasBlocks && blocks.Component !== null}<blocks.Component blocks={explanation.blocks} />{/if}
-        {#if explanation.standing.length > 0 && knownAt.Component !== null}<knownAt.Component {explanation} />{/if}
-        {#if explanation.attacks.length > 0}<Attacks {address} attacks={explanation.attacks} total={explanation.attacks_total} />{/if}
-        {#if explanation.notes.length > 0 && notes.Component !== null}<notes.Component notes={explanation.notes} />{/if}
+        {#if explanation.standing.length > 0 && knownAt.Component !== null}<knownAt.Component
+            {explanation}
+          />{/if}
+        {#if explanation.attacks.length > 0}<Attacks
+            {address}
+            attacks={explanation.attacks}
+            total={explanation.attacks_total}
+          />{/if}
+        {#if explanation.notes.length > 0 && notes.Component !== null}<notes.Component
+            notes={explanation.notes}
+          />{/if}
       </div>
       {#if may('log.read')}<Timeline {address} {changedBy} />{/if}
     </div>

@@ -27,7 +27,9 @@
       </li>
     {/each}
   </ul>
-  <p class="small"><a href="/partners?q={encodeURIComponent(explanation.address)}">{words.knownSources.showList}</a></p>
+  <p class="small">
+    <a href="/partners?q={encodeURIComponent(explanation.address)}">{words.knownSources.showList}</a>
+  </p>
 </section>
 
 <style>

@@ -16,8 +16,11 @@
   import { sentence, verdictText } from './ticket';
   import { decisive, isDropped, remainingCause } from './verdict';
 
-  const { explanation, isUnknown, onchange }: { explanation: Explanation; isUnknown: boolean; onchange: () => void } =
-    $props();
+  const {
+    explanation,
+    isUnknown,
+    onchange,
+  }: { explanation: Explanation; isUnknown: boolean; onchange: () => void } = $props();
 
   let busy = $state(false);
 
@@ -47,7 +50,8 @@
     const isAllowed = explanation.decision === 'allowed' && explanation.until === null;
     const isDenied = explanation.decision === 'denied' && explanation.step === 'lists';
     const refused = hosts.writesRefused ?? (isNever ? ip.protected : null);
-    const hasBlocks = isDropped(explanation) || (explanation.decision === 'free' && explanation.blocks.length > 0);
+    const hasBlocks =
+      isDropped(explanation) || (explanation.decision === 'free' && explanation.blocks.length > 0);
     return [
       {
         name: hasBlocks ? ip.unblock : ip.isFree,
@@ -90,7 +94,10 @@
     await addToList(
       'deny',
       [denial],
-      () => void removeFromList('deny', [denial], 'nothing').then(() => addToList('allow', [allowance], 'nothing')),
+      () =>
+        void removeFromList('deny', [denial], 'nothing').then(() =>
+          addToList('allow', [allowance], 'nothing'),
+        ),
     );
   }
 

@@ -46,6 +46,8 @@ test('an entry about many addresses shows what is about this one, or about its n
     ['AddressDenied', 'network', '198.51.100.7/32'],
   );
   expect(
-    timelineOf([many, denied], '203.0.113.9').map(({ events }) => events.map(({ fields }) => fields[0]?.value)),
+    timelineOf([many, denied], '203.0.113.9').map(({ events }) =>
+      events.map(({ fields }) => fields[0]?.value),
+    ),
   ).toEqual([['203.0.113.9'], ['203.0.113.0/24']]);
 });

@@ -10,7 +10,8 @@ export function isDropped(explanation: Explanation): boolean {
 
 /** The block that decides; null if there is none, or if a feed or the country does. */
 export function decisive(explanation: Explanation): Block | null {
-  if (!isDropped(explanation) || explanation.step === 'feeds' || explanation.step === 'countries') return null;
+  if (!isDropped(explanation) || explanation.step === 'feeds' || explanation.step === 'countries')
+    return null;
   const fits = explanation.blocks.filter(
     (block) => block.until === explanation.until && (block.port === null || block.port === explanation.port),
   );

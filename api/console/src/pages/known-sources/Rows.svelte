@@ -20,7 +20,9 @@
 
   /** It cannot be undone, so it asks first. */
   async function remove(source: string): Promise<void> {
-    if (!(await questions.ask({ title: texts.question(source), text: texts.questionHelp, yes: texts.remove })))
+    if (
+      !(await questions.ask({ title: texts.question(source), text: texts.questionHelp, yes: texts.remove }))
+    )
       return;
     if (
       (await attempt(source, () =>
@@ -63,7 +65,11 @@
         </td>
         <td class="act">
           {#if row.system !== null && may('sip.lists')}
-            <ActionButton kind="small" label={texts.removeNamed(row.source)} onclick={() => remove(row.source)}>
+            <ActionButton
+              kind="small"
+              label={texts.removeNamed(row.source)}
+              onclick={() => remove(row.source)}
+            >
               {texts.remove}
             </ActionButton>
           {/if}

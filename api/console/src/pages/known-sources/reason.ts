@@ -7,7 +7,11 @@ import { words } from '../../words';
 export function reasonOf({ accounts, shared_port, trunk, partner, removed_by }: KnownSource): string {
   const texts = words.knownSources;
   if (removed_by !== null) return texts.removedBy(safeText(removed_by));
-  return [accounts > 0 && texts.accounts(accounts, shared_port), trunk && texts.trunk, partner && texts.partner]
+  return [
+    accounts > 0 && texts.accounts(accounts, shared_port),
+    trunk && texts.trunk,
+    partner && texts.partner,
+  ]
     .filter(Boolean)
     .join('; ');
 }

@@ -72,7 +72,11 @@
             <td class="act">
               {#if remedy !== null}
                 {@const { button } = texts.remedies[remedy.kind]}
-                <ActionButton kind="small" label="{button}: {packetKind}" onclick={() => applyRemedy(remedy, server)}>
+                <ActionButton
+                  kind="small"
+                  label="{button}: {packetKind}"
+                  onclick={() => applyRemedy(remedy, server)}
+                >
                   {button}
                 </ActionButton>
               {:else if packets.kind === 'peer_port'}<span class="dim small">{texts.never}</span>

@@ -21,7 +21,11 @@
 </script>
 
 {#if modes.length > 1}
-  <Select label={texts.filter} hint="{texts.modesHelp[mode]} {isProvider() ? '' : texts.staysOn}" bind:value={mode}>
+  <Select
+    label={texts.filter}
+    hint="{texts.modesHelp[mode]} {isProvider() ? '' : texts.staysOn}"
+    bind:value={mode}
+  >
     {#each modes as choice (choice)}<option value={choice}>{texts.modes[choice]}</option>{/each}
   </Select>
 {/if}

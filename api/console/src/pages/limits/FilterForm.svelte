@@ -11,11 +11,15 @@
   import { announceDone } from '../compute/writes';
   import FilterFields from './FilterFields.svelte';
 
-  const { server, hasAddresses, onclose }: { server: Server; hasAddresses: boolean; onclose: () => void } = $props();
+  const { server, hasAddresses, onclose }: { server: Server; hasAddresses: boolean; onclose: () => void } =
+    $props();
 
   const texts = words.limits;
   const sending = new Sending();
-  const original = untrack(() => ({ mode: server.address_filter, allowed: server.allowed_addresses.join('\n') }));
+  const original = untrack(() => ({
+    mode: server.address_filter,
+    allowed: server.allowed_addresses.join('\n'),
+  }));
   const draft = $state({ ...original });
 
   async function send(): Promise<void> {
@@ -38,5 +42,7 @@
   {onclose}
 >
   <FilterFields {hasAddresses} {sending} bind:mode={draft.mode} bind:allowed={draft.allowed} />
-  {#if draft.mode === 'on' && server.filtered.some(({ dropped }) => !dropped)}<Remark>{texts.willDrop}</Remark>{/if}
+  {#if draft.mode === 'on' && server.filtered.some(({ dropped }) => !dropped)}<Remark>
+      {texts.willDrop}
+    </Remark>{/if}
 </DialogForm>

@@ -44,7 +44,9 @@ export function remedyFor(
     case 'other_protocol':
       return editsServers && isProvider ? { kind: 'filter_off' } : null;
     case 'console_port':
-      return editsNetworks && server.network !== null ? { kind: 'reach_console', network: server.network } : null;
+      return editsNetworks && server.network !== null
+        ? { kind: 'reach_console', network: server.network }
+        : null;
     case 'closed_network':
       return editsNetworks && around !== undefined ? { kind: 'open', network: around.name } : null;
     case 'host':

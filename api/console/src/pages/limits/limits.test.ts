@@ -29,11 +29,11 @@ function changes(typed: Partial<TypedLimits>, terms: Partial<Terms> = {}) {
 }
 
 test('only changed limits are sent', () => {
-  expect([changes({}), changes({}, { original: null }), changes({}, { original: defaultLimits(GIB + 1) })]).toEqual([
-    {},
-    {},
-    {},
-  ]);
+  expect([
+    changes({}),
+    changes({}, { original: null }),
+    changes({}, { original: defaultLimits(GIB + 1) }),
+  ]).toEqual([{}, {}, {}]);
   expect(changes({ disk_bytes: '1,5g', bandwidth_mbps: ' 100 ' })).toEqual({
     disk_bytes: 1.5 * GIB,
     bandwidth_mbps: 100,
@@ -81,7 +81,9 @@ test('a new server of a customer stays within the defaults', () => {
 });
 
 test('a virtual machine has only the limits that work from outside', () => {
-  expect(changes({ disk_bytes: '1G', processes: 'x', io_mbps: '5' }, { engine: 'qemu', original: null })).toEqual({
+  expect(
+    changes({ disk_bytes: '1G', processes: 'x', io_mbps: '5' }, { engine: 'qemu', original: null }),
+  ).toEqual({
     disk_bytes: 2 ** 30,
     io_mbps: 5,
   });

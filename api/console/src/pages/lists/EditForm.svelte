@@ -18,7 +18,8 @@
   async function submit(): Promise<void> {
     const before = { network: entry.network, note: entry.note, expires: entry.expires };
     const undo = () => void addToList(list, [before], 'nothing');
-    if ((await addToList(list, [{ network: entry.network, note: note.trim(), expires }], undo)) > 0) onclose();
+    if ((await addToList(list, [{ network: entry.network, note: note.trim(), expires }], undo)) > 0)
+      onclose();
   }
 </script>
 

@@ -46,14 +46,17 @@
       {#each CHANNELS as channel (channel)}
         {@const { waiting, failed, error } = queues[channel]}
         <li>
-          <strong>{texts.channels[channel]}</strong> <span class="tabular">{texts.queue(waiting, failed)}</span>
+          <strong>{texts.channels[channel]}</strong>
+          <span class="tabular">{texts.queue(waiting, failed)}</span>
           {#if error !== null}<span class="bad">{texts.stuck} <HostText text={inFull(error)} /></span>{/if}
         </li>
       {/each}
     </ul>
     {#if may('settings.edit')}
       {@const hasUnsent = CHANNELS.some((channel) => queues[channel].waiting + queues[channel].failed > 0)}
-      <ActionButton refused={hasUnsent ? null : texts.nothingToRetry} onclick={retry}>{texts.retry}</ActionButton>
+      <ActionButton refused={hasUnsent ? null : texts.nothingToRetry} onclick={retry}>
+        {texts.retry}
+      </ActionButton>
     {/if}
   </div>
   {#if items.length > 0}
@@ -63,7 +66,9 @@
       onpointerenter={() => (hovered = true)}
       onpointerleave={() => (hovered = false)}
     >
-      <thead><tr><th>{texts.message}</th><th>{texts.to}</th><th>{texts.queued}</th><th>{texts.state}</th></tr></thead>
+      <thead>
+        <tr><th>{texts.message}</th><th>{texts.to}</th><th>{texts.queued}</th><th>{texts.state}</th></tr>
+      </thead>
       <tbody>
         {#each items as message (message.id)}<MessageRow {message} />{/each}
       </tbody>

@@ -70,7 +70,13 @@
     <Checkbox label={texts.daily} bind:checked={fields.daily_summary} />
     <div class="beside">
       <div class="short">
-        <Field name="daily_at" type="time" label={texts.dailyAt} sending={edits} bind:value={fields.daily_at} />
+        <Field
+          name="daily_at"
+          type="time"
+          label={texts.dailyAt}
+          sending={edits}
+          bind:value={fields.daily_at}
+        />
       </div>
       <Field
         name="time_zone"

@@ -70,10 +70,11 @@
     <Select
       label={texts.signIn}
       bind:value={
-        () => fields.signIn, (signIn) => {
-edits.fields = withSignIn(fields, signIn);
-edits.problem = null;
-}
+        () => fields.signIn,
+        (signIn) => {
+          edits.fields = withSignIn(fields, signIn);
+          edits.problem = null;
+        }
       }
     >
       {#each Object.entries(texts.signIns) as [name, text] (name)}<option value={name}>{text}</option>{/each}
@@ -175,7 +176,9 @@ edits.problem = null;
       bind:value={fields.from}
     />
   </Group>
-  {#snippet actions()}{#if server !== null}<ActionButton onclick={remove}>{texts.remove}</ActionButton>{/if}{/snippet}
+  {#snippet actions()}{#if server !== null}<ActionButton onclick={remove}>
+        {texts.remove}
+      </ActionButton>{/if}{/snippet}
 </Form>
 
 {#if may('settings.edit')}

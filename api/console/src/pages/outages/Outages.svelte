@@ -56,7 +56,9 @@
       <table class="rows" aria-label={title}>
         <thead>
           <tr>
-            <th>{texts.cause}</th>{#if server === undefined}<th>{texts.servers}</th>{/if}<th>{texts.from}</th><th>
+            <th>{texts.cause}</th>{#if server === undefined}<th>{texts.servers}</th>{/if}<th>
+              {texts.from}
+            </th><th>
               {texts.length}
             </th><th>{texts.cost}</th>
           </tr>

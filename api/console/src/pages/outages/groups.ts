@@ -17,7 +17,10 @@ export function byCause(all: readonly Outage[]): Group[] {
   for (const outage of all) {
     const isNear = (other: Outage) => instant(other.from) - instant(outage.from) <= TOGETHER_MS;
     const group = groups.find(
-      (candidate) => candidate[0].cause === outage.cause && candidate[0].host.id === outage.host.id && candidate.some(isNear),
+      (candidate) =>
+        candidate[0].cause === outage.cause &&
+        candidate[0].host.id === outage.host.id &&
+        candidate.some(isNear),
     );
     if (group === undefined) groups.push([outage]);
     else group.push(outage);

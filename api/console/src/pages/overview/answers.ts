@@ -105,7 +105,10 @@ function hosts({ answers, hosts, health, survives }: Overview): Answer {
     question: 'hosts',
     verdict: verdictOf(answers.hosts, texts.noServer),
     troubles,
-    facts: [...counted(all('fail_over'), texts.failOver), ...when(loss > 0, texts.loss(duration(loss * 1000)))],
+    facts: [
+      ...counted(all('fail_over'), texts.failOver),
+      ...when(loss > 0, texts.loss(duration(loss * 1000))),
+    ],
     next: [survives || isEmpty ? texts.seeFailover : texts.seeGaps, '/recovery'],
   };
 }
@@ -115,7 +118,11 @@ function backups({ answers, backups, health, gaps }: Overview): Answer {
   const troubles = [
     ...counted(backups.no_backup, texts.noBackup, '/servers?only=no_backup'),
     ...counted(backups.late, texts.late, '/servers?sort=-backup'),
-    ...counted(gaps.find(({ kind }) => kind === 'proof_failed')?.servers ?? 0, texts.proofFailed, '/recovery'),
+    ...counted(
+      gaps.find(({ kind }) => kind === 'proof_failed')?.servers ?? 0,
+      texts.proofFailed,
+      '/recovery',
+    ),
   ];
   return {
     question: 'backups',
@@ -146,7 +153,11 @@ function alerts({ answers, alerts, gaps }: Overview): Answer {
     const [first, ...more] =
       alerts.has_mail_server && alerts.mail_accepted_at !== null ? alerts.addresses : [];
     const mail = when(first !== undefined, texts.mailTo(safeText(first ?? ''), more.length));
-    return answer([...mail, ...when(alerts.webhook_accepted_at !== null, texts.webhook)], texts.seeMail, MAIL);
+    return answer(
+      [...mail, ...when(alerts.webhook_accepted_at !== null, texts.webhook)],
+      texts.seeMail,
+      MAIL,
+    );
   }
   if (alerts.waiting > 0) return answer([], texts.seeOutbox, OUTBOX);
   if (has('webhook_unproven'))

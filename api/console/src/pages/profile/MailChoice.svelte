@@ -33,9 +33,9 @@
   let writes = Promise.resolve();
 
   $effect(() => {
-void reach;
-return stored.follow();
-});
+    void reach;
+    return stored.follow();
+  });
 
   function choose(before: Choice, kind: Kind, checked: boolean): void {
     const choice = { ...before, [kind]: checked };

@@ -38,7 +38,9 @@
     <EmptyState text={texts.noAttacks} />
   {:else if attacks.value !== null}
     <table class="rows" aria-label={texts.attacks}>
-      <thead><tr><th>{texts.from}</th><th>{texts.kind}</th><th>{texts.system}</th><th>{texts.time}</th></tr></thead>
+      <thead>
+        <tr><th>{texts.from}</th><th>{texts.kind}</th><th>{texts.system}</th><th>{texts.time}</th></tr>
+      </thead>
       <tbody>
         {#each attacks.value.items as attack (attack.id)}
           <tr>

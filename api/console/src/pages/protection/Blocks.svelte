@@ -69,7 +69,9 @@
                   </ActionButton>
                 {:else}
                   <MoreMenu label={words.compute.menu(address)}>
-                    <ActionButton kind="item" onclick={() => unblockAttacker(customer, address)}>{texts.anyway}</ActionButton>
+                    <ActionButton kind="item" onclick={() => unblockAttacker(customer, address)}>
+                      {texts.anyway}
+                    </ActionButton>
                   </MoreMenu>
                 {/if}
               {/if}

@@ -28,7 +28,10 @@
 
 <Section title={texts.countries}>
   {#snippet actions()}
-    {#if mayInOwn('sip.lists') && chosen.value !== null}<ActionButton kind="small" onclick={() => (editing = true)}>
+    {#if mayInOwn('sip.lists') && chosen.value !== null}<ActionButton
+        kind="small"
+        onclick={() => (editing = true)}
+      >
         {texts.chooseCountries}
       </ActionButton>{/if}
   {/snippet}

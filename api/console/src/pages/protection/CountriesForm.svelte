@@ -13,8 +13,11 @@
   import { announceDone } from '../compute/writes';
   import { COUNTRIES, findCountries } from '../firewall/countries';
 
-  const { customer, original, onclose }: { customer: string; original: CustomerCountries; onclose: () => void } =
-    $props();
+  const {
+    customer,
+    original,
+    onclose,
+  }: { customer: string; original: CustomerCountries; onclose: () => void } = $props();
 
   const FOUND = 6;
   const labels = words.ownProtection;
@@ -47,7 +50,12 @@
   </Select>
   {#if draft.policy !== 'off'}
     <Field name="countries" type="search" label={labels.findCountry} {sending} bind:value={search} />
-    {#if names.length > 0}<CheckboxGroup legend={labels.countries} {names} {texts} bind:chosen={draft.countries} />{/if}
+    {#if names.length > 0}<CheckboxGroup
+        legend={labels.countries}
+        {names}
+        {texts}
+        bind:chosen={draft.countries}
+      />{/if}
     {#if !original.has_database}<Remark>{labels.noDatabase}</Remark>{/if}
   {/if}
 </DialogForm>

@@ -26,7 +26,9 @@
     <table class="rows" aria-label={texts.title}>
       <thead>
         <tr>
-          <th>{texts.account}</th><th>{words.ownProtection.address}</th><th>{texts.system}</th><th>{texts.seen}</th>
+          <th>{texts.account}</th><th>{words.ownProtection.address}</th><th>{texts.system}</th><th>
+            {texts.seen}
+          </th>
         </tr>
       </thead>
       <tbody>

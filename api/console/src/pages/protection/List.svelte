@@ -57,12 +57,17 @@
   }
 
   const remove = (network: string) =>
-    runAction(network, computeTexts.removed(network), () => api.write('POST', `${path}/remove`, { networks: [network] }));
+    runAction(network, computeTexts.removed(network), () =>
+      api.write('POST', `${path}/remove`, { networks: [network] }),
+    );
 </script>
 
 <Section title={words.titles[list]}>
   {#snippet actions()}
-    {#if mayInOwn('sip.lists')}<ActionButton kind="small" onclick={() => (draft = { networks: '', note: '', days: 0 })}>
+    {#if mayInOwn('sip.lists')}<ActionButton
+        kind="small"
+        onclick={() => (draft = { networks: '', note: '', days: 0 })}
+      >
         {listTexts.add}
       </ActionButton>{/if}
   {/snippet}

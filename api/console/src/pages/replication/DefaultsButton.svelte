@@ -13,7 +13,9 @@
   });
 </script>
 
-{#if mayAct('replication.edit') && may('host.read') && reachesAll()}<ActionButton onclick={() => (isFormOpen = true)}>
+{#if mayAct('replication.edit') && may('host.read') && reachesAll()}<ActionButton
+    onclick={() => (isFormOpen = true)}
+  >
     {words.jobs.changeDefaults}
   </ActionButton>{/if}
 {#if isFormOpen && form.Component !== null}<form.Component onclose={() => (isFormOpen = false)} />{/if}

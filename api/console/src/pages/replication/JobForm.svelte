@@ -128,7 +128,13 @@
   title={job === null
     ? texts.add[kind] + (site === null ? '' : `: ${site}`)
     : computeTexts.named(computeTexts.edit, job.name)}
-  submit={job !== null ? computeTexts.save : !mustMeasure ? computeTexts.add : sending.busy ? texts.measuring : texts.measure}
+  submit={job !== null
+    ? computeTexts.save
+    : !mustMeasure
+      ? computeTexts.add
+      : sending.busy
+        ? texts.measuring
+        : texts.measure}
   busy={sending.busy}
   problem={sending.message}
   onsubmit={send}

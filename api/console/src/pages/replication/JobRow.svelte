@@ -61,7 +61,10 @@
 <tr>
   <th scope="row" class="wide">
     <a href={route.with({ job: name, runs: null })}><strong>{name}</strong></a>
-    {#if job.follows_defaults}<span class="mark small" title={job.of_cluster ? texts.ofClusterHelp : undefined}>
+    {#if job.follows_defaults}<span
+        class="mark small"
+        title={job.of_cluster ? texts.ofClusterHelp : undefined}
+      >
         {job.of_cluster ? texts.ofCluster : texts.followsDefaults}
       </span>{/if}
     <div class="dim small">
@@ -105,19 +108,27 @@
   <td class="act wide">
     {#if mayAct('replication.edit')}
       <div class="buttons">
-        <ActionButton kind="small" label="{texts.runNow}: {name}" onclick={runNow}>{texts.runNow}</ActionButton>
+        <ActionButton kind="small" label="{texts.runNow}: {name}" onclick={runNow}>
+          {texts.runNow}
+        </ActionButton>
         <MoreMenu label={computeTexts.menu(name)}>
           <ActionButton
             kind="item"
             label={computeTexts.named(toggles, name)}
             onclick={() =>
-              runAction(name, computeTexts.saved(name), () => api.write('PATCH', path, { enabled: !job.enabled }))}
+              runAction(name, computeTexts.saved(name), () =>
+                api.write('PATCH', path, { enabled: !job.enabled }),
+              )}
           >
             {toggles}
           </ActionButton>
           {#if !job.of_cluster}
-            <ActionButton kind="item" label={computeTexts.named(computeTexts.edit, name)} onclick={onedit}>{computeTexts.edit}</ActionButton>
-            <ActionButton kind="item" label={computeTexts.named(computeTexts.remove, name)} onclick={remove}>{computeTexts.remove}</ActionButton>
+            <ActionButton kind="item" label={computeTexts.named(computeTexts.edit, name)} onclick={onedit}>
+              {computeTexts.edit}
+            </ActionButton>
+            <ActionButton kind="item" label={computeTexts.named(computeTexts.remove, name)} onclick={remove}>
+              {computeTexts.remove}
+            </ActionButton>
           {/if}
         </MoreMenu>
       </div>

@@ -64,7 +64,9 @@
     <table class="rows" aria-label={texts.jobs}>
       <thead>
         <tr>
-          <th>{texts.job}</th><th>{texts.cycle}</th>{#if kind === 'replication'}<th>{texts.failover}</th>{/if}<th>
+          <th>{texts.job}</th><th>{texts.cycle}</th>{#if kind === 'replication'}<th>
+              {texts.failover}
+            </th>{/if}<th>
             {texts.next}
           </th><th>{texts.last}</th><th><span class="unseen">{words.blocks.actions}</span></th>
         </tr>

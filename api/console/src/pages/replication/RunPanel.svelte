@@ -104,7 +104,9 @@
         [texts.missed, run.missed > 0 ? String(run.missed) : null],
       ]}
     />
-    <h3>{computeTexts.tasks} <span class="dim">{texts.tally(run.completed, run.failed, run.waiting)}</span></h3>
+    <h3>
+      {computeTexts.tasks} <span class="dim">{texts.tally(run.completed, run.failed, run.waiting)}</span>
+    </h3>
     {#if job.follows_defaults && run.completed > tasks.filter(({ state }) => state === 'completed').length && job.kind === 'replication'}<p
         class="dim"
       >

@@ -47,7 +47,10 @@ test('a job to a site names the site, and has no failover even with a short cycl
 });
 
 test('a job whose target the cluster chooses keeps that, though all its copies are on one host', () => {
-  const draft = draftOf({ to_auto: true, to: { id: '2', name: 'host2' }, to_site: null } as Job, 'replication');
+  const draft = draftOf(
+    { to_auto: true, to: { id: '2', name: 'host2' }, to_site: null } as Job,
+    'replication',
+  );
   expect(destination(draft, 'replication')).toEqual({ to: 'auto' });
 });
 

@@ -23,9 +23,15 @@
 
   const reload = () => Promise.all([list.load(), sessions.refresh()]);
 
-  async function remove({ name, partition: customer, privileges, needs_second_factor }: UserRole): Promise<void> {
+  async function remove({
+    name,
+    partition: customer,
+    privileges,
+    needs_second_factor,
+  }: UserRole): Promise<void> {
     if ((await attempt(name, () => api.write('DELETE', `/roles/${name}`))) === null) return;
-    const restore = () => api.write('POST', '/roles', { name, partition: customer, privileges, needs_second_factor });
+    const restore = () =>
+      api.write('POST', '/roles', { name, partition: customer, privileges, needs_second_factor });
     toasts.show(name, accessTexts.removed(name), {
       label: words.addressMenu.undo,
       run: () => void attempt(name, restore).then(reload),

@@ -31,13 +31,16 @@
       protocol: draft.protocol,
       ports: readPorts(draft.ports) ?? refuse('ports', texts.notPorts),
       to_port:
-        isRange || given(draft.toPort) === undefined ? undefined : whole('to_port', draft.toPort, 1, MAX_PORT),
+        isRange || given(draft.toPort) === undefined
+          ? undefined
+          : whole('to_port', draft.toPort, 1, MAX_PORT),
       at: given(draft.at),
     };
   }
 
   async function send(): Promise<void> {
-    if ((await sending.run(() => api.write('POST', `/vps/${server.id}/forwards`, request()))) === null) return;
+    if ((await sending.run(() => api.write('POST', `/vps/${server.id}/forwards`, request()))) === null)
+      return;
     announceDone(server.name, words.compute.added(nameOf(draft)));
     onclose();
   }

@@ -20,7 +20,9 @@
   const mayChange = $derived(mayAct('storage.edit') && isProvider());
   let adding = $state(false);
   let moving = $state(false);
-  const move = $derived(server.forwards.length > 0 ? texts.move : server.lost?.forwards ? texts.giveBack : null);
+  const move = $derived(
+    server.forwards.length > 0 ? texts.move : server.lost?.forwards ? texts.giveBack : null,
+  );
 
   async function remove(forward: Server['forwards'][number]): Promise<void> {
     const path = `/vps/${server.id}/forwards/${forward.protocol}:${forward.ports}`;
@@ -29,18 +31,25 @@
       text: `${texts.removeHelp(forward.at)} ${texts.restarts}`,
       yes: computeTexts.remove,
     });
-    if (isAgreed) await runAction(server.name, computeTexts.removed(nameOf(forward)), () => api.write('DELETE', path));
+    if (isAgreed)
+      await runAction(server.name, computeTexts.removed(nameOf(forward)), () => api.write('DELETE', path));
   }
 </script>
 
 {#if server.forwards.length > 0 || server.lost || (mayChange && server.nics.length > 0)}
   <Section title={texts.forwards}>
     {#snippet actions()}
-      {#if mayChange}<ActionButton kind="small" {refused} onclick={() => (adding = true)}>{texts.add}</ActionButton>{/if}
-      {#if mayChange && move}<ActionButton kind="small" {refused} onclick={() => (moving = true)}>{move}</ActionButton>{/if}
+      {#if mayChange}<ActionButton kind="small" {refused} onclick={() => (adding = true)}>
+          {texts.add}
+        </ActionButton>{/if}
+      {#if mayChange && move}<ActionButton kind="small" {refused} onclick={() => (moving = true)}>
+          {move}
+        </ActionButton>{/if}
     {/snippet}
     {#if server.lost?.forwards}<p class="warn lost">{texts.lost(server.lost.forwards)}</p>{/if}
-    {#if server.lost?.names.length}<p class="warn lost">{texts.lostNames(server.lost.names.join(', '))}</p>{/if}
+    {#if server.lost?.names.length}<p class="warn lost">
+        {texts.lostNames(server.lost.names.join(', '))}
+      </p>{/if}
     {#if server.forwards.length === 0}
       <EmptyState text={texts.none} help={texts.noneHelp} />
     {:else}

@@ -27,7 +27,8 @@
   const mayChange = $derived(mayAct('vps.edit'));
   let editing = $state.raw<PortRule | string | null>(null);
 
-  const change = (body: object) => runAction(server.name, texts.changed(server.name), () => api.write('PATCH', path, body));
+  const change = (body: object) =>
+    runAction(server.name, texts.changed(server.name), () => api.write('PATCH', path, body));
 
   function sourceInWords(source: string): string {
     if (source === 'everybody') return texts.everybody;
@@ -62,7 +63,9 @@
   {#snippet actions()}
     {#if mayChange}
       <ActionButton kind="small" onclick={() => (editing = '')}>{texts.add}</ActionButton>
-      <ActionButton kind="small" onclick={switchOthers}>{isClosed ? texts.openOthers : texts.closeOthers}</ActionButton>
+      <ActionButton kind="small" onclick={switchOthers}>
+        {isClosed ? texts.openOthers : texts.closeOthers}
+      </ActionButton>
     {/if}
   {/snippet}
   <table class="rows" aria-label={texts.title}>
@@ -127,7 +130,11 @@
               <td class="wide" data-label={texts.refused}>{@render visitors(refused)}</td>
               <td class="act">
                 {#if mayChange && exposed}
-                  <ActionButton kind="small" label={computeTexts.named(texts.restrict, port)} onclick={() => (editing = port)}>
+                  <ActionButton
+                    kind="small"
+                    label={computeTexts.named(texts.restrict, port)}
+                    onclick={() => (editing = port)}
+                  >
                     {texts.restrict}
                   </ActionButton>
                 {/if}

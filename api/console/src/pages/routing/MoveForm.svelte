@@ -31,6 +31,14 @@
   onsubmit={() => sending.run(send)}
   {onclose}
 >
-  <Field name="at" autocapitalize="off" first label={texts.at} hint={texts.atHint} {sending} bind:value={at} />
+  <Field
+    name="at"
+    autocapitalize="off"
+    first
+    label={texts.at}
+    hint={texts.atHint}
+    {sending}
+    bind:value={at}
+  />
   <Remark>{texts.moveHelp} {texts.restarts}</Remark>
 </DialogForm>

@@ -9,7 +9,8 @@
   import Remark from '../compute/Remark.svelte';
 
   /** With `silence`, it is shown as an item among the server's troubles. */
-  const { server, silence }: { server: Server; silence?: Snippet<[kind: string, headline: string]> } = $props();
+  const { server, silence }: { server: Server; silence?: Snippet<[kind: string, headline: string]> } =
+    $props();
 
   const texts = words.routing;
   const causes: Record<string, string | undefined> = texts.causes;

@@ -74,7 +74,9 @@
         {@const effect = preview.value}
         {#each [...LOSSES, ...GAINS].filter((kind) => effect[kind].length > 0) as kind (kind)}
           <div>
-            <p class:warn={LOSSES.some((loss) => loss === kind)}>{texts.effects[kind](effect[kind].length)}</p>
+            <p class:warn={LOSSES.some((loss) => loss === kind)}>
+              {texts.effects[kind](effect[kind].length)}
+            </p>
             <div class="dim"><Names names={effect[kind]} isPlain /></div>
           </div>
         {:else}<p>{texts.noEffect}</p>{/each}

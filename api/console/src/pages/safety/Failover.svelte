@@ -57,7 +57,9 @@
 {#if value !== null}
   <Section title={texts.title}>
     {#if !isHosting}<EmptyState text={texts.noServers} help={texts.noServersHelp} />
-    {:else if value.ok}<p><strong class="good">{texts.yes}</strong> <span class="dim">{texts.yesHelp}</span></p>
+    {:else if value.ok}<p>
+        <strong class="good">{texts.yes}</strong> <span class="dim">{texts.yesHelp}</span>
+      </p>
     {:else}<p><strong class="warn">{texts.no(value.gaps.length)}</strong></p>{/if}
     <Gaps gaps={value.gaps} />
     {#each value.left_to_majority as { reason, detail, servers } (detail)}

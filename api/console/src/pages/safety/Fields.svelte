@@ -48,7 +48,11 @@
   <option value="automatic">{texts.failovers.automatic}</option>
   <option value="manual">{texts.failovers.manual}</option>
 </Select>
-<Select label={texts.backup} hint={datasets.value?.total === 0 ? texts.noDataset : ''} bind:value={draft.backup}>
+<Select
+  label={texts.backup}
+  hint={datasets.value?.total === 0 ? texts.noDataset : ''}
+  bind:value={draft.backup}
+>
   {@render defaultOption()}
   {#each names as name (name)}<option value={name}>{texts.inDataset(safeText(name))}</option>{/each}
   <option value="off">{texts.off}</option>

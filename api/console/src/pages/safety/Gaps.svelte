@@ -62,7 +62,9 @@
 {#if openRemedy?.kind === 'defaults' && defaults.Component !== null}<defaults.Component
     proposed={openRemedy.change}
     {onclose}
-  />{:else if openRemedy?.kind === 'balance' && balance.Component !== null}<balance.Component {onclose} />{/if}
+  />{:else if openRemedy?.kind === 'balance' && balance.Component !== null}<balance.Component
+    {onclose}
+  />{/if}
 
 <style>
   ul {

@@ -50,11 +50,16 @@
       >
         {texts.backUpNow}
       </ActionButton>
-      {#if mayAct('vps.edit')}<ActionButton kind="small" onclick={() => (isFormOpen = true)}>{texts.change}</ActionButton>{/if}
+      {#if mayAct('vps.edit')}<ActionButton kind="small" onclick={() => (isFormOpen = true)}>
+          {texts.change}
+        </ActionButton>{/if}
     {/if}
   {/snippet}
   {#if mayAct('replication.edit') && mayAct('vps.edit')}<FailoverSwitch {server} />{/if}
   <Fate {server} withCause={isProvider()} />
   <Facts facts={[...factsOf(server.safety, clock.now), [texts.fence, fence]]} />
 </Section>
-{#if isFormOpen && form.Component !== null}<form.Component {server} onclose={() => (isFormOpen = false)} />{/if}
+{#if isFormOpen && form.Component !== null}<form.Component
+    {server}
+    onclose={() => (isFormOpen = false)}
+  />{/if}

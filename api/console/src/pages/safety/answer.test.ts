@@ -2,7 +2,15 @@ import { expect, test } from 'vitest';
 import source from '../../../../../projections/src/readiness.rs?raw';
 import { safety as german } from '../../words/de/safety';
 import type { Gap, HostReadiness, Readiness, Survival } from '../compute/dto';
-import { alertsInWords, backupsInWords, replicaCounts, fateInWords, remedyOf, describeGap, worstFirst } from './answer';
+import {
+  alertsInWords,
+  backupsInWords,
+  replicaCounts,
+  fateInWords,
+  remedyOf,
+  describeGap,
+  worstFirst,
+} from './answer';
 
 const gap = (kind: string, command = '', servers = ['pbx1']) =>
   ({ kind, servers, reason: 'a reason', command: `palisade ${command}` }) as Gap;

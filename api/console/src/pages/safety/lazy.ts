@@ -2,7 +2,6 @@
 
 import { lazyWithTexts } from '../guest/lazy';
 
-export const lazyDefaults = () =>
-  lazyWithTexts(() => import('./DefaultsForm.svelte'), ['compute', 'safety']);
+export const lazyDefaults = () => lazyWithTexts(() => import('./DefaultsForm.svelte'), ['compute', 'safety']);
 export const lazyBalance = () =>
   lazyWithTexts(() => import('./BalanceForm.svelte'), ['compute', 'failover', 'safety']);

@@ -2,7 +2,15 @@ import { expect, test } from 'vitest';
 import type { Dataset, Defaults } from '../compute/dto';
 import { CYCLES } from '../replication/draft';
 import { readSpan } from '../compute/spans';
-import { choiceOf, REPLICATION_CYCLES, differences, factsOf, namesIn, summary, usableDatasets } from './settings';
+import {
+  choiceOf,
+  REPLICATION_CYCLES,
+  differences,
+  factsOf,
+  namesIn,
+  summary,
+  usableDatasets,
+} from './settings';
 
 const NEW: Defaults = {
   chosen: true,

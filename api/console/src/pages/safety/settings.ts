@@ -79,7 +79,10 @@ export function factsOf(safety: Server['safety'], now: number): [string, string]
   return [
     [texts.copies, marked('copy_every', minutes === null ? texts.none : capital(texts.every(minutes)))],
     [texts.failover, mode === null ? '' : marked('failover', texts.failovers[mode])],
-    [texts.backups, marked('backup', datasets.length === 0 ? texts.none : texts.inDataset(datasets.join(', ')))],
+    [
+      texts.backups,
+      marked('backup', datasets.length === 0 ? texts.none : texts.inDataset(datasets.join(', '))),
+    ],
     [
       texts.provenAt,
       safety.backup_proven_at

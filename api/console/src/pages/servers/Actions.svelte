@@ -35,7 +35,12 @@
       isOffered: mayAct('vps.operate') && fits('start', server),
       run: () => start(server),
     },
-    { key: 'stop', text: texts.stop, isOffered: mayAct('vps.operate') && fits('stop', server), run: ask('stop') },
+    {
+      key: 'stop',
+      text: texts.stop,
+      isOffered: mayAct('vps.operate') && fits('stop', server),
+      run: ask('stop'),
+    },
     {
       key: 'restart',
       text: texts.restart,
@@ -75,7 +80,9 @@
 </script>
 
 {#snippet button({ text, run }: Action, kind?: 'main' | 'small' | 'item')}
-  <ActionButton {...kind && { kind }} label={words.compute.named(text, server.name)} {refused} onclick={run}>{text}</ActionButton>
+  <ActionButton {...kind && { kind }} label={words.compute.named(text, server.name)} {refused} onclick={run}>
+    {text}
+  </ActionButton>
 {/snippet}
 
 {#if main !== undefined}{@render button(
@@ -83,7 +90,9 @@
     inRow ? 'small' : main.key === 'restart' || main.key === 'stop' ? undefined : 'main',
   )}
 {:else if inRow && (server.state === 'unknown' || mainVerb(server) === null || statusOf(server, []).tone === 'bad')}
-  <a class="button small" href="/servers/{server.id}" aria-label="{texts.seeWhy}: {server.name}">{texts.seeWhy}</a>
+  <a class="button small" href="/servers/{server.id}" aria-label="{texts.seeWhy}: {server.name}">
+    {texts.seeWhy}
+  </a>
 {/if}
 {#if others.length > 0}
   <MoreMenu label={words.compute.menu(server.name)} inHead={!inRow}>

@@ -16,13 +16,16 @@
   import { MAX_NICS, networksOf, placement } from './nics';
   import { flawOf, readMac } from './mac';
 
-  const { server, old, onclose }: { server: Server; old: ServerAddress | null; onclose: () => void } = $props();
+  const { server, old, onclose }: { server: Server; old: ServerAddress | null; onclose: () => void } =
+    $props();
 
   const texts = words.servers;
   const formTexts = words.serverForms;
   const computeTexts = words.compute;
   const sending = new Sending();
-  const draft = $state(untrack(() => ({ network: old?.network ?? server.network ?? '', address: '', mac: '' })));
+  const draft = $state(
+    untrack(() => ({ network: old?.network ?? server.network ?? '', address: '', mac: '' })),
+  );
   let link = $state.raw<Link | null>(null);
 
   const { nic, removed } = $derived(placement(server.nics, draft.network, link, old?.address ?? null));
@@ -57,7 +60,10 @@
       if (sending.problem?.code === 'mac_in_use') sending.refuse('mac', sending.message);
       return;
     }
-    announceDone(server.name, old === null ? formTexts.addressAdded(server.name) : formTexts.addressChanged(server.name));
+    announceDone(
+      server.name,
+      old === null ? formTexts.addressAdded(server.name) : formTexts.addressChanged(server.name),
+    );
     onclose();
   }
 </script>

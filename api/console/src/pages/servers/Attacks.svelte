@@ -22,7 +22,9 @@
   const texts = words.servers;
   const addresses = $derived(addressesOf(server));
   // The search of the attack log has no "or", so the page shows one address at a time.
-  const address = $derived(addresses.find((candidate) => candidate === route.params.get('to')) ?? server.address);
+  const address = $derived(
+    addresses.find((candidate) => candidate === route.params.get('to')) ?? server.address,
+  );
   const attacks = new Resource<Page<Attack>>(() => '/attacks', {
     params: () => ({ q: `to:${address}`, per: 10 }),
     changedBy: (event) => event.kind === 'attack' && event.data.victim === address,
@@ -68,7 +70,10 @@
 
 <Section title={texts.ownRules}>
   {#snippet actions()}
-    {#if mayAct('vps.edit') && may('settings.edit')}<ActionButton kind="small" onclick={() => (editing = true)}>
+    {#if mayAct('vps.edit') && may('settings.edit')}<ActionButton
+        kind="small"
+        onclick={() => (editing = true)}
+      >
         {texts.changeRules}
       </ActionButton>{/if}
   {/snippet}

@@ -80,7 +80,9 @@
   onsubmit={send}
   {onclose}
 >
-  <p><strong>{names} {servers.length > MAX_NAMES ? texts.andMore(servers.length - MAX_NAMES) : ''}</strong></p>
+  <p>
+    <strong>{names} {servers.length > MAX_NAMES ? texts.andMore(servers.length - MAX_NAMES) : ''}</strong>
+  </p>
   <p>{texts.effects[action]}</p>
   {#if action === 'move'}
     <Warnings servers={moved} />

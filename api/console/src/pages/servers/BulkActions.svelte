@@ -13,7 +13,11 @@
   import type { ServerSelection } from './selection.svelte';
 
   /** `selected` are the selected rows of this page, and `total` counts the servers that match. */
-  const { selection, selected, total }: { selection: ServerSelection; selected: readonly Server[]; total: number } = $props();
+  const {
+    selection,
+    selected,
+    total,
+  }: { selection: ServerSelection; selected: readonly Server[]; total: number } = $props();
 
   type Action = Batch['action'] | 'takeOver';
   const ACTIONS: [Action, Privilege][] = [

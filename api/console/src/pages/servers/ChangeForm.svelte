@@ -47,7 +47,8 @@
 
   /** Returns only what differs, so that another user's change of the rest stays. */
   function changes() {
-    const cpus = readCpus(draft.cpus, server.engine) ?? refuse('cpus', formTexts.notCpus[server.engine](draft.cpus));
+    const cpus =
+      readCpus(draft.cpus, server.engine) ?? refuse('cpus', formTexts.notCpus[server.engine](draft.cpus));
     const before = { ...server, cpus: server.cpus ?? 0, time_zone: server.time_zone ?? '' };
     const all = {
       name: draft.name.trim(),
@@ -91,7 +92,9 @@
     <Field
       name="memory"
       label={computeTexts.memory}
-      hint="{computeTexts.sizeHint} {server.engine === 'qemu' ? formTexts.atNextStart : formTexts.memoryAtOnce}"
+      hint="{computeTexts.sizeHint} {server.engine === 'qemu'
+        ? formTexts.atNextStart
+        : formTexts.memoryAtOnce}"
       {sending}
       bind:value={draft.memory}
     />
@@ -99,7 +102,9 @@
       name="cpus"
       inputmode="decimal"
       label={texts.cpus}
-      hint="{formTexts.cpusHint[server.engine]} {server.engine === 'qemu' ? formTexts.atNextStart : formTexts.atOnce}"
+      hint="{formTexts.cpusHint[server.engine]} {server.engine === 'qemu'
+        ? formTexts.atNextStart
+        : formTexts.atOnce}"
       {sending}
       bind:value={draft.cpus}
     />

@@ -106,7 +106,9 @@
     bind:address={draft.address}
     bind:link
   />
-  {#if addressesOf(server).length > 1}<p>{leavesLink ? formTexts.cloneElsewhere : formTexts.cloneAddresses}</p>{/if}
+  {#if addressesOf(server).length > 1}<p>
+      {leavesLink ? formTexts.cloneElsewhere : formTexts.cloneAddresses}
+    </p>{/if}
   {#if mayInclude}
     <Select label={formTexts.include} {hint} bind:value={draft.replicate}>
       <option value="">{anyway.length > 0 ? formTexts.noFurtherJob : formTexts.notIncluded}</option>

@@ -88,11 +88,15 @@
   );
   const isImage = $derived(draft.source.startsWith('image'));
   const isIso = $derived(draft.source.startsWith('iso '));
-  const kind = $derived(draft.source.startsWith('qemu ') || isIso || draft.source === BY_DISK ? 'qemu' : 'lxc');
+  const kind = $derived(
+    draft.source.startsWith('qemu ') || isIso || draft.source === BY_DISK ? 'qemu' : 'lxc',
+  );
   /** Null for a user who cannot list the hosts. */
   const eligibleHosts = $derived(storage.value?.items.filter((row) => canRun(row, kind)) ?? null);
   const lack = $derived(kind === 'lxc' ? (templates.value?.missing ?? template?.missing) : null);
-  const candidates = $derived(eligibleHosts?.filter(({ host }) => draft.host === '' || host.name === draft.host) ?? []);
+  const candidates = $derived(
+    eligibleHosts?.filter(({ host }) => draft.host === '' || host.name === draft.host) ?? [],
+  );
   const needsEmulation = $derived(
     kind === 'qemu' &&
       candidates.length > 0 &&
@@ -109,7 +113,8 @@
   );
 
   $effect(() => {
-    if (eligibleHosts !== null && !eligibleHosts.some(({ host }) => host.name === draft.host)) draft.host = '';
+    if (eligibleHosts !== null && !eligibleHosts.some(({ host }) => host.name === draft.host))
+      draft.host = '';
   });
 
   function request() {
@@ -232,11 +237,21 @@
       type="password"
       autocomplete="new-password"
       label={texts.password}
-      hint={kind === 'qemu' ? machineTexts.needsCloudInit : isImage ? formTexts.passwordNeeded : formTexts.passwordHint}
+      hint={kind === 'qemu'
+        ? machineTexts.needsCloudInit
+        : isImage
+          ? formTexts.passwordNeeded
+          : formTexts.passwordHint}
       {sending}
       bind:value={draft.password}
     />
-    <LinesField name="ssh_keys" label={formTexts.sshKeys} hint={formTexts.sshKeysHint} {sending} bind:value={draft.keys} />
+    <LinesField
+      name="ssh_keys"
+      label={formTexts.sshKeys}
+      hint={formTexts.sshKeysHint}
+      {sending}
+      bind:value={draft.keys}
+    />
     {#if kind === 'qemu'}<LinesField
         name="user_data"
         label={machineTexts.userData}
@@ -246,7 +261,13 @@
         bind:value={draft.userData}
       />{/if}
   {/if}
-  <Field name="memory" label={computeTexts.memory} hint={computeTexts.sizeHint} {sending} bind:value={draft.memory} />
+  <Field
+    name="memory"
+    label={computeTexts.memory}
+    hint={computeTexts.sizeHint}
+    {sending}
+    bind:value={draft.memory}
+  />
   <Field
     name="cpus"
     inputmode="decimal"
@@ -261,7 +282,11 @@
     </Select>
   {/if}
   {#if may('host.read')}
-    <Select label={computeTexts.host} hint={draft.host === '' ? formTexts.anyHostHint : ''} bind:value={draft.host}>
+    <Select
+      label={computeTexts.host}
+      hint={draft.host === '' ? formTexts.anyHostHint : ''}
+      bind:value={draft.host}
+    >
       <option value="">{formTexts.anyHost}</option>
       {#each storage.value?.items ?? [] as row (row.host.id)}
         <option value={row.host.name} disabled={!canRun(row, kind)}>
@@ -273,7 +298,13 @@
   <NicFields {customer} {sending} bind:network={draft.network} bind:address={draft.address} />
   {#if kind === 'lxc'}
     <ZoneField hint={formTexts.timeZoneHint} {sending} bind:value={draft.zone} />
-    <LinesField name="env" label={formTexts.variables} hint={formTexts.variablesHint} {sending} bind:value={draft.env} />
+    <LinesField
+      name="env"
+      label={formTexts.variables}
+      hint={formTexts.variablesHint}
+      {sending}
+      bind:value={draft.env}
+    />
   {/if}
   {#if may('replication.edit')}<Fields isOfServer bind:draft={safety} />{/if}
   <details bind:open={isUnfolded}>

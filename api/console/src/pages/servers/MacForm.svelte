@@ -63,12 +63,17 @@
     label={texts.mac}
     hint={texts.macKept}
     {sending}
-    bind:value={() => typed, (text) => {
-typed = text;
-check();
-}}
+    bind:value={
+      () => typed,
+      (text) => {
+        typed = text;
+        check();
+      }
+    }
   />
   <p><button type="button" class="button small" onclick={generate}>{formTexts.generate}</button></p>
-  {#if canBeLive}<Checkbox label={formTexts.live} bind:checked={live} />{:else}<p>{formTexts.atNextStart}</p>{/if}
+  {#if canBeLive}<Checkbox label={formTexts.live} bind:checked={live} />{:else}<p>
+      {formTexts.atNextStart}
+    </p>{/if}
   <Remark>{formTexts.licence}</Remark>
 </DialogForm>

@@ -22,7 +22,8 @@
   import { kindOfMove } from './move';
   import { mayHaveCalls } from './servers';
 
-  const { server, verb, onclose }: { server: Server; verb: 'move' | 'failback'; onclose: () => void } = $props();
+  const { server, verb, onclose }: { server: Server; verb: 'move' | 'failback'; onclose: () => void } =
+    $props();
 
   const texts = words.servers;
   const formTexts = words.serverForms;
@@ -73,7 +74,9 @@
 </script>
 
 <DialogForm
-  title={isBack ? texts.failBackTo(server.former_host?.name ?? '') : words.compute.named(texts.move, server.name)}
+  title={isBack
+    ? texts.failBackTo(server.former_host?.name ?? '')
+    : words.compute.named(texts.move, server.name)}
   submit={isBack ? formTexts.failBack : texts.move}
   {refused}
   busy={sending.busy}
@@ -81,7 +84,9 @@
   onsubmit={send}
   {onclose}
 >
-  <p>{!isLive ? formTexts.moves[kind] : kind === 'shared' ? formTexts.moves.sharedLive : words.guest.liveHelp}</p>
+  <p>
+    {!isLive ? formTexts.moves[kind] : kind === 'shared' ? formTexts.moves.sharedLive : words.guest.liveHelp}
+  </p>
   <Warnings servers={[server]} />
   {#if !isBack && others.length > 0}
     <Select label={words.compute.toHost} bind:value={to}>

@@ -43,12 +43,19 @@
         <tr>
           <th scope="row" class="wide">
             <span class="mono">{entry.address}</span>
-            {#if count > 1 && entry.address === server.address}<span class="dim small">{texts.primary}</span>{/if}
+            {#if count > 1 && entry.address === server.address}<span class="dim small">
+                {texts.primary}
+              </span>{/if}
           </th>
           <td class="network" data-label={computeTexts.network}>{entry.network}</td>
           <td class="act">
             {#if mayAct('vps.edit')}
-              <ActionButton kind="small" label={texts.changeAddress(entry.address)} {refused} onclick={ask(entry)}>
+              <ActionButton
+                kind="small"
+                label={texts.changeAddress(entry.address)}
+                {refused}
+                onclick={ask(entry)}
+              >
                 {texts.change}
               </ActionButton>
               <ActionButton

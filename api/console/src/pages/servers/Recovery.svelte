@@ -39,7 +39,10 @@
   const former = $derived(server.former_host?.name);
   const jobs = $derived<[string, string][]>([
     [texts.replicatedBy, server.replication_jobs.join(', ') || texts.noJobs],
-    [texts.replicatedTo, [...(server.recovery?.copied_to ?? []).map(({ name }) => name), ...sites].join(', ')],
+    [
+      texts.replicatedTo,
+      [...(server.recovery?.copied_to ?? []).map(({ name }) => name), ...sites].join(', '),
+    ],
     [texts.backedUpBy, server.backup_jobs.join(', ') || texts.noJobs],
   ]);
 </script>
@@ -48,17 +51,26 @@
   facts={[
     ...(isProvider() ? jobs : []),
     [texts.exclude, texts.exclusions[server.exclude_from_backup]],
-    [texts.lastPassedRestoreTest, server.drilled_at === null ? texts.notYet : shortTime(server.drilled_at, clock.now)],
+    [
+      texts.lastPassedRestoreTest,
+      server.drilled_at === null ? texts.notYet : shortTime(server.drilled_at, clock.now),
+    ],
   ]}
 />
 
 <Section title={texts.points}>
   {#snippet actions()}
     {#if mayAct('vps.takeover')}
-      {#if newest !== undefined}<ActionButton kind="small" onclick={() => testRestore(server, newest.host.id)}>
+      {#if newest !== undefined}<ActionButton
+          kind="small"
+          onclick={() => testRestore(server, newest.host.id)}
+        >
           {texts.restoreTestOn(newest.host.name)}
         </ActionButton>{/if}
-      {#if former !== undefined}<ActionButton kind="small" onclick={() => (forms.open = { form: 'failback', server })}>
+      {#if former !== undefined}<ActionButton
+          kind="small"
+          onclick={() => (forms.open = { form: 'failback', server })}
+        >
           {texts.failBackTo(former)}
         </ActionButton>{/if}
     {/if}

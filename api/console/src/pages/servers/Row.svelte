@@ -32,7 +32,9 @@
   const { shown, more } = $derived(addressesInRow(server, route.params.get('q') ?? ''));
   const marks = $derived(marksOf(server, alerts).map((mark) => texts.marks[mark]));
   /** The row mentions the alert, to explain why a server that looks healthy comes first. */
-  const hasOnlyAlert = $derived(server.troubles[0] === 'alert' && marks.length === 0 && filterMark(server) === '');
+  const hasOnlyAlert = $derived(
+    server.troubles[0] === 'alert' && marks.length === 0 && filterMark(server) === '',
+  );
   const faults = $derived(
     [failoverMark(server), ...marks, hasOnlyAlert && texts.hasAlert].filter(Boolean).join(', '),
   );

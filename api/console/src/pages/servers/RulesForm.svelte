@@ -16,7 +16,9 @@
   const texts = words.servers;
   const sending = new Sending();
   const modes = $state<Record<string, string>>(
-    untrack(() => Object.fromEntries(Object.keys(words.rules).map((rule) => [rule, server.rules[rule] ?? '']))),
+    untrack(() =>
+      Object.fromEntries(Object.keys(words.rules).map((rule) => [rule, server.rules[rule] ?? ''])),
+    ),
   );
   let limit = $state(untrack(() => String(server.bad_registrations_per_minute ?? '')));
 
@@ -27,7 +29,8 @@
 
   async function send(): Promise<void> {
     if (
-      (await sending.run(() => api.write('PATCH', `/vps/${server.id}`, { protection: protection() }))) === null
+      (await sending.run(() => api.write('PATCH', `/vps/${server.id}`, { protection: protection() }))) ===
+      null
     )
       return;
     announceDone(server.name, words.compute.saved(server.name));

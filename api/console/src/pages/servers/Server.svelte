@@ -153,7 +153,9 @@
         {texts.unknown(server.host.name)} <strong>{failoverMark(server)}</strong>
       </Remark>{/if}
   {/if}
-  {#if part === 'output'}{#if output.Component !== null && server.id === typed}<output.Component {server} />{/if}
+  {#if part === 'output'}{#if output.Component !== null && server.id === typed}<output.Component
+        {server}
+      />{/if}
   {:else if part === 'calls'}{#if calls.Component !== null && server.id === typed}<calls.Component
         scope={{ vps: server.id }}
       />{/if}
@@ -165,7 +167,9 @@
         hasFiles={mayEnter}
         refused={isHeld(server) ? texts.busy : null}
       />{/if}
-  {:else if part === 'timeline'}{#if timeline.Component !== null}<timeline.Component server={server.id} />{/if}
+  {:else if part === 'timeline'}{#if timeline.Component !== null}<timeline.Component
+        server={server.id}
+      />{/if}
   {:else if part === 'network'}{#if network.Component !== null}<network.Component {server} />{/if}
   {:else if part === 'limits'}{#if limits.Component !== null}<limits.Component {server} />{/if}
   {:else if part === 'phones'}{#if phones.Component !== null}<phones.Component {server} />{/if}

@@ -27,7 +27,8 @@
       {#if isProvider()}<span><span class="dim">{words.servers.customer}</span> <Owner {server} /></span>{/if}
       <span class:mono={server.address !== null}>{server.address ?? words.servers.isolated}</span>
       {#if may('host.read')}<span>
-          <span class="dim">{words.compute.host}</span> <a href="/hosts/{server.host.name}">{server.host.name}</a>
+          <span class="dim">{words.compute.host}</span>
+          <a href="/hosts/{server.host.name}">{server.host.name}</a>
         </span>{/if}
     </div>
   {/if}

@@ -86,11 +86,16 @@
       <!-- A customer seldom needs a further server. -->
       <MoreMenu label={words.compute.menu(words.titles.servers)} inHead>
         <ActionButton kind="item" onclick={() => (forms.open = { form: 'create' })}>{texts.add}</ActionButton>
-        <ActionButton kind="item" onclick={() => (forms.open = { form: 'import' })}>{texts.import}</ActionButton>
+        <ActionButton kind="item" onclick={() => (forms.open = { form: 'import' })}>
+          {texts.import}
+        </ActionButton>
       </MoreMenu>
     {:else if mayAct('vps.edit')}
       <ActionButton onclick={() => (forms.open = { form: 'import' })}>{texts.import}</ActionButton>
-      <ActionButton {...list?.counts.down ? {} : { kind: 'main' }} onclick={() => (forms.open = { form: 'create' })}>
+      <ActionButton
+        {...list?.counts.down ? {} : { kind: 'main' }}
+        onclick={() => (forms.open = { form: 'create' })}
+      >
         <Plus size={16} strokeWidth={1.75} />{texts.add}
       </ActionButton>
     {/if}

@@ -15,7 +15,8 @@
   import { forms } from './open-form.svelte';
   import { mayHaveCalls } from './servers';
 
-  const { server, verb, onclose }: { server: Server; verb: 'stop' | 'restart'; onclose: () => void } = $props();
+  const { server, verb, onclose }: { server: Server; verb: 'stop' | 'restart'; onclose: () => void } =
+    $props();
 
   const texts = words.servers;
   const formTexts = words.serverForms;

@@ -34,7 +34,11 @@
     <div>
       <p>
         <strong>
-          {texts.hostDown(host.name, servers.length, new Set(servers.map(({ partition: customer }) => customer)).size)}
+          {texts.hostDown(
+            host.name,
+            servers.length,
+            new Set(servers.map(({ partition: customer }) => customer)).size,
+          )}
         </strong>
         {without > 0 ? texts.withoutPoint(without) : ''}
       </p>

@@ -71,7 +71,12 @@
     </tr>
   </thead>
   <tbody>
-    {#each rows as server (server.id)}<Row {server} {alerts} {hasCustomer} pick={mayPick ? pick : null} />{/each}
+    {#each rows as server (server.id)}<Row
+        {server}
+        {alerts}
+        {hasCustomer}
+        pick={mayPick ? pick : null}
+      />{/each}
   </tbody>
 </table>
 {#if bulkActions.Component !== null}<bulkActions.Component {selection} {selected} total={list.total} />{/if}

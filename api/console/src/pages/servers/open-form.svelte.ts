@@ -95,7 +95,9 @@ export async function removeAddress(server: Server, address: string): Promise<vo
     }))
   )
     return;
-  await runAction(server.name, words.compute.removed(address), () => api.write('DELETE', pathOf(server, address)));
+  await runAction(server.name, words.compute.removed(address), () =>
+    api.write('DELETE', pathOf(server, address)),
+  );
 }
 
 export async function testRestore({ id, name }: Server, to: string): Promise<void> {

@@ -44,7 +44,8 @@ export function isAtWork({ task, state }: Server): boolean {
 }
 
 /** Whether its processes run, whether or not phones reach them. */
-export const isUp = ({ state }: Server): boolean => ['running', 'not_answering', 'off_network'].includes(state);
+export const isUp = ({ state }: Server): boolean =>
+  ['running', 'not_answering', 'off_network'].includes(state);
 
 /** Whether it makes sense to wait for a moment without a call. */
 export const mayHaveCalls = ({ state }: Server): boolean => state === 'running' || state === 'not_answering';

@@ -27,7 +27,9 @@
 
   /** The search also finds accounts that contain the address. */
   const phonesAtAddress = $derived(from.value?.items.filter((phone) => phone.address === pageAddress) ?? []);
-  const failingHere = $derived(from.value?.failing.filter((account) => account.address === pageAddress) ?? []);
+  const failingHere = $derived(
+    from.value?.failing.filter((account) => account.address === pageAddress) ?? [],
+  );
   $effect(() => void (hasPhones = phonesAtAddress.length + failingHere.length > 0));
 </script>
 
@@ -35,7 +37,11 @@
 {#if phonesAtAddress.length > 0 || from.problem !== null}
   <Section title={texts.phonesHere}>
     <Loading resource={from} />
-    {#if phonesAtAddress.length > 0}<Phones phones={phonesAtAddress} label={texts.phonesHere} isOfAddress />{/if}
+    {#if phonesAtAddress.length > 0}<Phones
+        phones={phonesAtAddress}
+        label={texts.phonesHere}
+        isOfAddress
+      />{/if}
   </Section>
 {/if}
 {#if isSystem}

@@ -54,7 +54,11 @@
               {#if failure.blocked && !failure.stranger}<div>{texts.blockedByNow}</div>{/if}
               <div class="dim small">
                 {failure.status === null ? '' : `SIP ${failure.status}.`}
-                {texts.attempts(failure.count, shortTime(failure.since, clock.now), shortTime(failure.last, clock.now))}
+                {texts.attempts(
+                  failure.count,
+                  shortTime(failure.since, clock.now),
+                  shortTime(failure.last, clock.now),
+                )}
                 {failure.stranger ? texts.stranger : ''}
                 {failure.stranger && failure.blocked ? texts.strangerBlocked : ''}
               </div>

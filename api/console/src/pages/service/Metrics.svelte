@@ -12,7 +12,8 @@
     server,
     failing,
     load,
-  }: { server: Server; failing: readonly FailingAccount[]; load: ServerWithUsage['load'] | undefined } = $props();
+  }: { server: Server; failing: readonly FailingAccount[]; load: ServerWithUsage['load'] | undefined } =
+    $props();
 
   const texts = words.service;
   const knownFailing = $derived(failing.filter(({ stranger }) => !stranger));

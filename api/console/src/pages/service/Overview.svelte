@@ -73,7 +73,11 @@
   <p class={copied.isBad ? 'warn' : 'dim'}>{copied.text}</p>
   {@render children()}
 </section>
-{#if troubles.Component !== null}<troubles.Component {server} {alerts} phones={phones.value?.items ?? []} />{/if}
+{#if troubles.Component !== null}<troubles.Component
+    {server}
+    {alerts}
+    phones={phones.value?.items ?? []}
+  />{/if}
 
 {#if outages.Component !== null}<outages.Component server={reported.id} isLastDay />{/if}
 {#if metrics.Component !== null && !showsPast()}<metrics.Component

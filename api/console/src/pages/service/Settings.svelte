@@ -42,8 +42,12 @@
 <Section title={texts.details}>
   {#snippet actions()}
     {#if mayAct('vps.edit')}
-      <ActionButton kind="small" {refused} onclick={() => (forms.open = { form: 'edit', server })}>{computeTexts.edit}</ActionButton>
-      <ActionButton kind="small" {refused} onclick={() => (isFormOpen = true)}>{texts.changeCheck}</ActionButton>
+      <ActionButton kind="small" {refused} onclick={() => (forms.open = { form: 'edit', server })}>
+        {computeTexts.edit}
+      </ActionButton>
+      <ActionButton kind="small" {refused} onclick={() => (isFormOpen = true)}>
+        {texts.changeCheck}
+      </ActionButton>
     {/if}
   {/snippet}
   <Facts
@@ -75,13 +79,19 @@
       [serverTexts.priority, String(server.priority)],
       [
         serverTexts.lastStop,
-        stop && (stop.graceful ? serverTexts.graceful(took(stop.took_ms)) : computeTexts.killed(stop.grace_seconds)),
+        stop &&
+          (stop.graceful
+            ? serverTexts.graceful(took(stop.took_ms))
+            : computeTexts.killed(stop.grace_seconds)),
       ],
       [serverTexts.created, shortTime(server.created_at, clock.now)],
     ]}
   />
 </Section>
-{#if isFormOpen && form.Component !== null}<form.Component {server} onclose={() => (isFormOpen = false)} />{/if}
+{#if isFormOpen && form.Component !== null}<form.Component
+    {server}
+    onclose={() => (isFormOpen = false)}
+  />{/if}
 
 {#if !showsPast()}
   {#if server.nics.length > 0}<TestCall {server} />{/if}

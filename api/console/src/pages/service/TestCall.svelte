@@ -53,7 +53,9 @@
     {#snippet actions()}
       {#if mayAct('vps.edit')}
         {#if mode !== 'off' && server.state === 'running'}
-          <ActionButton kind="small" refused={isCalling ? texts.calling : null} onclick={call}>{texts.call}</ActionButton>
+          <ActionButton kind="small" refused={isCalling ? texts.calling : null} onclick={call}>
+            {texts.call}
+          </ActionButton>
         {/if}
         <ActionButton kind="small" onclick={() => (isFormOpen = true)}>{texts.change}</ActionButton>
       {/if}

@@ -53,6 +53,12 @@
       {sending}
       bind:value={draft.password}
     />
-    <Field name="echo_number" label={texts.echo} hint={texts.echoHint} {sending} bind:value={draft.echo_number} />
+    <Field
+      name="echo_number"
+      label={texts.echo}
+      hint={texts.echoHint}
+      {sending}
+      bind:value={draft.echo_number}
+    />
   {/if}
 </DialogForm>

@@ -26,7 +26,8 @@
   import { blockedAddresses, causeOf, trunkTroubles } from './verdict';
 
   /** `alerts` are those that concern the server. */
-  const { server, phones, alerts }: { server: Server; phones: readonly Phone[]; alerts: readonly Alert[] } = $props();
+  const { server, phones, alerts }: { server: Server; phones: readonly Phone[]; alerts: readonly Alert[] } =
+    $props();
 
   /** Further blocked addresses appear only in the list of phones. */
   const MAX_BLOCKED = 5;
@@ -52,7 +53,9 @@
     'trunk-unregistered': trunks.length > 0,
   });
 
-  const isUnblocked = $derived(server.service.blocked_addresses === 0 && !server.service.failing.includes('block'));
+  const isUnblocked = $derived(
+    server.service.blocked_addresses === 0 && !server.service.failing.includes('block'),
+  );
   const others = $derived(
     alerts.filter(({ kind }) => hasOwnItem[kind] !== true && !(kind === 'phones-blocked' && isUnblocked)),
   );
@@ -70,7 +73,8 @@
   });
 
   async function unblock(address: string): Promise<void> {
-    if (!may('sip.block')) await loadWords(['own-protection']).then(() => unblockOwn(server.partition, address));
+    if (!may('sip.block'))
+      await loadWords(['own-protection']).then(() => unblockOwn(server.partition, address));
     else if (await addresses.unblock(address)) await refresh();
   }
 </script>
@@ -96,7 +100,10 @@
               ? texts.siteCanGoOn(site)
               : texts.cannotGoOn}
       >
-        {#if server.failover?.reason}<p><strong>{texts.failoverHeld}</strong> {texts.holds[server.failover.reason]}</p>
+        {#if server.failover?.reason}<p>
+            <strong>{texts.failoverHeld}</strong>
+            {texts.holds[server.failover.reason]}
+          </p>
         {:else if server.failover && server.fence === 'gateway'}<p>{texts.failsOverIfSilent}</p>
         {:else if server.failover}<p>
             {texts.failsOver(server.failover.not_before && shortTime(server.failover.not_before, clock.now))}

@@ -60,7 +60,8 @@ export function trunkTroubles(trunks: readonly Trunk[]): { headline: string; adv
     if (state === 'registered') return [];
     if (state === 'refused')
       return { headline: texts.trunkRefused(carrier, trunk, status), advice: texts.trunkRefusedHelp };
-    if (state === 'expired') return { headline: texts.trunkExpired(carrier, trunk), advice: texts.trunkExpiredHelp };
+    if (state === 'expired')
+      return { headline: texts.trunkExpired(carrier, trunk), advice: texts.trunkExpiredHelp };
     return { headline: texts.trunkUnanswered(carrier, trunk), advice: texts.trunkUnansweredHelp };
   });
 }

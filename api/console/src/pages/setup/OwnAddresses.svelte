@@ -18,7 +18,9 @@
   const id = $props.id();
 
   const caller = $derived(facts?.caller ?? null);
-  const invalidNetwork = $derived(networksIn(answers.networks).find((network) => !isNetwork(network)) ?? null);
+  const invalidNetwork = $derived(
+    networksIn(answers.networks).find((network) => !isNetwork(network)) ?? null,
+  );
 </script>
 
 {#if caller !== null}

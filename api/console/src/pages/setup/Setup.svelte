@@ -112,7 +112,10 @@
   }
 </script>
 
-<PageHeader title={words.setup.title} about={step === 'done' ? '' : words.setup.step(index + 1, steps.length - 1)}>
+<PageHeader
+  title={words.setup.title}
+  about={step === 'done' ? '' : words.setup.step(index + 1, steps.length - 1)}
+>
   {#if step !== 'done'}<a class="button plain" href="/" onclick={skipSetup}>
       {isFurther(step) ? words.setup.done.overview : words.setup.skip}
     </a>{/if}

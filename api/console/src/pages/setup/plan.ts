@@ -46,15 +46,13 @@ export function suggestedPorts(watched: readonly Ports[], listeners: SetupFacts[
   const listening = new Set(
     listeners.filter(({ protocol, port }) => protocol === 'udp' && !covers(port)).map(({ port }) => port),
   );
-  return [
-    ...watched,
-    ...[...listening].sort((a, b) => a - b).map((port) => ({ first: port, last: port })),
-  ];
+  return [...watched, ...[...listening].sort((a, b) => a - b).map((port) => ({ first: port, last: port }))];
 }
 
 /** What goes on the allowlist. */
 export function allowed({ self, networks }: Answers, facts: SetupFacts | null): string[] {
-  const callerAddresses = self && facts !== null && facts.caller !== null && !facts.caller_spared ? [facts.caller] : [];
+  const callerAddresses =
+    self && facts !== null && facts.caller !== null && !facts.caller_spared ? [facts.caller] : [];
   return [...new Set([...callerAddresses, ...networksIn(networks)])];
 }
 

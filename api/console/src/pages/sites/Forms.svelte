@@ -23,6 +23,11 @@
 {:else if request.form === 'terms'}<TermsForm {site} {onclose} />
 {:else if request.form === 'remove'}<RemoveForm {site} {onclose} />
 {:else if request.form === 'map'}<MapForm {site} mapping={request.mapping} {onclose} />
-{:else if request.form === 'takeover'}<TakeoverForm {site} servers={request.servers} point={request.point} {openForm} />
+{:else if request.form === 'takeover'}<TakeoverForm
+    {site}
+    servers={request.servers}
+    point={request.point}
+    {openForm}
+  />
 {:else if request.form === 'failback'}<FailbackForm {site} servers={request.servers} {openForm} />
 {:else if request.form === 'outcome'}<Outcome title={request.title} answer={request.answer} {onclose} />{/if}

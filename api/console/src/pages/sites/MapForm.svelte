@@ -30,7 +30,9 @@
 
   const draft = $state(untrack(() => ({ network: mapping?.network ?? '', to: mapping?.to ?? '' })));
   const offered = $derived(
-    (allNetworks.value ?? []).filter(({ partition: customer }) => customer === site.partition || customer === 'system'),
+    (allNetworks.value ?? []).filter(
+      ({ partition: customer }) => customer === site.partition || customer === 'system',
+    ),
   );
   $effect(() => {
     if (draft.to === '')

@@ -23,7 +23,10 @@
 </script>
 
 <Section title={texts.networks}>
-  {#snippet actions()}{#if mayAct('replication.edit')}<ActionButton kind="small" onclick={() => openForm({ form: 'map' })}>
+  {#snippet actions()}{#if mayAct('replication.edit')}<ActionButton
+        kind="small"
+        onclick={() => openForm({ form: 'map' })}
+      >
         {texts.mapNetwork}
       </ActionButton>{/if}{/snippet}
   {#if unmapped(site).length > 0}<Remark>{texts.mapFirst(safeText(unmapped(site).join(', ')))}</Remark>{/if}
@@ -48,7 +51,11 @@
             </td>
             <td class="act wide">
               {#if mayAct('replication.edit')}
-                <ActionButton kind="small" label={named(texts.map, name)} onclick={() => openForm({ form: 'map', mapping })}>
+                <ActionButton
+                  kind="small"
+                  label={named(texts.map, name)}
+                  onclick={() => openForm({ form: 'map', mapping })}
+                >
                   {texts.map}
                 </ActionButton>
                 {#if mapping.to !== null}<ActionButton

@@ -40,7 +40,9 @@
 <Section title={words.titles.servers}>
   {#snippet actions()}
     {#if isSource && standingBy.length > 1}
-      {#if mayAct('vps.edit')}<ActionButton kind="small" onclick={() => testRestore(standingBy)}>{texts.testAll}</ActionButton>{/if}
+      {#if mayAct('vps.edit')}<ActionButton kind="small" onclick={() => testRestore(standingBy)}>
+          {texts.testAll}
+        </ActionButton>{/if}
       {#if mayTakeOver() && meantToRun.length > 0}<ActionButton
           kind="small"
           onclick={() => openForm({ form: 'takeover', servers: meantToRun })}
@@ -48,7 +50,9 @@
           {texts.takeOverAll}
         </ActionButton>{/if}
     {:else if !isSource && away.length > 1 && mayAct('vps.takeover')}
-      <ActionButton kind="small" onclick={() => openForm({ form: 'failback', servers: away })}>{texts.failBackAll}</ActionButton>
+      <ActionButton kind="small" onclick={() => openForm({ form: 'failback', servers: away })}>
+        {texts.failBackAll}
+      </ActionButton>
     {/if}
   {/snippet}
   {#if !isSource && away.length > 0}<Remark>

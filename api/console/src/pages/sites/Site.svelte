@@ -71,15 +71,23 @@
 </nav>
 <PageHeader title={site?.name ?? texts.site} about={site === null ? '' : texts.roles[site.role]}>
   {#if site !== null && mayPair()}
-    {#if site.role === 'source'}<ActionButton onclick={() => openForm({ form: 'terms' })}>{computeTexts.edit}</ActionButton>{/if}
+    {#if site.role === 'source'}<ActionButton onclick={() => openForm({ form: 'terms' })}>
+        {computeTexts.edit}
+      </ActionButton>{/if}
     <ActionButton onclick={() => openForm({ form: 'pair' })}>
       {site.role === 'source' ? texts.inviteAgain : texts.pairAgain}
     </ActionButton>
-    <ActionButton label={computeTexts.named(computeTexts.remove, site.name)} onclick={() => openForm({ form: 'remove' })}>
+    <ActionButton
+      label={computeTexts.named(computeTexts.remove, site.name)}
+      onclick={() => openForm({ form: 'remove' })}
+    >
       {computeTexts.remove}
     </ActionButton>
   {/if}
-  {#if part === 'replication' && mayAct('replication.edit')}<ActionButton kind="main" onclick={() => (addsJob = true)}>
+  {#if part === 'replication' && mayAct('replication.edit')}<ActionButton
+      kind="main"
+      onclick={() => (addsJob = true)}
+    >
       {words.jobs.add.replication}
     </ActionButton>{/if}
 </PageHeader>

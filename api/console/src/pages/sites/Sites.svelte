@@ -32,7 +32,9 @@
 <PageHeader title={words.titles.sites}>
   {#if mayPair()}
     <ActionButton onclick={() => (form = 'invite')}>{texts.invite}</ActionButton>
-    <ActionButton kind="main" onclick={() => (form = 'add')}><Plus size={16} strokeWidth={1.75} />{texts.add}</ActionButton>
+    <ActionButton kind="main" onclick={() => (form = 'add')}>
+      <Plus size={16} strokeWidth={1.75} />{texts.add}
+    </ActionButton>
   {/if}
 </PageHeader>
 

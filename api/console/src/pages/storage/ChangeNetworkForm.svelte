@@ -38,7 +38,10 @@
   const draft = $state({ dns: dns.join(', '), nat, span, hook: hook ?? '', byGateway: fence === 'gateway' });
   const draftFence = $derived(draft.byGateway ? 'gateway' : 'majority');
   let policy = $state(policyOf(original));
-  const otherCustomers = customersOtherThan(customer, [...(sessions.me?.partitions ?? []), ...original.open_to]);
+  const otherCustomers = customersOtherThan(customer, [
+    ...(sessions.me?.partitions ?? []),
+    ...original.open_to,
+  ]);
 
   async function send(): Promise<void> {
     const body = {

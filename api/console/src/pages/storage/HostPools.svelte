@@ -75,7 +75,9 @@
 
 <Section
   title={texts.poolsOf(row.host.name)}
-  about={[computeTexts.servers(row.servers), ...(ready.length > 0 ? [texts.has(ready.join(', '))] : [])].join(' · ')}
+  about={[computeTexts.servers(row.servers), ...(ready.length > 0 ? [texts.has(ready.join(', '))] : [])].join(
+    ' · ',
+  )}
 >
   {#snippet actions()}
     {#if mayAct('storage.edit')}
@@ -87,7 +89,12 @@
         >
           {texts.adoptPool}
         </ActionButton>{/if}
-      <ActionButton kind="small" label="{texts.addPool}: {row.host.name}" {refused} onclick={() => (adding = true)}>
+      <ActionButton
+        kind="small"
+        label="{texts.addPool}: {row.host.name}"
+        {refused}
+        onclick={() => (adding = true)}
+      >
         {texts.addPool}
       </ActionButton>
     {/if}
@@ -144,7 +151,11 @@
                   >
                     {texts.disks}
                   </ActionButton>{/if}
-                <ActionButton kind="small" label={named(computeTexts.remove, pool)} onclick={() => remove(pool)}>
+                <ActionButton
+                  kind="small"
+                  label={named(computeTexts.remove, pool)}
+                  onclick={() => remove(pool)}
+                >
                   {computeTexts.remove}
                 </ActionButton>
               </td>

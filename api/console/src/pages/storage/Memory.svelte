@@ -26,7 +26,10 @@
   about={capacity.value === null ? '' : texts.bookable(formatNumber(capacity.value.memory_percent))}
 >
   {#snippet actions()}
-    {#if mayAct('storage.edit') && capacity.value !== null}<ActionButton kind="small" onclick={() => (editing = true)}>
+    {#if mayAct('storage.edit') && capacity.value !== null}<ActionButton
+        kind="small"
+        onclick={() => (editing = true)}
+      >
         {texts.changeOverbooking}
       </ActionButton>{/if}
   {/snippet}
@@ -34,7 +37,11 @@
   {#if capacity.value !== null}
     <table class="rows tabular" aria-label={texts.memory}>
       <thead>
-        <tr><th>{computeTexts.host}</th><th>{computeTexts.memory}</th><th>{texts.booked}</th><th>{texts.left}</th></tr>
+        <tr>
+          <th>{computeTexts.host}</th><th>{computeTexts.memory}</th><th>{texts.booked}</th><th>
+            {texts.left}
+          </th>
+        </tr>
       </thead>
       <tbody>
         {#each capacity.value.hosts as { host, memory_bytes: physical, booked_memory_bytes: booked, bookable_memory_bytes: bookable } (host.id)}

@@ -34,22 +34,27 @@
   let editing = $state.raw<Network | null>(null);
 
   const found = $derived(
-    find(networks.value ?? [], route.params.get('q') ?? '', ({ name, partition: customer, range, bridge }) => [
-      name,
-      customer,
-      range,
-      bridge,
-    ]),
+    find(
+      networks.value ?? [],
+      route.params.get('q') ?? '',
+      ({ name, partition: customer, range, bridge }) => [name, customer, range, bridge],
+    ),
   );
   const pathOf = (name: string) => `/networks/${encodeURIComponent(name)}`;
 
   async function toggle({ name, range, decoys }: Network): Promise<void> {
     if (
       !decoys &&
-      !(await questions.ask({ title: `${texts.decoysOn}: ${range}`, text: texts.decoysHelp, yes: texts.decoysOn }))
+      !(await questions.ask({
+        title: `${texts.decoysOn}: ${range}`,
+        text: texts.decoysHelp,
+        yes: texts.decoysOn,
+      }))
     )
       return;
-    await runAction(name, computeTexts.saved(name), () => api.write('PATCH', pathOf(name), { decoys: !decoys }));
+    await runAction(name, computeTexts.saved(name), () =>
+      api.write('PATCH', pathOf(name), { decoys: !decoys }),
+    );
   }
 
   async function remove({ name, range }: Network): Promise<void> {
@@ -94,7 +99,9 @@
   <table class="rows" aria-label={texts.networks}>
     <thead>
       <tr>
-        <th>{computeTexts.network}</th><th>{texts.range}</th><th>{texts.bridge}</th><th>{texts.addressFollows}</th><th>
+        <th>{computeTexts.network}</th><th>{texts.range}</th><th>{texts.bridge}</th><th>
+          {texts.addressFollows}
+        </th><th>
           {words.titles.servers}
         </th><th>{texts.nextFree}</th><th>{texts.decoys}</th><th>
           <span class="unseen">{words.blocks.actions}</span>
@@ -127,7 +134,9 @@
           <td>
             <span class="mono">{network.range}</span>
             <div class="dim small">
-              {network.routed ? texts.routed : `${texts.gateway} ${network.gateway}`}{network.nat ? ' · NAT' : ''}
+              {network.routed ? texts.routed : `${texts.gateway} ${network.gateway}`}{network.nat
+                ? ' · NAT'
+                : ''}
             </div>
             {#if reached !== ''}<div class="dim small">{texts.reachedOn(reached)}</div>{/if}
             {#if unknown !== ''}<div class="dim small">{texts.unknownOn(unknown)}</div>{/if}
@@ -151,7 +160,9 @@
             <div class="dim small">{texts.fence}: {texts.fences[network.fence]}</div>
             {#if network.not_routing.length > 0}
               {@const names = network.not_routing.map((host) => host.name).join(', ')}
-              <div class="small bad">{(network.on_move === null ? texts.noBgpOn : texts.noHookOn)(names)}</div>
+              <div class="small bad">
+                {(network.on_move === null ? texts.noBgpOn : texts.noHookOn)(names)}
+              </div>
             {/if}
           </td>
           <td class="nowrap">
@@ -163,11 +174,17 @@
           <td data-label={texts.decoys}>{decoys ? computeTexts.on : computeTexts.off}</td>
           <td class="act wide">
             {#if mayAct('storage.edit')}
-              <ActionButton kind="small" label={computeTexts.named(computeTexts.edit, name)} onclick={() => (editing = network)}>
+              <ActionButton
+                kind="small"
+                label={computeTexts.named(computeTexts.edit, name)}
+                onclick={() => (editing = network)}
+              >
                 {computeTexts.edit}
               </ActionButton>
               <MoreMenu label={computeTexts.menu(name)}>
-                <ActionButton kind="item" label="{toggles}: {name}" onclick={() => toggle(network)}>{toggles}</ActionButton>
+                <ActionButton kind="item" label="{toggles}: {name}" onclick={() => toggle(network)}>
+                  {toggles}
+                </ActionButton>
                 <ActionButton
                   kind="item"
                   label={computeTexts.named(computeTexts.remove, name)}

@@ -39,7 +39,9 @@
 
   function fileBytes(): number {
     const wanted = bytes('loop', draft.size);
-    return FILE_BYTES[0] <= wanted && wanted <= FILE_BYTES[1] ? wanted : refuse('loop', texts.refusals.notSize);
+    return FILE_BYTES[0] <= wanted && wanted <= FILE_BYTES[1]
+      ? wanted
+      : refuse('loop', texts.refusals.notSize);
   }
 
   async function make(name: string): Promise<void> {

@@ -22,5 +22,8 @@ test('only what the user has changed is sent', () => {
 
 test('a network is opened only to partitions that do not reach it anyway', () => {
   const customers = ['acme', 'bank', 'system', 'bank'];
-  expect([customersOtherThan('acme', customers), customersOtherThan('system', customers)]).toEqual([['bank'], []]);
+  expect([customersOtherThan('acme', customers), customersOtherThan('system', customers)]).toEqual([
+    ['bank'],
+    [],
+  ]);
 });

@@ -25,7 +25,11 @@
 
   async function revoke({ id, name, user }: ApiToken): Promise<void> {
     if (
-      !(await questions.ask({ title: texts.revokeNamed(safeText(name)), text: texts.revokeHelp, yes: texts.revoke }))
+      !(await questions.ask({
+        title: texts.revokeNamed(safeText(name)),
+        text: texts.revokeHelp,
+        yes: texts.revoke,
+      }))
     )
       return;
     if ((await attempt(id, () => api.write('DELETE', tokenPath(user, id)))) !== null)
@@ -40,7 +44,9 @@
       <tr>
         <th>{words.access.name}</th>
         {#if withOwner}<th>{texts.owner}</th>{/if}
-        <th>{texts.rights}</th><th>{texts.created}</th><th title={texts.lastUsedTitle}>{texts.lastUsed}</th><th>
+        <th>{texts.rights}</th><th>{texts.created}</th><th title={texts.lastUsedTitle}>
+          {texts.lastUsed}
+        </th><th>
           {texts.expires}
         </th>
         <th><span class="unseen">{words.blocks.actions}</span></th>
@@ -75,7 +81,11 @@
               </time>{/if}
           </td>
           <td class="act">
-            <ActionButton kind="small" label={texts.revokeNamed(safeText(token.name))} onclick={() => revoke(token)}>
+            <ActionButton
+              kind="small"
+              label={texts.revokeNamed(safeText(token.name))}
+              onclick={() => revoke(token)}
+            >
               {texts.revoke}
             </ActionButton>
           </td>

@@ -57,7 +57,9 @@
 
 <Section {title} about={tokens === null ? '' : (full ?? texts.used(tokens.total, tokens.limit))}>
   {#snippet actions()}
-    <ActionButton refused={tokens?.total ? null : texts.none} onclick={revokeAll}>{texts.revokeAll}</ActionButton>
+    <ActionButton refused={tokens?.total ? null : texts.none} onclick={revokeAll}>
+      {texts.revokeAll}
+    </ActionButton>
     <ActionButton
       kind="main"
       refused={user.status === 'suspended' ? texts.suspended : full}

@@ -18,9 +18,7 @@
 
   /** `system` comes first: most privileges work only there. */
   const targets = $derived(
-    [...(sessions.me?.partitions ?? [])].sort(
-      (a, b) => Number(b === 'system') - Number(a === 'system'),
-    ),
+    [...(sessions.me?.partitions ?? [])].sort((a, b) => Number(b === 'system') - Number(a === 'system')),
   );
   const decision = new Resource<components['schemas']['AccessExplained']>(() => '/access/explain', {
     params: () => ({

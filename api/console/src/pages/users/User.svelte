@@ -60,7 +60,8 @@
   }
 
   async function resetFactor(): Promise<void> {
-    if (!(await questions.ask({ title: texts.reset, text: texts.resetHelp(email), yes: texts.reset }))) return;
+    if (!(await questions.ask({ title: texts.reset, text: texts.resetHelp(email), yes: texts.reset })))
+      return;
     if ((await attempt(path, () => api.write('DELETE', `${path}/totp`))) !== null) await saved();
   }
 
@@ -110,7 +111,10 @@
       [texts.phone, user.phone],
       [texts.fax, user.fax],
       [texts.created, time.format(instant(user.created_at))],
-      [texts.signedIn, user.signed_in_at === null ? accessTexts.never : time.format(instant(user.signed_in_at))],
+      [
+        texts.signedIn,
+        user.signed_in_at === null ? accessTexts.never : time.format(instant(user.signed_in_at)),
+      ],
     ]}
   />
   {#if may('audit.read')}<p><a href="/audit?user={encodeURIComponent(user.email)}">{texts.audit}</a></p>{/if}

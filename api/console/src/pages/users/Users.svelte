@@ -53,7 +53,10 @@
   }
 </script>
 
-<PageHeader title={words.titles.users} about={list.answer === null ? '' : accessTexts.users(list.answer.total)}>
+<PageHeader
+  title={words.titles.users}
+  about={list.answer === null ? '' : accessTexts.users(list.answer.total)}
+>
   {#if may('user.edit')}<ActionButton kind="main" onclick={() => route.filter({ add: ANY })}>
       <Plus size={16} strokeWidth={1.75} />{texts.add}
     </ActionButton>{/if}
@@ -80,7 +83,9 @@
   <table class="rows" aria-label={words.titles.users}>
     <thead>
       <tr>
-        <th>{texts.user}</th><th>{texts.status}</th><th>{accessTexts.role}</th><th>{words.titles.customers}</th>
+        <th>{texts.user}</th><th>{texts.status}</th><th>{accessTexts.role}</th><th>
+          {words.titles.customers}
+        </th>
         <th>{accessTexts.secondFactor}</th><th>{words.titles.tokens}</th><th>{texts.signedIn}</th>
       </tr>
     </thead>
@@ -101,7 +106,9 @@
           </td>
           <td data-label={words.titles.tokens} class="tabular">{user.tokens}</td>
           <td data-label={texts.signedIn}>
-            {#if user.signed_in_at === null}{accessTexts.never}{:else}<Timestamp at={user.signed_in_at} />{/if}
+            {#if user.signed_in_at === null}{accessTexts.never}{:else}<Timestamp
+                at={user.signed_in_at}
+              />{/if}
           </td>
         </tr>
       {/each}

@@ -11,7 +11,8 @@ const times = (n: string) => (n === '1' ? 'einmal' : `${count.format(Number(n))}
 const until = ({ field }: EventContext) =>
   ['', 'removed'].includes(field('until')) ? 'auf Dauer' : `bis ${moment.format(Date.parse(field('until')))}`;
 /** Networks of one address are shown as addresses. */
-const network = ({ field }: EventContext) => field('network').replace(/^([\d.]+)\/32$|^([\da-f:]+)\/128$/, '$1$2');
+const network = ({ field }: EventContext) =>
+  field('network').replace(/^([\d.]+)\/32$|^([\da-f:]+)\/128$/, '$1$2');
 const alerts = ({ field }: EventContext) => `${field('kinds')} (${field('subjects')})`;
 const kept = (days: string) => (days === '0' ? 'nicht' : many(Number(days), 'Tag', 'Tage'));
 const seconds = (n: string) => duration(Number(n) * 1000);
@@ -168,7 +169,8 @@ const NOTES: Record<string, (event: EventContext) => string> = {
   'rule-observed': ({ field, rule }) =>
     `${field('source')} löste auf ${field('victim')} eine Regel aus: ${rule(field('rule'))}. Keine Sperre: Die Regel beobachtet nur, oder die Quelle ist eine geschützte Anlage oder ein Geschäftspartner.`,
   'victim-silent': ({ field }) => `${field('victim')} antwortet ${field('source')} nicht.`,
-  'account-under-attack': ({ field }) => `Viele Absender raten das Passwort eines Kontos auf ${field('victim')}.`,
+  'account-under-attack': ({ field }) =>
+    `Viele Absender raten das Passwort eines Kontos auf ${field('victim')}.`,
   'call-from-unknown': ({ field }) =>
     `Der unbekannte Anrufer ${field('source')} rief ${field('victim')} an, und der Anruf wurde angenommen.`,
   'business-partner': ({ field }) =>
@@ -257,7 +259,8 @@ export const events: Words['events'] = {
       `${actor(event)} entfernte ${event.field('source')} bei allen Telefonanlagen aus den bekannten Quellen.`,
     AddressBlocked: (event) => {
       const { field, rule } = event;
-      const why = field('rule') === '' ? `durch ${field('by')}${note(event)}` : `wegen: ${rule(field('rule'))}`;
+      const why =
+        field('rule') === '' ? `durch ${field('by')}${note(event)}` : `wegen: ${rule(field('rule'))}`;
       const port = /^port-at-system:(\d+)$/.exec(field('scope'))?.[1];
       if (port !== undefined)
         return `Port ${port} von ${field('source')} ist ${until(event)} nur bei ${field('victim')} gesperrt, ${why}.`;
@@ -322,7 +325,8 @@ export const events: Words['events'] = {
     MailChosen: ({ field }) => `Die Auswahl der Mitteilungen für ${field('email')} wurde geändert.`,
     AlertMailsChosen: ({ field }) =>
       `${field('email')} erhält ${field('alerts') === 'true' ? '' : 'keine '}E-Mails über Alarme.`,
-    MailTestRefused: ({ field }) => `Der Mailserver „${field('server')}“ hat eine Test-E-Mail nicht angenommen.`,
+    MailTestRefused: ({ field }) =>
+      `Der Mailserver „${field('server')}“ hat eine Test-E-Mail nicht angenommen.`,
     MailTested: ({ field }) => `Der Mailserver „${field('server')}“ hat eine Test-E-Mail angenommen.`,
     LoginMailOrdered: ({ field }) => `${field('email')} erhält Zugangsdaten per E-Mail.`,
     MessagesQueued: ({ field }) =>
@@ -337,7 +341,8 @@ export const events: Words['events'] = {
         ? `Der Alarm ${field('kind')} wird wieder gemeldet.`
         : `Der Alarm ${field('kind')} ist für ${seconds(field('seconds'))} stumm.`,
     AlertDismissed: ({ field }) => `Der Alarm ${field('kind')} wurde verworfen.`,
-    SipAnswered: ({ field }) => `${field('vps')} antwortete zum ersten Mal auf SIP, auf Port ${field('port')}.`,
+    SipAnswered: ({ field }) =>
+      `${field('vps')} antwortete zum ersten Mal auf SIP, auf Port ${field('port')}.`,
     FailoverSet: ({ field }) =>
       `Der Failover des Auftrags „${field('schedule')}“ ist ${FAILOVERS[field('failover')] ?? field('failover')}.`,
     LeaseTermsSet: ({ field, host }) =>
@@ -370,7 +375,8 @@ export const events: Words['events'] = {
     SiteJudged: ({ field }) =>
       `Der Standort „${field('site')}“ antwortet ${field('answers') === 'true' ? 'wieder' : 'nicht'}.`,
     SitePointExpected: ({ field }) => `„${field('site')}“ sendet einen Wiederherstellungspunkt.`,
-    SitePointReceived: ({ field }) => `Der Wiederherstellungspunkt ${field('point').slice(0, 8)} ist angekommen.`,
+    SitePointReceived: ({ field }) =>
+      `Der Wiederherstellungspunkt ${field('point').slice(0, 8)} ist angekommen.`,
     SiteAllowlistSet: ({ field }) =>
       `Die Erlaubnisliste von „${field('site')}“ hat ${many(Number(field('networks')), 'Eintrag', 'Einträge')}.`,
     WhereaboutsSet: ({ field }) =>
@@ -409,7 +415,8 @@ export const events: Words['events'] = {
     EndpointUnnamed: (event) => `${actor(event)} entfernte den Namen der Telefonanlage ${network(event)}.`,
     HostModeSet: (event) =>
       `${actor(event)} ${event.field('mode') === 'watch' ? `nahm ${event.host(event.field('host'))} vom Schutz aus` : `nahm ${event.host(event.field('host'))} wieder in den Schutz auf`}${note(event)}.`,
-    HostRenumbered: ({ field, host }) => `${host(field('host'))} hat jetzt diese Adressen: ${field('addresses')}.`,
+    HostRenumbered: ({ field, host }) =>
+      `${host(field('host'))} hat jetzt diese Adressen: ${field('addresses')}.`,
     HostVersionsReported: ({ field, host }) =>
       `${host(field('host'))} läuft mit Palisade ${field('version')} auf Linux ${field('kernel')}.`,
     SpoolDropped: ({ field, host }) =>
@@ -429,13 +436,15 @@ export const events: Words['events'] = {
     PartitionDescribed: ({ field }) => `Die Angaben zum Kunden ${field('partition')} wurden geändert.`,
     BatchOrdered: (event) =>
       `${actor(event)} hat für ${event.field('servers')} Server beauftragt: ${BATCH_WORKS[event.field('work')] ?? event.field('work')}.`,
-    BatchAdvanced: ({ field }) => `Eine Aktion für mehrere Server ist bei ${field('servers')} davon vorangekommen.`,
+    BatchAdvanced: ({ field }) =>
+      `Eine Aktion für mehrere Server ist bei ${field('servers')} davon vorangekommen.`,
     UpdateDefined: ({ field }) => `Die Aktion führt in jedem Server ${field('program')} aus.`,
     BatchCancelled: () => 'Eine Aktion für mehrere Server wurde abgebrochen.',
     PartitionResumed: ({ field }) => `Der Kunde ${field('partition')} ist wieder aktiv.`,
     RoleDefined: ({ field }) => `Die Rolle ${field('role')} wurde festgelegt.`,
     RoleRemoved: ({ field }) => `Die Rolle ${field('role')} wurde entfernt.`,
-    UserCreated: ({ field }) => `Der Benutzer ${field('email')} wurde mit der Rolle ${field('role')} angelegt.`,
+    UserCreated: ({ field }) =>
+      `Der Benutzer ${field('email')} wurde mit der Rolle ${field('role')} angelegt.`,
     UserChanged: ({ field }) => `Der Benutzer ${field('email')} wurde geändert.`,
     UserRemoved: ({ field }) => `Der Benutzer ${field('email')} wurde entfernt.`,
     UserSignedIn: ({ field, host }) =>
@@ -446,8 +455,10 @@ export const events: Words['events'] = {
     TotpEnrolled: ({ field }) => `${field('email')} richtete einen zweiten Faktor ein.`,
     TotpRemoved: ({ field }) => `Der zweite Faktor von ${field('email')} wurde entfernt.`,
     TotpFailed: ({ field }) => `Für ${field('email')} wurde ein falscher Code eingegeben.`,
-    SessionsUsed: ({ field }) => `Ein Host nahm ${many(items(field('sessions')), 'Sitzung', 'Sitzungen')} an.`,
-    ApiTokenCreated: ({ field }) => `Das API-Token „${field('token_name')}“ von ${field('email')} wurde angelegt.`,
+    SessionsUsed: ({ field }) =>
+      `Ein Host nahm ${many(items(field('sessions')), 'Sitzung', 'Sitzungen')} an.`,
+    ApiTokenCreated: ({ field }) =>
+      `Das API-Token „${field('token_name')}“ von ${field('email')} wurde angelegt.`,
     ApiTokensRevoked: ({ field }) =>
       `${field('email')} verlor ${many(items(field('tokens')), 'API-Token', 'API-Token')} durch Widerruf.`,
     ApiTokensUsed: () => 'Ein Host nahm API-Token an.',
@@ -469,7 +480,8 @@ export const events: Words['events'] = {
     OverbookingSet: ({ field }) =>
       `Server dürfen ${field('memory_percent')} % des Arbeitsspeichers eines Hosts belegen.`,
     LimitsImposed: ({ field }) => `Der Anbieter hat Grenzen für Server von ${field('partition')} gesetzt.`,
-    JobCharged: ({ field }) => `Die Aufgabe ${field('job').slice(0, 8)} zählt für die Kontingente ihres Kunden.`,
+    JobCharged: ({ field }) =>
+      `Die Aufgabe ${field('job').slice(0, 8)} zählt für die Kontingente ihres Kunden.`,
     CallRecordsSet: ({ field }) =>
       `Anrufe${field('partition') === '' ? '' : ` von ${field('partition')}`} werden ${kept(field('summary_days'))} aufbewahrt, ihre SIP-Nachrichten ${kept(field('message_days'))}${field('size_bytes') === '' ? '' : `; jeder Host hat dafür ${gibibytes(field('size_bytes'))}`}.`,
     CallsRead: ({ field }) =>
@@ -482,15 +494,18 @@ export const events: Words['events'] = {
           : `${field('vps')} wurde ${field('seconds')} s lang nicht gesehen.`,
     RepositoryLocated: ({ field }) =>
       `Der Ordner des Repositorys ${field('name')} liegt ${field('remote') === 'true' ? 'auf einem anderen Rechner' : 'auf dem Host selbst'}.`,
-    ReachabilityLost: ({ field }) => `${field('vps')} hat nicht mehr alle Weiterleitungen und Zertifikatsnamen.`,
-    CertificateNoted: ({ field }) => `Das Log hat den öffentlichen Teil des Zertifikats für ${field('names')}.`,
+    ReachabilityLost: ({ field }) =>
+      `${field('vps')} hat nicht mehr alle Weiterleitungen und Zertifikatsnamen.`,
+    CertificateNoted: ({ field }) =>
+      `Das Log hat den öffentlichen Teil des Zertifikats für ${field('names')}.`,
     KeysExposed: ({ field }) =>
       `Die Zertifikate von ${field('vps')} werden ersetzt und widerrufen, weil andere ihre Schlüssel erhalten.`,
     CertificateRevoked: ({ field }) =>
       field('problem') === ''
         ? `Die CA widerrief ein Zertifikat für ${field('names')}.`
         : `Ein Zertifikat für ${field('names')} ließ sich nicht widerrufen: ${field('problem')}.`,
-    RenewalRescheduled: ({ field }) => `Die CA wünscht eine andere Zeit für die Erneuerung von ${field('names')}.`,
+    RenewalRescheduled: ({ field }) =>
+      `Die CA wünscht eine andere Zeit für die Erneuerung von ${field('names')}.`,
     CallHabitsLearned: ({ field }) =>
       `Der Host hat gelernt, welche Auslandsanrufe bei ${field('vps')} üblich sind.`,
     DiallingLearned: ({ field }) => `Der Host hat gelernt, wie ${field('vps')} Rufnummern schreibt.`,
@@ -504,7 +519,8 @@ export const events: Words['events'] = {
     HookLimitFound: ({ field }) => `Der Hook ${field('hook')} nennt ein anderes Limit seines Anbieters.`,
     WebhookTested: ({ field }) =>
       `Der Webhook hat eine Testnachricht ${field('accepted') === 'true' ? '' : 'nicht '}angenommen.`,
-    PhonesCounted: ({ field }) => `Bei ${field('vps')} sind ${field('back')} von ${field('phones')} Telefonen zurück.`,
+    PhonesCounted: ({ field }) =>
+      `Bei ${field('vps')} sind ${field('back')} von ${field('phones')} Telefonen zurück.`,
     TestCallSet: ({ field }) => `Das Konto für Testanrufe bei ${field('vps')} wurde geändert.`,
     TestCallMade: ({ field }) =>
       `Der Testanruf bei ${field('vps')} ist ${field('result') === 'works' ? 'gelungen' : 'fehlgeschlagen'}.`,
@@ -514,7 +530,8 @@ export const events: Words['events'] = {
     QuotasSet: ({ field }) => `Der Kunde ${field('partition')} hat neue Kontingente.`,
     PoolJudged: (event) =>
       `Der Pool ${pool(event)} ${event.field('nearly_full') === 'true' ? 'ist fast voll' : 'hat wieder Platz'}.`,
-    NetworkDefined: ({ field }) => `Das Netz „${field('name')}“ hat ${field('range')} an der Bridge ${field('bridge')}.`,
+    NetworkDefined: ({ field }) =>
+      `Das Netz „${field('name')}“ hat ${field('range')} an der Bridge ${field('bridge')}.`,
     NetworkRemoved: ({ field }) => `Das Netz „${field('name')}“ wurde entfernt.`,
     NetworkClassified: ({ field }) =>
       `Die Bridge des Netzes „${field('name')}“ ${field('own') === 'true' ? 'legt Palisade selbst an' : 'gehört den Hosts'}.`,
@@ -523,7 +540,8 @@ export const events: Words['events'] = {
       `VLAN, Adressbereich oder Nachbarn des Netzes „${field('name')}“ wurden geändert.`,
     NetworkReachSet: ({ field }) =>
       `Was das Netz „${field('name')}“ von Hosts und privaten Netzen erreicht, wurde geändert.`,
-    PublicAddressesFound: ({ field, host }) => `${host(field('host'))} hat seine öffentlichen Adressen genannt.`,
+    PublicAddressesFound: ({ field, host }) =>
+      `${host(field('host'))} hat seine öffentlichen Adressen genannt.`,
     BridgeObserved: ({ field, host }) =>
       `${host(field('host'))} meldete den Zustand der Bridge des Netzes „${field('name')}“: ${field('bridge_state')}.`,
     NetworkRoutingSet: routing,
@@ -532,7 +550,8 @@ export const events: Words['events'] = {
     CertificateChanged: ({ field }) =>
       `Das Zertifikat für ${field('dns_name')} ${field('change') === 'remove' ? 'wird nicht mehr erneuert' : 'wurde bestellt'}.`,
     CertificateIssued: ({ field }) => `Ein Zertifikat für ${field('names')} wurde ausgestellt.`,
-    CertificateFailed: ({ field }) => `Die Bestellung eines Zertifikats für ${field('names')} ist fehlgeschlagen.`,
+    CertificateFailed: ({ field }) =>
+      `Die Bestellung eines Zertifikats für ${field('names')} ist fehlgeschlagen.`,
     CertificateInstalled: ({ field }) =>
       `Der Server ${field('vps')} ${field('problem') === '' ? 'hat sein neuestes Zertifikat' : 'zeigt sein neuestes Zertifikat nicht'}.`,
     ForwardSet: ({ field }) =>
@@ -547,7 +566,8 @@ export const events: Words['events'] = {
     FenceKeySet: () => 'Der Cluster hat einen Schlüssel für das Fencing durch Gateways.',
     PathProbed: probed,
     FenceStageSet: ({ field }) => `Für Server ${FENCE_STAGES[field('stage')] ?? field('stage')}.`,
-    ServersAsked: ({ field, host }) => `${host(field('host'))} ${ANSWERS[field('answer')] ?? field('answer')}.`,
+    ServersAsked: ({ field, host }) =>
+      `${host(field('host'))} ${ANSWERS[field('answer')] ?? field('answer')}.`,
     VpsRanAlone: ({ field, host }) =>
       `${host(field('host'))} hat den Server ${field('vps')} ohne Mehrheit von einem Replikat gestartet.`,
     ImageDefined: ({ field }) => `Das Image „${field('image')}“ steht bereit.`,
@@ -556,7 +576,8 @@ export const events: Words['events'] = {
     VpsAdded: ({ field, host }) =>
       `Der Server ${field('vps')} des Kunden ${field('partition')} wurde auf ${host(field('host'))} angelegt.`,
     VpsChanged: ({ field }) => `Der Server ${field('vps')} wurde geändert.`,
-    VpsPowerSet: ({ field }) => `Der Server ${field('vps')} soll ${field('on') === 'true' ? 'laufen' : 'stoppen'}.`,
+    VpsPowerSet: ({ field }) =>
+      `Der Server ${field('vps')} soll ${field('on') === 'true' ? 'laufen' : 'stoppen'}.`,
     VpsObserved: (event) =>
       `Der Server ${event.field('vps')} ${CONDITIONS[event.field('condition')] ?? event.field('condition')}${problem(event)}.`,
     VpsMoved: (event) => `Der Server ${event.field('vps')} liegt jetzt im Pool ${pool(event)}.`,
@@ -585,7 +606,8 @@ export const events: Words['events'] = {
     LeftoverRemoved: (event) => `Vorgemerkte Daten im Pool ${pool(event)} wurden gelöscht.`,
     PointKept: (event) => `${point(event)} liegt im Pool ${pool(event)}.`,
     PointLost: (event) => `${point(event)} fehlt im Pool ${pool(event)}.`,
-    PointMeasured: ({ field }) => `Der Snapshot ${field('point').slice(0, 8)} hat ${gibibytes(field('bytes'))}.`,
+    PointMeasured: ({ field }) =>
+      `Der Snapshot ${field('point').slice(0, 8)} hat ${gibibytes(field('bytes'))}.`,
     PointChecked: (event) =>
       `${point(event)} bestand den Restore-Test${event.field('passed') === 'true' ? '' : ' nicht'}${problem(event)}.`,
     SnapshotRemoved: ({ field }) => `Der Snapshot „${field('label')}“ von ${field('vps')} wurde entfernt.`,

@@ -33,8 +33,7 @@ export const compute = {
   memory: 'Memory',
   sizeHint: 'Such as 512M or 2G.',
   notSize: (text: string) => `“${text}” is not a size such as 512M or 2G.`,
-  notWhole: (text: string, min: number, max: number) =>
-    `“${text}” is not a number from ${min} to ${max}.`,
+  notWhole: (text: string, min: number, max: number) => `“${text}” is not a number from ${min} to ${max}.`,
   notSpan: (text: string, min: string, max: string) =>
     `“${text}” is not a time from ${min} to ${max}, such as 30m or 2h.`,
   network: 'Network',

@@ -49,7 +49,8 @@ export const dashboard = {
     'Map of blocked addresses. The list beside it has the same numbers; arrow keys go from country to country.',
   attacksMap:
     'Map of attacks. The list beside it has the same numbers; arrow keys go from country to country.',
-  inCountries: (n: number, countries: number) => `${count.format(n)} in ${many(countries, 'country', 'countries')}`,
+  inCountries: (n: number, countries: number) =>
+    `${count.format(n)} in ${many(countries, 'country', 'countries')}`,
   unknownPlaces: (n: number) => `${count.format(n)} from unknown places`,
   noBlockedCountries: 'No blocked address has a known country.',
   heatLegend: 'Colours of the map',
