@@ -8,7 +8,8 @@
  *      └─────────────────────────────┘
  * ```
  *
- * Rows never move or appear by themselves: new addresses are only counted, until the user asks for them.
+ * Rows never move or appear by themselves: new addresses are only counted, until the user asks for
+ * them.
  */
 
 import { instant } from './countdown';

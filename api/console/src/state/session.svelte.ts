@@ -92,7 +92,7 @@ export function mayInOwn(privilege: Privilege): boolean {
 /** The customers that the user reaches. */
 export const ownCustomers = (): string[] => sessions.me?.partitions.filter((name) => name !== 'system') ?? [];
 
-/** Whether the user reaches the customer `system`. Any other user is a customer. */
+/** Whether the user reaches `system`, which owns the provider's own servers. */
 export function isProvider(): boolean {
   return sessions.me?.partitions.includes('system') ?? false;
 }

@@ -21,7 +21,7 @@ export interface Rights {
   isProvider: boolean;
   editsServers: boolean;
   editsNetworks: boolean;
-  /** The networks that the user can list: for a customer, those that the customer owns. */
+  /** The networks that the user can list. A customer can list only its own. */
   networks: readonly Pick<Network, 'name' | 'range'>[];
 }
 
