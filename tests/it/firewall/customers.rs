@@ -33,7 +33,7 @@ fn load(firewall: &mut Firewall, desired: &Desired) {
 
 #[test]
 fn own_lists_hold_at_own_systems_only_and_yield_to_the_provider() {
-    const TEST: &str = "firewall::partitions::own_lists_hold_at_own_systems_only_and_yield_to_the_provider";
+    const TEST: &str = "firewall::customers::own_lists_hold_at_own_systems_only_and_yield_to_the_provider";
     isolated(TEST, |world| {
         world.connect_peer(TEST);
         let mut firewall = open_with(on_devices(&[WIRE]).with_fast_path(UseFastPath::Auto));
@@ -70,7 +70,7 @@ fn own_lists_hold_at_own_systems_only_and_yield_to_the_provider() {
 
 #[test]
 fn own_countries_spare_the_own_allowlist_and_unknown_addresses() {
-    const TEST: &str = "firewall::partitions::own_countries_spare_the_own_allowlist_and_unknown_addresses";
+    const TEST: &str = "firewall::customers::own_countries_spare_the_own_allowlist_and_unknown_addresses";
     isolated(TEST, |world| {
         world.connect_peer(TEST);
         let mut firewall = open();
@@ -93,7 +93,7 @@ fn own_countries_spare_the_own_allowlist_and_unknown_addresses() {
 /// With `PALISADE_RULE_SETS`, it writes the rule sets that `make bench` compares into that folder.
 #[test]
 fn a_thousand_customers_are_loaded_and_then_left_alone() {
-    const TEST: &str = "firewall::partitions::a_thousand_partitions_are_loaded_and_then_left_alone";
+    const TEST: &str = "firewall::customers::a_thousand_customers_are_loaded_and_then_left_alone";
     isolated(TEST, |world| {
         world.connect_peer(TEST);
         let address = |first: u32, number: u32| IpAddr::from(Ipv4Addr::from_bits(first + number));
