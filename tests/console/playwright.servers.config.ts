@@ -5,7 +5,7 @@ import base from './playwright.config.ts';
 const RESULTS = 'servers/test-results';
 process.env['PALISADE_RESULTS'] = RESULTS;
 
-/** The tests in `vps`, for hosts that run containers. README.md says what the cluster must have. */
+/** The tests in `servers` need hosts that run containers, as README.md describes. */
 export default defineConfig(base, {
   testDir: 'servers',
   expect: { timeout: 60_000 },
