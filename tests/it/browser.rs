@@ -104,7 +104,7 @@ fn the_console_clones_replicates_and_restores_a_server() {
         lab.cluster
             .network
             .run_in(Host1, "npx")
-            .args(["playwright", "test", "--config", "playwright.vps.config.ts"])
+            .args(["playwright", "test", "--config", "playwright.servers.config.ts"])
             .env("PALISADE_TEMPLATE", lab.template())
             .env("PALISADE_CONSOLE", "http://127.0.0.1:8443")
             .env("PALISADE_ONE_TIME_PASSWORDS", command),

@@ -23,9 +23,9 @@ use crate::routes::users::present;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/hosts/{host}/servers", |call| Box::pin(show(call))).may(Privilege::HostRead),
-    Route::post("/hosts/{host}/drain", |call| Box::pin(set_drain(call, ComputeCommand::Drain)))
+    Route::post("/hosts/{host}/drain", |call| Box::pin(drain(call)))
         .may(Privilege::ServerTakeover),
-    Route::post("/hosts/{host}/undrain", |call| Box::pin(set_drain(call, ComputeCommand::Undrain)))
+    Route::post("/hosts/{host}/undrain", |call| Box::pin(undrain(call)))
         .may(Privilege::ServerTakeover),
     Route::post("/hosts/{host}/takeover", |call| Box::pin(take_over(call))).may(Privilege::ServerTakeover),
     Route::post("/hosts/{host}/failback", |call| Box::pin(fail_back(call)))
@@ -33,12 +33,20 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
         .names_harm(),
 ];
 
+async fn drain(call: Call) -> Result<Response, ApiError> {
+    set_drain(call, |host, idle_seconds| ComputeCommand::Drain { host, idle_seconds }).await
+}
+
+async fn undrain(call: Call) -> Result<Response, ApiError> {
+    set_drain(call, |host, idle_seconds| ComputeCommand::Undrain { host, idle_seconds }).await
+}
+
 fn host_from_path(call: &Call) -> Result<HostId, ApiError> {
     let found = find_host(&call.app, "host", call.path_value("host"));
     found.map_err(|error| ApiError::new(Code::NotFound, error.detail().trim_start_matches("host: ")))
 }
 
-/// A forced new cluster removes hosts that still have servers.
+/// Finds a removed host that still has servers, as a forced new cluster leaves behind.
 fn removed_host_with_servers(call: &Call) -> Option<HostId> {
     let views = call.app.ports.reads.views();
     let typed = call.path_value("host");
@@ -79,7 +87,7 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
     let host = host_from_path(&call).or_else(|error| removed_host_with_servers(&call).ok_or(error))?;
     let PostHostTakeover { to: typed, force, reason } = call.optional_json().await?;
     let to = typed.as_deref().map(|typed| find_host(&call.app, "to", typed)).transpose()?;
-    if let Some(typed) = typed.filter(|_| to == Some(host)) {
+    if let Some(typed) = typed && to == Some(host) {
         let advice =
             format!("{} is the host whose servers are taken over; choose another one", quoted(&typed));
         return Err(ApiError::invalid_field("to", advice));
@@ -151,8 +159,8 @@ fn check_failback(call: &Call, host: HostId) -> Result<(), ApiError> {
     harm::check(harm, call.is_confirmed)
 }
 
-/// Starts a task for each chosen server in the caller's partitions, the highest priority first.
-/// Each is planned once the one before is in the log, so that it finds the memory booked.
+/// Starts a task for each chosen server that the caller may access, the highest priority first.
+/// Each is planned once the one before is in the log, so that it sees the memory as reserved.
 async fn start_for_each(
     call: Call,
     is_chosen: impl Fn(&Server) -> bool,
@@ -164,9 +172,9 @@ async fn start_for_each(
     let mut each = TaskPerServer::begin(app.clone(), write).await;
     let mut servers: Vec<(Reverse<u32>, String, ServerId)> = {
         let views = app.ports.reads.views();
-        let own =
+        let chosen =
             views.compute.servers().filter(|server| rights.reaches(&server.profile.customer) && is_chosen(server));
-        own.map(|server| (Reverse(server.profile.priority()), server.profile.name.clone(), server.id)).collect()
+        chosen.map(|server| (Reverse(server.profile.priority()), server.profile.name.clone(), server.id)).collect()
     };
     servers.sort();
     for (_, name, id) in servers {

@@ -130,12 +130,13 @@ impl World {
     pub(super) fn add_repository(&mut self, choice: &mut Choice) -> Option<()> {
         let dataset = self.dataset(REPOSITORY, choice)?;
         let repository = Repository { location: "/cloud".to_owned(), secrets: secret(), keeps_state: false };
-        let (verb, command): (_, fn(_, _) -> _) = match self.source.state().repository(REPOSITORY) {
-            Some(_) => ("set", RemoteCommand::ChangeRepository),
-            None => ("add", RemoteCommand::AddRepository),
+        let host = dataset.place.host;
+        let (verb, command) = match self.source.state().repository(REPOSITORY) {
+            Some(_) => ("set", RemoteCommand::ChangeRepository { dataset, repository }),
+            None => ("add", RemoteCommand::AddRepository { dataset, repository }),
         };
-        let line = format!("backup dataset {verb} cloud --restic /cloud --host h{}", dataset.place.host);
-        self.ask(Side::Source, &line, ComputeCommand::Remote(command(dataset, repository))).ok()
+        let line = format!("backup dataset {verb} cloud --restic /cloud --host h{host}");
+        self.ask(Side::Source, &line, ComputeCommand::Remote(command)).ok()
     }
 
     pub(super) fn protect_repository(&mut self, _: &mut Choice) -> Option<()> {
@@ -182,7 +183,9 @@ impl World {
         let mut all = self.points_at_site();
         all.first().filter(|_| self.site.has_leader())?;
         if choice.chance(750) {
-            self.source.members().into_iter().for_each(|host| self.set_power(Side::Source, host, Power::Off));
+            for host in self.source.members() {
+                self.set_power(Side::Source, host, Power::Off);
+            }
         }
         all.retain(|(_, id)| messages::is_among_all(self.site.state(), *id));
         all.dedup_by_key(|(name, _)| name.clone());

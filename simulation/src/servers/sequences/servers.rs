@@ -87,8 +87,8 @@ impl World {
             option("pool shared", pool.is_some())
         );
         let new = NewServer { host, pool, customer: Some(customer.to_owned()), nic, ..new };
-        let command = if host.is_some() { ComputeCommand::Create } else { ComputeCommand::CreateAnywhere };
-        let server = self.add(Side::Source, &name, &line, command(new, Vec::new(), None))?;
+        let command = if host.is_some() { ComputeCommand::Create { server: new, options: Vec::new(), setup: None } } else { ComputeCommand::CreateAnywhere { server: new, options: Vec::new(), setup: None } };
+        let server = self.add(Side::Source, &name, &line, command)?;
         self.give_own_trunk(server);
         Some(())
     }
@@ -315,7 +315,9 @@ impl World {
         let order = BatchCommand::Order { work: BatchWork { action, to: None, idle_seconds: None }, servers };
         self.ask(side, &format!("batch: {} all", action.name()), ComputeCommand::Batch(order)).ok()?;
         if matches!(action, BatchAction::Start | BatchAction::Stop | BatchAction::Restart) {
-            free.iter().for_each(|id| self.desired_power((side, *id), DesiredPower::Unknown));
+            for id in free.iter() {
+                self.desired_power((side, *id), DesiredPower::Unknown);
+            }
         }
         let line = format!("server stop {}", one.profile.name);
         if choice.chance(500)
@@ -325,7 +327,9 @@ impl World {
             self.desired_power((side, one.id), DesiredPower::Off);
         }
         // The leader begins the turns within a second.
-        (0..2).for_each(|_| self.pass());
+        for _ in 0..2 {
+            self.pass();
+        }
         Some(())
     }
 
@@ -339,7 +343,9 @@ impl World {
         self.ask(Side::Source, &line, ComputeCommand::Batch(BatchCommand::Update { command, idle_seconds: 20, servers }))
             .ok()?;
         if choice.chance(400) {
-            (0..4 + choice.prng.below(56)).for_each(|_| self.pass());
+            for _ in 0..4 + choice.prng.below(56) {
+                self.pass();
+            }
             let host = self.source.state().open_tasks().find(|task| task.may_have_updated())?.at.host;
             self.set_power(Side::Source, host, Power::Off);
         }
@@ -462,7 +468,9 @@ impl World {
     pub(super) fn cancel(&mut self, choice: &mut Choice) -> Option<()> {
         if self.source.state().open_tasks().next().is_none() {
             self.move_server(choice);
-            (0..choice.prng.below(24)).for_each(|_| self.pass());
+            for _ in 0..choice.prng.below(24) {
+                self.pass();
+            }
         }
         let task = self.source.state().open_tasks().next_back()?;
         let line = format!("tasks cancel ({} at {:?})", task.work.name(), task.step());

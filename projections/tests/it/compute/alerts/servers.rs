@@ -11,8 +11,8 @@ pub(super) const ROWS: &[Row] = &[
     (AlertKind::TollFraud, call_new_countries, |fixture| fixture.cluster.world.pass(24 * HOUR)),
     (
         AlertKind::ServerFailed,
-        |fixture| _ = fixture.cluster.observe("pbx", Condition::Failed(problem())),
-        |fixture| _ = fixture.cluster.observe("pbx", Condition::Running(Some(fixture.cluster.nic("pbx").mac))),
+        |fixture| { fixture.cluster.observe("pbx", Condition::Failed(problem())); },
+        |fixture| { fixture.cluster.observe("pbx", Condition::Running(Some(fixture.cluster.nic("pbx").mac))); },
     ),
     (
         AlertKind::TrunksOff,
@@ -21,8 +21,8 @@ pub(super) const ROWS: &[Row] = &[
     ),
     (
         AlertKind::CallsStopped,
-        |fixture| _ = super::super::toll_fraud::stop_somalia(&mut fixture.cluster),
-        |fixture| _ = fixture.cluster.grant(ComputeCommand::AllowTollCalls(fixture.cluster.server("pbx").id)),
+        |fixture| { super::super::toll_fraud::stop_somalia(&mut fixture.cluster); },
+        |fixture| { fixture.cluster.grant(ComputeCommand::AllowTollCalls(fixture.cluster.server("pbx").id)); },
     ),
     (AlertKind::NumbersUnreadable, |fixture| count_unreadable(fixture, 12), |fixture| count_unreadable(fixture, 0)),
     (
@@ -36,7 +36,7 @@ pub(super) const ROWS: &[Row] = &[
     (AlertKind::RunFailed, |fixture| copy_with(fixture, trouble(ProblemCode::NoSpace)), run),
     (AlertKind::SlowLink, |fixture| copy_with(fixture, Ok(sent(SLOW))), run),
     (AlertKind::CycleTooShort, copy_for_two_cycles, finish_and_run),
-    (AlertKind::ScheduleEmpty, delete_the_only_server_of_a_job, |fixture| _ = fixture.cluster.create(new("next"))),
+    (AlertKind::ScheduleEmpty, delete_the_only_server_of_a_job, |fixture| { fixture.cluster.create(new("next")); }),
     (AlertKind::CheckFailed, fail_a_restore_test, |fixture| fixture.cluster.back_up(true, Ok(Output::TestBooted(true)))),
     (AlertKind::LeftBehind, come_back_after_a_failover, remove_what_was_left),
     (
@@ -54,7 +54,7 @@ pub(super) const ROWS: &[Row] = &[
         |fixture| fixture.cluster.call_by_hand(WORKS),
     ),
     (AlertKind::RepositoryFailing, fail_to_tidy, |fixture| fixture.cluster.complete(vault(false))),
-    (AlertKind::SiteUnreachable, miss_the_site, |fixture| _ = fixture.cluster.hear(&[])),
+    (AlertKind::SiteUnreachable, miss_the_site, |fixture| { fixture.cluster.hear(&[]); }),
     (AlertKind::SiteTookOver, hear_of_a_takeover, fail_back),
     (AlertKind::SiteLate, miss_the_source, |fixture| receive(fixture, 2)),
     (AlertKind::SiteFull, |fixture| fill_a_quota(fixture, 100), |fixture| set_quota(fixture, 50)),
@@ -156,8 +156,8 @@ fn vault(is_new: bool) -> ComputeCommand {
     let dataset =
         Dataset { name: "vault".to_owned(), place: main_pool(THREE), retention: last(1), tests_each_backup: false };
     let repository = Repository { location: "/srv/restic".to_owned(), secrets: sealed(), keeps_state: false };
-    let command = if is_new { RemoteCommand::AddRepository } else { RemoteCommand::ChangeRepository };
-    ComputeCommand::Remote(command(dataset, repository))
+    let command = if is_new { RemoteCommand::AddRepository { dataset, repository } } else { RemoteCommand::ChangeRepository { dataset, repository } };
+    ComputeCommand::Remote(command)
 }
 
 fn fail_to_tidy(fixture: &mut Fixture) {
