@@ -1,5 +1,6 @@
-//! The rules that keep a server from beginning SIP with others than its own phones, or from calling
-//! foreign and premium numbers. They know SIP by its first bytes, since a carrier's port varies.
+//! The rules that keep a server from sending initial SIP requests to anything but its own phones,
+//! or from calling foreign and premium numbers. They recognise SIP by its first bytes, since a
+//! carrier's port varies.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -10,15 +11,15 @@ use ipnet::IpNet;
 use super::super::settings::{FilteredNic, Settings, TollPrefix};
 
 pub(super) const TEMPLATE: &str = include_str!("../trunks.nft");
-pub(super) const TOLL_FRAUD_RULES: &str = include_str!("../tolls.nft");
+pub(super) const TOLL_FRAUD_RULES: &str = include_str!("../toll_fraud.nft");
 
-/// How an INVITE to a number begins, and the bit of its datagram at which the number does.
+/// The beginnings of an INVITE to a number, and the bit of the datagram at which the number starts.
 const INVITES: [&str; 2] = ["INVITE sip:", "INVITE tel:"];
 const NUMBER_AT: usize = 152;
 /// What replaces the first bytes of an INVITE that is refused. The rest of the line is the reason.
 /// A 403 would reach the phone like a wrong password, and a 503 makes a proxy give up its carrier.
 const REFUSAL: &[u8; 12] = b"SIP/2.0 480 ";
-/// The bytes of a URI by which the set `dialogs` knows it.
+/// How many bytes of a URI form its key in the set `dialogs`.
 const DIALOG_BYTES: usize = 16;
 /// The most bytes that the kernel compares at once.
 const COMPARED_BYTES: usize = 16;
@@ -27,7 +28,7 @@ const NUMBER_ENDS: [&str; 3] = ["@", ";", " "];
 /// The lengths of the numbers that are refused. The host ends calls to longer ones.
 const NUMBER_LENGTHS: std::ops::RangeInclusive<usize> = numbering::MIN_DIGITS..=36;
 
-/// The requests that begin something. Over TCP, other protocols have the last four too.
+/// The methods of initial requests. Over TCP, other protocols have the last four too.
 const METHODS: [&str; 6] = ["INVITE ", "SUBSCRIB", "OPTIONS ", "NOTIFY ", "MESSAGE ", "PUBLISH "];
 const METHODS_OVER_TCP: usize = 2;
 /// The ports on which TLS is not SIP: web, mail, directories, DNS and databases.
@@ -42,14 +43,14 @@ pub(super) fn declarations() -> String {
         let segment = format!("tcp doff {words}");
         let start = 32 * words;
         rules.extend(first_bytes(&segment, start, METHODS.get(..METHODS_OVER_TCP).unwrap_or_default()));
-        // A record of a handshake that holds a client's hello.
+        // Matches a TLS handshake record that holds a ClientHello.
         let hello = format!("@th,{start},16 0x1603 @th,{},8 1", start + 40);
         rules.push(format!("{segment} {hello} tcp dport != {OTHER_TLS_PORTS} goto $ID_request"));
     }
     TEMPLATE.replace("$FIRST_BYTES", &rules.join("\n"))
 }
 
-/// The same for a server to which some destinations are closed.
+/// The declarations for a server to which some destinations are closed.
 pub(super) fn toll_declarations(settings: &Settings, nic: &FilteredNic) -> String {
     let rule = |TollPrefix { text, digits, is_toll }: &TollPrefix| {
         let digits =
