@@ -10,7 +10,7 @@ use std::process::Command;
 /// `make build` sets it to 1. Other builds name no commit, so that a commit alone compiles nothing.
 const NAME_COMMIT: &str = "PALISADE_NAME_COMMIT";
 
-/// A change in any of them builds the program again in any case.
+/// Paths whose change rebuilds the program anyway, so that watching them costs nothing.
 const SOURCES: [&str; 10] = [
     "Cargo.lock",
     "src",

@@ -273,7 +273,8 @@ fn program() -> clap::Command {
     program_with(|_| true)
 }
 
-/// The same, but only some commands get these: the others would take much of a command's time.
+/// Like [`program`], but only the wanted commands get examples and options. Building all would take
+/// much of a command's time.
 fn program_with(is_wanted: impl Fn(&clap::Command) -> bool) -> clap::Command {
     fn complete(command: clap::Command, above: &str) -> clap::Command {
         let path = format!("{above} {}", command.get_name());

@@ -9,9 +9,9 @@ use std::process::ExitCode;
 
 use mimalloc::MiMalloc;
 
-/// Entries, requests and folds are many small pieces that are made on one thread and dropped on
-/// another: the system's own allocator took an eighth of a busy host's time. Without huge pages,
-/// which it would have the kernel clear again and again.
+/// Entries, requests and read models are many small allocations that are made on one thread and
+/// dropped on another. With the system's allocator, that costs an eighth of a busy host's time.
+/// Huge pages are off, since mimalloc would have the kernel clear them again and again.
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
 

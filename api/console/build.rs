@@ -1,8 +1,8 @@
-//! Looks whether the console was built. A debug build and its tests need no Node; an optimised
+//! Checks whether the console was built. A debug build and its tests need no Node; an optimised
 //! build, such as that of `cargo install`, builds a missing console if it can.
 //!
-//! With `PALISADE_REQUIRE_CONSOLE=1` (releases, the whole test run) a missing console is an error;
-//! without, the binary carries a page that says how to build it.
+//! With `PALISADE_REQUIRE_CONSOLE=1` (releases, the whole test run) a missing console is an error.
+//! Otherwise the binary carries a page that says how to build it.
 
 #![expect(clippy::disallowed_methods, reason = "a build script reads its environment and runs npm")]
 
@@ -13,7 +13,7 @@ use std::{env, fs};
 const DIST: &str = "dist";
 
 fn main() -> Result<(), String> {
-    // Cargo holds a missing path for changed at every build; an empty folder is not missing.
+    // Cargo treats a missing path as changed at every build, so create an empty folder.
     drop(fs::create_dir_all(DIST));
     println!("cargo:rerun-if-changed={DIST}");
     let is_built = || Path::new(DIST).join("index.html").is_file();
@@ -34,7 +34,7 @@ fn main() -> Result<(), String> {
 
 fn build_console() -> bool {
     let npm = |arguments: &[&str]| {
-        // Cargo would read standard output as orders.
+        // Cargo would read npm's standard output as build instructions.
         let status = Command::new("npm").args(arguments).stdout(Stdio::null()).status();
         status.is_ok_and(|status| status.success())
     };

@@ -24,14 +24,13 @@ use crate::streams::Streams;
 use crate::tls::Transport;
 use crate::write::IdempotencyKeys;
 
-/// The server's configuration.
+/// The configuration of the HTTP server.
 #[derive(Debug, Clone)]
 pub struct Config {
     /// TLS, or plain HTTP on loopback.
     pub transport: Transport,
     /// This host's name, for people.
     pub host_name: String,
-    /// The version of Palisade.
     pub version: String,
     /// Identifies this build: an open console that sees another build offers to reload.
     pub build: String,
@@ -48,7 +47,6 @@ pub struct Config {
     pub console: ConsoleFiles,
 }
 
-/// Everything that handlers share.
 pub(crate) struct App {
     pub(crate) ports: Ports,
     pub(crate) auth: Auth,
@@ -74,7 +72,7 @@ pub(crate) struct App {
     rate_limiter: Mutex<RateLimiter>,
     /// When the log has last recorded that a caller reads a system's calls, or also its messages.
     pub(crate) audited_call_reads: Mutex<BTreeMap<(String, RecordedSystem, bool), Instant>>,
-    /// Connections that were closed because no place was free.
+    /// Counts the connections that were closed because no slot was free.
     pub(crate) refused_connections: AtomicU64,
     pub(crate) subscribers: BTreeSet<IpNet>,
     /// Turns true when the host stops.
@@ -82,7 +80,6 @@ pub(crate) struct App {
 }
 
 impl App {
-    /// Starts without sessions or streams.
     pub(crate) fn new(
         config: Config,
         cookie: Cookie,
@@ -140,12 +137,13 @@ impl App {
         lock(&self.audit_queue)
     }
 
-    /// Takes one of the rations of a user and of a customer's partitions, if one is left.
+    /// Charges an action to the rate limits of a user and the user's customers. Returns `false` if
+    /// a limit is reached.
     pub(crate) fn take(&self, act: LimitedAction, user: UserId, customers: &[String]) -> bool {
         lock(&self.rate_limiter).take_for(act, Some(user), customers, self.clock())
     }
 
-    /// Counts a connection that found no place, and logs that once a minute.
+    /// Counts a connection that found no free slot, and logs a warning once a minute.
     pub(crate) fn count_refused(&self, remote: SocketAddr) {
         let total = self.refused_connections.fetch_add(1, Ordering::Relaxed).saturating_add(1);
         if lock(&self.rate_limiter).take(RateLimitKey::ConnectionWarnings, self.clock()) {

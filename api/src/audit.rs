@@ -23,7 +23,7 @@ pub(crate) const fn media_type(format: Format) -> &'static str {
     }
 }
 
-/// What stands before the first record.
+/// The header that precedes the first record.
 pub const fn heading(format: Format) -> &'static str {
     match format {
         Format::Csv => table::HEADING,

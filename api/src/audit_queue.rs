@@ -1,5 +1,5 @@
-//! Requests and uses of tokens that wait for the log. Refusals are rationed, so that a client
-//! cannot fill the log with them; those beyond the ration are counted.
+//! Queues audit notes (requests and uses of tokens) until the log takes them. Refused requests are
+//! rate-limited, so that a client cannot fill the log; those beyond the limit are only counted.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use crate::rate_limit::{LimitedAction, RateLimitKey, RateLimiter};
 
-/// Notes that wait.
+/// The maximum number of queued notes.
 const MOST_WAITING: usize = 4_096;
 /// How often counts and uses are reported.
 const MINUTE: Duration = Duration::from_secs(60);
@@ -20,7 +20,7 @@ const MINUTE: Duration = Duration::from_secs(60);
 pub(crate) struct AuditQueue {
     waiting: VecDeque<RequestNoted>,
     rate_limiter: RateLimiter,
-    /// The last note beyond a ration with the count of the others, and when it is due.
+    /// The last note beyond the rate limit, with the count of the others, and when it is due.
     overflow: Option<(RequestNoted, Instant)>,
     /// One for each token at most.
     uses: BTreeMap<ApiTokenId, TokenUse>,
@@ -37,7 +37,7 @@ impl AuditQueue {
         self.overflow = Some((RequestNoted { left_out, ..note }, due));
     }
 
-    /// Takes back a note that the log has no room for yet.
+    /// Requeues a note that the log cannot accept yet.
     pub(crate) fn put_back(&mut self, note: RequestNoted) {
         self.waiting.push_front(note);
     }

@@ -28,7 +28,7 @@ pub(crate) enum Permission {
     /// Any credential: the route shows and changes only what is the caller's.
     SignedIn,
     Has(Privilege),
-    /// A privilege of protection, which a customer has for the systems of own partitions.
+    /// A privilege of protection, which a customer's user has for that customer's systems only.
     HasInOwn(Privilege),
     /// Make one-time passwords, as the user of this host's command line.
     UseHostShell,
@@ -51,18 +51,19 @@ pub(crate) struct Principal {
     /// The name in the log.
     pub(crate) name: String,
     pub(crate) verified_credential: VerifiedCredential,
-    /// As they were when the request came.
+    /// The rights at the time when the request arrived.
     pub(crate) rights: Rights,
 }
 
 impl VerifiedCredential {
-    /// What it opens now.
+    /// The rights that the credential grants now; `None` if it is no longer valid.
     pub(crate) fn rights(&self, app: &App) -> Option<Rights> {
         let is_live = self.session.as_ref().is_none_or(|(key, _)| app.auth.is_live(key, app.clock()));
-        self.clone().admit(app).ok().filter(|_| is_live).map(|principal| principal.rights)
+        let principal = self.clone().admit(app).ok()?;
+        is_live.then_some(principal.rights)
     }
 
-    /// Asks the log what it opens.
+    /// Looks up the credential's user and rights in the read models.
     pub(crate) fn admit(self, app: &App) -> Result<Principal, ApiError> {
         if self.credential.kind == CredentialKind::LocalToken {
             return Ok(Principal { name: auth::LOCAL.to_owned(), verified_credential: self, rights: Rights::all() });
@@ -99,7 +100,7 @@ pub(crate) async fn authenticate(
     }
     let unknown = || ApiError::new(Code::Unauthenticated, advice(permission));
     let (kind, id, session) = match app.auth.identify(&request.headers).ok_or_else(unknown)? {
-        // Every backup of a running host holds its local token.
+        // The local token is only accepted locally, since every backup of a running host holds it.
         PresentedSecret::LocalToken(_) if !request.connection.is_local || is_proxied(&request.headers) => {
             let advice =
                 "the local token works only on the host itself, and through no proxy; use an API token";
@@ -127,8 +128,9 @@ pub(crate) async fn authenticate(
         if is_write {
             auth::check_token(&request.headers, key)?;
         }
-        // The firewall spares this address, so the user must be one who could unblock it anyway.
-        app.auth.used_from(key, Some(address).filter(|_| caller.rights.has(Privilege::SipBlock)));
+        // The firewall exempts this address, so the user must be one who could unblock it anyway.
+        let may_unblock = caller.rights.has(Privilege::SipBlock);
+        app.auth.used_from(key, may_unblock.then_some(address));
     }
     Ok(Some(caller))
 }

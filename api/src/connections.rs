@@ -12,7 +12,6 @@ const IPV6_SUBSCRIBER_BITS: u32 = 64;
 pub(crate) struct SourcePrefix(IpAddr);
 
 impl SourcePrefix {
-    /// The source of an address.
     pub(crate) fn of(address: IpAddr) -> Self {
         match address.to_canonical() {
             IpAddr::V4(address) => Self(IpAddr::V4(address)),
@@ -24,13 +23,13 @@ impl SourcePrefix {
     }
 }
 
-/// The places that each owner has taken. Owners without a place are not kept.
+/// Counts the slots that each owner has taken. Owners without a slot are not kept.
 #[derive(Debug)]
 pub struct OwnerSlots<K: Ord> {
     taken: Arc<Mutex<BTreeMap<K, usize>>>,
 }
 
-/// One place, free again when dropped.
+/// One slot, which is released when dropped.
 #[derive(Debug)]
 pub struct OwnerSlot<K: Ord> {
     taken: Arc<Mutex<BTreeMap<K, usize>>>,
@@ -44,7 +43,7 @@ impl<K: Ord> Default for OwnerSlots<K> {
 }
 
 impl<K: Ord + Clone> OwnerSlots<K> {
-    /// Takes a place; `None` if the owner has `most` already.
+    /// Takes a slot; `None` if the owner has `most` already.
     pub fn take(&self, owner: K, most: usize) -> Option<OwnerSlot<K>> {
         let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
         let count = taken.get(&owner).copied().unwrap_or_default();
@@ -55,8 +54,8 @@ impl<K: Ord + Clone> OwnerSlots<K> {
         Some(OwnerSlot { taken: Arc::clone(&self.taken), owner })
     }
 
-    /// Takes one of `all` places for the one of `owners` that has the fewest. An owner gets up to
-    /// `most`, and only while it has fewer than are free: so the busy ones leave some to others.
+    /// Takes one of `all` slots for the owner in `owners` that has the fewest. An owner gets up to
+    /// `most`, and only while it has fewer than are free, so that busy owners leave some to others.
     pub fn take_share(&self, owners: &[K], most: usize, all: usize) -> Option<OwnerSlot<K>> {
         let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
         let free = all.saturating_sub(taken.values().sum());

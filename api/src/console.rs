@@ -21,7 +21,7 @@ use crate::error::{ApiError, Code};
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; font-src 'self'; \
     connect-src 'self'; manifest-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'; \
     require-trusted-types-for 'script'; trusted-types svelte-trusted-html";
-/// On every file.
+/// The headers that are sent with every file.
 const HEADERS: [(HeaderName, &str); 5] = [
     (http::header::CONTENT_SECURITY_POLICY, POLICY),
     (http::header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
@@ -31,15 +31,13 @@ const HEADERS: [(HeaderName, &str); 5] = [
 ];
 /// Names under `/assets/` carry a hash of their content.
 const FOR_EVER: &str = "public, max-age=31536000, immutable";
-/// For everything else: browsers ask again, and mostly get a 304.
+/// Browsers revalidate all other files, and mostly get a 304.
 const ASK_AGAIN: &str = "no-cache";
 /// Shown when the binary was built without the console.
 const PLACEHOLDER: &str = include_str!("console/placeholder.html");
 
 pub struct ConsoleFile {
-    /// Its content.
     pub bytes: Cow<'static, [u8]>,
-    /// The hash of its content.
     pub sha256: [u8; 32],
 }
 
@@ -171,7 +169,7 @@ fn add_security_headers(headers: &mut HeaderMap) {
     }
 }
 
-/// By the extension: browsers are told not to guess.
+/// The media type for a file's extension. Browsers are told not to sniff it.
 fn media_type(name: &str) -> &'static str {
     match name.rsplit_once('.').map(|(_, ending)| ending) {
         Some("html") => "text/html; charset=utf-8",
@@ -233,7 +231,7 @@ mod tests {
     #[test]
     fn a_file_that_is_held_compressed_is_unpacked_for_a_client_that_takes_no_coding() {
         let name = "assets/app-1a2b3c.js";
-        let only_packed = |name: &str| fixture(name).filter(|_| name.ends_with(Encoding::Gzip.suffix()));
+        let only_packed = |name: &str| if name.ends_with(Encoding::Gzip.suffix()) { fixture(name) } else { None };
         let (found, encoding) = find(only_packed, name, &HeaderMap::new()).unwrap();
         assert_eq!((found.bytes, encoding), (fixture(name).unwrap().bytes, Encoding::Identity));
     }

@@ -1,4 +1,4 @@
-//! Seals and checks what users prove themselves with: passwords, links and second factors.
+//! Seals (encrypts for the log) and checks users' credentials: passwords, links and second factors.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -40,7 +40,8 @@ pub(crate) async fn seal_seed(app: &App, user: UserId, seed: totp::Seed) -> Resu
     Ok(app.ports.secrets.seal(seed.to_vec(), purpose("seed", user)).await?)
 }
 
-/// The key of the user's password, if this is it. An unknown or suspended user costs a hash too.
+/// Checks a password, and returns the key that sealed it if it is right. An unknown or suspended
+/// user costs a hash too.
 pub(crate) async fn check_password(
     app: &App,
     user: Option<&User>,
@@ -54,7 +55,7 @@ pub(crate) async fn check_password(
             None => (None, Vec::new()),
         };
     let is_right = app.auth.hasher.matches(typed, &stored).await?;
-    Ok(key.filter(|_| is_right))
+    Ok(if is_right { key } else { None })
 }
 
 /// Asks for the password within a session, with the back-off of a sign-in.
@@ -99,14 +100,14 @@ pub(crate) async fn check_factor(app: &App, user: &User, code: Option<String>) -
     Err(Refused::WrongCode.into())
 }
 
-/// Submits what this host has checked. The client's `Idempotency-Key` has no part in it: with that,
-/// a used code would pass again.
+/// Submits a command about a credential that this host has checked. The client's `Idempotency-Key`
+/// is ignored, since it would let a used code pass again.
 pub(crate) async fn report(app: &App, command: CommandBody) -> Result<LogIndex, ApiError> {
     let write = IdempotentWrite::new(&http::HeaderMap::new(), &app.keys, Caller::SYSTEM, Default::default())?;
     write.submit(&app.ports, command).await
 }
 
-/// Draws a link: what the log gets, and its secret.
+/// Generates a password link. Returns its record for the log, and its secret.
 pub(crate) fn generate_link(app: &App, life: Duration) -> Result<(PasswordLink, String), ApiError> {
     let secret = auth::random_text(&app.ports.random)?;
     Ok((PasswordLink { hash: link_hash(&secret), until: app.ports.reads.now().after(life) }, secret))

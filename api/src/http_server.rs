@@ -40,21 +40,18 @@ use crate::tls::{self, Transport, TransportError};
 /// that it does not spin.
 const REST_AFTER_FAILURE: Duration = Duration::from_millis(50);
 
-/// Why the server did not start.
 #[derive(Debug, Error)]
 pub enum StartError {
-    /// The listening socket is not usable.
     #[error("take over listening socket")]
     Listener(#[source] io::Error),
     /// Neither TLS nor plain HTTP is possible as configured.
     #[error("prepare transport")]
     Transport(#[source] TransportError),
-    /// No random bytes.
     #[error("start without randomness")]
     Random(#[source] NoRandomness),
 }
 
-/// A running server.
+/// A running HTTP server.
 pub struct HttpServer {
     address: SocketAddr,
     app: Arc<App>,
@@ -70,7 +67,8 @@ pub struct CertificateSetter {
 }
 
 impl CertificateSetter {
-    /// Shows this certificate to clients that ask for the name. `pem` has its key and its chain.
+    /// Presents this certificate to clients that ask for `name` (SNI). `pem` holds the key and the
+    /// chain.
     pub fn set_for(&self, name: &str, pem: &[u8]) -> Result<(), TransportError> {
         let config = Arc::new(tls::server_config(pem, pem)?);
         self.by_name.write().unwrap_or_else(PoisonError::into_inner).insert(name.to_owned(), config);
@@ -133,7 +131,6 @@ impl HttpServer {
         Ok(Self { address, app, acceptor, accept_task })
     }
 
-    /// The address on which it listens.
     pub const fn address(&self) -> SocketAddr {
         self.address
     }
@@ -167,7 +164,6 @@ impl HttpServer {
         self.app.auth.issue_password()
     }
 
-    /// Waits until the server has ended.
     pub async fn finished(self) {
         if let Err(error) = self.accept_task.await {
             tracing::error!(error = &error as &dyn std::error::Error, "the accept loop panicked");
@@ -207,7 +203,7 @@ impl AcceptLoop {
         S::Future: Send + 'static,
         S::Error: std::error::Error + Send + Sync,
     {
-        // This machine has places of its own, so that strangers cannot hold up its command line.
+        // Local clients have separate slots, so that remote ones cannot block the command line.
         let [local, remote_permits] = [(); 2].map(|()| Arc::new(Semaphore::new(self.limits.connections)));
         let slots = OwnerSlots::default();
         let mut spare_slots = SpareSlots::default();

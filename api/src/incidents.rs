@@ -19,9 +19,8 @@ use crate::ports::ClusterView;
 
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Incident {
-    /// The same whenever, and by whichever host, it is reported again.
+    /// Stays the same if the incident is reported again, even by another host.
     pub id: String,
-    /// The kind of incident.
     #[serde(rename = "type")]
     pub kind: String,
     /// When it was noticed.
@@ -84,7 +83,8 @@ pub fn of_failure(topic: &Topic, at: Timestamp, cluster: &ClusterView) -> Option
     let Topic::FirewallFailing { host, enforced, reason } = topic else { return None };
     let name = name_of(*host, cluster);
     Some(Incident {
-        // The index stands still until the firewall works again, so a failure has one id.
+        // The enforced index does not advance until the firewall works again, so one failure keeps
+        // one id.
         id: format!("{}-firewall-{host}-{enforced}", cluster.cluster),
         kind: IncidentKind::FirewallFailing.name().to_owned(),
         alert: None,

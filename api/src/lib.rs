@@ -1,7 +1,7 @@
 //! The HTTP API under `/api/v1`, its live stream, and the console's files.
 //!
 //! It knows nothing of consensus, sensors, stores or the kernel: it reads through [`ports::Reads`]
-//! and submits commands through [`ports::Submit`]. Entry type: [`Server`].
+//! and submits commands through [`ports::Submit`]. Entry type: [`HttpServer`].
 //!
 //! Invariants:
 //! - it stores nothing but login sessions, in memory;

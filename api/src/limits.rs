@@ -5,11 +5,12 @@ use std::time::Duration;
 /// Bounds of the accept loop, of requests and of event streams.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
-    /// Connections at once from other machines, and as many from this one: each holds two buffers
-    /// of at most [`Limits::header_bytes`], so 32 MiB for either. Beyond it, new ones are closed.
+    /// The maximum number of concurrent connections from other machines, and separately from this
+    /// one. Each holds two buffers of at most [`Limits::header_bytes`], which makes 32 MiB for
+    /// either group. Further connections are closed.
     pub connections: usize,
-    /// Connections at once from one address (one /64 for IPv6): a browser opens six, an office
-    /// behind one address ten times that. Beyond it, new ones are closed at once.
+    /// The maximum number of concurrent connections from one address (one /64 for IPv6). A browser
+    /// opens six, and an office behind one address ten times that. Further ones are closed at once.
     pub connections_per_address: usize,
     /// Further connections of this machine, which serve only its command line and its monitoring.
     pub spare_connections: usize,
@@ -17,15 +18,15 @@ pub struct Limits {
     pub handshake_time: Duration,
     /// A request's headers must arrive within this, counted from the connection's last answer.
     pub header_time: Duration,
-    /// Bytes of request line and headers.
+    /// The maximum size of the request line and the headers together.
     pub header_bytes: usize,
-    /// Number of headers.
+    /// The maximum number of headers.
     pub headers: usize,
     pub body_bytes: usize,
     /// A body must arrive within this.
     pub body_time: Duration,
-    /// Bytes of an imported file: as many lines as a list can hold, each of the greatest length.
-    /// The file is not held in memory.
+    /// The maximum size of an imported file: as many lines as a list can hold, each of the greatest
+    /// length. The file is not held in memory.
     pub file_bytes: usize,
     /// A file must arrive within this.
     pub file_time: Duration,
@@ -33,16 +34,17 @@ pub struct Limits {
     pub stalled_write_time: Duration,
     /// After a request to stop, open requests have this long to end.
     pub drain_time: Duration,
-    /// Streams at once on this host of the provider, and as many of its command line.
+    /// The maximum number of the provider's streams on this host, and separately of the command
+    /// line's.
     pub streams: usize,
-    /// Streams at once on this host of all customers.
+    /// The maximum number of all customers' streams on this host.
     pub customer_streams: usize,
-    /// Streams at once on this host of one customer's partition.
+    /// The maximum number of one customer's streams on this host.
     pub streams_per_customer: usize,
-    /// Event streams at once of one session.
+    /// The maximum number of one session's event streams.
     pub streams_per_session: usize,
-    /// Messages that wait for a slow reader of an event stream; beyond it the client is
-    /// disconnected, and can resume by id.
+    /// The maximum number of messages queued for a slow reader of an event stream. Beyond it the
+    /// client is disconnected, and can resume by id.
     pub stream_messages: usize,
     /// A silent event stream gets a comment this often: proxies close idle connections later than
     /// that.

@@ -13,7 +13,6 @@ use projections::read::ListRow;
 use crate::csv::push_text;
 use crate::dto::block::address_text;
 
-/// How the file is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Format {
     Text,

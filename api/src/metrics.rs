@@ -36,7 +36,7 @@ pub(crate) fn show(app: &App) -> Response {
     response
 }
 
-/// The server's own counters.
+/// The HTTP server's own counters.
 fn access(app: &App) -> String {
     let mut to = Exposition::default();
     let sign_ins = app.sign_ins();
@@ -52,7 +52,7 @@ fn access(app: &App) -> String {
     to.text
 }
 
-/// What this host has last reported of its memory and its pools; nothing without virtual servers.
+/// What this host has last reported of its memory and its pools; empty if it hosts no servers.
 fn capacity(app: &App) -> String {
     let host = app.ports.reads.cluster().this;
     let mut to = Exposition::default();
@@ -75,7 +75,6 @@ fn capacity(app: &App) -> String {
     to.text
 }
 
-/// The type of a metric.
 #[derive(Clone, Copy)]
 enum Kind {
     Counter,
@@ -130,7 +129,7 @@ impl Series<'_> {
     }
 }
 
-/// A label's value between its quotation marks.
+/// Escapes a label's value for use between quotation marks.
 fn escaped(value: &str) -> String {
     value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n")
 }
@@ -154,13 +153,13 @@ fn exposition(cluster: &ClusterView, monitoring: &MonitoringCounters, version: &
     to.text
 }
 
-/// Figures that the host also reports to the others.
-fn host(to: &mut Exposition, own: &HostView) {
+/// The metrics that the host also reports to the other hosts.
+fn host(to: &mut Exposition, this_host: &HostView) {
     use Kind::{Counter, Gauge};
-    let is_enforcing = own.firewall() == Some(FirewallMode::Enforcing);
+    let is_enforcing = this_host.firewall() == Some(FirewallMode::Enforcing);
     to.family(Gauge, "palisade_firewall_enforcing", "Whether blocks reach the kernel of this host.")
         .value(u8::from(is_enforcing));
-    let Some(HostStatus { sensor, .. }) = &own.status else { return };
+    let Some(HostStatus { sensor, .. }) = &this_host.status else { return };
     for (name, help, count) in [
         ("palisade_sensor_packets_total", "Packets that the sensor saw.", sensor.packets),
         ("palisade_sensor_sip_messages_total", "SIP messages that the sensor saw.", sensor.sip_messages),
@@ -249,8 +248,8 @@ fn drop_delays(to: &mut Exposition, delays: &DropDelays) {
 
 fn consensus(to: &mut Exposition, cluster: &ClusterView, now: Timestamp) {
     use Kind::Gauge;
-    let own = cluster.hosts.iter().find(|host| host.id == cluster.this);
-    let enforced = own.and_then(|view| view.status.as_ref()).map(|status| status.enforced).unwrap_or_default();
+    let this_host = cluster.hosts.iter().find(|host| host.id == cluster.this);
+    let enforced = this_host.and_then(|view| view.status.as_ref()).map(|status| status.enforced).unwrap_or_default();
     to.family(
         Gauge,
         "palisade_log_index",

@@ -2,15 +2,15 @@
 
 /// What the log names as the program of that command.
 pub const PROGRAM: &str = "apt-get upgrade";
-/// The code with which it fails if apt has not called dpkg.
+/// The exit code with which the command fails if apt has not called dpkg.
 pub const UNCHANGED_EXIT_CODE: u8 = 75;
 
 const SCRIPT: &str = include_str!("packages/upgrade.sh");
 /// How long each call of apt waits for another one, such as that of unattended-upgrades.
 const LOCK_SECONDS: u32 = 180;
 
-/// The words of the command, which is ended after so many seconds. Waits and downloads get only two
-/// thirds of them: a command that is ended cannot say that it has changed nothing.
+/// The arguments of the command, which is killed after `timeout_seconds`. Waits and downloads get
+/// only two thirds of that time, since a killed command cannot report that it changed nothing.
 pub fn command(timeout_seconds: u32) -> Vec<String> {
     let download_seconds = (timeout_seconds / 3 * 2).max(1);
     let numbers = [download_seconds, LOCK_SECONDS, UNCHANGED_EXIT_CODE.into()];

@@ -1,5 +1,5 @@
-//! Pages that skip nothing. The host remembers the order in which it has shown a list. A reader who
-//! sends that answer's `as_of` gets his further pages in the same order, whatever has changed.
+//! Stable pagination. The host caches the order in which it has shown a list's rows. A reader who
+//! sends that answer's `as_of` gets further pages in the same order, even if the list has changed.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
@@ -14,9 +14,9 @@ use crate::auth::lock;
 use crate::dto::page::List;
 use crate::error::{ApiError, Code};
 
-/// The most orders that a host remembers.
+/// The maximum number of cached row orders.
 const MAX_ORDERS: usize = 2_048;
-/// The most rows in all of them, of 8 bytes each.
+/// The maximum number of rows in all cached orders together. Each takes 8 bytes.
 const MAX_ROWS: usize = 1 << 20;
 
 /// The hash of a reader, a path, and the query without its page.
@@ -24,12 +24,12 @@ type ListId = [u8; 32];
 
 struct CachedRowOrder {
     list: ListId,
-    /// The entries at which the list had it.
+    /// The log indexes at which the list had this order.
     as_of: RangeInclusive<LogIndex>,
     rows: Arc<[u64]>,
 }
 
-/// The orders that were shown, the one that was used last at the end.
+/// The row orders that were shown, with the most recently used one last.
 #[derive(Clone, Default)]
 pub(crate) struct RowOrderCache(Arc<Mutex<VecDeque<CachedRowOrder>>>);
 
@@ -43,7 +43,7 @@ pub(crate) struct Pages {
 }
 
 impl RowOrderCache {
-    /// Refuses an `as_of` whose order this host lacks, unless that is the present one.
+    /// Refuses an `as_of` whose row order is not cached, unless it is the current index.
     pub(crate) fn open(
         &self,
         list: ListId,
@@ -87,8 +87,8 @@ impl RowOrderCache {
 }
 
 impl Pages {
-    /// One page of these rows. `key` tells a row from the others. Under `as_of` a page lacks the rows
-    /// that have gone since, and new rows are on no page.
+    /// One page of these rows, which `key` identifies. With `as_of`, a page lacks the rows that
+    /// have gone since, and new rows are on no page.
     pub(crate) fn page<T, K: Hash>(
         &self,
         views: &ReadModels, now: Timestamp,

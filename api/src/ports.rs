@@ -60,7 +60,7 @@ pub use self::secrets::{SecretError, Secrets};
 pub use self::background_tasks::{RunsOn, BackgroundTaskActivity, BackgroundTaskView};
 pub use projections::cluster_view::{ClusterView, HostView, Role};
 
-/// Has commands carried out.
+/// Submits commands to the cluster.
 pub trait Submit: Send + Sync + 'static {
     /// Has the leader make a new certificate authority, signed by the current one; returns the hash
     /// of its key. The key never leaves the hosts that sign.
@@ -104,14 +104,14 @@ pub trait Reads: Send + Sync + 'static {
     /// other method of this trait meanwhile, and drop it.
     fn views(&self) -> RwLockReadGuard<'_, ReadModels>;
 
-    /// The read models at an earlier place in the log. The implementation limits the time; the work
-    /// then goes on in the background, and a later call returns its result.
+    /// The read models at an earlier position in the log. The implementation limits the time; the
+    /// work then goes on in the background, and a later call returns its result.
     fn past(&self, at: IndexOrTime) -> BoxFuture<'_, Result<Past, PastError>>;
 
     /// Finds matching log entries; may return fewer than the limit.
     fn entries(&self, query: EntryQuery) -> BoxFuture<'_, Result<EntriesFound, PastError>>;
 
-    /// Runs both back-tests on the log from there on, or from a later entry if there are too many.
+    /// Runs both back-tests on the log from `since`, or from a later entry if there are too many.
     fn backtest(&self, tests: [Backtest; 2], since: IndexOrTime) -> BoxFuture<'_, Result<Backtested, PastError>>;
 
     /// Whether an address recently registered at this host's telephone systems, or exchanged calls
@@ -153,7 +153,7 @@ pub trait Reads: Send + Sync + 'static {
     /// The smallest network with this address that this host never blocks, whatever the log says.
     fn exemption_of(&self, address: IpAddr) -> Option<ExemptNetwork>;
 
-    /// The order at this host's shell to block nothing (`palisade panic-open`).
+    /// Whether this host was told at its shell to block nothing (`palisade panic-open`).
     fn panic_opened(&self) -> Option<PanicOpened> {
         None
     }
@@ -180,7 +180,7 @@ pub trait Reads: Send + Sync + 'static {
     fn now(&self) -> Timestamp;
 }
 
-/// Draws random bytes. Injected, so that the crate itself draws none.
+/// Generates random bytes. It is injected, so that this crate has no randomness of its own.
 pub type Random = Arc<dyn Fn(&mut [u8]) -> Result<(), NoRandomness> + Send + Sync>;
 
 /// The operating system gave no random bytes.
@@ -191,16 +191,14 @@ pub struct NoRandomness;
 /// Everything that the server needs from the host.
 #[derive(Clone)]
 pub struct Ports {
-    /// Commands.
     pub submit: Arc<dyn Submit>,
-    /// Everything shown.
     pub reads: Arc<dyn Reads>,
     pub audit: Arc<dyn AuditLog>,
     /// Hashes of passwords and seeds of second factors.
     pub secrets: Arc<dyn Secrets>,
-    /// Mails to look at, and tests of mail server and webhook.
+    /// Previews of mails, and tests of the mail server and the webhook.
     pub delivery: Arc<dyn Delivery>,
-    /// The figures about virtual servers that are not in the log.
+    /// The live data about servers that is not in the log.
     pub engines: Arc<dyn Engines>,
     /// Whether servers answer, and their phones.
     pub health: Arc<dyn Health>,

@@ -1,4 +1,4 @@
-//! How often something may happen: some times at once, then at a steady pace.
+//! Rate limits as token buckets: each allows a burst, and then a steady rate.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -6,11 +6,11 @@ use std::time::Duration;
 use log_format::ids::UserId;
 use tokio::time::Instant;
 
-/// What one act costs its partition while the ration of all customers is used up. That slows the
-/// busy partitions down, and a quiet one still has enough.
+/// The tokens that one action costs its customer while the bucket of all customers is empty. This
+/// slows busy customers down, while a quiet one still has enough.
 const CROWDED_COST: u32 = 30;
 
-/// What is rationed for each user, for each customer's partition, and for all customers.
+/// An action that is limited for each user, for each customer, and for all customers together.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum LimitedAction {
     /// A record of a refused request.
@@ -22,25 +22,24 @@ pub(crate) enum LimitedAction {
     BackOffReset,
 }
 
-/// What is rationed at a host.
+/// Identifies one token bucket of a host.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum RateLimitKey {
-    /// Records of the refused requests of all strangers.
+    /// Records of the refused requests of all anonymous clients.
     Anonymous,
-    /// The same for strangers who name a user, by a sign-in or an old token.
+    /// Records of refused requests that name a user, by a sign-in or an old token.
     NamedUsers,
     /// Lines in the host's log about refused connections.
     ConnectionWarnings,
-    /// The acts of a user; `None`: of the host's own administrators.
+    /// The actions of one user; `None` stands for the host's own administrators.
     User(LimitedAction, Option<UserId>),
-    /// The acts of all users of a customer's partition.
+    /// The actions of all users of one customer.
     Customer(LimitedAction, String),
-    /// The acts of all customers.
     AllCustomers(LimitedAction),
 }
 
 impl RateLimitKey {
-    /// How many at once, and the time for each further one.
+    /// The size of the bucket, and the time in which it regains one token.
     const fn size(&self) -> (u32, Duration) {
         let (at_once, millis) = match self {
             Self::Anonymous | Self::NamedUsers => (20, 60_000),
@@ -59,19 +58,19 @@ impl RateLimitKey {
     }
 }
 
-/// When each ration in use is whole again: three for each user and each partition at most.
+/// When each bucket in use is full again. There are at most three for each user and each customer.
 #[derive(Debug, Default)]
 pub(crate) struct RateLimiter(BTreeMap<RateLimitKey, Instant>);
 
 impl RateLimiter {
-    /// Takes one, if one is left.
+    /// Takes a token, if one is left.
     pub(crate) fn take(&mut self, key: RateLimitKey, now: Instant) -> bool {
         self.forget_whole(now);
         self.spend(key, 1, now)
     }
 
-    /// Takes one for a user's act, if it is left. Of a customer's `partitions` the one with the
-    /// most left pays too; the provider has none. A refusal costs nothing.
+    /// Takes a token for a user's action, if one is left. The one of `customers` with the most
+    /// tokens pays too; for the provider the list is empty. A refusal costs nothing.
     pub(crate) fn take_for(
         &mut self,
         action: LimitedAction,
@@ -80,20 +79,20 @@ impl RateLimiter {
         now: Instant,
     ) -> bool {
         self.forget_whole(now);
-        let own = RateLimitKey::User(action, user);
+        let of_user = RateLimitKey::User(action, user);
         let all = RateLimitKey::AllCustomers(action);
-        if self.whole_after(&own, 1, now).is_none() {
+        if self.full_after(&of_user, 1, now).is_none() {
             return false;
         }
         let payers = customers.iter().map(|name| RateLimitKey::Customer(action, name.clone()));
         if let Some(payer) = payers.min_by_key(|key| self.0.get(key).copied()) {
-            let cost = if self.whole_after(&all, 1, now).is_some() { 1 } else { CROWDED_COST };
+            let cost = if self.full_after(&all, 1, now).is_some() { 1 } else { CROWDED_COST };
             if !self.spend(payer, cost, now) {
                 return false;
             }
             self.spend(all, 1, now);
         }
-        self.spend(own, 1, now)
+        self.spend(of_user, 1, now)
     }
 
     fn forget_whole(&mut self, now: Instant) {
@@ -101,13 +100,13 @@ impl RateLimiter {
     }
 
     fn spend(&mut self, key: RateLimitKey, cost: u32, now: Instant) -> bool {
-        let Some(whole_at) = self.whole_after(&key, cost, now) else { return false };
+        let Some(whole_at) = self.full_after(&key, cost, now) else { return false };
         self.0.insert(key, whole_at);
         true
     }
 
-    /// When a ration would be whole again after this cost; `None` if less is left.
-    fn whole_after(&self, key: &RateLimitKey, cost: u32, now: Instant) -> Option<Instant> {
+    /// When a bucket would be full again after this cost; `None` if it has too few tokens.
+    fn full_after(&self, key: &RateLimitKey, cost: u32, now: Instant) -> Option<Instant> {
         let (at_once, every) = key.size();
         let whole_at = self.0.get(key).copied().unwrap_or(now) + every * cost;
         (whole_at <= now + every * at_once).then_some(whole_at)
@@ -118,11 +117,13 @@ impl RateLimiter {
 mod tests {
     use super::*;
 
-    /// The changes that a user can make at once.
+    /// Counts the changes that a user can make in one burst.
     fn changes(rate_limiter: &mut RateLimiter, user: u8, customers: &[&str], now: Instant) -> usize {
         let customers: Vec<String> = customers.iter().map(|name| (*name).to_owned()).collect();
         let user = Some(UserId::new([user; 16]));
-        (0..2_000).take_while(|_| rate_limiter.take_for(LimitedAction::Record, user, &customers, now)).count()
+        let mut count = 0;
+        while count < 2_000 && rate_limiter.take_for(LimitedAction::Record, user, &customers, now) { count += 1; }
+        count
     }
 
     #[test]

@@ -24,13 +24,12 @@ use crate::stall::StallExemption;
 /// The connection of a request; the accept loop adds it as an extension.
 #[derive(Debug, Clone)]
 pub(crate) struct Connection {
-    /// The other end.
     pub(crate) remote: SocketAddr,
-    /// Whether that is on this machine.
+    /// Whether the client is on this machine.
     pub(crate) is_local: bool,
     /// Notified to close the connection at once, if its client reads an event stream too slowly.
     pub(crate) disconnect: Arc<Notify>,
-    /// Its place, if that is one of the spare ones.
+    /// The connection's slot, if it is one of the spare ones.
     pub(crate) spare_slot: Option<Arc<SpareSlot>>,
     /// Lifts the connection's time limit for writes.
     pub(crate) stall_exemption: StallExemption,
@@ -46,7 +45,6 @@ pub(crate) fn is_proxied(headers: &HeaderMap) -> bool {
 pub(crate) struct RequestId(String);
 
 impl RequestId {
-    /// The text.
     pub(crate) fn as_str(&self) -> &str {
         &self.0
     }
@@ -71,7 +69,6 @@ impl RequestIds {
         Self { prefix, next: AtomicU64::new(1) }
     }
 
-    /// The next id.
     pub(crate) fn next(&self) -> RequestId {
         RequestId(format!("{:08x}-{}", self.prefix, self.next.fetch_add(1, Ordering::Relaxed)))
     }
@@ -95,12 +92,12 @@ impl Body {
         Self { stream, largest: limits.body_bytes, within: limits.body_time }
     }
 
-    /// Allows so many bytes.
+    /// Sets the maximum size of the body.
     pub(crate) const fn allow(&mut self, bytes: usize) {
         self.largest = bytes;
     }
 
-    /// Allows the size and time of a file.
+    /// Raises the limits of size and time to those for a file.
     pub(crate) fn expect_file(&mut self, limits: &Limits) {
         self.largest = limits.file_bytes;
         self.within = limits.file_time;
@@ -165,7 +162,8 @@ impl Body {
         self.check_declared_length(headers)?;
         let kind = text(CONTENT_TYPE).and_then(|kind| kind.split(';').next()).map(str::trim);
         let known = kinds.iter().find(|known| kind.is_some_and(|kind| kind.eq_ignore_ascii_case(known)));
-        known.copied().filter(|_| !headers.contains_key(CONTENT_ENCODING)).ok_or_else(|| {
+        let accepted = if headers.contains_key(CONTENT_ENCODING) { None } else { known.copied() };
+        accepted.ok_or_else(|| {
             let kinds = kinds.join(" or ");
             let advice = format!("send the body as content-type {kinds}, without content-encoding");
             ApiError::new(Code::UnsupportedMediaType, advice).closing()
@@ -196,7 +194,7 @@ pub(crate) struct Request {
     pub(crate) headers: HeaderMap,
     pub(crate) connection: Connection,
     pub(crate) body: Body,
-    /// Gives the connection after an answer of 101, if the client asks for another protocol.
+    /// Yields the raw connection after a 101 response, if the client asks for another protocol.
     pub(crate) upgrade: Option<OnUpgrade>,
 }
 

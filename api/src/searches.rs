@@ -1,5 +1,5 @@
-//! Results of searches through long lists. While a reader turns pages, and while many readers ask
-//! the same, one search answers them all.
+//! Caches the results of searches through long lists, so that one search serves a reader who turns
+//! pages, and many readers with the same query.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -11,7 +11,7 @@ use tokio::sync::OnceCell;
 
 use crate::error::ApiError;
 
-/// Results of each kind that are kept. One has some 40 bytes for each row.
+/// The number of cached results of each kind. A result takes some 40 bytes for each row.
 const MAX_KEPT: usize = 4;
 
 /// The latest results.

@@ -11,7 +11,7 @@ use crate::auth::resume::resume;
 use crate::ports::SubmitError;
 use crate::sign_ins::Report;
 
-/// Reports that are submitted in one run.
+/// The maximum number of reports that are submitted in one run.
 const MOST_AT_ONCE: usize = 64;
 
 /// The handle for a background task of the host.
@@ -34,7 +34,7 @@ impl SignInReporter {
             let submitted = app.ports.submit.submit(app.keys.own_command(number), by, body.clone()).await;
             match submitted {
                 Ok(_) => app.sign_ins().done(number),
-                // A note waits for room where it holds up no sign-in.
+                // The log cannot take the note yet. Requeue it where it holds up no sign-in.
                 Err(SubmitError::Rejected(refusal))
                     if refusal.code == "disk_low" && matches!(body, CommandBody::Account(_)) =>
                 {
@@ -46,7 +46,7 @@ impl SignInReporter {
                     }
                     return Err(SubmitError::Rejected(refusal));
                 }
-                // It would be refused again, and hold up the others.
+                // Drop the report: it would be refused again, and hold up the others.
                 Err(SubmitError::Rejected(refusal)) => {
                     tracing::warn!(
                         ?body,

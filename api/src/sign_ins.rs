@@ -11,11 +11,14 @@ use log_format::time::Timestamp;
 use projections::decide::{Caller, CommandBody, MAX_SESSIONS};
 use tokio::time::Instant;
 
-/// Reports that wait; another one replaces the oldest. The host's own log has them all.
+/// The maximum number of queued reports. A further one replaces the oldest, which the host's own
+/// log still has.
 const MOST_WAITING: usize = 4 * MAX_SESSIONS;
-/// Reports of failures that are made without a pause: a person's typing errors show one by one.
+/// The number of failures that are reported at once, so that a person's typing errors show one by
+/// one.
 const PROMPT_FAILURES: u32 = 10;
-/// After those, failures are summed up for this long: a guesser adds 288 entries a day at most.
+/// Beyond [`PROMPT_FAILURES`], failures are summed up for this long, so that a guesser adds at most
+/// 288 entries a day.
 const FAILURES_EVERY: Duration = Duration::from_secs(300);
 
 /// A command for the log.
@@ -74,7 +77,7 @@ impl SignInQueue {
         self.waiting.front().cloned()
     }
 
-    /// The cluster has decided on this report.
+    /// Removes a report on which the cluster has decided.
     pub(crate) fn done(&mut self, number: u64) {
         self.waiting.retain(|report| report.number != number);
     }

@@ -1,8 +1,9 @@
-//! Keeps the command line's way to its host open when a proxy on the same machine holds all places.
+//! Keeps the host reachable for its command line when a proxy on the same machine holds all
+//! connection slots.
 //!
-//! A connection shows whose it is only with its first request. So a further connection of this
-//! machine gets a spare place on trial: it keeps the place if it brings a token of this host, and
-//! the oldest one that has not makes room for the next.
+//! A connection reveals its client only with its first request. So a further local connection gets
+//! a spare slot on trial. It keeps the slot if it presents a token of this host; otherwise the
+//! oldest such connection is evicted for the next one.
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -10,7 +11,7 @@ use std::sync::{Arc, Weak};
 
 use tokio::sync::Notify;
 
-/// One spare place, free again when its connection drops it.
+/// One spare slot, which is released when its connection drops it.
 #[derive(Debug, Default)]
 pub(crate) struct SpareSlot {
     is_kept: AtomicBool,
@@ -27,18 +28,18 @@ impl SpareSlot {
         self.is_kept.load(Ordering::Relaxed)
     }
 
-    /// Waits until a newer connection has taken the place.
+    /// Waits until a newer connection has taken the slot.
     pub(crate) async fn evicted(&self) {
         self.evicted.notified().await;
     }
 }
 
-/// The spare places that are taken, the oldest first.
+/// The spare slots that are taken, the oldest first.
 #[derive(Debug, Default)]
 pub(crate) struct SpareSlots(VecDeque<Weak<SpareSlot>>);
 
 impl SpareSlots {
-    /// Takes one of `most` places; `None` if connections with a token have them all.
+    /// Takes one of `most` slots; `None` if connections with a token have them all.
     pub(crate) fn take(&mut self, most: usize) -> Option<Arc<SpareSlot>> {
         self.0.retain(|spare_slot| 0 < spare_slot.strong_count());
         if most <= self.0.len() {

@@ -34,7 +34,6 @@ impl StallExemption {
 }
 
 impl<S> StallGuard<S> {
-    /// Guards a socket.
     pub(crate) fn new(inner: S, longest: Duration) -> Self {
         Self {
             inner,
@@ -45,7 +44,7 @@ impl<S> StallGuard<S> {
         }
     }
 
-    /// The same guard, which this exemption can lift.
+    /// Lets this exemption lift the guard's time limit.
     pub(crate) fn unless(self, exemption: StallExemption) -> Self {
         Self { exemption, ..self }
     }

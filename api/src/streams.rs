@@ -1,5 +1,5 @@
 //! The streams that are open at this host: events, exports, commands and copies of files. The
-//! command line, the provider and the customers each have places of their own.
+//! command line, the provider and the customers each have slots of their own.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ pub(crate) enum StreamOwner {
     CommandLine,
     /// A session that a one-time password opened.
     OneTimeSession(CredentialId),
-    /// A user, with the partitions of a customer; none for the provider.
+    /// A user with the user's customers; the list is empty for the provider.
     User(UserId, Vec<String>),
 }
 
@@ -39,14 +39,13 @@ pub(crate) struct Streams {
 }
 
 impl Streams {
-    /// None is open.
     pub(crate) fn new(limits: &Limits) -> Self {
         let [of_command_line, of_provider] = [(); 2].map(|()| Arc::new(Semaphore::new(limits.streams)));
         let (by_customer, by_owner) = Default::default();
         Self { limits: *limits, of_command_line, of_provider, by_customer, by_owner }
     }
 
-    /// Takes a place; `None` if the owner, its partitions or the host have none left.
+    /// Takes a slot; `None` if the owner, its customers or the host have none left.
     pub(crate) fn open(&self, owner: StreamOwner) -> Option<StreamSlot> {
         let Limits { streams_per_session, streams_per_customer, customer_streams, .. } = self.limits;
         let one_of = |slots: &Arc<Semaphore>| Arc::clone(slots).try_acquire_owned().ok();
@@ -56,7 +55,7 @@ impl Streams {
                 return Some(StreamSlot { _of_host, ..StreamSlot::default() });
             }
             StreamOwner::OneTimeSession(session) => (session, streams_per_session, Vec::new()),
-            // More sessions and tokens give a user no more of the host's places.
+            // Count by user, so that more sessions and tokens give a user no more slots.
             StreamOwner::User(user, customers) => {
                 (CredentialId::new(user.get()), 2 * streams_per_session, customers)
             }

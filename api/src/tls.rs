@@ -10,7 +10,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use thiserror::Error;
 use tokio_rustls::TlsAcceptor;
 
-/// The certificates of an authority, by the name for which a client must ask to get one.
+/// The certificates from a CA, by the name (SNI) for which a client must ask to get one.
 pub(crate) type CertificatesByName = Arc<RwLock<BTreeMap<String, Arc<ServerConfig>>>>;
 
 /// How the server is reached.
@@ -18,9 +18,8 @@ pub(crate) type CertificatesByName = Arc<RwLock<BTreeMap<String, Arc<ServerConfi
 pub enum Transport {
     /// HTTPS.
     Tls {
-        /// The certificate and those up to its authority.
+        /// The certificate and its chain.
         certificates_pem: Vec<u8>,
-        /// Its private key.
         key_pem: Vec<u8>,
     },
     /// Plain HTTP; refused unless the server listens on loopback.

@@ -13,7 +13,8 @@ use projections::decide::{Task, Message, Rights, SYSTEM, is_account_mail};
 use projections::read::{EntryFilter, ReadModels};
 use projections::subjects::named_customers;
 
-/// The kinds of events that a customer sees of his own. A new kind is hidden until it is here.
+/// The kinds of events that a customer may see about itself. A new kind is hidden until it is
+/// listed here.
 const FOR_CUSTOMERS: [Kind; 28] = [
     Kind::ServerAdded,
     Kind::ServerChanged,
@@ -144,7 +145,7 @@ impl Viewer<'_> {
             };
             let names_others =
                 |option: &ServerOption| matches!(option, ServerOption::ApartFrom(_) | ServerOption::TogetherWith(_));
-            specs.into_iter().for_each(|spec| spec.options.retain(|option| !names_others(option)));
+            for spec in specs { spec.options.retain(|option| !names_others(option)); }
         }
         let mut named = named_customers(event).peekable();
         FOR_CUSTOMERS.contains(&event.kind())
@@ -186,8 +187,9 @@ impl Viewer<'_> {
                 if has_foreign(alerts))
     }
 
-    /// What is older than a partition belongs to a removed one of the same name, who may have
-    /// come back under another.
+    /// Whether the caller sees the customer that had this name at this time. An event that is older
+    /// than the customer belongs to a removed one of the same name, which may have come back under
+    /// another.
     pub(crate) fn sees_customer(self, name: &str, at: Timestamp) -> bool {
         self.rights.reaches_all()
             || (self.rights.reaches(name) && self.views.accounts.customer_since(name) <= at)

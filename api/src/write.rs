@@ -14,7 +14,7 @@ use crate::error::{ApiError, Code};
 use crate::ports::{NoRandomness, Ports, Random, SubmitError};
 
 const IDEMPOTENCY_KEY: &str = "idempotency-key";
-/// Characters of a key: room for a UUID and a prefix.
+/// The maximum length of a key: enough for a UUID and a prefix.
 const LONGEST_KEY: usize = 128;
 /// A host remembers at least so many keys of clients, and at most twice as many: about 2 MiB.
 const REMEMBERED: usize = 8_192;
@@ -29,7 +29,7 @@ pub(crate) struct IdempotencyKeys {
 }
 
 impl IdempotencyKeys {
-    /// Draws this run's text.
+    /// Generates this run's random text.
     pub(crate) fn new(random: &Random) -> Result<Self, NoRandomness> {
         Ok(Self { run: auth::random_text(random)?, next: AtomicU64::new(1), used: Arc::default() })
     }
@@ -44,7 +44,8 @@ impl IdempotencyKeys {
     }
 }
 
-/// For the hash of a key with its caller, method and path: the hash of the request that used it.
+/// Maps the hash of a key, with its caller, method and path, to the hash of the request that used
+/// it.
 #[derive(Debug, Default)]
 struct UsedKeys {
     newer: BTreeMap<[u8; 32], [u8; 32]>,
@@ -133,7 +134,8 @@ impl IdempotentWrite {
         self.part_named(&u64::try_from(position).unwrap_or(u64::MAX).to_be_bytes())
     }
 
-    /// The same for parts whose places may differ when the request is repeated.
+    /// The identity of one part by its name, for parts whose positions may differ when the request
+    /// is repeated.
     pub(crate) fn part_named(&self, name: &[u8]) -> Self {
         Self { id: command_id(&[&self.id.get(), name]), ..self.clone() }
     }
@@ -144,7 +146,7 @@ impl IdempotentWrite {
         let submitted = ports.submit.submit(self.id, self.by.clone(), command).await;
         // A request without effect may be corrected under the same key.
         let is_void = submitted.as_ref().is_err_and(|error| !matches!(error, SubmitError::Unknown));
-        if let Some(claim) = self.claim.as_ref().filter(|_| was_free && is_void) {
+        if was_free && is_void && let Some(claim) = &self.claim {
             lock(&claim.used).newer.remove(&claim.key);
         }
         submitted.map(|accepted| accepted.index).map_err(|error| self.problem(error, ports))

@@ -150,16 +150,17 @@ fn unblock_all(addresses: &[IpAddr], host: &Host) -> Result<(), Failure> {
     let body = PostUnblocked { addresses: addresses.iter().map(IpAddr::to_string).collect() };
     let Unblocked { log_index, missing } = requests::send(host, "POST", "/blocks/remove", &body)?;
     for address in addresses {
-        match log_index.filter(|_| !missing.contains(&address.to_string())) {
-            Some(_) => say_released(*address, host),
-            None => println!("{address} was not blocked"),
+        if log_index.is_some() && !missing.contains(&address.to_string()) {
+        say_released(*address, host);
+        } else {
+        println!("{address} was not blocked");
         }
     }
     Ok(())
 }
 
 fn say_released(address: IpAddr, host: &Host) {
-    // Its country or a feed may still block it.
+    // The address may still be blocked by its country or by a feed.
     let explained = explain(address, host);
     println!("{}", released(address, explained.as_ref()));
 }

@@ -13,9 +13,9 @@ use super::table::{Table, each_item};
 use super::when::{Period, exact};
 use super::{Failure, Format, Host, output};
 
-/// Attacks of a list for people: about a screen.
+/// The default number of attacks in a list as text: about one screen.
 const USUAL_LIMIT: u64 = 50;
-/// Characters of a user agent in a row. Attackers choose its length.
+/// The maximum width of a user agent in a row. Attackers choose its length.
 const AGENT_COLUMNS: usize = 40;
 /// Fields whose values may have blanks.
 const TEXT_FIELDS: [&str; 5] = ["agent", "ua", "account", "endpoint", "customer"];
@@ -51,7 +51,7 @@ pub(crate) struct Search {
 }
 
 impl Search {
-    /// As parameters of the API, each followed by `&`.
+    /// The search as query parameters of the API, each followed by `&`.
     pub(crate) fn parameters(&self) -> Result<String, Failure> {
         self.period.check()?;
         let mut parameters = format!("{}q={}&", self.within.parameter(), escaped(&self.terms()));
@@ -62,7 +62,7 @@ impl Search {
         Ok(parameters)
     }
 
-    /// What follows "12 attacks".
+    /// Describes the search, in words that can follow "12 attacks".
     pub(crate) fn words(&self) -> String {
         let period = self.period.words().unwrap_or_else(|| "in the attack log".to_owned());
         match self.terms().trim() {

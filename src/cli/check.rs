@@ -172,12 +172,12 @@ fn devices(config: &Config) -> Finding {
         SensorConfig::Playback(path) => (&[][..], Some(format!("plays {} back", path.display()))),
         SensorConfig::Off => (&[][..], None),
     };
-    let dropping = config.firewall.devices.iter().filter(|_| config.firewall.enabled);
+    let dropping = if config.firewall.enabled { &config.firewall.devices[..] } else { &[] };
     let named = watched.iter().filter(|name| *name != "any").map(|name| ("sensor.devices", name));
     let checked = || -> anyhow::Result<Option<String>> {
         let present = firewall::devices().context("list the network devices")?;
         let names: Vec<&str> = present.iter().map(|device| device.name.as_str()).chain(["lo"]).collect();
-        for (key, name) in named.chain(dropping.map(|name| ("firewall.devices", name))) {
+        for (key, name) in named.chain(dropping.iter().map(|name| ("firewall.devices", name))) {
             let all = names.join(", ");
             ensure!(
                 names.contains(&name.as_str()),

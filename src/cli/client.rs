@@ -44,10 +44,8 @@ pub trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
 
 impl<S: AsyncRead + AsyncWrite + Unpin + Send> Stream for S {}
 
-/// An answer of the API.
 #[derive(Debug, Clone)]
 pub struct Answer {
-    /// The status code.
     pub status: u16,
     /// The body; null if there is none.
     pub body: Value,
@@ -63,51 +61,39 @@ pub enum ClientError {
     /// The token is missing or cannot be read.
     #[error("read {} (is the host running, and are you its user or root?)", path.display())]
     Token {
-        /// The file.
         path: PathBuf,
-        /// Why.
         #[source]
         source: std::io::Error,
     },
     /// The console's certificate cannot be read.
     #[error("read certificate {}", path.display())]
     Certificate {
-        /// The file.
         path: PathBuf,
-        /// Why.
         #[source]
         source: rustls_pki_types::pem::Error,
     },
-    /// Nothing listens there.
+    /// Nothing listens at the address.
     #[error("connect to {address} (is `palisade serve` running?)")]
     Connect {
-        /// Where.
         address: SocketAddr,
-        /// Why.
         #[source]
         source: std::io::Error,
     },
     /// The server is not the expected one.
     #[error("verify the host at {address} ({advice})")]
     Handshake {
-        /// Where.
         address: SocketAddr,
-        /// What to do.
         advice: &'static str,
-        /// Why.
         #[source]
         source: std::io::Error,
     },
-    /// TLS could not be set up.
     #[error("set up TLS")]
     Tls(#[from] rustls::Error),
-    /// The HTTP exchange failed.
     #[error("send the request (does a console answer at this address, and with this protocol?)")]
     Http(#[from] hyper::Error),
     /// The host has closed the connection before a long body was sent.
     #[error("the request has {0} bytes, and the host takes {USUAL_BODY} at most; shorten it")]
     TooLong(u64),
-    /// The request could not be built.
     #[error("build the request")]
     Request(#[from] hyper::http::Error),
     /// The answer is too long or incomplete.
@@ -133,7 +119,6 @@ impl Client {
         &self.endpoint.url
     }
 
-    /// Address of the API.
     pub fn address(&self) -> SocketAddr {
         self.endpoint.address
     }
@@ -144,7 +129,7 @@ impl Client {
         self.endpoint.open(from).await
     }
 
-    /// The text of a request for such a connection.
+    /// The text of an HTTP request, for a connection from [`Self::open`].
     pub fn text(&self, method: &str, path: &str, body: &str) -> String {
         let address = &self.endpoint.authority;
         let token = &self.token;
@@ -165,7 +150,8 @@ impl Client {
         }
     }
 
-    /// The same for a change that is refused if the version has changed since it was read.
+    /// Like [`Self::ask`], for a change that is refused if the version has changed since it was
+    /// read.
     pub async fn ask_if_unchanged(
         &self,
         method: &str, path: &str,

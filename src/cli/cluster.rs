@@ -249,7 +249,7 @@ fn cluster_line(cluster: &Cluster) -> String {
     }
 }
 
-/// Since when a silent host's state is unknown: its last report may be wrong by now.
+/// Says since when a silent host's state is unknown. Its last report may be wrong by now.
 pub fn unknown_since(host: &cluster::Host) -> Option<String> {
     let since = Timestamp::parse(&host.unknown_since.as_ref()?.0)?;
     let heard = match host.last_heard_ms {
@@ -259,7 +259,7 @@ pub fn unknown_since(host: &cluster::Host) -> Option<String> {
     Some(format!("unknown since {}, {heard}", moment(since)))
 }
 
-/// In the largest unit that fits.
+/// Formats a duration in the largest unit that fits.
 pub fn span(time: Duration) -> String {
     match time.as_secs() {
         seconds @ ..60 => format!("{seconds} s"),
@@ -269,7 +269,7 @@ pub fn span(time: Duration) -> String {
     }
 }
 
-/// Its part in consensus, and whether it is a witness.
+/// A host's role in consensus, and whether it is a witness.
 pub(crate) fn role(host: &cluster::Host) -> String {
     format!("{}{}", host.role, if host.witness { " (witness)" } else { "" })
 }

@@ -98,7 +98,7 @@ fn query_string(parameters: &[(&str, Option<&str>)]) -> String {
     given.collect::<Vec<_>>().join("&")
 }
 
-/// The same to append to a query: empty, or beginning with `&`.
+/// Formats parameters to append to a query: empty, or beginning with `&`.
 fn more_parameters(parameters: &[(&str, Option<&str>)]) -> String {
     let query = query_string(parameters);
     if query.is_empty() { query } else { format!("&{query}") }
@@ -139,12 +139,12 @@ fn submit(host: &Host, method: &str, path: &str, form: &impl Serialize) -> Resul
     send::<IgnoredAny>(host, method, path, form).map(drop)
 }
 
-/// The same without a body.
+/// Sends a change without a body, and ignores the answer.
 fn submit_empty(host: &Host, method: &str, path: &str) -> Result<(), Failure> {
     send_empty::<IgnoredAny>(host, method, path).map(drop)
 }
 
-/// The word of an option as a request has it.
+/// Converts an option's word into the type that a request has for it.
 fn word<T: for<'a> From<&'a str>>(typed: &Option<String>) -> Option<T> {
     typed.as_deref().map(T::from)
 }

@@ -10,13 +10,12 @@ use crate::client::ClientError;
 /// Why a subcommand failed; decides the exit code.
 #[derive(Debug, Error)]
 pub enum Failure {
-    /// Something failed.
     #[error(transparent)]
     Failed(#[from] anyhow::Error),
     /// The arguments or the input cannot be used.
     #[error("{0}")]
     Usage(String),
-    /// A rule refuses it.
+    /// A rule of the cluster refuses the command.
     #[error("refused: {0}")]
     Refused(String),
     #[error(

@@ -16,7 +16,7 @@ use super::print::{or_never, plain};
 use super::when::{Period, exact};
 use super::{Failure, Format, Host, Received, requests, output};
 
-/// The pause between two questions of `--follow`.
+/// The pause between two polls of `--follow`.
 const FOLLOW_PAUSE: Duration = Duration::from_secs(1);
 /// The most causes whose sentence is kept.
 const MAX_CAUSES: usize = 1_024;
@@ -107,12 +107,13 @@ pub fn run(Arguments { subject, period, follow, routine, format, host }: &Argume
 
 /// Prints an entry's events, and under the start of a task why the cluster has begun it.
 fn print_entry(host: &Host, entry: &Entry, causes: &mut BTreeMap<u64, String>) -> Result<(), Failure> {
-    for (place, event) in entry.events.iter().enumerate() {
-        let sentence = if place == 0 { with_author(&event.sentence, entry) } else { plain(&event.sentence) };
+    for (position, event) in entry.events.iter().enumerate() {
+        let sentence = if position == 0 { with_author(&event.sentence, entry) } else { plain(&event.sentence) };
         println!("{}", columns(&or_never(Some(&entry.at)), &entry.index.to_string(), &sentence));
     }
     let starts_task = entry.events.iter().any(|event| event.kind == "JobStarted");
-    let Some(cause) = entry.caused_by.filter(|_| starts_task) else { return Ok(()) };
+    if !starts_task { return Ok(()); }
+    let Some(cause) = entry.caused_by else { return Ok(()) };
     if !causes.contains_key(&cause) {
         let page: Page = requests::get(host, &format!("/log?since={cause}&until={cause}"))?;
         let sentence =

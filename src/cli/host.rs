@@ -17,7 +17,7 @@ use super::{Failure, secret};
 
 pub const USUAL_CONFIG: &str = "/etc/palisade/palisade.toml";
 /// How long to wait for a sign that a host does not run.
-const LOOK_TIME: Duration = Duration::from_secs(1);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long one of several hosts may take to accept a connection.
 const CHOICE_TIME: Duration = Duration::from_secs(2);
 /// The heading of [`Remote`] in help texts.
@@ -70,7 +70,8 @@ fn first_that_answers(servers: &str, ca: Option<&Path>) -> Result<Endpoint, Fail
     let mut all = Vec::new();
     for server in servers.split(',') {
         match Endpoint::remote(server.trim(), ca) {
-            // A wrong form must not wait for the day on which the other hosts are down.
+            // Report a malformed address at once, and not only on the day when the other hosts are
+            // down.
             Err(wrong @ Failure::Usage(_)) => return Err(wrong),
             endpoint => all.push(endpoint),
         }
@@ -132,7 +133,7 @@ impl Host {
             return Ok(None);
         }
         let config = self.load()?;
-        let tried = TcpStream::connect_timeout(&Endpoint::local(&config)?.address(), LOOK_TIME);
+        let tried = TcpStream::connect_timeout(&Endpoint::local(&config)?.address(), PROBE_TIMEOUT);
         Ok(tried.is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused).then_some(config.data))
     }
 

@@ -1,5 +1,8 @@
-//! The commands that ask a host's API or set a host up, and what all commands print with. One file
-//! for each subcommand. It knows the API only by `api-types`, and nothing of a running host's code.
+//! The commands that call a host's API or set a host up, and the output helpers of all commands.
+//!
+//! Each subcommand has one file. A command reaches its host through `host::Host`, and ends with a
+//! `failure::Failure`, which decides the exit code. This package knows the API only by `api-types`,
+//! and nothing of a running host's code.
 
 #![expect(clippy::print_stderr, reason = "printing is what a command line is for")]
 

@@ -289,16 +289,15 @@ fn report(answer: &Imported) -> Vec<String> {
         lines.extend(same.first().map(|first| format!("  line {}{more}: {}", first.line, first.reason)));
     }
     let more = all.saturating_sub(left_out.len());
-    lines.extend((0 < more).then(|| format!("  and {more} more")));
+    if 0 < more { lines.push(format!("  and {more} more")); }
     lines.extend(answer.remarks.iter().map(|remark| format!("note: {remark}")));
     let has_sets = lines.iter().any(|line| line.contains("several sets") || line.contains("choose this set"));
-    lines.extend(has_sets.then(|| "add --set NAME to take one set".to_owned()));
-    lines
-        .extend((0 < answer.doubtful).then(|| "add --confirm to take the doubtful lines as well".to_owned()));
+    if has_sets { lines.push("add --set NAME to take one set".to_owned()); }
+    if 0 < answer.doubtful { lines.push("add --confirm to take the doubtful lines as well".to_owned()); }
     let server = answer.server.as_ref().map(|server| format!("the virtual server {}", server.name));
     let blocked = server.as_deref().unwrap_or("your own address");
     let warning = format!("this would block {blocked}; add --confirm to do it anyway");
-    lines.extend((answer.dry_run && answer.would_lock_out).then_some(warning));
+    if answer.dry_run && answer.would_lock_out { lines.push(warning); }
     lines
 }
 

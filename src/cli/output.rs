@@ -38,7 +38,7 @@ enum Layout {
     Jsonl,
 }
 
-/// What standard output has got so far.
+/// What has been printed to standard output so far.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Printed {
     Nothing,
@@ -187,7 +187,7 @@ pub fn merge(object: &impl Serialize) {
 }
 
 pub fn set(name: &str, value: &impl Serialize) {
-    update(|result| _ = result.insert(name.to_owned(), json!(value)));
+    update(|result| { result.insert(name.to_owned(), json!(value)); });
 }
 
 /// Adds an object to an array of the result. It replaces an earlier one with the same `id`.
@@ -214,7 +214,7 @@ pub fn aside<T>(work: impl FnOnce() -> T) -> T {
 /// Prints the result before the command's end, for a secret that an interruption must not lose.
 pub fn print_result_now() {
     let result = state().result.take();
-    result.into_iter().for_each(|result| indented(&Value::Object(result)));
+    if let Some(result) = result { indented(&Value::Object(result)); }
 }
 
 /// Prints the result so far as the next item of a list, and begins another.

@@ -1,4 +1,4 @@
-//! `palisade partners`: which sources have standing at which telephone system.
+//! `palisade partners`: the known sources of each telephone system.
 
 use std::net::IpAddr;
 

@@ -14,7 +14,7 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressFinish, ProgressStyle};
 const BAR_EVERY: Duration = Duration::from_millis(200);
 /// The time between two plain lines, and before the first. Shorter work prints none.
 const LINE_EVERY: Duration = Duration::from_secs(10);
-/// Where a terminal is narrow, the figures stay and the name of the work is cut.
+/// The bar's template. On a narrow terminal the numbers stay, and the name of the work is cut.
 const WITH_TOTAL: &str = "{wide_msg} [{bar:16}] {prefix}";
 const WITHOUT_TOTAL: &str = "{wide_msg} {prefix}";
 /// The width of a terminal that does not know its own.
@@ -37,7 +37,7 @@ pub struct Extent {
 pub struct Progress {
     unit: Unit,
     has_terminal: bool,
-    /// That of the current piece. Without a terminal it only measures.
+    /// The bar of the current piece of work. Without a terminal it only measures.
     bar: Option<ProgressBar>,
     shown_at: Instant,
 }

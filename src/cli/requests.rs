@@ -82,7 +82,7 @@ pub fn send<T: DeserializeOwned>(
     read_change(confirming(path, |path| block_on(host.client()?.ask(method, path, Some(&body))))?)
 }
 
-/// The same for a change without a body.
+/// Sends a change without a body.
 pub fn send_empty<T: DeserializeOwned>(host: &Host, method: &str, path: &str) -> Result<T, Failure> {
     read_change(confirming(path, |path| block_on(host.client()?.ask(method, path, None)))?)
 }

@@ -13,7 +13,7 @@ use rustix::termios::{self, LocalModes, OptionalActions};
 
 use super::Failure;
 
-/// Bytes that are read at most: many times the longest secret.
+/// The most bytes that are read: many times the longest secret.
 const LONGEST: u64 = 4_096;
 
 /// Reads the secret called `name`: from the file, or without one and for `-` from standard input.
@@ -38,7 +38,7 @@ pub fn password() -> Result<String, Failure> {
     read.map_err(|error| Failure::Usage(format!("read the password from standard input: {error}")))
 }
 
-/// Standard input. The converter of UTF-16 reads ahead, so other input does not pass it: the lines
+/// Standard input. Only UTF-16 goes through the converter, since that reads ahead, and the lines
 /// after a secret may answer further questions.
 fn piped() -> io::Result<Box<dyn BufRead>> {
     let mut input = io::stdin().lock();
@@ -60,7 +60,7 @@ pub fn warn_if_readable_by_others(path: &Path) {
     }
 }
 
-/// Asks for it, and does not show what is typed.
+/// Prompts for the secret, and does not echo what is typed.
 fn from_terminal(name: &str, read: impl Fn() -> io::Result<String>) -> io::Result<String> {
     let before = termios::tcgetattr(io::stdin())?;
     let mut hidden = before.clone();

@@ -215,7 +215,7 @@ fn to_webhook(host: &Host, url: &str) -> Result<(), Failure> {
     let wanted = if url == "off" { "" } else { url };
     let shown = projections::url::shortened(&log_format::event::Text::new(url.as_bytes())).visible();
     change(host, |patch| patch.webhook = Some(wanted.to_owned()), &format!("webhook: {shown}"))?;
-    // Only its configuration says where a host may connect; the host raises an alert, too.
+    // Only a host's configuration says where it may connect. The host raises an alert, too.
     if !host.is_remote()
         && !wanted.is_empty()
         && let Some(reason) = actuators::fetch::Fetcher::new(host.load()?.outside, []).objection(wanted)

@@ -190,7 +190,8 @@ fn whole_host(
         })?;
         Some((identity, staging))
     };
-    // A new host is asked before anything changes. An older one may have a pool, which only it knows.
+    // For a new host, ask for the disks before anything changes. An existing host may have a pool,
+    // which only the running host knows.
     let disks = new.as_ref().map(|_| pool::choose(given, prompter)).transpose()?;
     first_host::check(given, bridge.as_ref())?;
     bridge.iter().try_for_each(|bridge| bridge.make(prompter, outcome))?;

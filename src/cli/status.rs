@@ -20,7 +20,7 @@ use super::settings::countries_of;
 use super::table::{Table, pages};
 use super::{Answer, Client, Failure, Format, Host, Received, alerts, requests, block_on, cluster, output};
 
-/// Things that need attention on the screen; `jsonl` has all.
+/// The most problems that the screen lists; `jsonl` has all.
 const MAX_SHOWN: usize = 20;
 const NOT_ALLOWED: &str = "not shown with your rights";
 
@@ -218,8 +218,8 @@ impl StatusResponses {
             return "Nothing is dropped: no host enforces the blocks.".to_owned();
         }
         let mut parts = vec![format!("Blocked addresses are dropped on {dropping} of {hosts}")];
-        parts.extend((0 < bypassed).then(|| format!("on {bypassed} a telephone system still answers them")));
-        parts.extend((0 < silent).then(|| format!("of {silent} it is unknown")));
+        if 0 < bypassed { parts.push(format!("on {bypassed} a telephone system still answers them")); }
+        if 0 < silent { parts.push(format!("of {silent} it is unknown")); }
         parts.join("; ") + "."
     }
 

@@ -11,7 +11,7 @@ use crate::{Answer, Failure, Format, Host, output};
 
 /// The longest page of the API.
 const PER_PAGE: usize = 200;
-/// Pages that are read at most: more than the longest list has.
+/// The maximum number of pages that are read. No list has as many.
 const MAX_PAGES: usize = 5_000;
 /// The rows of a long list that are held back and lined up together.
 const ROWS_AT_ONCE: usize = 1_000;
@@ -21,7 +21,7 @@ pub fn all_pages<T: DeserializeOwned>(host: &Host, path: &str, filter: &str) -> 
     pages(|page| requests::get(host, &format!("{path}?{page}{filter}")))
 }
 
-/// The same for a list that `get` fetches with the query of each page.
+/// The items of all pages of a list that `get` fetches with the query of each page.
 pub fn pages<T>(get: impl Fn(&str) -> Result<List<T>, Failure>) -> Result<Vec<T>, Failure> {
     let mut all = Vec::new();
     each_page(get, |items| all.extend(items))?;
@@ -63,8 +63,9 @@ pub fn each_item<T: DeserializeOwned>(
     loop {
         let answer = runtime.block_on(pages.get(&format!("{path}page={page}&per={per}{as_of}")))?;
         // One warning that the host is behind is enough.
-        let list: List<T> = requests::read(Answer { behind: answer.behind.filter(|_| page == 1), ..answer })?;
-        list.items.iter().take(left).for_each(&mut take);
+        let behind = if page == 1 { answer.behind } else { None };
+        let list: List<T> = requests::read(Answer { behind, ..answer })?;
+        for item in list.items.iter().take(left) { take(item); }
         left = left.saturating_sub(per);
         if left == 0 || list.total <= page.saturating_mul(per) {
             return Ok(list.total as u64);
@@ -185,7 +186,7 @@ impl<T: DeserializeOwned, const N: usize> Table<T, N> {
     }
 }
 
-/// Prints a table of any length in level memory. A column widens when a later cell needs it.
+/// Prints a table of any length in constant memory. A column widens when a later cell needs it.
 pub struct Printer<const N: usize> {
     held: Vec<[String; N]>,
     widths: [usize; N],

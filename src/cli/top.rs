@@ -11,7 +11,7 @@ use super::print::{counted, or_dash, or_never};
 use super::table::{Table, each_item, joined};
 use super::{Failure, Format, Host, output};
 
-/// Rows of one table, and of each where all are shown.
+/// The default number of rows when one table is shown. The next constant is for all four.
 const USUAL_LIMIT: u64 = 20;
 const OVERVIEW_LIMIT: u64 = 5;
 

@@ -67,7 +67,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
 
 /// The cluster's status, if the caller may read it.
 fn cluster(host: &Host) -> Option<Cluster> {
-    // A refused read would be in the audit log.
+    // Check the privilege first, since a refused read would be in the audit log.
     let may = requests::get::<Me>(host, "/me").is_ok_and(|me| me.has(Privilege::HostRead));
     may.then(|| requests::get(host, "/cluster").ok())?
 }

@@ -40,7 +40,7 @@ impl Period {
         }
     }
 
-    /// In words, so that the reader sees how the arguments were understood.
+    /// Describes the period in words, so that the reader sees how the arguments were understood.
     pub fn words(&self) -> Option<String> {
         match [self.since, self.until].map(|time| time.map(moment)) {
             [Some(since), Some(until)] => Some(format!("from {since} to {until}")),

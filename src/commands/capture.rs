@@ -101,7 +101,7 @@ impl SkippedPackets {
         }
     }
 
-    /// Prints how many there are, if any, and how to record better.
+    /// Prints how many packets were skipped, if any, and how to record better.
     fn print(self, path: &Path, packets: u64) {
         let Self { cut, of_unknown_link, link } = self;
         let path = path.display();

@@ -74,7 +74,8 @@ pub(super) fn propose(CompleteArguments { words }: &CompleteArguments, program: 
     Ok(())
 }
 
-/// Bash makes words of their own of `=` and `:`. This drops the first, and rejoins the second.
+/// Undoes Bash's splitting of words at `=` and `:`. It drops each `=`, and rejoins the parts around
+/// `:`.
 fn rejoined(typed: &[OsString]) -> Vec<OsString> {
     let mut words = Vec::<OsString>::new();
     let mut is_open = false;
@@ -83,7 +84,7 @@ fn rejoined(typed: &[OsString]) -> Vec<OsString> {
         let is_joint = word == ":" || word == "=" && !follows_option;
         match words.last_mut() {
             Some(last) if is_joint || is_open => last.push(word),
-            _ if word == "=" => words.extend((place + 1 == typed.len()).then(OsString::new)),
+            _ if word == "=" => { if place + 1 == typed.len() { words.push(OsString::new()); } }
             _ => words.push(word.clone()),
         }
         is_open = is_joint;
@@ -113,9 +114,9 @@ fn wanted(program: &Command, before: &[OsString], begun: &str) -> Candidates {
         _ if open_option.is_none() && begun.starts_with('-') => Candidates::Words(option_words(command)),
         _ if wants_verb => {
             let listed = command.get_subcommands().filter(|below| !below.is_hide_set());
-            let own = implied.iter().map(|verb| described(verb, command.get_about()));
+            let implied_verbs = implied.iter().map(|verb| described(verb, command.get_about()));
             Candidates::Words(
-                own.chain(listed.map(|below| described(below.get_name(), below.get_about()))).collect(),
+                implied_verbs.chain(listed.map(|below| described(below.get_name(), below.get_about()))).collect(),
             )
         }
         Some(argument) => values(argument, &names.join(" ")),

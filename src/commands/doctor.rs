@@ -36,7 +36,7 @@ const LOW_SPACE: u64 = 2 << 30;
 const SLOW_SYNC_MS: u128 = 50;
 /// Number of measured syncs.
 const SYNCS: usize = 20;
-/// The findings about protecting telephone systems.
+/// The findings about protecting telephone systems, which a witness does not do.
 const NOT_FOR_A_WITNESS: [&str; 7] =
     ["firewall", "fast-path", "capture", "protection", "countries", "devices", "reports"];
 /// What a program without the console says.
@@ -116,7 +116,8 @@ fn get(config: &Config, path: &str) -> Option<Answer> {
     block_on(Client::new(config).ok()?.ask("GET", path, None)).ok()
 }
 
-/// An answer of the running host. `hosts` has warned if the host is behind.
+/// Reads an answer of the running host, without a warning that it is behind: `hosts` has given
+/// that.
 fn read<T: DeserializeOwned>(config: &Config, path: &str) -> Option<T> {
     requests::read(Answer { behind: None, ..get(config, path)? }).ok()
 }

@@ -38,7 +38,7 @@ pub(super) const GROUPS: [(&str, &[&str]); 10] = [
 ];
 
 const SERVER_NAME: &str = "The name of the server";
-/// How the commands begin whose argument NAME is no server, each with what that names.
+/// The prefixes of the commands whose argument NAME is not a server, each with what it names.
 const NAMED_OBJECTS: [(&str, &str); 6] = [
     ("template ", "template"),
     ("image ", "image"),

@@ -172,7 +172,7 @@ fn check_names(program: &Command, arguments: &[String]) -> Result<(), String> {
 
 /// The long options among the arguments. Those behind `--` belong to a guest's program.
 fn option_names(arguments: &[String]) -> Vec<&str> {
-    let own = arguments.iter().take_while(|argument| *argument != "--");
-    let options = own.filter_map(|argument| argument.strip_prefix("--"));
+    let before_dashes = arguments.iter().take_while(|argument| *argument != "--");
+    let options = before_dashes.filter_map(|argument| argument.strip_prefix("--"));
     options.map(|option| option.split_once('=').map_or(option, |(name, _)| name)).collect()
 }

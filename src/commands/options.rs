@@ -108,7 +108,7 @@ impl<'a> Line<'a> {
             rest: words,
             has_implied_verb: false,
         };
-        while let Some((word, after)) = line.rest.split_first().filter(|_| line.takes_verb()) {
+        while line.takes_verb() && let Some((word, after)) = line.rest.split_first() {
             let text = word.to_string_lossy();
             if let Some(below) = line.command.find_subcommand(word) {
                 line.names.push(below.get_name());
@@ -117,7 +117,7 @@ impl<'a> Line<'a> {
             } else if text == YES || text.split_once('=').is_some_and(|(name, _)| MOVABLE.contains(&name)) {
                 line.options.push(word.clone());
                 line.rest = after;
-            } else if let Some((value, after)) = after.split_first().filter(|_| MOVABLE.contains(&&*text)) {
+            } else if MOVABLE.contains(&&*text) && let Some((value, after)) = after.split_first() {
                 line.options.extend([word.clone(), value.clone()]);
                 line.rest = after;
             } else {
@@ -144,7 +144,8 @@ impl<'a> Line<'a> {
     pub(super) fn wrong_verb(&self) -> Option<String> {
         let noun = self.names.join(" ");
         let word = self.rest.first()?.to_str()?;
-        let advice = vocabulary::advice(&noun, word).filter(|_| !self.has_implied_verb)?;
+        if self.has_implied_verb { return None; }
+        let advice = vocabulary::advice(&noun, word)?;
         Some(format!("there is no '{noun} {word}': {advice}"))
     }
 
@@ -153,7 +154,7 @@ impl<'a> Line<'a> {
     pub(super) fn ordered(self) -> Vec<OsString> {
         // Without a whole command, the error is to be about the command.
         let is_whole = !self.command.is_subcommand_required_set();
-        let options = self.options.into_iter().filter(|_| is_whole);
+        let options = if is_whole { self.options } else { Vec::new() };
         self.names.into_iter().map(OsString::from).chain(options).chain(self.rest.iter().cloned()).collect()
     }
 }

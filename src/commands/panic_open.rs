@@ -42,14 +42,14 @@ pub(super) fn run(Arguments { end, note, config }: &Arguments) -> Result<(), Fai
     let mode = if *end { EnforcementMode::Block } else { EnforcementMode::Watch };
     let by = Text::new(user.as_deref().unwrap_or("console").as_bytes());
     let data = DataDirectory::open(&config.data);
-    // Earlier orders still have to reach the log. If they cannot be read, this order works without
-    // them.
+    // The records of earlier calls still have to reach the log. If they cannot be read, this call
+    // works without them.
     let before = data.text(panic_open::FILE).unwrap_or_default();
     let before = Some(before).filter(|text| !text.is_empty()).map(|text| Switch::read(&text));
     let now = system::now();
     let switched = Switch::new(mode, by, Text::new(note.as_bytes()), now).after(before);
     data.replace(panic_open::FILE, &switched.write()).context("write the order for the host")?;
-    // A table in the kernel is then another host's.
+    // With the firewall disabled, a table in the kernel is another host's.
     output::merge(&PanicOpenResult { open: !end, firewall_enabled: config.firewall.enabled });
     if !config.firewall.enabled {
         println!("this host drops nothing in any case: firewall.enabled is false");
@@ -62,7 +62,7 @@ pub(super) fn run(Arguments { end, note, config }: &Arguments) -> Result<(), Fai
         );
         return Ok(());
     }
-    // Done here as well, because the host may be stopped or may hang.
+    // The kernel is changed here as well, because the host may be stopped or may hang.
     let layout = firewall_layout(&config.firewall).context("firewall configuration")?;
     Firewall::take_out(&layout).map_err(anyhow::Error::from)?;
     println!("this host drops nothing any more; `palisade panic-open --end` undoes that");

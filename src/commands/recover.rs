@@ -78,7 +78,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
             Err(error) => return Err(failure(error)),
         }
     }
-    if let Some(configuration) = arguments.config.as_ref().filter(|_| arguments.force_new_cluster) {
+    if arguments.force_new_cluster && let Some(configuration) = &arguments.config {
         print_forced(&recover::force_new_cluster(configuration).map_err(failure)?, configuration);
     }
     Ok(())

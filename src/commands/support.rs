@@ -38,7 +38,7 @@ const LONGEST: Duration = Duration::from_secs(7 * 86_400);
 /// Bytes of a key file that are read: the longest RSA key has 3 KB.
 const LONGEST_KEY: u64 = 16_384;
 /// How often, and how many times, to check whether OpenSSH listens.
-const START_LOOK: Duration = Duration::from_millis(50);
+const START_POLL_INTERVAL: Duration = Duration::from_millis(50);
 const START_LOOKS: usize = 1_200;
 
 #[derive(Subcommand)]
@@ -199,7 +199,7 @@ fn start(length: Duration) -> anyhow::Result<()> {
             return Ok(());
         }
         ensure!(is_open(), "OpenSSH has ended; `journalctl -u {UNIT}` says why");
-        std::thread::park_timeout(START_LOOK);
+        std::thread::park_timeout(START_POLL_INTERVAL);
     }
     bail!("OpenSSH does not listen; see `journalctl -u {UNIT}`")
 }
@@ -288,7 +288,7 @@ fn length(text: &str) -> Result<Duration, String> {
     }
 }
 
-/// Also while the unit starts or stops.
+/// Whether support is open. That includes the time in which the unit starts or stops.
 fn is_open() -> bool {
     let state = output("systemctl", &["show", "--property=ActiveState", "--value", UNIT]);
     state.is_ok_and(|state| matches!(state.trim(), "activating" | "active" | "deactivating"))

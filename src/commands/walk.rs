@@ -52,12 +52,12 @@ fn every_command_takes_yes_and_config_in_front_of_its_name_and_behind_it() {
     for (path, example) in first_examples(&program) {
         for line in placed(&example, &path, &["--config", "other.toml", "--yes"]) {
             let (reached, matches) = parse(&mut program, &line);
-            let own = path.split(' ').fold(&matches, |above, name| above.subcommand_matches(name).unwrap());
+            let innermost = path.split(' ').fold(&matches, |above, name| above.subcommand_matches(name).unwrap());
             assert_eq!(
-                (reached, own.get_raw("config").unwrap().next().unwrap()),
+                (reached, innermost.get_raw("config").unwrap().next().unwrap()),
                 (path.clone(), "other.toml".as_ref())
             );
-            assert!(own.get_flag(if path == "host remove" { "confirm" } else { "yes" }), "{line:?}");
+            assert!(innermost.get_flag(if path == "host remove" { "confirm" } else { "yes" }), "{line:?}");
         }
     }
 }

@@ -7,9 +7,9 @@ use projections::audit::{Outcome, Record};
 
 use super::json::{changes_text, target_names};
 
-/// The characters that the field `msg` takes.
+/// The maximum length of the field `msg`, in characters.
 const MAX_MESSAGE: usize = 1_023;
-/// The characters that the fields `cs1` to `cs6` take.
+/// The maximum length of the fields `cs1` to `cs6`, in characters.
 const MAX_STRING: usize = 4_000;
 
 /// The header has only our own words, so nothing in it needs an escape.

@@ -11,7 +11,7 @@ use super::json::{changes, targets};
 const ACCOUNT_CHANGE: u32 = 3001;
 const AUTHENTICATION: u32 = 3002;
 const API_ACTIVITY: u32 = 6003;
-/// The activity of every class for which it has no number.
+/// OCSF's id for an activity that has no number of its own, in every class.
 const OTHER: u32 = 99;
 
 pub(super) fn event(record: &Record, sealed: LogIndex) -> Value {
@@ -71,7 +71,8 @@ pub(super) fn event(record: &Record, sealed: LogIndex) -> Value {
     }))
 }
 
-/// The ends of the actions that make something. Any other `POST`, such as a stop, is a change.
+/// The suffixes of the actions that create something. Any other `POST`, such as a stop, is a
+/// change.
 const CREATING: [&str; 10] = [
     "add",
     "create",

@@ -26,7 +26,7 @@ impl Pseudonyms {
         Self(key)
     }
 
-    /// Replaces people, addresses, partitions and free text.
+    /// Replaces people, addresses, customers and free text.
     pub fn apply(&self, record: Record) -> Record {
         let hide = |text: String| self.of(&text);
         let Who { kind, user_id, name, email, token_id, token_name } = record.actor;

@@ -7,13 +7,15 @@ use super::Format;
 
 /// The facility "log audit".
 const FACILITY: u8 = 13;
-/// Bytes of a record's text. Receivers should take messages of 8,192, and rsyslog takes 8,096.
+/// The maximum size of a record's text in bytes. Receivers should accept messages of 8,192 bytes,
+/// and rsyslog accepts 8,096.
 const MAX_TEXT: usize = 7_600;
-/// The same for CEF, whose fields for targets and changes take 4,000 characters.
+/// The maximum size of a record's text for CEF, whose fields for targets and changes hold 4,000
+/// characters.
 const MAX_CEF_TEXT: usize = 4_000;
-/// Characters of the field HOSTNAME.
+/// The maximum length of the field HOSTNAME.
 const MAX_HOSTNAME: usize = 255;
-/// Characters of a sentence that every part of a long record repeats.
+/// The maximum length of the sentence that every part of a long record repeats.
 const MAX_SENTENCE: usize = 200;
 
 /// The frames of a record. A long one is split into several with the same `seq`, which share its

@@ -1,4 +1,4 @@
-//! Draws API tokens, and hashes them for the log.
+//! Generates API tokens, and hashes them for the log.
 
 pub(crate) use api_types::token_text::id_of;
 use api_types::token_text::{ID, PREFIX, SECRET, base62, checksum};
@@ -9,7 +9,8 @@ use sha2::{Digest, Sha256};
 use super::secret::generate;
 use crate::ports::{NoRandomness, Random};
 
-/// Draws a token. Its id follows from the command, so that a repeated request finds the first one.
+/// Generates a token. Its id is derived from the command, so that a repeated request finds the
+/// first token.
 pub(crate) fn generate_token(command: CommandId, random: &Random) -> Result<(ApiTokenId, String), NoRandomness> {
     let id = base62(u128::from_be_bytes(command.get()), ID);
     // A digit from 128 bits has no bias that matters.
@@ -18,12 +19,12 @@ pub(crate) fn generate_token(command: CommandId, random: &Random) -> Result<(Api
     Ok((ApiTokenId::parse(&id).ok_or(NoRandomness)?, format!("{text}{}", checksum(&text))))
 }
 
-/// What the log has of a token.
+/// The hash that the log stores in place of the token.
 pub(crate) fn hash(token: &str) -> [u8; 32] {
     Sha256::digest(token).into()
 }
 
-/// A text up to a token that was put into it by mistake.
+/// Cuts a text off before a token that was put into it by mistake.
 pub(crate) fn before_token(text: &str) -> &str {
     text.split(PREFIX.trim_end_matches('_')).next().unwrap_or_default()
 }

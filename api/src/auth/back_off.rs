@@ -20,10 +20,10 @@ const LONGEST_WAIT: Duration = Duration::from_secs(60);
 const LONGEST_WAIT_OF_ACCOUNT: Duration = Duration::from_secs(8);
 /// After this long without an attempt an address starts from zero.
 const FORGET_AFTER: Duration = Duration::from_secs(15 * 60);
-/// Addresses remembered; the oldest is dropped first. [`SHARED_ATTEMPTS`] bounds the others as
-/// well.
+/// The maximum number of tracked addresses; the oldest is dropped first. [`SHARED_ATTEMPTS`] limits
+/// the dropped ones as well.
 const MOST_ADDRESSES: usize = 1_024;
-/// Attempts at once of all addresses except loopback.
+/// The burst of attempts that all addresses except loopback share.
 const SHARED_ATTEMPTS: u32 = 60;
 /// The shared allowance grows by one attempt this often: five hashes a second keep a core free.
 const REFILL: Duration = Duration::from_millis(200);
@@ -44,12 +44,11 @@ impl Attempts {
     }
 }
 
-/// The attempts of all addresses.
 #[derive(Debug, Default)]
 pub(super) struct BackOff {
     by_address: BTreeMap<SourcePrefix, Attempts>,
-    /// By the hash of what was typed, so that an unknown account behaves like a known one. The
-    /// allowances bound it: ten attempts a second within [`FORGET_AFTER`].
+    /// Keyed by the hash of what was typed, so that an unknown account behaves like a known one.
+    /// The token buckets bound the map's size: ten attempts a second within [`FORGET_AFTER`].
     by_account: BTreeMap<[u8; 32], Attempts>,
     beyond_loopback: TokenBucket,
     loopback: TokenBucket,
@@ -76,7 +75,7 @@ impl BackOff {
         Ok(())
     }
 
-    /// The same for an account, after its address was admitted.
+    /// Counts an attempt at an account whose address was admitted, or returns how long to wait.
     pub(super) fn admit_account(&mut self, account: &str, now: Instant) -> Result<(), Duration> {
         self.by_account.retain(|_, attempts| now.saturating_duration_since(attempts.last) < FORGET_AFTER);
         let attempts = self.by_account.entry(key_of(account)).or_insert(Attempts { count: 0, last: now });

@@ -37,7 +37,7 @@ pub(crate) fn check_token(headers: &HeaderMap, session: &SessionKey) -> Result<(
 fn has_own_origin(headers: &HeaderMap, cookie: Cookie) -> bool {
     let origin = text(headers, &ORIGIN).unwrap_or_default();
     // A plain server may stand behind a proxy that adds TLS.
-    let in_clear = || origin.strip_prefix("http://").filter(|_| cookie == Cookie::Loopback);
+    let in_clear = || if cookie == Cookie::Loopback { origin.strip_prefix("http://") } else { None };
     let authority = origin.strip_prefix("https://").or_else(in_clear);
     match (authority, text(headers, &HOST)) {
         (Some(authority), Some(host)) => authority.eq_ignore_ascii_case(host),

@@ -1,5 +1,8 @@
-//! The secrets that callers show: a session's cookie, an API token, or the local token of this
-//! host's command line. What they open is decided in [`crate::authorize`].
+//! Authentication: the secrets that callers present. They are a session's cookie, an API token, or
+//! the *local token*, which this host's command line reads from a file.
+//!
+//! [`Auth`] holds one host's sessions, one-time passwords and back-offs, and keeps secrets only as
+//! hashes. What a caller may do is decided in [`crate::authorize`].
 
 pub(crate) mod api_token;
 mod back_off;
@@ -64,25 +67,26 @@ pub(crate) struct SignInOrigin {
 /// Sessions, pending password and local token of one host.
 pub(crate) struct Auth {
     sessions: Mutex<Sessions>,
-    /// A permit for each unknown cookie that the leader is asked about.
+    /// Limits how many unknown cookies are checked with the leader at once.
     unknown_cookies: Semaphore,
     back_off: Mutex<BackOff>,
-    /// Apart, so that guesses at users' passwords do not close this way in.
+    /// Separate, so that guesses at users' passwords do not delay sign-ins with a one-time
+    /// password.
     one_time_back_off: Mutex<BackOff>,
     passwords: OneTimePasswords,
-    /// For users' passwords. One-time passwords have their own, so they never wait behind guesses.
+    /// Hashes users' passwords. One-time passwords have a separate hasher, so they never wait
+    /// behind guesses.
     pub(crate) hasher: password::Hasher,
     token: LocalToken,
     /// The public name of `token`.
     token_id: CredentialId,
-    /// Opens `/metrics` alone.
+    /// Grants access to `/metrics` only.
     metrics_token: LocalToken,
     cookie: Cookie,
     random: Random,
 }
 
 impl Auth {
-    /// Starts without sessions and without a pending password.
     pub(crate) fn new(
         [token, metrics_token]: [LocalToken; 2],
         cookie: Cookie,
@@ -115,7 +119,7 @@ impl Auth {
         Some(PresentedSecret::Session(SessionKey::of(self.cookie.find(headers)?)))
     }
 
-    /// The sessions that this host has seen. Take the lock of the read models first, if both are needed.
+    /// The sessions that this host has seen. Lock order: the read models first, then this mutex.
     pub(crate) fn sessions(&self) -> MutexGuard<'_, Sessions> {
         lock(&self.sessions)
     }
@@ -178,7 +182,7 @@ impl Auth {
         lock(&self.back_off).reset(from, account);
     }
 
-    /// Opens a session. `partitions` are those of a customer, and none for the provider.
+    /// Opens a session. `customers` is empty for a user of the provider.
     pub(crate) fn open(
         &self,
         kind: CredentialKind,
@@ -207,7 +211,6 @@ impl Auth {
     }
 }
 
-/// A session just opened.
 #[derive(Debug)]
 pub(crate) struct OpenedSession {
     /// The `Set-Cookie` header.

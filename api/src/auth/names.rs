@@ -1,5 +1,5 @@
-//! The names under which this server answers. Without this check an attacker could point a name of
-//! his own at this address, and his page would be of the same origin (DNS rebinding).
+//! The names under which this HTTP server answers. Without this check attackers could point a name
+//! of theirs at this address, and their page would have the same origin (DNS rebinding).
 
 use http::HeaderMap;
 use http::header::HOST;

@@ -18,11 +18,11 @@ const ALPHABET: &[u8; 32] = b"0123456789abcdefghjkmnpqrstvwxyz";
 const CHARACTERS: usize = 25;
 /// Characters between hyphens.
 const GROUP: usize = 5;
-/// Characters that are hashed at most: no password is longer.
+/// The maximum number of characters that are hashed. No password is longer.
 const LONGEST_INPUT: usize = 128;
 /// How long a password waits for its use.
 pub(super) const VALID_FOR: Duration = Duration::from_secs(15 * 60);
-/// Passwords that are pending at once; another one replaces the oldest.
+/// The maximum number of pending passwords. A further one replaces the oldest.
 pub(super) const MOST_PENDING: usize = 8;
 
 /// What is kept of an issued password.
@@ -34,13 +34,12 @@ struct PendingPassword {
 /// The passwords that were issued and not used yet, the oldest first.
 pub(super) struct OneTimePasswords {
     pending: Mutex<VecDeque<PendingPassword>>,
-    /// One for all, so that an attempt costs one hash however many are pending.
+    /// All pending passwords share one salt, so that an attempt costs only one hash.
     salt: Salt,
     hasher: Hasher,
 }
 
 impl OneTimePasswords {
-    /// Starts without a pending password.
     pub(super) fn new(random: &Random) -> Result<Self, NoRandomness> {
         let mut salt = Salt::default();
         random(&mut salt)?;
@@ -59,8 +58,8 @@ impl OneTimePasswords {
         Ok(password)
     }
 
-    /// Whether this is a pending password, which is then used up: of two callers at the same time
-    /// one gets in.
+    /// Consumes a pending password, and returns whether there was one. Of two concurrent callers
+    /// only one succeeds.
     pub(super) async fn spend(&self, password: String, now: Instant) -> Result<bool, ApiError> {
         let computed = self.hasher.hash(normalised(&password), self.salt).await?;
         Ok(self.take(&computed).is_some_and(|taken| now < taken.expires))
@@ -73,7 +72,7 @@ impl OneTimePasswords {
     }
 }
 
-/// Draws a password that people can copy by hand.
+/// Generates a password that people can copy by hand.
 pub(crate) fn generate_password(random: &Random) -> Result<String, NoRandomness> {
     let mut generate = [0; CHARACTERS];
     random(&mut generate)?;

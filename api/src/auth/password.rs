@@ -13,9 +13,9 @@ use crate::error::{ApiError, Code};
 
 /// Characters of a user's password. Length is the only rule (NIST SP 800-63B).
 const CHARACTERS: RangeInclusive<usize> = 12..=256;
-/// Hashes at once: each takes 19 MiB and some 30 ms of a core.
+/// The maximum number of concurrent hashes. Each takes 19 MiB and some 30 ms of a core.
 const HASHES_AT_ONCE: usize = 2;
-/// How long an attempt waits for its turn to be hashed before the host answers that it is busy.
+/// How long an attempt waits for a permit before the host answers that it is busy.
 const LONGEST_QUEUE: Duration = Duration::from_secs(5);
 /// The first byte of a stored password, which names [`hash`] and its costs. Salt and hash follow.
 const SCHEME: u8 = 1;
@@ -35,7 +35,8 @@ impl Default for Hasher {
 }
 
 impl Hasher {
-    /// What is stored of a new password. It is composed, so that every keyboard can type it.
+    /// Hashes a new password for storage. It is normalised to composed Unicode, so that every
+    /// keyboard can type it.
     pub(crate) async fn store(&self, password: String, salt: Salt) -> Result<Vec<u8>, ApiError> {
         self.stored_form(composed(&password), salt).await
     }
@@ -62,7 +63,7 @@ impl Hasher {
             return Err(ApiError::new(Code::Busy, "too many attempts are waiting; try again")
                 .retry_after(LONGEST_QUEUE));
         };
-        // The thread keeps the turn, also if the client leaves.
+        // The thread keeps the permit, even if the client disconnects.
         let hashed = tokio::task::spawn_blocking(move || (hash(&password, &salt), turn)).await;
         hashed
             .ok()

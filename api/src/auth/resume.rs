@@ -12,11 +12,11 @@ use crate::app::App;
 
 /// How long a host waits for the entry of a session that another host may just have opened.
 const NEW_SESSION_WAIT: Duration = Duration::from_secs(2);
-/// How many unknown cookies the leader is asked about at once. Anyone can send one, and each
-/// question takes a place in the queue of the host's node.
+/// The maximum number of unknown cookies that are checked with the leader at once. Anyone can send
+/// one, and each check takes a slot in the queue of the host's node.
 pub(crate) const MAX_UNKNOWN_COOKIES: usize = 4;
 
-/// The live session with this id. That counts as its use.
+/// Finds the live session with this id, and counts this as a use of it.
 pub(crate) async fn find(app: &App, id: CredentialId) -> Option<LoginSession> {
     let touch = || {
         let clock = app.ports.reads.now();
@@ -28,7 +28,8 @@ pub(crate) async fn find(app: &App, id: CredentialId) -> Option<LoginSession> {
     let this = app.ports.reads.cluster().this;
     let opener = {
         let views = app.ports.reads.views();
-        Some(views.sessions.get(id).map(|(began, _)| began.host)).filter(|_| !views.sessions.has_ended(id))?
+        if views.sessions.has_ended(id) { return None; }
+        views.sessions.get(id).map(|(began, _)| began.host)
     };
     // A host without a leader may have missed the end of another host's session.
     if opener != Some(this) {
@@ -42,7 +43,7 @@ pub(crate) async fn find(app: &App, id: CredentialId) -> Option<LoginSession> {
     touch()
 }
 
-/// Takes over what the log says of these sessions.
+/// Loads these sessions from the log.
 pub(crate) fn resume(app: &App, ids: impl IntoIterator<Item = CredentialId>, this: HostId) {
     let clock = app.ports.reads.now();
     let now = app.clock();
@@ -62,8 +63,9 @@ pub(crate) fn resume(app: &App, ids: impl IntoIterator<Item = CredentialId>, thi
     }
 }
 
-/// A sensor-only host may be in foreign hands: its sessions open nothing elsewhere, and it accepts
-/// no others, since it could not end them.
+/// Whether a session that `opener` has opened is valid at this host. A sensor-only host may be in
+/// foreign hands, so its sessions are valid nowhere else. It accepts no other sessions either,
+/// since it could not end them.
 fn holds_at(views: &ReadModels, opener: HostId, this: HostId) -> bool {
     let is_trusted = |host| views.hosts.get(host).is_some_and(|row| row.role != HostRole::SensorOnly);
     opener == this || is_trusted(opener) && is_trusted(this)

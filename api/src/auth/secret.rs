@@ -11,7 +11,6 @@ use thiserror::Error;
 
 use crate::ports::{NoRandomness, Random};
 
-/// Bytes of every secret here.
 const LENGTH: usize = 32;
 
 /// Thirty-two random bytes as base64url: 43 characters.
@@ -19,7 +18,6 @@ pub(crate) fn random_text(random: &Random) -> Result<String, NoRandomness> {
     Ok(URL_SAFE_NO_PAD.encode(generate::<LENGTH>(random)?))
 }
 
-/// Random bytes.
 pub(crate) fn generate<const N: usize>(random: &Random) -> Result<[u8; N], NoRandomness> {
     let mut bytes = [0; N];
     random(&mut bytes).map(|()| bytes)
@@ -41,13 +39,12 @@ pub(crate) fn digest(parts: &[&[u8]]) -> [u8; LENGTH] {
 #[derive(Clone, PartialEq, Eq)]
 pub struct LocalToken([u8; LENGTH]);
 
-/// The text is not a local token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 #[error("a local token is 32 bytes in base64url")]
 pub struct NotALocalToken;
 
 impl LocalToken {
-    /// Draws a new token; returns it with the text for its file.
+    /// Generates a token, and returns it with the text for its file.
     pub fn generate(random: &Random) -> Result<(Self, String), NoRandomness> {
         let text = random_text(random)?;
         Ok((Self(digest(&[text.as_bytes()])), text))

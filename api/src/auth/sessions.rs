@@ -22,22 +22,23 @@ pub(crate) const LONGEST: Duration = Duration::from_secs(12 * 60 * 60);
 /// A session ends when unused for this long.
 pub(crate) const LONGEST_IDLE: Duration = Duration::from_secs(60 * 60);
 
-/// Sessions of one user at a host, so that no user displaces those of the others.
+/// The maximum number of sessions of one user at a host, so that no user displaces the others.
 const MOST_OF_USER: usize = 16;
-/// Sessions of the provider at a host, with those of one-time passwords.
+/// The maximum number of the provider's sessions at a host, including those of one-time passwords.
 const MOST_OF_PROVIDER: usize = 256;
-/// Sessions of all customers at a host.
+/// The maximum number of all customers' sessions at a host.
 const MOST_OF_CUSTOMERS: usize = MAX_SESSIONS - MOST_OF_PROVIDER;
 
-/// A use is reported once the log's last one is this old. Other hosts end the session by so much
-/// too early at most.
+/// A use is reported once the last use in the log is this old. Other hosts may therefore end an
+/// idle session up to this much too early.
 const REPORT_USE_AFTER: Duration = Duration::from_secs(5 * 60);
-/// Sessions that other hosts have opened; the one unused for longest is forgotten, and not ended.
+/// The maximum number of cached sessions that other hosts have opened. The least recently used one
+/// is evicted, but not ended.
 const MOST_OF_OTHER_HOSTS: usize = MAX_SESSIONS;
-/// Ended sessions that are remembered until the log has their end.
+/// The maximum number of ended sessions that are remembered until the log records their end.
 const MOST_CLOSED: usize = 4 * MAX_SESSIONS;
 
-/// What follows from the secret in a cookie. Only the browser has the secret itself.
+/// The values derived from the secret in a cookie. Only the browser has the secret itself.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct SessionKey {
     /// The session's public name: 128 bits of the secret's hash.
@@ -61,7 +62,6 @@ impl fmt::Debug for SessionKey {
     }
 }
 
-/// A user's session.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct LoginSession {
     /// Whether a user or a one-time password opened it.
@@ -76,7 +76,7 @@ pub(crate) struct LoginSession {
     reported: Timestamp,
     /// The address from which it was used last.
     source: Option<IpAddr>,
-    /// The customer's partition for which it counts; `None`: it is the provider's.
+    /// The customer against whose share the session counts; `None` for the provider.
     customer: Option<String>,
 }
 
@@ -123,8 +123,8 @@ pub(crate) struct Sessions {
 }
 
 impl Sessions {
-    /// Adds a session of this host, which counts for the least busy of a customer's `partitions`.
-    /// Another session of this host ends if there are too many.
+    /// Adds a session of this host, and counts it against the least busy of `customers`. Another
+    /// session of this host ends if there are too many.
     pub(crate) fn open(&mut self, mut session: LoginSession, customers: &[String], now: Instant) {
         self.by_id.retain(|_, session| session.is_live(now));
         let counts = self.counts(session.record.host);
@@ -135,7 +135,7 @@ impl Sessions {
         self.by_id.insert(session.record.session, session);
     }
 
-    /// Takes over what the log says of an open session, unless it has ended here.
+    /// Loads an open session from the log, unless it has ended here.
     pub(crate) fn resume(&mut self, logged: LoginSession, customers: &[String], this: HostId, now: Instant) {
         let id = logged.record.session;
         if let Some(known) = self.by_id.get_mut(&id) {
@@ -154,7 +154,7 @@ impl Sessions {
             let others = self.by_id.values().filter(|session| session.record.host != this);
             let unused =
                 others.clone().min_by_key(|session| session.idle_deadline).map(|session| session.record.session);
-            if let Some(unused) = unused.filter(|_| MOST_OF_OTHER_HOSTS <= others.count()) {
+            if let Some(unused) = unused && MOST_OF_OTHER_HOSTS <= others.count() {
                 self.by_id.remove(&unused);
             }
             self.by_id.insert(id, logged);
@@ -165,7 +165,7 @@ impl Sessions {
         self.by_id.values().filter(move |session| session.record.host == host)
     }
 
-    /// The number of a host's sessions of each partition, and of the provider.
+    /// Counts a host's sessions by customer; the key `None` is the provider.
     fn counts(&self, host: HostId) -> BTreeMap<Option<&str>, usize> {
         let mut counts = BTreeMap::new();
         for session in self.opened_by(host) {
@@ -174,18 +174,18 @@ impl Sessions {
         counts
     }
 
-    /// The session that must end for a new one: that unused for longest, of the same user or else
-    /// of the partition with the most. Provider and customers never displace each other.
+    /// The session that must end to admit a new one: the least recently used one of the same user,
+    /// or else of the customer with the most. Provider and customers never displace each other.
     fn displaced_by(&self, new: &LoginSession) -> Option<CredentialId> {
-        let own = self.opened_by(new.record.host);
-        let of_user = own
+        let of_host = self.opened_by(new.record.host);
+        let of_user = of_host
             .clone()
             .filter(|other| other.kind == CredentialKind::UserSession && other.record.by == new.record.by);
         if MOST_OF_USER <= of_user.clone().count() {
             return of_user.min_by_key(|other| other.idle_deadline).map(|other| other.record.session);
         }
         let is_customer = new.customer.is_some();
-        let rivals = own.filter(|other| other.customer.is_some() == is_customer);
+        let rivals = of_host.filter(|other| other.customer.is_some() == is_customer);
         let most = if is_customer { MOST_OF_CUSTOMERS } else { MOST_OF_PROVIDER };
         if rivals.clone().count() < most {
             return None;
@@ -208,7 +208,7 @@ impl Sessions {
         Some(session.clone())
     }
 
-    /// Takes the sessions whose use the log is to get.
+    /// Takes the sessions whose use has yet to be reported to the log.
     pub(crate) fn take_used(&mut self) -> Vec<CredentialId> {
         std::mem::take(&mut self.used).into_iter().collect()
     }

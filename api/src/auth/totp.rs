@@ -11,7 +11,6 @@ use super::digest;
 use super::one_time::{generate_password, normalised};
 use crate::ports::{NoRandomness, Random};
 
-/// Recovery codes that a user gets.
 const RECOVERY_CODES: usize = 10;
 const IN_LABEL: &AsciiSet = &NON_ALPHANUMERIC.remove(b'@').remove(b'.').remove(b'-').remove(b'_');
 
@@ -37,7 +36,7 @@ pub(crate) fn uri(seed: &Seed, email: &str) -> String {
     )
 }
 
-/// The step of a code: that of now, or one beside it.
+/// The time step that a code matches: the current one, or the one before or after.
 pub(crate) fn step_of(seed: &[u8], typed: &str, now: Timestamp) -> Option<u64> {
     let typed = normalised(typed);
     let step = totp_step(now);

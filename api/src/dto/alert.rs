@@ -11,7 +11,7 @@ use projections::decide::Rights;
 
 use super::compute::{ComputeView, escape_for_display};
 
-/// An alert for a reader who sees these partitions.
+/// An alert for a reader who may see the customers that `sees` accepts.
 pub(crate) fn for_reader(
     alert: &event::Alert,
     host: Option<HostName>,
@@ -19,7 +19,7 @@ pub(crate) fn for_reader(
     sees: impl Fn(&str) -> bool,
 ) -> ClusterAlert {
     let event::AlertSubject { kind, id, name } = &alert.subject;
-    let own = alert.servers.first().filter(|_| *kind == SubjectKind::Server);
+    let subject_server = if *kind == SubjectKind::Server { alert.servers.first() } else { None };
     let servers = alert.servers.iter().filter(|server| sees(&server.customer));
     ClusterAlert {
         headline: escape_for_display(&headline(alert, &[])),
@@ -33,7 +33,7 @@ pub(crate) fn for_reader(
             id: escape_for_display(id),
             name: escape_for_display(name),
         },
-        customer: own.map(|server| server.customer.clone()),
+        customer: subject_server.map(|server| server.customer.clone()),
         host,
         servers: servers.map(|server| ServerName::new(server.id, &server.name)).collect(),
         since: (alert.since != Timestamp::ZERO).then(|| alert.since.into()),
@@ -54,9 +54,9 @@ const fn providers_privilege(alert: &event::Alert) -> Option<Privilege> {
 }
 
 impl ComputeView<'_> {
-    /// Whether a caller sees the servers of a partition, in an alert with this end.
+    /// Whether a caller may see a customer's servers in an alert that ended at `ended_at`.
     fn sees_servers_of(self, customer: &str, ended_at: Option<Timestamp>, rights: &Rights) -> bool {
-        // What is older than a partition belongs to a removed one of the same name.
+        // An alert that is older than the customer belongs to a removed customer of the same name.
         let is_own = || {
             rights.reaches(customer)
                 && ended_at.is_none_or(|end| self.views.accounts.customer_since(customer) <= end)
@@ -64,7 +64,7 @@ impl ComputeView<'_> {
         rights.has(Privilege::ServerRead) && (rights.reaches_all() || is_own())
     }
 
-    /// A customer sees the alerts about his servers, and the critical ones that concern them, such
+    /// A customer sees the alerts about its servers, and the critical ones that concern them, such
     /// as that of a dead host.
     pub(crate) fn sees_alert(
         self,
@@ -92,12 +92,13 @@ impl ComputeView<'_> {
         is_asked: impl Fn(ServerId) -> bool,
     ) -> ClusterAlert {
         let sees = |customer: &str| self.sees_servers_of(customer, ended_at, rights);
-        let until = self.views.mail.alerts.silenced_until(&alert.id, self.now).filter(|_| ended_at.is_none());
+        let until = if ended_at.is_none() { self.views.mail.alerts.silenced_until(&alert.id, self.now) } else { None };
         let mut listed = alert.clone();
         listed.servers.retain(|subject| is_asked(subject.id) && sees(&subject.customer));
         let rows = affected(self.hosting, &listed, ended_at.is_none());
         let is_recorded = ended_at.is_none() && self.views.mail.alerts.get(&alert.id).is_some();
-        // With all its servers: its text has details only for a reader who sees each of them.
+        // Pass the unfiltered alert, since its text has details only for a reader who sees all its
+        // servers.
         let mut shown = for_reader(alert, alert.host.map(|host| self.host(host)), ended_at, sees);
         if providers_privilege(alert).is_some_and(|privilege| !rights.has(privilege)) {
             "your provider has to fix this".clone_into(&mut shown.remedy);

@@ -11,7 +11,7 @@ use super::list_entry::parse_network;
 use super::shown;
 use crate::error::ApiError;
 
-/// The longest life of a token that has an end: a hundred years.
+/// The longest lifetime of a token that expires: a hundred years.
 const MOST_SECONDS: u64 = 36_525 * 86_400;
 
 pub(crate) fn restrictions(posted: &PostApiToken, now: Timestamp) -> Result<TokenRestrictions, ApiError> {

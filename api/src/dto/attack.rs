@@ -80,7 +80,7 @@ pub(crate) fn attack(
 pub(crate) const CSV_HEADING: &str = "at,accepted_at,source,source_port,country,victim,victim_port,type,rule,evidence,sanction,\
     scope,count,user_agent,known_user_agent,account,line,host,log_index,victim_name,victim_customer\n";
 
-/// Adds the attack as a line, without its end.
+/// Appends the attack as a line of CSV, without the line ending.
 pub(crate) fn write_csv(attack: &Attack, out: &mut String) {
     let Attack {
         id: _, // `log_index` says the same.

@@ -8,7 +8,7 @@ use projections::backtest::{Backtest, Change, Difference, Penalties, Penalty};
 
 use super::block::address_text;
 
-/// Sources that are listed, customers first. The counts include all.
+/// The maximum number of listed sources, with customers first. The counts include all sources.
 const MOST_NAMED: usize = 200;
 
 /// Compares two sets of penalties. `is_registered` tells whether a source registered recently.
@@ -20,7 +20,7 @@ pub(crate) fn backtested(
     let differences = was.compare(would.penalties()).into_iter();
     let sources = differences.map(|found| (is_registered.map(|is| is(found.source.addr())), found));
     let mut sources: Vec<(Option<bool>, Difference)> = sources.collect();
-    // A stable sort: the order of change and source stays.
+    // The sort is stable, so the order by change and source is kept.
     sources.sort_by_key(|(registered, _)| *registered != Some(true));
     let of = |change| sources.iter().filter(|(_, found)| found.change == change).count();
     Backtested {

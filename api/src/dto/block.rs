@@ -1,4 +1,4 @@
-//! A blocked address, from an event or from the denylist view: both give the same [`Facts`].
+//! A blocked address, from an event or from the denylist view: both give the same [`BlockData`].
 
 use std::net::IpAddr;
 
@@ -65,7 +65,6 @@ pub(crate) struct Entry<'a> {
 }
 
 impl<'a> BlockData<'a> {
-    /// Facts of a row of the denylist.
     pub(crate) fn of_row(row: &DenylistRow<'a>) -> Self {
         let DenylistRow { block, address: _, scope, sanction, since, until, block_count, reason, by, log_index } =
             *row;
@@ -92,7 +91,6 @@ impl<'a> BlockData<'a> {
         Self { network: row.network(), block, since, until, sanction, scope, origin, block_count, index: log_index }
     }
 
-    /// Facts of a block that begins with this event.
     pub(crate) fn of_blocked(event: &'a AddressBlocked, entry: Entry<'a>) -> Self {
         let AddressBlocked { block, source, scope, sanction, reason, until, block_count } = event;
         let network = network_of(*source, *scope);
@@ -109,7 +107,6 @@ impl<'a> BlockData<'a> {
         }
     }
 
-    /// Facts of a denylist entry that begins with this event.
     pub(crate) fn of_denied(event: &'a AddressDenied, entry: Entry<'a>) -> Self {
         let AddressDenied { network, reason, until } = event;
         let (origin, block_count) = match reason {
@@ -153,7 +150,6 @@ impl<'a> BlockOrigin<'a> {
     }
 }
 
-/// The block as JSON.
 pub(crate) fn block(facts: BlockData<'_>, around: BlockContext<'_>) -> Block {
     let BlockData { network, block, since, until, sanction, scope, origin, block_count, index } = facts;
     let mut shown = Block {
@@ -171,7 +167,7 @@ pub(crate) fn block(facts: BlockData<'_>, around: BlockContext<'_>) -> Block {
         ..Block::default()
     };
     explain(&mut shown, origin);
-    shown.system = shown.victim.clone().filter(|_| scope.is_at_system());
+    shown.system = if scope.is_at_system() { shown.victim.clone() } else { None };
     shown
 }
 
@@ -216,8 +212,7 @@ pub(crate) fn address_text(network: IpNet) -> String {
     }
 }
 
-/// Hosts whose kernel does what the log says up to `index`. Of a host that is not heard nothing is
-/// claimed.
+/// The hosts whose kernel enforces the log up to `index`. A host that does not answer is left out.
 pub(crate) fn enforced_on(view: &ClusterView, index: LogIndex) -> Option<Vec<String>> {
     let heard = view.hosts.iter().filter(|host| host.unknown_since.is_none());
     let enforcing = heard.filter(|host| host.firewall() == Some(FirewallMode::Enforcing));

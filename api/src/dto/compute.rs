@@ -1,4 +1,7 @@
-//! Builds the answers about virtual servers, their tasks and their copies from the read models.
+//! Builds the API's responses about servers, their tasks and their replicas from the read models.
+//!
+//! [`ComputeView`] joins the log's state with what hosts report live. Each submodule adds the
+//! methods for one subject. Nothing here changes any state.
 
 mod answers;
 mod batch;
@@ -70,7 +73,7 @@ pub(crate) struct ComputeView<'a> {
     pub(crate) health: &'a [(HostId, Arc<HostHealth>)],
     /// Whether the read models are those of an earlier time, of which no host reports anything.
     pub(crate) is_past: bool,
-    /// How long this host has heard no leader.
+    /// How long this host has been without contact to a leader.
     pub(crate) staleness: Duration,
 }
 

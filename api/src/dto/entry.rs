@@ -13,7 +13,8 @@ use projections::subjects::{EventSubject, subjects};
 
 use super::shown;
 
-/// Fields and subjects shown of one event: a report of strikes may have thousands.
+/// The most fields and subjects shown of one event. A report of failed authentications may have
+/// thousands.
 const MOST_FIELDS: usize = 256;
 
 /// An entry, with the names that hosts have now.

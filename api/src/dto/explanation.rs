@@ -21,7 +21,6 @@ use crate::ports::{ClusterView, ExemptNetwork, FeedListing};
 /// Which feeds list an address.
 #[derive(Debug)]
 pub(crate) enum FeedListings {
-    /// These.
     By(Vec<FeedListing>),
     /// Unknown: the cluster followed feeds at that time, but the log does not have their files.
     Forgotten,
@@ -44,8 +43,8 @@ fn passed_step(step: Step, why: &Passed) -> PassedStep {
     PassedStep { step: step.name().into(), reason: why.to_string(), reason_code, ports }
 }
 
-/// The explanation of these read models as JSON. `spared` and `named` are what this host knows
-/// about the address.
+/// Converts an explanation for the API. `spared` (the exempt network that holds the address) and
+/// `named` (the feeds that list it) come from this host, not from the log.
 pub(crate) fn explanation(
     (explanation, spared, named): (&read::Explanation<'_>, Option<ExemptNetwork>, FeedListings),
     views: &ReadModels,
@@ -101,7 +100,6 @@ pub(crate) fn explanation(
     }
 }
 
-/// The note as JSON.
 pub(crate) fn note(row: &NoteRow, view: &ClusterView) -> Note {
     let NoteRow { id, at, observed_at, host, noted } = row;
     let NoteObserved {

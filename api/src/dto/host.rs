@@ -25,7 +25,6 @@ pub(crate) fn state_hash(ports::StateHash { index, hash }: ports::StateHash) -> 
     StateHash { index: index.get(), hash: hex(&hash) }
 }
 
-/// A hash as people write it.
 pub(crate) fn hex(hash: &[u8; 32]) -> String {
     data_encoding::HEXLOWER.encode(hash)
 }

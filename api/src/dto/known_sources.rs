@@ -1,4 +1,4 @@
-//! The standing of sources at telephone systems.
+//! The known sources of telephone systems.
 
 use api_types::protection::Standing;
 use projections::decide::{Endpoints, KnownSourceState, KnownSourceRemoval};

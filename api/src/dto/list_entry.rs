@@ -13,7 +13,6 @@ use projections::read::{ListRow, Shadow};
 use super::block::{actor_name, address_text};
 use crate::error::ApiError;
 
-/// The row as JSON.
 pub(crate) fn listed(row: &ListRow<'_>, shadow: Option<Shadow>) -> Listed {
     let ListRow { network, since, until, source, by, note, log_index } = row;
     Listed {
@@ -32,7 +31,7 @@ pub(crate) fn listed(row: &ListRow<'_>, shadow: Option<Shadow>) -> Listed {
     }
 }
 
-/// Reads the entry; `place` is the prefix of its field names.
+/// Parses a posted entry. Errors put `field_prefix` before the names of its fields.
 pub(crate) fn posted_item(posted: &PostItem, field_prefix: &str) -> Result<ListItem, ApiError> {
     let PostItem { network, seconds, note } = posted;
     Ok(ListItem {
@@ -42,7 +41,6 @@ pub(crate) fn posted_item(posted: &PostItem, field_prefix: &str) -> Result<ListI
     })
 }
 
-/// Reads the entry.
 pub(crate) fn put_item(put: &PutListed, network: IpNet) -> Result<ListItem, ApiError> {
     let PutListed { expires, note, confirm: _ } = put;
     let until = expires.as_ref().map(|Time(text)| {
@@ -53,7 +51,7 @@ pub(crate) fn put_item(put: &PutListed, network: IpNet) -> Result<ListItem, ApiE
     Ok(ListItem { network, expiry, note: Text::note(note) })
 }
 
-/// Lines that are listed: enough to see what is wrong with a file.
+/// The maximum number of skipped lines that are listed: enough to see what is wrong with a file.
 const MOST_NAMED: usize = 100;
 
 /// Counts a line that is left out, and lists it if it is one of the first.
@@ -73,7 +71,8 @@ pub(crate) fn leave_out(answer: &mut Imported, line: usize, kind: LeftOutKind, r
     }
 }
 
-/// Whether two ends are equal to the microsecond, as precisely as clients see them.
+/// Whether two expiry times are equal to the microsecond, which is as precisely as clients see
+/// them.
 pub(crate) fn is_same_end(held: Option<Timestamp>, given: Option<Timestamp>) -> bool {
     let shown = |end: Option<Timestamp>| end.map(|end| end.nanos() / 1_000);
     shown(held) == shown(given)
@@ -87,7 +86,7 @@ pub(crate) fn parse_network(field: &str, text: &str) -> Result<IpNet, ApiError> 
     })
 }
 
-/// The same; `None` if the text is neither.
+/// Parses an address or a network; `None` if the text is neither.
 pub(crate) fn read_network(text: &str) -> Option<IpNet> {
     let text = text.trim();
     let network = text.parse().or_else(|_| text.parse::<IpAddr>().map(IpNet::from)).ok()?;

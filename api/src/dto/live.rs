@@ -59,7 +59,7 @@ pub(crate) fn messages<'a>(
                 let row = AttackRow::new(position, times, host, event);
                 Some(Message::Attack(attack(&row, around.view, endpoints, then)))
             }
-            // Strikes are too many, and the `hosts` messages show hosts.
+            // Failed authentications are too many to stream, and the `hosts` messages show hosts.
             Event::Attack(
                 AttackEvent::AuthFailuresCounted(_)
                 | AttackEvent::Noted(_)

@@ -1,5 +1,7 @@
-//! The JSON of the API, converted by hand from and to the domain's types: its names and shapes are
-//! a promise of their own (`golden/openapi.json`).
+//! Converts between the domain's types and the API's JSON, with one module for each subject.
+//!
+//! The conversions are written by hand, since the API's names and shapes are a contract of their
+//! own (`golden/openapi.json`). Untrusted text passes through [`shown`] on its way out.
 
 pub(crate) mod access_step;
 pub(crate) mod alert;
@@ -28,7 +30,7 @@ pub(crate) mod user;
 
 use log_format::event::Text;
 
-/// Characters shown of an untrusted text; an ellipsis stands for the rest.
+/// The most characters shown of an untrusted text; an ellipsis stands for the rest.
 const LONGEST_SHOWN: usize = 200;
 
 /// Untrusted text as one short, printable line.

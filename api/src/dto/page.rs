@@ -8,9 +8,8 @@ use projections::read::{Page, SortOrder};
 
 use crate::error::ApiError;
 
-/// Rows of a page by default.
 const USUAL_PER_PAGE: usize = 50;
-/// Rows of a page at most: an answer stays below a quarter of a megabyte.
+/// The maximum number of rows on a page, which keeps an answer below a quarter of a megabyte.
 pub(crate) const MOST_PER_PAGE: usize = 200;
 /// Every row, for a list that has a bound of its own.
 pub(crate) const ALL: Page = Page { skip: 0, take: usize::MAX };
@@ -20,7 +19,7 @@ pub(crate) fn parse(page: Option<usize>, per: Option<usize>) -> Result<Page, Api
     parse_up_to(MOST_PER_PAGE, page, per)
 }
 
-/// The same for a list whose pages may have this many rows.
+/// Like [`parse`], for a list whose pages may have up to `most` rows.
 pub(crate) fn parse_up_to(most: usize, page: Option<usize>, per: Option<usize>) -> Result<Page, ApiError> {
     let page = page.unwrap_or(1);
     let per = per.unwrap_or(USUAL_PER_PAGE);
@@ -34,7 +33,7 @@ pub(crate) fn parse_up_to(most: usize, page: Option<usize>, per: Option<usize>) 
     Ok(Page { skip: (page - 1).saturating_mul(per), take: per })
 }
 
-/// The same for a list that is whole unless the caller asks for a page.
+/// Like [`parse`], but selects all rows unless the caller asks for a page.
 pub(crate) fn parse_or_all(page: Option<usize>, per: Option<usize>) -> Result<Page, ApiError> {
     if page.or(per).is_some() { parse(page, per) } else { Ok(ALL) }
 }

@@ -5,7 +5,6 @@ use api_types::protection::{self, SelfTest};
 use log_format::ids::HostId;
 use projections::host_status::{ProtectionTest, TestedSystem};
 
-/// The test of this host.
 pub(crate) fn self_test(host: HostId, test: ProtectionTest) -> SelfTest {
     let ProtectionTest { is_running, started, tester, failure, systems } = test;
     SelfTest {

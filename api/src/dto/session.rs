@@ -9,8 +9,7 @@ use projections::read::HostsView;
 use super::block::actor_name;
 use super::shown;
 
-/// `own` is the caller's session.
-pub(crate) fn open_session(began: &SignedIn, own: Option<CredentialId>, hosts: &HostsView) -> OpenSession {
+pub(crate) fn open_session(began: &SignedIn, callers_session: Option<CredentialId>, hosts: &HostsView) -> OpenSession {
     let SignedIn { session, host, address, at, by } = began;
     let name = hosts.get(*host).map(|row| shown(&row.name)).unwrap_or_default();
     OpenSession {
@@ -19,6 +18,6 @@ pub(crate) fn open_session(began: &SignedIn, own: Option<CredentialId>, hosts: &
         host: HostName { id: host.to_string(), name },
         address: address.to_string(),
         since: (*at).into(),
-        this: Some(*session) == own,
+        this: Some(*session) == callers_session,
     }
 }

@@ -16,7 +16,6 @@ use serde_json::{Map, Value};
 
 use crate::error::{ApiError, Code};
 
-/// The preset of this name.
 pub(crate) fn parse_preset(PutPreset { preset }: &PutPreset) -> Result<Preset, ApiError> {
     Preset::from_name(preset.as_str()).ok_or_else(|| {
         let names = Preset::ALL.map(Preset::name).join(" or ");
@@ -235,12 +234,12 @@ fn parse_geo(PutGeo { enabled, policy, countries, .. }: PutGeo) -> Result<GeoPro
 }
 
 fn parse_webhook(url: &str) -> Result<Text, ApiError> {
-    // The leader refuses a new URL with a password, without quoting it. One that the settings have
-    // already must not keep others from being changed.
+    // A URL with a password is left to the leader, which refuses a new one without quoting it. One
+    // that is already set must not keep other settings from being changed.
     if url.is_empty() || url.contains('@') || WebUrl::parse(url.as_bytes()).is_ok() {
         return text("webhook", url);
     }
-    // It is not quoted, since it may be a mistyped secret.
+    // The input is not quoted, since it may be a mistyped secret.
     let reason = "it is not a URL such as https://example.net/incidents; leave it empty for none";
     Err(ApiError::invalid_field("webhook", reason))
 }

@@ -1,4 +1,4 @@
-//! The dashboard's figures.
+//! The dashboard's numbers.
 
 use api_types::cluster::{AttackTotals, BlockedNow, Summary};
 use log_format::ids::LogIndex;
@@ -9,7 +9,6 @@ use super::attack::attack;
 use super::block::{BlockData, BlockContext, block};
 use crate::ports::ClusterView;
 
-/// The figures of these read models at `now`.
 pub(crate) fn summary(views: &ReadModels, cluster: &ClusterView, now: Timestamp) -> Summary {
     let settings = views.settings.current();
     let around = BlockContext { threshold: settings.block_threshold, view: cluster };

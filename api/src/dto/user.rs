@@ -7,7 +7,7 @@ use projections::decide::{Accounts, OF_OWN_SYSTEMS, Rights, User, plain_email, p
 
 use crate::error::ApiError;
 
-/// The names of other people's partitions are left out.
+/// Converts a user, and leaves out the names of customers that the caller cannot reach.
 pub(crate) fn user(user: &User, rights: &Rights, accounts: &Accounts, now: Timestamp) -> access::User {
     let Profile { email, status, role, mut customers, first_name, last_name, phone, fax } =
         user.profile.clone();
@@ -64,17 +64,17 @@ pub(crate) fn profile(form: &PostUser, old: Profile) -> Result<Profile, ApiError
 }
 
 pub(crate) fn me(name: &str, rights: &Rights, accounts: &Accounts, now: Timestamp) -> Me {
-    let own = rights.user.and_then(|id| accounts.user(id));
+    let account = rights.user.and_then(|id| accounts.user(id));
     let in_own = OF_OWN_SYSTEMS.into_iter().filter(|one| rights.require_in_own(*one).is_ok());
     Me {
         name: name.to_owned(),
-        user: own.map(|other_user| user(other_user, rights, accounts, now)),
+        user: account.map(|account| user(account, rights, accounts, now)),
         privileges: Privilege::ALL.into_iter().filter(|one| rights.has(*one)).map(Into::into).collect(),
         customers: accounts.customers().filter(|name| rights.reaches(name)).map(str::to_owned).collect(),
         customer_privileges: in_own.map(Into::into).collect(),
         all_customers: rights.reaches_all(),
         must_set_up_second_factor: rights.lacks_second_factor,
-        recovery_codes_left: own
+        recovery_codes_left: account
             .and_then(|user| user.totp.as_ref())
             .map_or(0, |totp| totp.recovery_codes.len()),
         has_administrator: accounts.administrators().next().is_some(),

@@ -117,7 +117,7 @@ pub(super) fn exposition(app: &App) -> String {
     let views = reads.views();
     let shown = ComputeView { health: &health, ..ComputeView::new(&views, now) };
     let age = |taken_at: Timestamp| now.since(taken_at).as_secs();
-    let own = Vec::from_iter(views.compute.servers().filter(|server| server.place.host == this).map(|server| {
+    let servers = Vec::from_iter(views.compute.servers().filter(|server| server.place.host == this).map(|server| {
         let [name, customer] = [&server.profile.name, &server.profile.customer].map(|label| escaped(label));
         let copy = shown.recovery_status(server).filter(|copy| copy.age_seconds.is_some());
         let month = views.compute.usage().month_at(now);
@@ -129,7 +129,7 @@ pub(super) fn exposition(app: &App) -> String {
             state: shown.true_state(server),
             is_wanted: server.is_on,
             memory_limit: server.profile.memory_bytes,
-            health: shown.health_of(server).filter(|_| server.is_on),
+            health: shown.health_if_on(server),
             metrics: latest.servers.get(&server.id),
             copy_age: copy.as_ref().and_then(|copy| copy.age_seconds),
             backup_age: shown.backups(server).next_back().map(|newest| age(newest.taken_at)),
@@ -137,16 +137,16 @@ pub(super) fn exposition(app: &App) -> String {
         }
     }));
     to.family(Kind::Gauge, "palisade_vps_state", "Always 1, with a server's state as a label.");
-    for ServerMetrics { labels, state, .. } in &own {
+    for ServerMetrics { labels, state, .. } in &servers {
         to.line(format_args!(r#"palisade_vps_state{{{labels},state="{state}"}} 1"#));
     }
     for (name, help, value_of) in GAUGES {
         to.family(Kind::Gauge, name, help);
-        for (labels, value) in own.iter().filter_map(|server| Some((&server.labels, value_of(server)?))) {
+        for (labels, value) in servers.iter().filter_map(|server| Some((&server.labels, value_of(server)?))) {
             to.line(format_args!("{name}{{{labels}}} {value}"));
         }
     }
-    peers(&mut to, &own);
+    peers(&mut to, &servers);
     machine(&mut to, &latest.host);
     to.text
 }

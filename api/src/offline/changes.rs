@@ -62,12 +62,9 @@ pub struct ChangedItem {
     pub changes: Vec<(String, Change)>,
 }
 
-/// The two values of a member.
 #[derive(Debug, Serialize)]
 pub struct Change {
-    /// At the first time.
     pub before: Value,
-    /// At the second time.
     pub after: Value,
 }
 
@@ -109,7 +106,7 @@ fn compare(before: Value, after: Value, key: &[&str]) -> ListChanges {
     ListChanges { added, removed: before.into_values().collect(), changed }
 }
 
-/// An item without its [`PASSING`] members, at any depth.
+/// An item without its [`VOLATILE_MEMBERS`], at any depth.
 fn without_volatile_members(mut item: Value) -> Value {
     if let Some(members) = item.as_object_mut() {
         members.retain(|name, _| !VOLATILE_MEMBERS.contains(&name.as_str()));

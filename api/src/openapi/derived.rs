@@ -53,7 +53,7 @@ fn restyle(schema: &mut Schema) {
     } else if is("number") {
         schema.shift_remove("format");
     }
-    if let Some(Value::Array(values)) = schema.get_mut("enum").filter(|_| is("null"))
+    if is("null") && let Some(Value::Array(values)) = schema.get_mut("enum")
         && !values.contains(&Value::Null)
     {
         values.push(Value::Null);

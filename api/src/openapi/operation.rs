@@ -78,7 +78,7 @@ impl OperationDocs {
             let (key, _) = found.unwrap_or_else(|| panic!("no parameter describes {name} in {}", route.path));
             reference("parameters", key)
         });
-        let own = self.parameters.iter().map(|parameter| match parameter.as_str() {
+        let documented = self.parameters.iter().map(|parameter| match parameter.as_str() {
             Some(name) => reference("parameters", name),
             None => parameter.clone(),
         });
@@ -87,15 +87,18 @@ impl OperationDocs {
             Some(Reads::Present) => vec!["MinIndex", "Consistency"],
             Some(Reads::Past) => vec!["MinIndex", "Consistency", "At"],
         };
-        implied.extend((!route.method.is_safe() && takes_a_session(route)).then_some("CsrfToken"));
-        implied.extend((route.audit == Audit::Event).then_some("IdempotencyKey"));
-        implied.extend(route.is_by_customer.then_some("OnlyPartition"));
-        implied.extend(route.can_wait.then_some("Wait"));
-        implied.extend(route.is_paged.then_some("AsOf"));
-        implied.extend(route.names_harm.then_some("ConfirmHarm"));
-        implied.extend(route.takes_if_match().then_some("IfUnchanged"));
+        let optional = [
+        ("CsrfToken", !route.method.is_safe() && takes_a_session(route)),
+        ("IdempotencyKey", route.audit == Audit::Event),
+        ("OnlyPartition", route.is_by_customer),
+        ("Wait", route.can_wait),
+        ("AsOf", route.is_paged),
+        ("ConfirmHarm", route.names_harm),
+        ("IfUnchanged", route.takes_if_match()),
+        ];
+        for (name, applies) in optional { if applies { implied.push(name); } }
         implied.retain(|name| !self.without_parameters.iter().any(|ignored| ignored == name));
-        in_path.chain(own).chain(implied.into_iter().map(|name| reference("parameters", name))).collect()
+        in_path.chain(documented).chain(implied.into_iter().map(|name| reference("parameters", name))).collect()
     }
 
     fn responses(&self, route: &Route) -> BTreeMap<&str, Value> {
@@ -157,8 +160,8 @@ impl OperationDocs {
         if route.audit == Audit::Event {
             errors.push(("507", "DiskLow"));
         }
-        errors.extend(route.takes_if_match().then_some(("412", "ChangedMeanwhile")));
-        errors.extend(route.is_paged.then_some(("409", "ListChanged")));
+        if route.takes_if_match() { errors.push(("412", "ChangedMeanwhile")); }
+        if route.is_paged { errors.push(("409", "ListChanged")); }
         if self.request_body.is_some() {
             errors.extend([
                 ("408", "IncompleteBody"),

@@ -71,12 +71,13 @@ fn lost(released: &str, document: &Value) -> Vec<String> {
 
 /// A response or a body may have another schema than before, if that promises all that the former
 /// one does.
-fn is_kept(word: &str, own: &BTreeSet<String>, all: &Inventory) -> bool {
+fn is_kept(word: &str, promises: &BTreeSet<String>, all: &Inventory) -> bool {
     let is_whole = word.starts_with('2') || word.starts_with("body>");
-    let Some((status, former)) = word.split_once('>').filter(|_| is_whole) else {
-        return own.contains(word);
+    if !is_whole { return promises.contains(word); }
+    let Some((status, former)) = word.split_once('>') else {
+        return promises.contains(word);
     };
-    let mut present = own.iter().filter_map(|word| all.get(word.strip_prefix(status)?.strip_prefix('>')?));
+    let mut present = promises.iter().filter_map(|word| all.get(word.strip_prefix(status)?.strip_prefix('>')?));
     present.any(|present| all.get(former).is_some_and(|former| present.is_superset(former)))
 }
 
@@ -106,7 +107,8 @@ fn of_operation(document: &Value, operation: &Value) -> BTreeSet<String> {
     }
     for (status, response) in members(&operation["responses"]) {
         words.insert(status.clone());
-        for (_, media) in members(&response["content"]).filter(|_| status.starts_with('2')) {
+        if !status.starts_with('2') { continue; }
+        for (_, media) in members(&response["content"]) {
             add_schema(&mut words, status, &media["schema"]);
         }
     }

@@ -6,7 +6,7 @@ use tokio::sync::mpsc;
 
 use super::PastError;
 
-/// The pieces of a file. An error is the last one.
+/// The chunks of a file. An error ends the stream.
 pub type ChunkStream = mpsc::Receiver<Result<Vec<u8>, PastError>>;
 
 /// Reads the audit log of this host.
@@ -14,7 +14,8 @@ pub trait AuditLog: Send + Sync + 'static {
     /// Finds records with bounded work; [`Found::next`] says where the search goes on.
     fn records(&self, query: Query) -> BoxFuture<'_, Result<Found, PastError>>;
 
-    /// Writes the file that `palisade audit verify` checks, as fast as its pieces are taken. Only
-    /// the query's entries and times count: a proof has whole chapters.
+    /// Writes the file that `palisade audit verify` checks, as fast as its chunks are read. Only
+    /// the query's entries and times count, since a proof consists of whole chapters (closed files
+    /// of the log).
     fn proof(&self, query: Query) -> Result<ChunkStream, PastError>;
 }

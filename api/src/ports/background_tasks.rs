@@ -3,23 +3,18 @@
 use log_format::time::Timestamp;
 use projections::alerts::FailingBackgroundTask;
 
-/// Where a background task runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RunsOn {
-    /// On each host.
     EveryHost,
-    /// On the host that leads.
     LeaderOnly,
 }
 
-/// What a background task does at the moment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BackgroundTaskActivity {
-    /// It works.
     Runs,
     /// It waits for the log to advance or for its next time.
     Waits,
-    /// It is the leader's, and another host leads.
+    /// The task runs only on the leader, and another host leads.
     StandsBy,
 }
 
@@ -27,9 +22,7 @@ pub enum BackgroundTaskActivity {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BackgroundTaskView {
     pub name: &'static str,
-    /// Where it runs.
     pub runs_on: RunsOn,
-    /// What it does now.
     pub activity: BackgroundTaskActivity,
     /// How often it ran since the host's start.
     pub runs: u64,
@@ -48,7 +41,7 @@ impl BackgroundTaskView {
         Self { name, runs_on, activity, runs: 0, last_run: None, problem: None, progress: None }
     }
 
-    /// A run ended at this time.
+    /// Records that a run has ended.
     pub fn end_run(&mut self, at: Timestamp, problem: Option<String>) {
         self.activity = BackgroundTaskActivity::Waits;
         self.runs = self.runs.saturating_add(1);
@@ -58,7 +51,7 @@ impl BackgroundTaskView {
 }
 
 impl BackgroundTaskView {
-    /// Those of these tasks that fail, as the alerts need them.
+    /// The failing tasks among these, in the form that the alerts need.
     pub fn failing<'a>(background_tasks: impl IntoIterator<Item = &'a Self>) -> Vec<FailingBackgroundTask> {
         let failing = |task: &Self| Some(FailingBackgroundTask { name: task.name, problem: task.problem.clone()? });
         background_tasks.into_iter().filter_map(failing).collect()

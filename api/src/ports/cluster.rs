@@ -12,7 +12,7 @@ use projections::read::{LocalFacts, ReadModels};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FeedListing {
     pub feed: Text,
-    /// Its entry: the address, or a network that contains it.
+    /// The feed's entry: the address, or a network that contains it.
     pub network: IpNet,
     /// What happens to the addresses that it lists.
     pub mode: RuleMode,
@@ -39,7 +39,7 @@ pub enum ExemptReason {
 }
 
 impl fmt::Display for ExemptReason {
-    /// What follows "because".
+    /// Writes a clause that can follow "because".
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Configuration => f.write_str("its configuration says so (firewall.never_block)"),
@@ -53,7 +53,6 @@ impl fmt::Display for ExemptReason {
 /// The hash of a host's whole state: equal on all hosts at the same index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StateHash {
-    /// The index at which it was taken.
     pub index: LogIndex,
     pub hash: [u8; 32],
 }
@@ -67,7 +66,6 @@ pub struct ProjectionView {
     pub lag: u64,
     /// The last entry of its last checkpoint.
     pub checkpoint: Option<LogIndex>,
-    /// The running rebuild.
     pub rebuild: Option<RebuildView>,
     /// Number and end of the last rebuild since the host's start.
     pub last_rebuild: Option<(u64, RebuildEnd)>,
@@ -87,19 +85,18 @@ pub struct RebuildView {
 /// How a rebuild ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RebuildEnd {
-    /// It replaced an equal state.
+    /// The rebuilt state was equal to the old one.
     Equal {
-        /// The entry at which it replaced the old state.
+        /// The entry at which the rebuilt state replaced the old one.
         index: LogIndex,
     },
-    /// It replaced a state that differed from the log.
+    /// The old state differed from the log, and was replaced.
     Differed {
-        /// The entry at which it replaced the old state.
+        /// The entry at which the rebuilt state replaced the old one.
         index: LogIndex,
     },
     /// The old state stays.
     Failed {
-        /// Why.
         detail: String,
     },
 }
@@ -108,7 +105,7 @@ pub enum RebuildEnd {
 pub fn local_facts(views: &ReadModels, this: HostId, named: &[FeedListing]) -> LocalFacts {
     let enforced = Vec::from_iter(named.iter().filter(|named| named.mode == RuleMode::Enforce));
     let quorum = usize::try_from(views.settings.current().feed_quorum).unwrap_or(usize::MAX);
-    let feeds = enforced.first().filter(|_| quorum <= enforced.len()).map(|named| named.network);
+    let feeds = if quorum <= enforced.len() { enforced.first().map(|named| named.network) } else { None };
     let exclusion = views.hosts.get(this).and_then(|row| row.exclusion.clone());
     LocalFacts { feeds, exclusion, ..LocalFacts::default() }
 }

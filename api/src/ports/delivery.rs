@@ -1,4 +1,4 @@
-//! Mail and webhook: what the API asks beside the outbox.
+//! Mail and webhooks: what the API needs besides the outbox.
 
 use futures_util::future::BoxFuture;
 use log_format::event::MailServer;
@@ -10,12 +10,12 @@ pub const MAIL_PASSWORD: &str = "password of the mail server";
 /// The purpose for which the link in a mail is sealed.
 pub const MAILED_LINK: &str = "link in a mail";
 
-/// Writes mails, and tries the servers.
+/// Renders mails, and tests the mail server and the webhook.
 pub trait Delivery: Send + Sync + 'static {
     /// The address of this host's console.
     fn own_console(&self) -> String;
 
-    /// The letter of a mail in the outbox, without the secret of its link. Errors are for people.
+    /// Renders a mail of the outbox, without the secret of its link. Errors are texts for users.
     fn letter(&self, message: Message) -> BoxFuture<'_, Result<RenderedMail, String>>;
 
     /// Sends a mail from this host at once.

@@ -1,5 +1,5 @@
-//! The figures about virtual servers that are not in the log. Each comes from the host that has
-//! them; the implementation limits the time.
+//! Live data about servers that is not in the log. It is fetched from the host that has it; the
+//! implementation limits the time.
 
 use std::net::IpAddr;
 
@@ -14,11 +14,11 @@ use tokio::sync::mpsc;
 pub const ROOT_PASSWORD: &str = "root password of a virtual server";
 /// The purpose for which the SSH keys, variables and SIP accounts of a new server are sealed.
 pub const GUEST_SETUP: &str = "set-up of a virtual server";
-/// The same for the words of the command of an update.
+/// The purpose for which the arguments of an update's command are sealed.
 pub const UPDATE_COMMAND: &str = "command of an update";
-/// The same for what that command has printed in one server.
+/// The purpose for which the output of an update's command in one server is sealed.
 pub const UPDATE_OUTPUT: &str = "output of an update";
-/// The same for the password of the account of test calls.
+/// The purpose for which the password of the account for test calls is sealed.
 pub const TEST_ACCOUNT_PASSWORD: &str = "password for test calls";
 /// The purpose for which the key of a new shared pool is sealed.
 pub const CEPH_KEY: &str = "key of a pool of Ceph";
@@ -26,16 +26,15 @@ pub const CEPH_KEY: &str = "key of a pool of Ceph";
 /// A session that an engine service has accepted. Dropping it cuts the session.
 #[derive(Debug)]
 pub struct GuestSession {
-    /// Takes frames for the service.
+    /// Frames to the service.
     pub input: mpsc::Sender<Frame>,
-    /// Gives the service's frames. The last one is `Exit` or `Failed`, also if the connection is
-    /// lost.
+    /// Frames from the service. The last one is `Exit` or `Failed`, even if the connection is lost.
     pub output: mpsc::Receiver<Frame>,
 }
 
 /// Asks the engine services of the cluster's hosts.
 pub trait Engines: super::Remotes {
-    /// How far the steps are that a host is doing; empty if it does not answer.
+    /// The progress of the steps that a host is running; empty if it does not answer.
     fn progress(&self, host: HostId) -> BoxFuture<'_, Vec<(TaskId, Progress)>>;
 
     /// The size of a host's pools; empty if it does not answer.
@@ -51,15 +50,15 @@ pub trait Engines: super::Remotes {
     /// call was made.
     fn test_call(&self, host: HostId, server: ServerId) -> BoxFuture<'_, Result<TestCall, Problem>>;
 
-    /// Has a host write down what its service can do now, for example after an installation.
+    /// Has a host record its engine service's current capabilities, for example after an
+    /// installation.
     fn refresh(&self, host: HostId) -> BoxFuture<'_, ()>;
 
-    /// Has a host write down which bridges it has now. It returns soon, also if that host is
-    /// silent.
+    /// Has a host record which bridges it has now. Returns soon, even if that host does not answer.
     fn report_bridges(&self, host: HostId) -> BoxFuture<'_, ()>;
 
-    /// Has a host ask a network which of these addresses machines outside the cluster have;
-    /// `None` if it cannot ask.
+    /// Has a host probe a network for machines outside the cluster that use these addresses; `None`
+    /// if it cannot probe.
     fn find_foreign_machines(
         &self,
         host: HostId,
@@ -71,7 +70,7 @@ pub trait Engines: super::Remotes {
     fn measure(&self, from: HostId, to: HostId) -> BoxFuture<'_, Result<Rate, String>>;
 
     /// Opens a session with the engine service of a host. At a server's own host, the provider's
-    /// sessions take none of the customer's places.
+    /// sessions take none of the customer's slots.
     fn open_session(
         &self,
         host: HostId,

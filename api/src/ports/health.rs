@@ -16,7 +16,7 @@ use crate::dto::compute::{
     CallFilter, CallGap, CallRecord, PhoneList, QualitySeries, Service, TracedMessage, ServerEndings,
 };
 
-/// What one host has seen at its last look. Hosts of other versions read it as JSON.
+/// The result of one host's latest poll. Hosts of other versions read it as JSON.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct HostHealth {
@@ -29,14 +29,14 @@ pub struct HostHealth {
 /// What a host has seen of one of its servers.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct ServerHealth {
-    /// Since when the log had the server's state before the host looked. If the log has another
-    /// time now, the look may have been at an earlier run.
+    /// When the server entered the state that the log had at the time of the poll. If the log has
+    /// another time now, the poll may have seen an earlier run of the server.
     pub log_since: Timestamp,
-    /// Whether it serves; `None` if the engine service does not tell.
+    /// Whether the server serves; `None` if the engine service does not report that.
     pub condition: Option<ServerCondition>,
     /// Its phones, calls and trunks.
     pub service: Service,
-    /// Its ends that were not asked for.
+    /// The times when the server stopped without being asked to.
     pub endings: Option<ServerEndings>,
     /// Whether its port shows it on the network.
     #[serde(default)]
@@ -49,24 +49,21 @@ pub struct ServerHealth {
 /// Which phones a host is to list.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PhoneQuery {
-    /// Those of these servers of the host.
+    /// List the phones of these servers of the host.
     pub servers: Vec<ServerId>,
-    /// Those of these named telephone systems.
+    /// List the phones of these named telephone systems.
     pub systems: Vec<IpNet>,
-    /// Only those with this address, or with this text in their account.
+    /// List only phones with this address, or with this text in their account.
     pub text: String,
-    /// How many are left out at the beginning.
     pub skip: usize,
-    /// The most that are listed.
     pub take: usize,
 }
 
 /// What a host is to find in its records of calls.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CallQuery {
-    /// The systems, each with its partition. Only a list has several.
+    /// The systems, each with its customer. Only [`CallQuestion::List`] has several.
     pub systems: Vec<(RecordedSystem, String)>,
-    /// What of them.
     pub question: CallQuestion,
 }
 
@@ -81,9 +78,8 @@ pub enum CallQuestion {
     Account(String, u64),
     /// The quality over time.
     Quality {
-        /// From when.
         since: u64,
-        /// The time of one point.
+        /// The time that one point covers.
         step: u64,
     },
 }
@@ -99,9 +95,9 @@ pub struct CallAnswer {
     /// Whether earlier messages were left out.
     pub more: bool,
     pub series: Vec<QualitySeries>,
-    /// What it lacks, without its name and without words.
+    /// The gaps in the host's records. The caller adds the host's name and the explanation.
     pub gaps: Vec<CallGap>,
-    /// The times that the former hosts of its servers have not handed over.
+    /// The periods whose records the former hosts of the servers have not handed over.
     pub lacks: Vec<(HostId, CallGap)>,
 }
 

@@ -11,7 +11,6 @@ pub struct MachineView {
     pub listeners: Vec<SipListener>,
 }
 
-/// A network device.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DeviceView {
     pub name: String,
@@ -27,7 +26,6 @@ pub struct DeviceView {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SipListener {
     pub port: u16,
-    /// The protocol below SIP.
     pub protocol: ListenerProtocol,
     /// The program's name; `None` if the host may not read it.
     pub program: Option<String>,

@@ -4,13 +4,12 @@ use std::time::Duration;
 
 use log_format::time::Timestamp;
 
-/// The counters of one host since its start, beside those that it reports to the others. Names are
-/// the code's own, never a stranger's.
+/// The counters of one host since its start, besides those that it reports to other hosts. All
+/// names come from the code, never from the network.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct MonitoringCounters {
     /// When the process started.
     pub started: Timestamp,
-    /// Every detection rule.
     pub rules: Vec<RuleCounters>,
     /// The sensor's tables, those of all its devices together.
     pub tables: Vec<TableCounters>,
@@ -28,7 +27,6 @@ pub struct MonitoringCounters {
     pub drop_delays: DropDelays,
 }
 
-/// One detection rule.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RuleCounters {
     pub name: &'static str,
@@ -42,7 +40,7 @@ pub struct RuleCounters {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TableCounters {
     pub name: String,
-    /// Its entries.
+    /// The number of entries.
     pub held: u64,
     pub capacity: u64,
 }
@@ -68,7 +66,7 @@ pub struct DriftCounters {
     pub tables: u64,
 }
 
-/// A histogram.
+/// A histogram of the times from a rule's trigger to the block in the kernel.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DropDelays {
     /// Upper bounds in rising order, each with the count since the one before.

@@ -10,7 +10,7 @@ use projections::backtest::Backtest;
 use projections::read::{EntryFilter, ReadModels, SortOrder};
 use thiserror::Error;
 
-/// A place in the log.
+/// A position in the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum IndexOrTime {
     /// After this entry.
@@ -28,15 +28,12 @@ pub struct EntryQuery {
     pub until: Option<IndexOrTime>,
     /// A second upper bound, which must not be in the future.
     pub at: Option<IndexOrTime>,
-    /// Which come first.
     pub order: SortOrder,
-    /// The limit.
+    /// The maximum number of entries to return.
     pub most: usize,
-    /// The conditions that they must meet.
     pub filter: EntryFilter,
 }
 
-/// Matching entries.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EntriesFound {
     /// In the order of the query.
@@ -54,7 +51,7 @@ pub struct Backtested {
     pub tests: [Backtest; 2],
     /// When the first entry that they read was accepted.
     pub since: Timestamp,
-    /// When the last was.
+    /// When the last entry that they read was accepted.
     pub until: Timestamp,
 }
 
@@ -71,15 +68,15 @@ pub struct Past {
 /// Why the past cannot be shown.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum PastError {
-    /// The log has not reached it yet.
+    /// The log has not reached the requested position yet.
     #[error("not reached: this host has applied entry {last}, and it is {now}")]
     Ahead {
         /// What this host has applied.
         last: LogIndex,
-        /// Its clock.
+        /// This host's clock.
         now: Timestamp,
     },
-    /// It is before the log's first command.
+    /// The requested position is before the log's first command.
     #[error("the first command is entry {index}, accepted at {at}")]
     Before {
         /// The log's first entry with a command.
@@ -87,7 +84,7 @@ pub enum PastError {
         /// When it was accepted.
         at: Timestamp,
     },
-    /// Events before it have expired, and no saved state stands in for them.
+    /// Events before the requested position have expired, and no saved state stands in for them.
     #[error("the nearest moment that can be shown is entry {nearest}")]
     Expired {
         /// The nearest entry whose state is known.
@@ -96,11 +93,11 @@ pub enum PastError {
     /// The host is still reading the log up to there.
     #[error("folded {folded} of {upto} entries")]
     Folding {
-        /// How far that is.
+        /// The last entry that has been read.
         folded: LogIndex,
-        /// How far it has to go.
+        /// The entry that was requested.
         upto: LogIndex,
-        /// How long that takes, by how long it has taken.
+        /// The estimated remaining time, extrapolated from the time so far.
         left: Duration,
     },
     /// The host is reading the past for too many other requests.

@@ -2,12 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
-/// A process of a host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProcessView {
-    /// Its job, such as `sensor eth0`.
+    /// Its role, such as `sensor eth0`.
     pub name: String,
-    /// Its process id.
     pub id: u32,
     /// The capabilities that it has kept.
     pub capabilities: Vec<String>,
@@ -17,14 +15,13 @@ pub struct ProcessView {
     pub landlock: SandboxState,
 }
 
-/// Whether one of the kernel's guards confines a process.
+/// Whether one of the kernel's sandboxes confines a process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum SandboxState {
-    /// It does.
     InForce,
-    /// The kernel lacks it.
+    /// The kernel lacks this sandbox.
     Unavailable,
-    /// The process cannot do its job under it.
+    /// The process could not do its work in this sandbox.
     Unused,
 }

@@ -23,7 +23,7 @@ pub struct DraftInvitation {
     pub secret_hash: [u8; 32],
 }
 
-/// What a site says that it keeps of this cluster. It is another cluster's word.
+/// What a site says that it keeps of this cluster. Nothing here is verified.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SiteInventory {
     /// The most bytes that the copies may take.
@@ -43,11 +43,10 @@ pub struct PointAtSite {
     /// The server's name when the point was taken.
     pub name: String,
     pub id: RecoveryPointId,
-    /// When it was taken.
     pub taken_at: Timestamp,
     /// Before this time no newer point displaces it.
     pub held_until: Timestamp,
-    /// Whether it passed its last drill; `None`: it had none.
+    /// Whether it passed its last restore test; `None` if it had none.
     pub has_passed: Option<bool>,
 }
 
@@ -66,8 +65,8 @@ pub trait Remotes: Send + Sync + 'static {
         address: Option<String>,
     ) -> BoxFuture<'_, Result<DraftInvitation, Problem>>;
 
-    /// Uses an invitation up at its site. `id` is the pairing that it must be for, if a site is
-    /// paired again.
+    /// Redeems an invitation at its site. If a site is paired again, `id` is the pairing that the
+    /// invitation must be for.
     fn pair(&self, invitation: String, id: Option<PairingId>) -> BoxFuture<'_, Result<Pairing, Problem>>;
 
     /// Asks the site with this name for the recovery points that it keeps.
@@ -79,7 +78,7 @@ pub trait Remotes: Send + Sync + 'static {
     /// Measures the link from this host to the site with this name.
     fn measure_site(&self, site: String) -> BoxFuture<'_, Result<Rate, Problem>>;
 
-    /// Makes or updates the cluster's account at an authority, and returns its key. `binding` has
+    /// Creates or updates the cluster's ACME account at a CA, and returns its key. `binding` has
     /// the id and the key of an external account.
     fn register_acme(
         &self,

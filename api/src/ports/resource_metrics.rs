@@ -49,7 +49,7 @@ pub trait ResourceMetrics: Send + Sync + 'static {
     /// The history that a host keeps of a server, the oldest first; `None` if it does not answer.
     fn history(&self, host: HostId, server: ServerId, step: HistoryStep) -> BoxFuture<'_, Option<Vec<ServerFigures>>>;
 
-    /// The same of the host itself.
+    /// The history of a host itself, the oldest first; `None` if it does not answer.
     fn host_history(&self, host: HostId, step: HistoryStep) -> BoxFuture<'_, Option<Vec<ServerFigures>>>;
 
     /// A host's load without its processes, for which it need not take a sample; `None` if it does

@@ -32,9 +32,9 @@ pub(super) const ROUTES: &[Route] = &[
     Route::post("/alerts/{alert}/dismissal", |call| Box::pin(dismiss(call))).may(Privilege::HostOperate),
 ];
 
-/// The shortest beginning of an id that names an alert.
+/// The shortest prefix of an id that names an alert.
 const MIN_ID_PREFIX_LENGTH: usize = 4;
-/// Each page judges the whole cluster again, so one page has room for an alert about every server.
+/// Each page evaluates the whole cluster again, so one page must hold an alert about every server.
 const MAX_ALERTS_PER_PAGE: usize = 5_000;
 
 #[derive(Default, Deserialize)]
@@ -56,10 +56,10 @@ pub(super) fn check_kind(parameter: &str, kind: &str) -> Result<(), ApiError> {
     AlertKind::from_name(kind).map(drop).ok_or_else(|| ApiError::invalid_parameter(parameter, advice()))
 }
 
-/// The host of each server that the caller has named and may see; `None`: he has named none.
+/// The host of each server that the caller has named and may see; `None` if none was named.
 fn named_servers(views: &ReadModels, rights: &Rights, typed: &str) -> Option<BTreeMap<ServerId, HostId>> {
-    let own = typed.split(',').filter_map(|name| views.compute.server(find_server(views, rights, name).ok()?));
-    (!typed.is_empty()).then(|| own.map(|server| (server.id, server.place.host)).collect())
+    let servers = typed.split(',').filter_map(|name| views.compute.server(find_server(views, rights, name).ok()?));
+    (!typed.is_empty()).then(|| servers.map(|server| (server.id, server.place.host)).collect())
 }
 
 /// Whether an alert is about this host or one of its pools.
@@ -111,8 +111,8 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
                 })
                 && shown.sees_alert(alert, end, rights)
         };
-        let over =
-            views.mail.alerts.ended().rev().filter(|_| all || ended).map(|(alert, at)| (alert, Some(*at)));
+        let mut over = Vec::new();
+        if all || ended { over.extend(views.mail.alerts.ended().rev().map(|(alert, at)| (alert, Some(*at)))); }
         let found = Vec::from_iter(open.iter().map(|alert| (alert, None)).chain(over).filter(is_asked));
         let list = call
             .pages
@@ -158,6 +158,6 @@ fn named_alert(call: &Call) -> Result<(String, String), ApiError> {
         Vec::from_iter(seen.map(|alert| (alert.id.clone(), alert.kind.clone())))
     };
     found.dedup();
-    let only = found.pop().filter(|_| found.is_empty());
+    let only = if found.len() == 1 { found.pop() } else { None };
     Ok(only.ok_or_else(|| Refused::NotFound("alert", typed.to_owned()))?)
 }

@@ -25,7 +25,7 @@ struct Parameters {
     as_of: Option<u64>,
 }
 
-/// A copy of the attack log, so that a long search holds no lock, and the attacks that are meant.
+/// A filter for attacks, with a copy of the attack log so that a long search holds no lock.
 pub(super) struct AttackQuery {
     pub(super) attacks: AttackLog,
     pub(super) filter: AttackFilter,
@@ -37,8 +37,8 @@ pub(super) struct AttackQuery {
 }
 
 impl AttackQuery {
-    /// A customer reads only the present: another one may have had an address in the past, and
-    /// folding the past takes all of a host's time.
+    /// A customer reads only the present, since an address may have belonged to another customer in
+    /// the past, and since rebuilding a past state is expensive.
     pub(super) async fn context(call: &mut Call) -> Result<ReadContext, ApiError> {
         if call.rights()?.reaches(projections::decide::SYSTEM) {
             return ReadContext::of(call).await;

@@ -14,7 +14,7 @@ use crate::dto::attack::{CSV_HEADING, attack, attack_source, write_csv};
 use crate::dto::page;
 use crate::error::ApiError;
 
-/// Attacks of a file that are written at once: a quarter of a megabyte.
+/// The number of attacks in one chunk of an export, which is about a quarter of a megabyte.
 const ROWS_AT_ONCE: usize = 512;
 
 pub(super) const ROUTES: &[Route] = &[
@@ -74,7 +74,6 @@ struct ExportQuery {
     sort: Option<String>,
 }
 
-/// How a file of attacks is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Format {
     Csv,

@@ -37,7 +37,7 @@ const SORTS: [(&str, DenylistSort); 4] = [
 
 const SANCTIONS: [Sanction; 3] = [Sanction::SoftBlock, Sanction::Block, Sanction::Permanent];
 
-/// How long the counts of an entry are good: a new entry or a new database changes them.
+/// How long cached counts stay valid. A new log entry or a new country database changes them.
 const COUNTED_FOR: Duration = Duration::from_secs(60);
 
 #[derive(Deserialize)]
@@ -93,7 +93,7 @@ impl BlockFilter {
         DenylistQuery { text, attack: *attack, sanction: *sanction, as_of, sort: *sort, order: *order, page }
     }
 
-    /// Searches all rows. The read models are free for new entries between the pieces.
+    /// Searches all rows in chunks, and releases the read models in between for new entries.
     fn search(&self, context: &ReadContext, as_of: LogIndex) -> BlockSearch {
         let query = self.query(as_of, Page::ALL);
         let now = context.now();

@@ -34,9 +34,9 @@ pub(super) const ROUTES: &[Route] = &[
 async fn block(mut call: Call) -> Result<Response, ApiError> {
     let mut posted: PostBlock = call.json().await?;
     posted.confirm |= call.is_confirmed;
-    let own = own_address(&call.app, call.request.address());
+    let caller_address = own_address(&call.app, call.request.address());
     let harm = harm_of(&call.app, std::slice::from_ref(&posted));
-    let item = block_item("", posted, own, |source| server_at(&call.app, source));
+    let item = block_item("", posted, caller_address, |source| server_at(&call.app, source));
     let BlockItem { source, seconds, note } = harm::check_with_lock_out(harm, call.is_confirmed, item)?;
     let write = call.write()?;
     let command = CommandBody::BlockAddress { source, seconds, note };
@@ -47,20 +47,20 @@ async fn block(mut call: Call) -> Result<Response, ApiError> {
 
 async fn block_all(mut call: Call) -> Result<Response, ApiError> {
     let PostBatch { mut items } = call.json().await?;
-    items.iter_mut().for_each(|posted| posted.confirm |= call.is_confirmed);
+    for posted in &mut items { posted.confirm |= call.is_confirmed; }
     let harm = harm_of(&call.app, &items);
-    let own = own_address(&call.app, call.request.address());
-    let places = 0..u16::try_from(items.len()).unwrap_or(u16::MAX);
-    let posted = places.clone().zip(items);
-    let items = posted.map(|(place, posted)| {
-        block_item(&format!("items[{place}]."), posted, own, |source| server_at(&call.app, source))
+    let caller_address = own_address(&call.app, call.request.address());
+    let indexes = 0..u16::try_from(items.len()).unwrap_or(u16::MAX);
+    let posted = indexes.clone().zip(items);
+    let items = posted.map(|(index, posted)| {
+        block_item(&format!("items[{index}]."), posted, caller_address, |source| server_at(&call.app, source))
     });
     let items = items.collect::<Result<Vec<BlockItem>, ApiError>>();
     let items = harm::check_with_lock_out(harm, call.is_confirmed, items)?;
     let write = call.write()?;
     let command = CommandBody::BlockAddresses { items };
     let index = write.submit(&call.app.ports, command).await?;
-    let block_ids = places.map(|place| block_id(write.id, place).to_string()).collect();
+    let block_ids = indexes.map(|position| block_id(write.id, position).to_string()).collect();
     respond::json(StatusCode::CREATED, &BatchBlocked { block_ids, log_index: index.get() })
 }
 
@@ -73,7 +73,7 @@ fn harm_of(app: &App, posted: &[PostBlock]) -> Option<String> {
     harm::of_dropping(&app.ports.reads.views(), &entries, &confirmed, now)
 }
 
-/// The caller's address, if a block of it would lock him out; `None` if the rules never block it.
+/// The caller's address, which a block would lock out; `None` if the rules never block it.
 fn own_address(app: &App, remote: IpAddr) -> Option<IpAddr> {
     let now = app.ports.reads.now();
     let never = app.ports.reads.views().held(remote, None, now).never;
@@ -86,24 +86,24 @@ fn server_at(app: &App, source: IpAddr) -> Option<OwnServer> {
     lock_out::dropped_server(&app.ports.reads.views(), AddressList::Deny, &[source.into()], now)
 }
 
-/// Reads one block. `place` is the prefix of its field names. `own` and a virtual server are
-/// blocked only with `confirm`.
+/// Parses one block. `field_prefix` precedes the field names in errors. The caller's address and a
+/// server's are blocked only with `confirm`.
 fn block_item(
-    place: &str,
+    field_prefix: &str,
     posted: PostBlock,
-    own: Option<IpAddr>,
+    caller_address: Option<IpAddr>,
     server_at: impl Fn(IpAddr) -> Option<OwnServer>,
 ) -> Result<BlockItem, ApiError> {
     let PostBlock { address, seconds, note, confirm } = posted;
-    let source = parse_address(&format!("{place}address"), &address)?;
+    let source = parse_address(&format!("{field_prefix}address"), &address)?;
     if note.contains(['\u{202d}', '\u{202e}']) {
         let reason = "it has a character that reverses text; type it again without that";
-        return Err(ApiError::invalid_field(&format!("{place}note"), reason));
+        return Err(ApiError::invalid_field(&format!("{field_prefix}note"), reason));
     }
     let note = log_format::event::Text::note(&note);
     if !confirm {
-        let own = own.filter(|address| *address == source).map(|address| (address, format!("you are connected from {address}")));
-        lock_out::check(own, server_at(source), "block it anyway")?;
+        let caller_address = caller_address.filter(|address| *address == source).map(|address| (address, format!("you are connected from {address}")));
+        lock_out::check(caller_address, server_at(source), "block it anyway")?;
     }
     Ok(BlockItem { source, seconds, note })
 }
@@ -123,7 +123,7 @@ async fn unblock(call: Call) -> Result<Response, ApiError> {
 
 async fn unblock_all(mut call: Call) -> Result<Response, ApiError> {
     let PostUnblocked { addresses } = call.json().await?;
-    let read = |(place, text): (usize, &String)| parse_network(&format!("addresses[{place}]"), text);
+    let read = |(index, text): (usize, &String)| parse_network(&format!("addresses[{index}]"), text);
     let networks = addresses.iter().enumerate().map(read).collect::<Result<Vec<IpNet>, ApiError>>()?;
     let write = call.write()?;
     let command = CommandBody::UnblockAddresses { networks: networks.clone() };
@@ -188,14 +188,14 @@ mod tests {
 
     #[test]
     fn blocking_your_own_address_needs_confirmation() {
-        let own = IpAddr::from([192, 0, 2, 7]);
+        let caller_address = IpAddr::from([192, 0, 2, 7]);
         let item = |address: &str, confirm| {
             let address = address.to_owned();
             let note = String::new();
-            block_item("", PostBlock { address, seconds: None, note, confirm }, Some(own), |_| None)
+            block_item("", PostBlock { address, seconds: None, note, confirm }, Some(caller_address), |_| None)
         };
         assert_eq!(item("::ffff:192.0.2.7", false).unwrap_err().code(), "would_lock_out");
-        assert_eq!(item("192.0.2.7", true).unwrap().source, own);
+        assert_eq!(item("192.0.2.7", true).unwrap().source, caller_address);
         assert!(item("192.0.2.8", false).is_ok());
     }
 }

@@ -30,15 +30,16 @@ pub(crate) struct Call {
     pub(super) audit_request: Arc<HttpRequest>,
     caller: Option<Principal>,
     path_values: PathValues,
-    /// The body or its hash, once it was read: it tells a repeated write from another one.
+    /// The body or its hash, once it was read. It distinguishes a repeated write from a different
+    /// one.
     body: Bytes,
     /// Whether random bytes stand in for the body.
     is_body_secret: bool,
-    /// How long the answer may wait for its work, and the place that it takes meanwhile.
+    /// How long the answer may wait for its work, and the stream slot that it holds meanwhile.
     wait: Option<(Duration, StreamSlot)>,
-    /// The list that it reads.
+    /// The pagination of the list that the request reads.
     pub(super) pages: Pages,
-    /// The entry that its `If-Match` names.
+    /// The log entry that `If-Match` names.
     read_at: Option<LogIndex>,
     /// Whether the caller accepts the harm that the change would do.
     pub(super) is_confirmed: bool,
@@ -85,7 +86,6 @@ impl Call {
         self.caller.as_ref().ok_or_else(|| ApiError::new(Code::Unauthenticated, "sign in at /api/v1/session"))
     }
 
-    /// What the caller may do.
     pub(super) fn rights(&self) -> Result<&Rights, ApiError> {
         Ok(&self.caller()?.rights)
     }
@@ -105,7 +105,7 @@ impl Call {
         Ok(())
     }
 
-    /// Takes one of the caller's places for streams.
+    /// Takes one of the caller's slots for streams.
     pub(super) fn stream_slot(&self) -> Result<StreamSlot, ApiError> {
         let credential = self.caller()?.verified_credential.credential;
         let rights = self.rights()?;
@@ -120,11 +120,11 @@ impl Call {
         })
     }
 
-    /// Takes one of the caller's ration for what stays in the log. A user who may block addresses
-    /// is trusted with the size of the log.
+    /// Charges the caller's rate limit for records that stay in the log. A user who may block
+    /// addresses is trusted with the size of the log, and is exempt.
     pub(super) fn charge_audit_record(&self) -> Result<(), ApiError> {
         let rights = self.rights()?;
-        let rate_limited = rights.user.filter(|_| !rights.has(Privilege::SipBlock));
+        let rate_limited = if rights.has(Privilege::SipBlock) { None } else { rights.user };
         if rate_limited.is_none_or(|user| self.app.take(LimitedAction::Record, user, &rights.rate_limited_customers())) {
             return Ok(());
         }
@@ -143,7 +143,8 @@ impl Call {
         Ok(Caller { request, read_at: self.read_at, ..self.caller()?.caller() })
     }
 
-    /// Reads `If-Match`, and waits for what the caller has read: a change is made of the present state.
+    /// Reads `If-Match`, and waits until this host has applied what the caller has read, so that
+    /// the change is based on the current state.
     pub(super) async fn take_if_match(&mut self) -> Result<(), ApiError> {
         let Some(tag) = self.request.header("if-match").map(str::trim).filter(|tag| *tag != "*") else {
             return Ok(());
@@ -196,21 +197,22 @@ impl Call {
             self.is_confirmed =
                 typed.parse().map_err(|_| ApiError::invalid_parameter("confirm", "use true or false"))?;
         }
-        if let Some(typed) = route.is_by_customer.then(|| self.take_parameter("partition")).flatten() {
+        if route.is_by_customer && let Some(typed) = self.take_parameter("partition") {
             let name = projections::decide::short_name(&typed);
             let exists = self.app.ports.reads.views().accounts.has_customer(&name);
-            let rights = self.rights()?.within(&name).filter(|_| exists);
+            let rights = self.rights()?;
+            let rights = if exists { rights.within(&name) } else { None };
             let rights = rights.ok_or(projections::decide::Refused::NotFound("customer", name))?;
             self.caller = self.caller.take().map(|caller| Principal { rights, ..caller });
         }
         Ok(())
     }
 
-    /// The last value of a parameter, which then is no part of the query.
+    /// Removes a parameter from the query, and returns its last value.
     pub(super) fn take_parameter(&mut self, name: &str) -> Option<String> {
-        let is_it = |pair: &&str| pair.split('=').next() == Some(name);
-        let (own, rest): (Vec<&str>, Vec<&str>) = self.request.query.split('&').partition(is_it);
-        let values: Vec<(String, String)> = serde_urlencoded::from_str(own.last()?).ok()?;
+        let has_name = |pair: &&str| pair.split('=').next() == Some(name);
+        let (matching, rest): (Vec<&str>, Vec<&str>) = self.request.query.split('&').partition(has_name);
+        let values: Vec<(String, String)> = serde_urlencoded::from_str(matching.last()?).ok()?;
         self.request.query = rest.join("&");
         values.into_iter().next().map(|(_, value)| value)
     }
@@ -237,13 +239,14 @@ impl Call {
         Ok(value)
     }
 
-    /// The same for a body that may be left out.
+    /// Reads the body as JSON, or returns the default if there is no body.
     pub(super) async fn optional_json<T: DeserializeOwned + Default>(&mut self) -> Result<T, ApiError> {
         if self.request.has_body() { self.json().await } else { Ok(T::default()) }
     }
 
-    /// Reads a body with a password. It has no part in the command's id, which the log shows:
-    /// guesses could be tested against that. So each such request is a command of its own.
+    /// Reads a body that holds a password. The body is kept out of the command's id, since the log
+    /// shows that id and guesses could be tested against it. So each such request is a command of
+    /// its own.
     pub(super) async fn secret_json<T: DeserializeOwned>(&mut self) -> Result<T, ApiError> {
         self.hide_body()?;
         Ok(self.request.json().await?.1)

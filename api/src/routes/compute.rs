@@ -1,5 +1,8 @@
-//! The routes for virtual servers, and their shared helpers: lookups by name or id, and responses
-//! that name the task which a request has started.
+//! The routes for servers, and their shared helpers: lookups by name or id, and responses that name
+//! the task which a request has started.
+//!
+//! A handler parses the request and submits a `ComputeCommand`; the rules are the leader's. Lookups
+//! treat anything outside the caller's customers as not found.
 
 pub(super) mod addresses;
 pub(super) mod adoption;
@@ -94,7 +97,7 @@ fn paginate<T, K: std::hash::Hash>(
     pages.page(shown.views, shown.now, rows, key)
 }
 
-/// Finds a virtual server by id or name, within the partitions that the caller may access.
+/// Finds a server by id or name, among the customers that the caller may access.
 pub(super) fn find_server(views: &ReadModels, rights: &Rights, typed: &str) -> Result<ServerId, ApiError> {
     let server = ServerId::parse(typed).map_or_else(|| views.compute.named(typed), |id| views.compute.server(id));
     let server = server.filter(|server| rights.reaches(&server.profile.customer));
@@ -109,13 +112,13 @@ fn find_by_prefix<T: Ord + ToString>(
 ) -> Result<T, ApiError> {
     let mut found: BTreeSet<T> =
         all.filter(|id| MIN_ID_PREFIX_LENGTH <= typed.len() && id.to_string().starts_with(typed)).collect();
-    let only = found.pop_first().filter(|_| found.is_empty());
+    let only = if found.len() == 1 { found.pop_first() } else { None };
     Ok(only.ok_or_else(|| Refused::NotFound(what, typed.to_owned()))?)
 }
 
 fn find_point(views: &ReadModels, rights: &Rights, typed: &str) -> Result<RecoveryPointId, ApiError> {
-    let own = views.compute.points().filter(|point| rights.reaches(&point.profile.customer));
-    find_by_prefix("recovery point", own.map(|point| point.id), typed)
+    let visible = views.compute.points().filter(|point| rights.reaches(&point.profile.customer));
+    find_by_prefix("recovery point", visible.map(|point| point.id), typed)
 }
 
 /// Finds a snapshot, a recovery point or a backup of one server: by its label, or else by the
@@ -153,7 +156,7 @@ fn is_name(text: &str) -> bool {
     (1..=LONGEST_NAME).contains(&text.len()) && !text.starts_with('-') && text.bytes().all(is_allowed)
 }
 
-/// Refuses a caller who does not reach every partition, before anything outside the log is asked.
+/// Refuses a caller who does not reach every customer, before anything outside the log is asked.
 fn require_all_customers(rights: &Rights) -> Result<(), Refused> {
     let advice = "that concerns all customers; ask an administrator of all";
     rights.reaches_all().then_some(()).ok_or_else(|| Refused::Forbidden(advice.to_owned()))
@@ -199,7 +202,7 @@ impl Call {
         respond::written(status, self.submit(CommandBody::compute(command)).await?)
     }
 
-    /// The same for changes that hold all or not at all.
+    /// Submits several commands that take effect together or not at all.
     async fn submit_together(
         self,
         status: StatusCode,
@@ -285,13 +288,13 @@ async fn start_task(
 /// The task that a write has started in this entry.
 fn task_started_by(app: &App, write: &IdempotentWrite, index: LogIndex) -> StartedTask {
     let views = app.ports.reads.views();
-    let task_record = views.compute.tasks().find(|task| task.command == write.id);
-    let task = task_record.map(|task| task.id.to_string());
-    let server = task_record.and_then(Task::server).map(|id| id.to_string());
+    let started = views.compute.tasks().find(|task| task.command == write.id);
+    let task = started.map(|task| task.id.to_string());
+    let server = started.and_then(Task::server).map(|id| id.to_string());
     let is_new = |task: &&Task| {
         matches!(task.work, log_format::event::TaskKind::Restore { .. } | log_format::event::TaskKind::Import)
     };
-    let lost = task_record
+    let lost = started
         .filter(is_new)
         .and_then(|task| crate::dto::compute::lost_reachability(views.compute.server(task.server()?)?));
     StartedTask { log_index: index.get(), task, server, lost, ..StartedTask::default() }

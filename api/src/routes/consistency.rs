@@ -50,8 +50,8 @@ struct Freshness {
     at: Option<IndexOrTime>,
 }
 
-/// Takes the parameters that all reads share out of the query and waits for what they ask. Returns
-/// the place in the past, if the request names one.
+/// Takes the parameters that all reads share out of the query, and waits for what they ask. Returns
+/// the position in the past, if the request names one.
 pub(super) async fn wait(app: &App, request: &mut Request) -> Result<Option<IndexOrTime>, ApiError> {
     let (asked, rest) = take(&request.query)?;
     request.query = rest;
@@ -116,8 +116,8 @@ pub(super) async fn settle(app: &App) {
     }
 }
 
-/// What this host lacks (`None`: nothing, as far as it can know), and what an answer says of its
-/// freshness. Read before the answer is made, so that it never claims too much.
+/// How far this host is behind (`None` if it is not, as far as it can know), and the headers about
+/// freshness. Call this before building the answer, so that the headers never claim too much.
 pub(super) fn progress(app: &App) -> (Option<Behind>, HeaderMap) {
     let view = app.ports.reads.cluster();
     let applied = *app.ports.reads.subscribe().borrow();
@@ -138,8 +138,8 @@ pub(super) fn progress(app: &App) -> (Option<Behind>, HeaderMap) {
 fn behind(app: &App, view: &ClusterView) -> Option<Behind> {
     let leader = view.hosts.iter().find(|host| Some(host.id) == view.leader);
     // Right after its start a leader has not reported on itself yet.
-    let own = (view.leader == Some(view.this)).then_some(view.commit);
-    let committed = leader.and_then(|leader| leader.commit).max(own).map(|commit| commit.max(view.commit));
+    let commit_as_leader = (view.leader == Some(view.this)).then_some(view.commit);
+    let committed = leader.and_then(|leader| leader.commit).max(commit_as_leader).map(|commit| commit.max(view.commit));
     let entries = committed.map(|commit| commit.get().saturating_sub(view.applied.get()));
     let staleness_ms = milliseconds(view.staleness);
     if QUIET_LEADER <= view.staleness {

@@ -29,7 +29,8 @@ type Sort = fn(&mut [Customer], SortOrder);
 /// The values of `only`, in the order of their counts.
 const FILTERS: [(&str, Filter); 2] = [("trouble", has_trouble), ("unsafe", |health| !health.safe)];
 
-/// Each with whether it needs the health. The rows come in the order of their names.
+/// The sort orders, each with whether it needs the health. The rows come in the order of their
+/// names.
 const SORTS: [(&str, (bool, Sort)); 8] = [
     (
         "name",
@@ -60,7 +61,7 @@ fn rank(health: &Health) -> impl Ord + use<> {
     )
 }
 
-/// This route has always ignored parameters that it does not know.
+/// For compatibility, this route ignores unknown parameters.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Query {

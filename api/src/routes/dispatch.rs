@@ -18,7 +18,7 @@ use crate::authorize::{Permission, Principal, authenticate, check_freshness, per
 use crate::error::{ApiError, Code};
 use crate::request::Request;
 
-/// Bytes that are kept of the name of a token's client.
+/// The maximum length in bytes that is kept of the name of a token's client.
 const LONGEST_CLIENT: usize = 32;
 
 #[expect(clippy::disallowed_methods, reason = "a request must get its note even if its client leaves")]
@@ -84,7 +84,7 @@ async fn answer(
     answer
 }
 
-/// The tag of an answer from the read models is the entry that it contains at least.
+/// Adds an `ETag` to an answer from the read models: a log index that the answer includes.
 fn tagged(mut response: Response) -> Response {
     let index = response.headers().get(LOG_INDEX).and_then(|index| index.to_str().ok());
     if let Some(tag) = index.and_then(|index| format!("\"{index}\"").parse().ok()) {
@@ -102,7 +102,7 @@ async fn admit(route: &Route, mut call: Call) -> Result<Call, ApiError> {
         call.confirm_caller().await?;
     }
     if call.check_path().is_err() {
-        // Another host may just have created it.
+        // Another host may just have created what the path names.
         call.app.ports.reads.confirm().await;
         call.check_path()?;
     }
@@ -159,7 +159,8 @@ fn trace(row: &Route, request_id: &str, caller: Option<&str>, note: &RequestNote
     let method = row.method.as_str();
     let route = row.path;
     let from = note.address;
-    // A stranger can repeat other refusals without limit, and would fill the disk with them.
+    // An anonymous client can repeat other refusals without limit, and would fill the disk with
+    // them.
     let is_bounded =
         caller.is_some() || ["", Code::WrongPassword.text(), Code::WrongFactor.text()].contains(&code);
     let caller = caller.unwrap_or("anonymous");

@@ -22,11 +22,11 @@ pub(super) fn take(call: &mut Call) -> Result<EntryFilter, ApiError> {
         ["kind", "source", "host", "command", "of", "routine"].map(|name| call.take_parameter(name));
     let rights = call.rights()?;
     let is_customer = !rights.reaches(SYSTEM);
-    // Where a search stops would tell him what the log has of others.
+    // Where a search stops would reveal to a customer what the log has about others.
     if is_customer && source.iter().chain(&host).chain(&command).next().is_some() {
         return Err(ApiError::new(Code::Forbidden, "a customer chooses entries by kind, or by of"));
     }
-    let own = || match rights.rate_limited_customers().as_slice() {
+    let of_customer = || match rights.rate_limited_customers().as_slice() {
         [only] => Some(WantedSubject::Customer(only.clone())),
         _ => None,
     };
@@ -40,7 +40,7 @@ pub(super) fn take(call: &mut Call) -> Result<EntryFilter, ApiError> {
         of: of
             .map(|typed| find_subject(&call.app.ports.reads.views(), rights, &typed))
             .transpose()?
-            .or_else(own),
+            .or_else(of_customer),
         is_without_routine: is_customer || routine == Some(false),
     })
 }
@@ -55,7 +55,7 @@ pub(crate) fn find_subject(
     if let Some((kind, name)) = typed.split_once(':').filter(|(kind, _)| KINDS.contains(kind)) {
         // Only the provider looks for a subject that is gone.
         let found = present(views, rights, kind, name)
-            .or_else(|| WantedSubject::parse(typed).filter(|_| rights.reaches_all()));
+            .or_else(|| if rights.reaches_all() { WantedSubject::parse(typed) } else { None });
         return found.ok_or_else(|| Refused::NotFound("subject", typed.to_owned()).into());
     }
     let mut found = Vec::from_iter(
@@ -133,7 +133,7 @@ fn parse_host(text: &str) -> Result<HostId, ApiError> {
 
 fn parse_command(text: &str) -> Result<CommandId, ApiError> {
     let is_hex = text.len() == 32 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
-    let number = u128::from_str_radix(text, 16).ok().filter(|_| is_hex);
+    let number = if is_hex { u128::from_str_radix(text, 16).ok() } else { None };
     number.map(|number| CommandId::new(number.to_be_bytes())).ok_or_else(|| {
         let advice =
             format!("'{text}' is not the id of a command; use the 32 hexadecimal digits of an entry");

@@ -41,7 +41,8 @@ use crate::visibility::Viewer;
 
 /// Entries read from the log at once: few, so that a stream holds the host's locks only briefly.
 const ENTRIES_AT_ONCE: usize = 64;
-/// The same for entries that are read from the disk, where each search has to unpack a chapter.
+/// The number of entries read from the disk at once. It is larger, since each search has to unpack
+/// a chapter of the log.
 const STORED_AT_ONCE: usize = 2_048;
 const LAST_EVENT_ID: &str = "last-event-id";
 
@@ -159,7 +160,6 @@ fn parse_topics(text: Option<&str>) -> Result<BTreeSet<Topic>, ApiError> {
     text.split(',').map(|name| known(name).ok_or_else(unknown)).collect()
 }
 
-/// The stream has come to its end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Ended;
 

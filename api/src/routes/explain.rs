@@ -23,7 +23,7 @@ use crate::offline;
 pub(super) const ROUTES: &[Route] =
     &[Route::get("/ip/{address}", |call| Box::pin(show(call))).may(Privilege::SipRead)];
 
-/// The most partitions whose own ruling an explanation shows.
+/// The maximum number of customers whose own ruling an explanation shows.
 const MAX_CUSTOMERS_SHOWN: usize = 16;
 
 #[derive(Deserialize)]
@@ -51,9 +51,9 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
         let settings = views.settings.current();
         let deciding = views.customers_deciding(address, now).filter(|name| rights.reaches(name));
         let ruled = deciding.take(MAX_CUSTOMERS_SHOWN).map(|name| {
-            let own = CustomerView::new(views, name, now);
-            let ruling = own.ruling(address, &here);
-            customer_address(name, &ruling, here.country, own.offices().contains(&ruling.address))
+            let view = CustomerView::new(views, name, now);
+            let ruling = view.ruling(address, &here);
+            customer_address(name, &ruling, here.country, view.offices().contains(&ruling.address))
         });
         let customers = ruled.collect();
         let around = BlockContext { threshold: settings.block_threshold, view: &cluster };

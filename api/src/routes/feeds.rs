@@ -103,7 +103,8 @@ async fn unsubscribe(call: Call) -> Result<Response, ApiError> {
     respond::written(StatusCode::OK, index)
 }
 
-/// The addresses that this cluster blocks with proof. The same addresses give the same bytes.
+/// The addresses that this cluster blocks for proven attacks. The same addresses give the same
+/// bytes.
 async fn publish(call: Call) -> Result<Response, ApiError> {
     let reads = &call.app.ports.reads;
     let now = reads.now();

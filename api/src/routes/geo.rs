@@ -64,7 +64,7 @@ async fn fetch(call: Call) -> Result<Response, ApiError> {
     choose(call, GeoSource::Configured, on_suspicious_database).await
 }
 
-/// While it is checked, a database is several times in memory: one at a time.
+/// Only one database is imported at a time, since checking it keeps several copies in memory.
 fn acquire_import_permit(app: &App) -> Result<impl Drop, ApiError> {
     app.importing.try_acquire().map_err(|_| {
         let advice = "this host is importing another file; try again when that is done";

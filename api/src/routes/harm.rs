@@ -1,5 +1,6 @@
-//! The guard against harm: a change that would do more than it says is refused with what it would
-//! do, until the caller confirms it. Each function here says what one kind of change would do.
+//! The guard against unintended side effects. A change's *harm* is what it would do beyond its
+//! obvious effect, such as cutting off phones. Such a change is refused with a description of the
+//! harm, until the caller confirms it. Each function here describes the harm of one kind of change.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -25,7 +26,8 @@ pub(super) fn check(harm: Option<String>, is_confirmed: bool) -> Result<(), ApiE
     check_with_lock_out(harm, is_confirmed, Ok(()))
 }
 
-/// The same after the check for a lock-out. One confirmation covers both, so it names both.
+/// Combines the check for harm with the result of the check for a lock-out. One confirmation covers
+/// both, so the refusal names both.
 pub(super) fn check_with_lock_out<T>(
     harm: Option<String>,
     is_confirmed: bool,
@@ -61,8 +63,9 @@ pub(super) fn of_dropping(
     })
 }
 
-/// The same where an address has this standing. A network spares its known sources. To name just
-/// one address with one account is to name that account, which may be a stolen one: no harm.
+/// The harm of dropping addresses, given which of them are known sources. A blocked network spares
+/// its known sources. Naming just one address with one account is no harm, since that account may
+/// be a stolen one.
 pub(super) fn of_dropping_at(
     entries: &[IpNet],
     known_sources_of: impl Fn(IpAddr) -> Vec<KnownSourceState>,
@@ -81,7 +84,7 @@ pub(super) fn of_dropping_at(
     Some(format!("cut off {}, emergency calls included", listed(&named)?))
 }
 
-/// What a customer's suspension would do to the phones of his servers.
+/// What a customer's suspension would do to the phones of its servers.
 pub(super) fn of_suspension(views: &ReadModels, customer: &str, now: Timestamp) -> Option<String> {
     let servers: BTreeMap<IpAddr, &Server> = views
         .compute
@@ -125,7 +128,7 @@ pub(super) fn of_sip_ports(views: &ReadModels, wanted: &[PortRange], now: Timest
     Some(format!("leave {} without protection, and without records of calls", listed(&named)?))
 }
 
-/// What these rules would do to those that a server has answered at its ports.
+/// What these rules would do to the clients that a server has answered at its ports.
 pub(super) fn of_closed_ports(
     views: &ReadModels,
     server: &Server,
@@ -198,7 +201,8 @@ pub(super) fn of_call_retention(views: &ReadModels, wanted: &RetentionChange) ->
     (!lost.is_empty()).then(|| format!("erase {}, for {whose}", lost.join(" and ")))
 }
 
-/// What a failback of these servers would do to those that have not fled from their former host.
+/// What a failback of these servers would do to those that a person has moved from their former
+/// host.
 pub(super) fn of_failback<'a>(views: &ReadModels, servers: impl Iterator<Item = &'a Server>) -> Option<String> {
     let placed = servers.filter(|server| views.compute.was_moved_on_purpose(server));
     let names = listed(&Vec::from_iter(placed.map(|server| server.profile.name.clone())))?;
@@ -218,7 +222,7 @@ fn phones(pairs: &[KnownSourceState]) -> String {
     }
 }
 
-/// `None` if there is nothing to name.
+/// Joins the names into a list for a refusal; `None` if there are none.
 fn listed(all: &[String]) -> Option<String> {
     let first = Vec::from_iter(all.iter().take(MOST_NAMED).map(String::as_str)).join(", ");
     match all.len().saturating_sub(MOST_NAMED) {

@@ -1,9 +1,9 @@
 //! Lists imported from a file and exported as one.
 //!
-//! An import reads and checks the whole file before it writes anything; a host reads one at a time.
-//! Entries go into the log in batches, each a command with the id of its place in the file. So an
-//! import that is repeated with the same `Idempotency-Key` takes effect once; with another key it
-//! leaves existing entries as they are.
+//! An import reads and checks the whole file before it writes anything, and a host reads one file
+//! at a time. Entries go into the log in batches, each a command whose id is derived from its
+//! position in the file. So an import that is repeated with the same `Idempotency-Key` takes effect
+//! once; with another key it leaves existing entries as they are.
 
 mod file;
 
@@ -77,8 +77,8 @@ async fn import(mut call: Call) -> Result<Response, ApiError> {
         let is_more = doubtful.is_none() && 0 < answer.doubtful;
         let more = if is_more { ", with the doubtful lines that a dry run shows" } else { "" };
         let harm = format!("the file denies {remote}, from which you are connected");
-        let own = blocks_caller.then_some((remote, harm));
-        lock_out::check(own, answer.server.clone(), &format!("import it anyway{more}"))?;
+        let caller_lock_out = blocks_caller.then_some((remote, harm));
+        lock_out::check(caller_lock_out, answer.server.clone(), &format!("import it anyway{more}"))?;
     }
     call.set_body_hash(hash);
     let write = call.write()?;

@@ -1,4 +1,5 @@
-//! The cluster's licence. It limits which hosts may join, so it has the privilege of joining.
+//! The cluster's licence. It limits which hosts may join, so it needs the same privilege as
+//! joining.
 
 use api_types::cluster::{FetchLicense, LicenseApplied, PutLicense};
 use http::StatusCode;
@@ -43,7 +44,7 @@ async fn upload(mut call: Call) -> Result<Response, ApiError> {
     apply(call, file, InstallOptions { key, force }).await
 }
 
-/// Downloads it from the licence server of the host's configuration.
+/// Downloads the licence from the licence server in the host's configuration.
 async fn fetch(mut call: Call) -> Result<Response, ApiError> {
     let FetchLicense { key, force } = call.json().await?;
     let key = match key {

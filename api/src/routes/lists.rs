@@ -211,8 +211,8 @@ fn check_lock_out(app: &App, remote: IpAddr, list: AddressList, networks: &[IpNe
         AddressList::Deny => "denying",
     };
     let harm = |network| format!("{change} {network} would block {remote}, from which you are connected");
-    let own = cause.map(|network| (remote, harm(network)));
-    lock_out::check(own, lock_out::dropped_server(&views, list, networks, now), "do it")
+    let caller_lock_out = cause.map(|network| (remote, harm(network)));
+    lock_out::check(caller_lock_out, lock_out::dropped_server(&views, list, networks, now), "do it")
 }
 
 /// The list in the path.

@@ -25,10 +25,10 @@ pub(super) fn dropped_server(
     Some(own_server(*address, server))
 }
 
-/// Refuses a change that would block the caller, given with the words for that, or a server.
-/// `action` ends the advice, as in `block it anyway`.
+/// Refuses a change that would block the caller or a server. `caller` has the caller's address and
+/// the text that describes the lock-out. `action` ends the advice, as in `block it anyway`.
 pub(super) fn check(
-    own: Option<(IpAddr, String)>,
+    caller: Option<(IpAddr, String)>,
     server: Option<OwnServer>,
     action: &str,
 ) -> Result<(), ApiError> {
@@ -41,7 +41,7 @@ pub(super) fn check(
     let cut_off = |OwnServer { name, address }: &OwnServer| {
         format!("cut off this cluster's virtual server {name} at {address} from its phones")
     };
-    match (own, server) {
+    match (caller, server) {
         (None, None) => Ok(()),
         (Some((address, harm)), None) => Err(refusal(address.to_string(), harm)),
         // One confirmation covers both, so the refusal names both.

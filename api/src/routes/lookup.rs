@@ -1,4 +1,4 @@
-//! Finds users, roles and tokens as a caller sees them: outside the caller's partitions nothing
+//! Finds users, roles and tokens as a caller sees them: outside the caller's customers nothing
 //! exists.
 
 use log_format::event::{AccountEvent, ApiTokenId, Role};
@@ -15,7 +15,7 @@ impl Call {
         self.user_in(&self.app.ports.reads.views().accounts, name)
     }
 
-    /// The same among the accounts of any time.
+    /// Finds a user by id or e-mail address in these accounts, which may be those of the past.
     pub(super) fn user_in(&self, accounts: &Accounts, name: &str) -> Result<User, ApiError> {
         let rights = self.rights()?;
         let user = UserId::parse(name).map_or_else(|| accounts.user_by_email(name), |id| accounts.user(id));

@@ -23,7 +23,7 @@ use crate::credentials;
 
 /// The longest secret of an account in bytes. Google's file with a key of 4,096 bits has 4,000.
 const LONGEST_PASSWORD: usize = 8_192;
-/// The two ends of a tenant's token endpoint at Microsoft.
+/// The prefix and the suffix of the URL of a tenant's token endpoint at Microsoft.
 const MICROSOFT_TOKENS: (&str, &str) = ("https://login.microsoftonline.com/", "/oauth2/v2.0/token");
 const GOOGLE_TOKENS: &str = "https://oauth2.googleapis.com/token";
 
@@ -113,7 +113,8 @@ async fn set_mail_server(mut call: Call) -> Result<Response, ApiError> {
         }
         Some(typed) => Some(call.app.ports.secrets.seal(typed.into_bytes(), MAIL_PASSWORD.to_owned()).await?),
         None => {
-            stored_mail_server(&call).await.ok().and_then(|old| old.password).filter(|_| !user.is_empty())
+            let stored = stored_mail_server(&call).await.ok().and_then(|old| old.password);
+            if user.is_empty() { None } else { stored }
         }
     };
     let host = host.trim().trim_matches(['[', ']']).trim_end_matches('.').to_ascii_lowercase();
@@ -161,14 +162,14 @@ async fn send_test_mail(mut call: Call) -> Result<Response, ApiError> {
         let others = views.mail.alert_addresses(&views.accounts, &views.compute);
         views.mail.notifications.recipients.first().or(others.first()).cloned()
     };
-    let own = call.own_user().ok().map(|user| user.profile.email);
-    let to = to.or(own).or(listed).unwrap_or_else(|| server.from.clone()).trim().to_owned();
+    let callers_email = call.own_user().ok().map(|user| user.profile.email);
+    let to = to.or(callers_email).or(listed).unwrap_or_else(|| server.from.clone()).trim().to_owned();
     check_address("to", &to)?;
     let name = server.host.clone();
     let app = call.app.clone();
     let trial = app.ports.delivery.try_mail(server, to.clone(), letter).await;
     if trial.error.is_none() {
-        // The mail has left, whether or not the log hears of it.
+        // The mail was sent, whether or not the log records that.
         drop(credentials::report(&app, CommandBody::mail(MailTested { server: name })).await);
     } else if Feature::RefusedTestMails.is_in(app.ports.reads.views().level()) {
         drop(credentials::report(&app, CommandBody::mail(MailTestRefused { server: name })).await);

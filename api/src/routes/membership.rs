@@ -67,7 +67,7 @@ async fn remove(call: Call) -> Result<Response, ApiError> {
     respond::written(StatusCode::OK, index)
 }
 
-/// The leader makes the next authority.
+/// Has the leader create the cluster's next certificate authority.
 async fn rotate(call: Call) -> Result<Response, ApiError> {
     let made = call.app.ports.submit.rotate_authority(call.audit_caller()?).await;
     let made = made.map_err(|error| match error {

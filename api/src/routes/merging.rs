@@ -13,14 +13,14 @@ use crate::error::{ApiError, Code};
 
 /// Runs the handler of a route that merges.
 pub(super) async fn answer(route: &Route, mut call: Call) -> Result<Response, ApiError> {
-    // This caller wants to hear of a change that has come between.
+    // A caller who sends `If-Match` wants a concurrent change reported, not merged.
     if call.request.headers.get(IF_MATCH).is_some_and(|tag| tag != "*") {
         return (route.handler)(call).await;
     }
     let body = call.request.whole_body().await?;
     let mut round = 1;
     loop {
-        // Without a quorum, the write that follows says so.
+        // A missing quorum is ignored here: the write that follows reports it.
         call.app.ports.reads.confirm().await;
         let attempt = call.on_present_state(body.clone());
         match (route.handler)(attempt).await {

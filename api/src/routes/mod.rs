@@ -1,8 +1,8 @@
-//! From a request to its answer.
+//! Routing: from a request to its answer.
 //!
-//! warp takes a request apart, and [`table`] finds its handler: warp's own way, rejections that
-//! compete for the answer, gives wrong status codes as routes grow. No handler runs before its
-//! caller is authorized.
+//! warp takes a request apart, and [`table`] finds its [`Route`]. warp's own routing is not used,
+//! since its competing rejections give wrong status codes as routes grow. A handler gets a
+//! `Call`, and none runs before its caller is authorized.
 
 mod alerts;
 mod api_tokens;
@@ -78,7 +78,7 @@ use crate::error::{ApiError, Code};
 use crate::request::{Body, Connection, Request, RequestId};
 use crate::{console, metrics};
 
-/// The files with endpoints.
+/// The routes of each resource's module.
 const RESOURCES: [&[Route]; 75] = [
     session::ROUTES,
     sessions::ROUTES,
@@ -203,7 +203,7 @@ async fn answer(app: Arc<App>, request: Request) -> Response {
     let is_problem = result.is_err();
     let mut response = result.unwrap_or_else(|error| problem(error, &id));
     if is_api || is_metrics || is_problem {
-        seal(response.headers_mut());
+        add_api_headers(response.headers_mut());
     }
     if let Ok(value) = HeaderValue::from_str(id.as_str()) {
         response.headers_mut().insert(REQUEST_ID, value);
@@ -211,7 +211,7 @@ async fn answer(app: Arc<App>, request: Request) -> Response {
     response
 }
 
-/// A spare place serves only the command line and the monitoring of this machine.
+/// A spare connection slot serves only the command line and the monitoring of this machine.
 fn check_spare_slot(app: &App, request: &Request) -> Result<(), ApiError> {
     let Some(spare_slot) = &request.connection.spare_slot else { return Ok(()) };
     if app.auth.is_command_line(&request.headers) || app.auth.is_monitoring(&request.headers) {
@@ -227,8 +227,8 @@ fn problem(error: ApiError, id: &RequestId) -> Response {
     error.into_response(id.as_str())
 }
 
-/// Answers of the API are for this client only, out of date at once, and never pages.
-fn seal(headers: &mut HeaderMap) {
+/// Adds the headers that keep an API answer from being cached or rendered as a page.
+fn add_api_headers(headers: &mut HeaderMap) {
     headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
     headers.insert(http::header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     headers.insert(http::header::REFERRER_POLICY, HeaderValue::from_static("no-referrer"));

@@ -25,7 +25,7 @@ pub(super) const ROUTES: &[Route] = &[
     Route::get("/outbox/{message}", |call| Box::pin(letter(call))).may(Privilege::LogRead),
 ];
 
-/// In the order of the list.
+/// The variants are in the order in which the list shows them.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum State {
     Waiting,

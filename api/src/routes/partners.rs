@@ -1,4 +1,4 @@
-//! Which sources have standing at which telephone system, and its removal.
+//! Routes that list and remove the known sources of telephone systems.
 
 use http::StatusCode;
 use log_format::event::{Privilege, KnownSourceRemoved};

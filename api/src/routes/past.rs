@@ -1,4 +1,4 @@
-//! Places in the log, as queries name them, and why the past cannot be shown.
+//! Positions in the log as queries name them, and the errors of reading the past.
 
 use log_format::ids::LogIndex;
 use log_format::time::Timestamp;
@@ -6,7 +6,7 @@ use log_format::time::Timestamp;
 use crate::error::{ApiError, Code};
 use crate::ports::{IndexOrTime, PastError};
 
-/// Reads a parameter that names a place in the log.
+/// Parses a parameter that names a position in the log.
 pub(super) fn parse_at(parameter: &'static str, text: &str) -> Result<IndexOrTime, ApiError> {
     let index = text.parse().ok().map(|index| IndexOrTime::Index(LogIndex::new(index)));
     index.or_else(|| instant(text).map(IndexOrTime::Time)).ok_or_else(|| {

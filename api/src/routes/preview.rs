@@ -18,7 +18,7 @@ use crate::dto::settings::RequestedSettings;
 use crate::error::ApiError;
 use crate::ports::{IndexOrTime, Backtested as Judged};
 
-/// How far it looks back by default.
+/// How far a preview looks back by default.
 const USUAL: Duration = Duration::from_secs(86_400);
 
 pub(super) const ROUTES: &[Route] = &[Route::post("/settings/firewall/preview", |call| Box::pin(show(call)))

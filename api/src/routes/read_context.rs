@@ -34,7 +34,7 @@ pub(super) struct ReadContext {
     app: Arc<App>,
     past: Option<Past>,
     behind: Option<Behind>,
-    /// Made before the answer, so that the answer is never older than they say.
+    /// Built before the answer, so that the answer is never older than these headers say.
     freshness_headers: HeaderMap,
 }
 
@@ -47,8 +47,8 @@ impl ReadContext {
         }
     }
 
-    /// The same, for reads that say whether an address is blocked: a host that has just started
-    /// gets a moment to catch up.
+    /// Like [`Self::of`], for reads that say whether an address is blocked. A host that has just
+    /// started gets a moment to catch up.
     pub(super) async fn of_settled_host(call: &mut Call) -> Result<Self, ApiError> {
         match consistency::wait(&call.app, &mut call.request).await? {
             Some(at) => Self::of_past(&call.app, at).await,
@@ -59,7 +59,8 @@ impl ReadContext {
         }
     }
 
-    /// The same, for reads that have no answer about the past; `instead` says where to find it.
+    /// Like [`Self::of`], for reads that cannot show the past. `instead` tells the caller where to
+    /// find it.
     pub(super) async fn of_present(call: &mut Call, instead: &str) -> Result<Self, ApiError> {
         match consistency::wait(&call.app, &mut call.request).await? {
             Some(_) => Err(ApiError::invalid_parameter("at", instead)),
@@ -67,8 +68,8 @@ impl ReadContext {
         }
     }
 
-    /// The same, for reads of servers, users and alerts. Only the provider sees their past: a
-    /// customer's partition may have been another customer's then.
+    /// Like [`Self::of`], for reads of servers, users and alerts. Only the provider sees their
+    /// past, since a customer's name may have belonged to another customer then.
     pub(super) async fn of_provider(call: &mut Call) -> Result<Self, ApiError> {
         match call.rights()?.reaches_all() {
             true => Self::of(call).await,
@@ -89,12 +90,11 @@ impl ReadContext {
         Self { app: Arc::clone(app), past: None, behind, freshness_headers }
     }
 
-    /// The time for which it is shown.
+    /// The time for which the answer is shown.
     pub(super) fn now(&self) -> Timestamp {
         self.past.as_ref().map_or_else(|| self.app.ports.reads.now(), |past| past.now)
     }
 
-    /// The hosts.
     pub(super) fn cluster(&self) -> ClusterView {
         let present = self.app.ports.reads.cluster();
         match &self.past {
@@ -107,7 +107,7 @@ impl ReadContext {
         }
     }
 
-    /// What this host lacks of the present.
+    /// How far this host is behind the cluster; `None` if it is up to date.
     pub(super) fn behind(&self) -> Option<Behind> {
         self.behind
     }
@@ -117,7 +117,7 @@ impl ReadContext {
         self.past.as_ref().map(|past| &*past.views)
     }
 
-    /// Asks hosts for what no log has. The past gets none of it.
+    /// Fetches live data from hosts. A read of the past gets the default instead.
     pub(super) async fn live<T: Default>(&self, fetch: impl Future<Output = T>) -> T {
         if self.past.is_some() { T::default() } else { fetch.await }
     }
@@ -140,8 +140,8 @@ impl ReadContext {
         self.app.ports.reads.country_of(address)
     }
 
-    /// Searches a long list on a thread of its own, so that other requests go on. For a second the
-    /// same question has the same answer: a reader who turns pages has one search.
+    /// Searches a long list on a thread of its own, so that other requests go on. The result is
+    /// cached for a second, so that a reader who turns pages causes only one search.
     pub(super) fn search<T: Send + Sync + 'static>(
         self: &Arc<Self>,
         kept: fn(&App) -> &SearchCache<T>,
@@ -151,7 +151,7 @@ impl ReadContext {
         self.search_for(Duration::from_secs(1), kept, question, search)
     }
 
-    /// The same for another time than a second.
+    /// Like [`Self::search`], with another lifetime for the cached result.
     pub(super) async fn search_for<T: Send + Sync + 'static>(
         self: &Arc<Self>,
         time: Duration,
@@ -178,12 +178,11 @@ impl ReadContext {
         }
     }
 
-    /// Answers in JSON.
     pub(super) fn json<T: Serialize>(&self, value: &T) -> Result<Response, ApiError> {
         Ok(self.stamp(respond::json(StatusCode::OK, value)?))
     }
 
-    /// Adds how fresh the answer is.
+    /// Adds the headers that say how fresh the answer is.
     pub(super) fn stamp(&self, mut response: Response) -> Response {
         response.headers_mut().extend(self.freshness_headers.clone());
         response

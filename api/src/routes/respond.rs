@@ -1,4 +1,4 @@
-//! Answers, as most handlers make them.
+//! Builders for the usual responses.
 
 use std::convert::Infallible;
 
@@ -13,7 +13,6 @@ use warp::reply::{Reply, Response};
 
 use crate::error::{ApiError, Code};
 
-/// An answer in JSON.
 pub(super) fn json<T: Serialize>(status: StatusCode, value: &T) -> Result<Response, ApiError> {
     let text = serde_json::to_string(value).map_err(|error| {
         tracing::error!(error = &error as &dyn std::error::Error, "write an answer as json");
@@ -35,7 +34,7 @@ pub(super) fn text_of(media_type: &'static str, text: impl Into<Bytes>) -> Respo
     with_type(media_type, Response::new(text.into()))
 }
 
-/// A file that is written piece by piece, as fast as the client reads it.
+/// A file that is written in chunks, as fast as the client reads it.
 pub(super) fn file(
     media_type: &'static str,
     chunks: impl Iterator<Item = String> + Send + Sync + 'static,

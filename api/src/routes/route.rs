@@ -15,10 +15,10 @@ pub(crate) type Handler = fn(Call) -> BoxFuture<'static, Result<Response, ApiErr
 /// What is recorded of a call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Audit {
-    /// Nothing: it only reads.
+    /// Nothing is recorded, since the route only reads.
     Nothing,
-    /// A line in this host's log and a note in the cluster's: it has no event that names the
-    /// caller.
+    /// A line in this host's log and a note in the cluster's, for a route without an event that
+    /// names the caller.
     HostLog,
     /// An event in the cluster's log, which names the caller.
     Event,
@@ -29,7 +29,6 @@ pub(crate) enum Audit {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Unsuccessful(pub(crate) &'static str);
 
-/// An endpoint.
 #[derive(Debug)]
 pub(crate) struct Route {
     pub(crate) method: Method,
@@ -38,7 +37,7 @@ pub(crate) struct Route {
     pub(crate) permission: Permission,
     pub(crate) audit: Audit,
     pub(crate) handler: Handler,
-    /// Whether `?partition=` narrows the answer to what that partition sees.
+    /// Whether `?partition=` narrows the answer to what that customer sees.
     pub(crate) is_by_customer: bool,
     /// Whether `?wait=` holds the answer back until the work is done.
     pub(crate) can_wait: bool,
@@ -93,7 +92,7 @@ impl Route {
         self.needs(Permission::Has(privilege))
     }
 
-    /// For a customer, too, who gets what concerns own systems.
+    /// Like [`Self::may`], but also admits a customer, who gets only what concerns its own systems.
     pub(super) const fn may_in_own(self, privilege: Privilege) -> Self {
         self.needs(Permission::HasInOwn(privilege))
     }

@@ -7,8 +7,8 @@ use projections::url::{WebUrl, is_shortened, shortened};
 use crate::app::App;
 use crate::error::ApiError;
 
-/// Whether `typed` is the URL that the state has, whole or as readers see it. Without its key, a
-/// sealed URL is like no other, so that it can be set again.
+/// Whether `typed` is the stored URL, in full or shortened as readers see it. A sealed URL whose
+/// key is lost matches nothing, so that it can be set again.
 pub(super) async fn is_same(
     app: &App,
     feed: Option<&Text>,

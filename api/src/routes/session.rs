@@ -22,7 +22,7 @@ use crate::dto::user::me;
 use crate::error::{ApiError, Code};
 use crate::credentials;
 
-/// Its requests have events of their own.
+/// Requests to this path are audited by events of their own.
 pub(super) const PATH: &str = "/session";
 
 pub(super) const ROUTES: &[Route] = &[
@@ -63,7 +63,7 @@ async fn as_user(
     arrival: SignInOrigin,
 ) -> Result<OpenedSession, ApiError> {
     let find = || app.ports.reads.views().accounts.user_by_email(email).cloned();
-    // Guesses from elsewhere must not keep a user out at the usual place.
+    // Guesses from elsewhere must not keep a user from signing in at the usual address.
     let is_usual = find().and_then(|user| user.signed_in).is_some_and(|(_, from)| from == arrival.address);
     let account = format!("{} {}", if is_usual { "usual" } else { "other" }, email.trim());
     app.auth.admit(arrival.address, Some(&account))?;
@@ -75,7 +75,7 @@ async fn as_user(
     credentials::reset_back_off(app, &user, arrival.address, Some(&account));
     let factor = credentials::check_factor(app, &user, code).await?;
     let customers = rate_limited_customers(&user.profile.customers);
-    // Opened first: a session that the log has and this host lacks is reported as expired.
+    // Open the session first: one that the log has and this host lacks is reported as expired.
     let opened = app.auth.open(CredentialKind::UserSession, &user.profile.email, customers, arrival)?;
     let signed = UserSignedIn { user: user.person(), began: opened.session.record.clone(), password, factor };
     let reported = credentials::report(app, CommandBody::account(signed)).await;

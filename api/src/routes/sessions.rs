@@ -31,7 +31,7 @@ pub(super) const ROUTES: &[Route] = &[
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let instead = "this endpoint shows the present; GET /log?kind=SignedIn lists earlier sign-ins";
     let context = ReadContext::of_present(&mut call, instead).await?;
-    let own = own(&call)?;
+    let current = current_session(&call)?;
     let now = context.now();
     let mut open = open(&call)?;
     // A host that is down cannot report that its sessions are over.
@@ -39,16 +39,16 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let is_silent = |id| cluster.hosts.iter().any(|host| host.id == id && host.unknown_since.is_some());
     open.retain(|began| !is_silent(began.host) || now < began.at.after(LONGEST));
     context.json(&context.view(|views| {
-        let items = open.iter().map(|began| open_session(began, own, &views.hosts)).collect();
+        let items = open.iter().map(|began| open_session(began, current, &views.hosts)).collect();
         List::whole(items, views.applied(), now)
     }))
 }
 
 async fn end_others(mut call: Call) -> Result<Response, ApiError> {
     call.confirm_caller().await?;
-    let own = own(&call)?;
+    let current = current_session(&call)?;
     let mut others = open(&call)?;
-    others.retain(|began| Some(began.session) != own);
+    others.retain(|began| Some(began.session) != current);
     end(call, &others).await
 }
 
@@ -79,7 +79,7 @@ async fn end(call: Call, chosen: &[SignedIn]) -> Result<Response, ApiError> {
             write.part(position).submit(&call.app.ports, CommandBody::EndSessions(ended)).await?;
         }
     }
-    // The log may not have heard of the newest ones yet.
+    // The newest sessions may not be in the log yet.
     end_here(&call, &here, SessionEnd::Revoked)?;
     respond::json(StatusCode::OK, &access::SessionsEnded { ended: chosen.len() })
 }
@@ -88,7 +88,7 @@ async fn end(call: Call, chosen: &[SignedIn]) -> Result<Response, ApiError> {
 pub(super) fn end_here(call: &Call, sessions: &[CredentialId], cause: SessionEnd) -> Result<(), ApiError> {
     if !sessions.is_empty() {
         let ended = SessionsEnded { sessions: sessions.to_vec(), cause, by: call.actor()? };
-        // Noted first: a session that is gone without a note is reported as expired.
+        // Queue the note first: a session that is gone without one is reported as expired.
         call.app.sign_ins().push(call.audit_caller()?, CommandBody::EndSessions(ended));
         call.app.auth.close(|id| sessions.contains(&id));
     }
@@ -110,6 +110,6 @@ fn open(call: &Call) -> Result<Vec<SignedIn>, ApiError> {
     Ok(open)
 }
 
-fn own(call: &Call) -> Result<Option<CredentialId>, ApiError> {
+fn current_session(call: &Call) -> Result<Option<CredentialId>, ApiError> {
     Ok(call.audit_caller()?.credential.map(|credential| credential.id))
 }

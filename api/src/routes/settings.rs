@@ -107,7 +107,7 @@ async fn change_to_preset(mut call: Call) -> Result<Response, ApiError> {
     submit(&app, &write, expected, |current| Ok(preset.changes(current))).await
 }
 
-/// Keeps countries that are on trial, or settings that nobody has chosen yet.
+/// Makes a trial of country blocking permanent, or confirms the default settings.
 async fn confirm(call: Call) -> Result<Response, ApiError> {
     let app = Arc::clone(&call.app);
     let write = call.write()?;
@@ -150,18 +150,18 @@ pub(super) fn check_countries_exist(changes: &[SettingChange], current: &Setting
     }
 }
 
-/// Whether these countries would lock out the caller, others who are signed in, or phones and
-/// carriers: an error, unless the caller has confirmed it. Also an error if this host knows no
-/// countries.
+/// Whether these countries would lock out the caller, other signed-in users, or phones and
+/// carriers. That is an error unless the caller has confirmed it. It is also an error if this host
+/// has no country database.
 fn locks_out(app: &App, remote: IpAddr, confirm: bool, geo: &GeoProtection) -> Result<bool, ApiError> {
     if !geo.is_on {
         return Ok(false);
     }
     let reads = &app.ports.reads;
     let cluster = reads.cluster();
-    let own = cluster.hosts.iter().find(|host| host.id == cluster.this);
-    let own = own.and_then(|host| host.status.as_ref());
-    if own.is_none_or(|status| status.geo.database.is_none()) {
+    let this_host = cluster.hosts.iter().find(|host| host.id == cluster.this);
+    let status = this_host.and_then(|host| host.status.as_ref());
+    if status.is_none_or(|status| status.geo.database.is_none()) {
         let advice = "this host has no country database, so nothing would be blocked; install one first \
             (`palisade geo update`)";
         return Err(ApiError::new(Code::Refused, advice));
@@ -171,7 +171,7 @@ fn locks_out(app: &App, remote: IpAddr, confirm: bool, geo: &GeoProtection) -> R
     let sources = app.auth.sources(app.clock());
     let sessions =
         sources.into_iter().filter(|source| *source != remote && blocked(*source).is_some()).count();
-    // Every host knows the sources of all, so the one that has heard of most has the number.
+    // Every host learns the sources of all hosts, so the highest count is the most complete.
     let statuses = cluster.hosts.into_iter().filter_map(|host| host.status);
     let counts = statuses.map(|status| {
         let dropped = status.geo.registered.into_iter().filter(|(country, _)| geo.drops(*country));
@@ -184,10 +184,10 @@ fn locks_out(app: &App, remote: IpAddr, confirm: bool, geo: &GeoProtection) -> R
     if confirm {
         return Ok(true);
     }
-    let own = country.map(|country| format!("your own address {remote} ({country})"));
+    let caller = country.map(|country| format!("your own address {remote} ({country})"));
     let others = (sessions != 0).then(|| format!("{sessions} other addresses with open sessions"));
     let phones = (registered != 0).then(|| format!("{registered} phones and carriers seen within a day"));
-    let affected = [own, others, phones].into_iter().flatten().collect::<Vec<_>>().join(", ");
+    let affected = [caller, others, phones].into_iter().flatten().collect::<Vec<_>>().join(", ");
     let harm = format!("these countries would lock out {affected}");
     let advice = format!("{harm}; repeat with confirm to try them for two minutes");
     let refusal =

@@ -16,7 +16,7 @@ use crate::dto::endpoint::EndpointLabel;
 use crate::dto::{page, shown};
 use crate::error::ApiError;
 
-/// Seconds of a bucket by default.
+/// The default length of a bucket, in seconds.
 const HOUR: u64 = 3_600;
 
 pub(super) const ROUTES: &[Route] = &[

@@ -1,4 +1,4 @@
-//! The dashboard's figures.
+//! The dashboard's numbers.
 
 use log_format::event::Privilege;
 use warp::reply::Response;

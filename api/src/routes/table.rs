@@ -11,7 +11,6 @@ use super::call::PathValues;
 use super::route::Route;
 use crate::error::{ApiError, Code};
 
-/// Before every path of the table.
 pub(crate) const PREFIX: &str = "/api/v1";
 
 /// Every route of the API.

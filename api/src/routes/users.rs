@@ -38,7 +38,7 @@ pub(super) const ROUTES: &[Route] = &[
     Route::delete("/users/{user}/totp", |call| Box::pin(reset_factor(call))).may(Privilege::UserEdit),
 ];
 
-/// For reads of what is shown only as it is now.
+/// Begins a read that cannot show the past.
 pub(super) async fn present(call: &mut Call) -> Result<ReadContext, ApiError> {
     ReadContext::of_present(call, "this endpoint shows the present; GET /audit lists the changes").await
 }
@@ -94,7 +94,8 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
     let write = call.write()?;
     let user = UserId::new(write.id.get());
     let mut created = UserCreated { user, profile, password: None, link: None };
-    // A sealed password leaves a key on every voter. A repeated request finds its user.
+    // Check first, since a sealed password leaves a key on every voter. A repeated request finds
+    // its user.
     if call.precheck(created.clone()).is_err() {
         call.app.ports.reads.confirm().await.ok_or_else(no_leader_error)?;
         call.find_user(&user.to_string()).map(drop).or_else(|_| call.precheck(created.clone()))?;

@@ -89,7 +89,7 @@ async fn writes_by_cookie_require_the_csrf_token() {
 async fn writes_from_other_sites_are_refused() {
     let host = Host::start();
     let signed_in = host.signed_in().await;
-    let own = format!("http://{}", signed_in.address);
+    let origin = format!("http://{}", signed_in.address);
     let body = json!({ "address": "192.0.2.77" });
     for (name, value) in [
         ("origin", "https://evil.example"),
@@ -104,9 +104,9 @@ async fn writes_from_other_sites_are_refused() {
             host.client().with(name, value).post("/api/v1/session", &json!({ "password": "x" })).await;
         assert_eq!(answer.code(), "cross_site", "signing in, {name}: {value}");
     }
-    let twice = signed_in.clone().with("origin", &own).with("origin", "https://evil.example");
+    let twice = signed_in.clone().with("origin", &origin).with("origin", "https://evil.example");
     assert_eq!(twice.post("/api/v1/blocks", &body).await.code(), "cross_site");
-    let console = signed_in.with("origin", &own).with("sec-fetch-site", "same-origin");
+    let console = signed_in.with("origin", &origin).with("sec-fetch-site", "same-origin");
     assert_eq!(console.post("/api/v1/blocks", &body).await.status, StatusCode::CREATED);
 }
 

@@ -1,5 +1,5 @@
-//! Alerts, the states of servers and phones: who sees what. `tests/it/alerts` has real causes; here
-//! the test looks for the host.
+//! Who sees which alerts, states of servers and phones. `tests/it/alerts` has real causes; here the
+//! test plays the host's polling.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -225,11 +225,11 @@ async fn a_customer_sees_the_alerts_and_phones_of_his_own_servers_only() {
     let customer = host.user("bo@a.net", "partition-admin", &["bank"]).await;
     let viewer = host.user("noc@a.net", "viewer", &["system"]).await;
     for path in ["alerts?all=true", "phones", "phones?q=1"] {
-        let [own, others] =
+        let [for_customer, others] =
             [&customer, &viewer].map(async |client| client.get(&format!("/api/v1/{path}")).await.body);
-        let own = own.await;
+        let for_customer = for_customer.await;
         let others = others.await;
-        assert!(own.contains("bank1") && !own.contains("pbx1"), "{path}: {own}");
+        assert!(for_customer.contains("bank1") && !for_customer.contains("pbx1"), "{path}: {for_customer}");
         assert!(others.contains("pbx1") && !others.contains("bank"), "{path}: {others}");
     }
     assert_eq!(customer.get("/api/v1/alerts").await.ok()["total"], 2);
@@ -261,8 +261,8 @@ async fn calls_require_their_privilege_and_each_reader_is_audited_once() {
         assert_eq!(customer.get(&format!("/api/v1/{path}")).await.status, StatusCode::NOT_FOUND, "{path}");
     }
     for path in ["calls", "calls?vps=bank1", "calls/trace?vps=bank1&call=1"] {
-        let own = customer.get(&format!("/api/v1/{path}")).await.body;
-        assert!(own.contains("bank1") && !own.contains("pbx1"), "{path}: {own}");
+        let body = customer.get(&format!("/api/v1/{path}")).await.body;
+        assert!(body.contains("bank1") && !body.contains("pbx1"), "{path}: {body}");
     }
     assert!(customer.get("/api/v1/calls?until=noon").await.body.contains("is not a time"));
     let records = auditor.get("/api/v1/audit").await.ok()["items"].as_array().unwrap().clone();

@@ -1,5 +1,5 @@
-//! Every route that can make a volume, a process or a task, as a customer at his quota. The command
-//! line has no other way to the cluster, so this covers its commands too.
+//! Every route that can make a volume, a process or a task, called by a customer who is at the
+//! quota. The command line has no other way to the cluster, so this covers its commands too.
 
 use http::Method;
 use log_format::event::{Privilege, Resource};
@@ -17,7 +17,7 @@ enum Outcome {
     Refused,
     /// It takes nothing more, or it gives something back.
     Free,
-    /// It runs inside the server's own limits, and holds one of the caller's places for streams.
+    /// It runs inside the server's own limits, and holds one of the caller's stream slots.
     Stream,
     /// No customer may ask for it.
     ProviderOnly,
@@ -136,7 +136,7 @@ fn expected(route: &Route) -> Option<(Outcome, Value)> {
         | "POST /partitions/{partition}/lists/{list}"
         | "POST /partitions/{partition}/lists/{list}/remove" => (Free, none),
         entering if ENTERING.contains(&entering) => (Stream, none),
-        // A customer sees no site here. A site's drill has the rule of a check.
+        // A customer sees no site here. A site's restore test follows the same rule as a local one.
         "POST /sites/{site}/drill"
         | "POST /vps/{vps}/move"
         | "POST /vps/{vps}/forwards"

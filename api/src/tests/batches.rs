@@ -1,4 +1,4 @@
-//! Batches: their turns, their bounds, and whose rights they have.
+//! Batches: the order of their items, their limits, and whose rights they have.
 
 use http::StatusCode;
 use log_format::event::{BatchOrdered, Condition, Problem, ProblemCode};
@@ -175,11 +175,11 @@ async fn a_customer_orders_and_sees_only_what_is_his() {
     }
     let stop = json!({ "action": "stop", "vps": ["bank2"] });
     let repeating = customer.clone().with("idempotency-key", "once");
-    let own = repeating.post(PATH, &stop).await.ok();
-    assert_eq!(repeating.post(PATH, &stop).await.ok()["id"], own["id"]);
+    let batch = repeating.post(PATH, &stop).await.ok();
+    assert_eq!(repeating.post(PATH, &stop).await.ok()["id"], batch["id"]);
     site.lead();
     let record = &customer.get("/api/v1/audit").await.ok()["items"][0];
-    assert_eq!([&record["action"], &record["actor"]["name"]], [&json!("vps.stop"), &own["by"]]);
+    assert_eq!([&record["action"], &record["actor"]["name"]], [&json!("vps.stop"), &batch["by"]]);
 
     let other = format!("{PATH}/{}", site.order(stop.clone()).await["id"].as_str().unwrap());
     assert_eq!(customer.post(PATH, &stop).await.code(), "list_full");

@@ -21,7 +21,7 @@ use crate::ports::{Engines, GuestSession, Reads};
 
 const SLOW: Rate = Rate { bytes: 16_000_000, millis: 6_720, busy_millis: 6_700, limiter: Limiter::Link };
 
-/// Hosts whose figures never change.
+/// Hosts whose metrics never change.
 pub(super) struct FixedMetrics;
 
 impl Engines for FixedMetrics {

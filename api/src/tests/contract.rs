@@ -230,13 +230,13 @@ async fn answers_have_exactly_the_documented_members() {
     assert_eq!(*most, json!(projections::decide::MAX_UNBLOCKED));
 }
 
-/// Holds an answer against the schema of this name.
+/// Validates an answer against the schema of this name.
 pub(super) fn check_answer(schema: &str, answer: &Value) {
     let document = document();
     check(&document, &document["components"]["schemas"][schema], answer, schema);
 }
 
-/// Holds a value against the parts of JSON Schema that the document uses.
+/// Validates a value against the parts of JSON Schema that the document uses.
 fn check(document: &Value, schema: &Value, value: &Value, at: &str) {
     if let Some(reference) = schema["$ref"].as_str() {
         return check(document, document.pointer(&reference[1..]).unwrap(), value, at);

@@ -146,12 +146,12 @@ async fn a_removal_takes_what_it_has_named_and_can_be_undone_unless_it_purges() 
 #[tokio::test]
 async fn a_customer_sees_and_brings_back_only_his_own_deleted_servers() {
     let host = start().await;
-    let own = host.user("bo@bank.net", "partition-admin", &["bank"]).await;
+    let owner = host.user("bo@bank.net", "partition-admin", &["bank"]).await;
     let other = host.user("al@shop.net", "partition-admin", &["shop"]).await;
-    let started = own.delete("/api/v1/vps/bank1").await;
+    let started = owner.delete("/api/v1/vps/bank1").await;
     work(&host);
-    let kept = own.get("/api/v1/deleted-vps").await.ok()["items"][0].take();
-    assert_eq!(own.get(started.header("location")).await.ok()["kept_until"], kept["until"]);
+    let kept = owner.get("/api/v1/deleted-vps").await.ok()["items"][0].take();
+    assert_eq!(owner.get(started.header("location")).await.ok()["kept_until"], kept["until"]);
     assert_eq!(other.get("/api/v1/deleted-vps").await.ok()["total"], 0);
     assert_eq!(other.post("/api/v1/deleted-vps/bank1/undelete", &json!({})).await.status, 404);
     assert_eq!(other.delete("/api/v1/deleted-vps/bank1").await.status, 404);
@@ -160,9 +160,9 @@ async fn a_customer_sees_and_brings_back_only_his_own_deleted_servers() {
         host.local().patch("/api/v1/partitions/bank", &json!({ "servers": servers })).await.ok();
     };
     set_quota(0).await;
-    assert_eq!(own.post("/api/v1/deleted-vps/bank1/undelete", &json!({})).await.code(), "quota_exceeded");
+    assert_eq!(owner.post("/api/v1/deleted-vps/bank1/undelete", &json!({})).await.code(), "quota_exceeded");
     set_quota(1).await;
-    own.post("/api/v1/deleted-vps/bank1/undelete", &json!({ "name": "back" })).await.ok();
+    owner.post("/api/v1/deleted-vps/bank1/undelete", &json!({ "name": "back" })).await.ok();
     work(&host);
-    assert_eq!(own.get("/api/v1/vps/back").await.ok()["id"], kept["id"]);
+    assert_eq!(owner.get("/api/v1/vps/back").await.ok()["id"], kept["id"]);
 }

@@ -89,7 +89,7 @@ impl FailoverFixture {
                 });
                 let condition = Condition::Running(None);
                 let is_quiet = compute.open_tasks().next().is_none();
-                let start = started.next().filter(|_| is_quiet);
+                let start = if is_quiet { started.next() } else { None };
                 step.or(start.map(|server| {
                     (server.place.host, Report::Condition { server: server.id, generation: server.generation, condition })
                 }))
@@ -132,7 +132,7 @@ impl FailoverFixture {
     fn end_leases(&self) {
         self.work();
         let waiting = Vec::from_iter(self.host.world.views().compute.open_tasks().map(|task| task.id));
-        waiting.into_iter().for_each(|task| self.report(A, Report::Lapsed(task)));
+        for task in waiting { self.report(A, Report::Lapsed(task)); }
         self.work();
     }
 
@@ -366,8 +366,8 @@ async fn one_mail_says_what_becomes_of_each_server_of_a_dead_host() {
     check_answer("VpsWithUsage", &shown);
     assert_eq!(shown["failover"]["state"], "waiting");
     let customer = fixture.host.user("bo@a.net", "partition-admin", &["bank"]).await;
-    let own = alert_for(&customer, "host-inactive").await.to_string();
-    assert!(own.contains("bank2") && !own.contains("busy") && !own.contains("slow"), "{own}");
+    let alert = alert_for(&customer, "host-inactive").await.to_string();
+    assert!(alert.contains("bank2") && !alert.contains("busy") && !alert.contains("slow"), "{alert}");
 
     let mails = fixture.look(2);
     for name in ["busy", "bank2"] {

@@ -26,7 +26,7 @@ async fn on_one_switch() -> FailoverFixture {
 }
 
 fn arm(fixture: &FailoverFixture) {
-    [A, B].into_iter().for_each(|host| probe(fixture, host, None));
+    for host in [A, B] { probe(fixture, host, None); }
     fixture.report(A, Report::Due);
     let stages = {
         let compute = &fixture.host.world.views().compute;

@@ -11,8 +11,8 @@ use crate::routes::{PREFIX, routes};
 /// The names of an operation's parameters, in lower case.
 fn parameters(document: &Value, operation: &Value) -> Vec<String> {
     let name = |candidate: &Value| {
-        let own = candidate["$ref"].as_str().map_or(candidate, |path| document.pointer(&path[1..]).unwrap());
-        own["name"].as_str().unwrap().to_lowercase()
+        let parameter = candidate["$ref"].as_str().map_or(candidate, |path| document.pointer(&path[1..]).unwrap());
+        parameter["name"].as_str().unwrap().to_lowercase()
     };
     operation["parameters"].as_array().into_iter().flatten().map(name).collect()
 }
@@ -38,7 +38,7 @@ async fn every_list_takes_as_of_and_every_write_a_tag_and_a_key() {
             let answer = host.local().get(&format!("{asked}?as_of={}", host.world.applied())).await;
             let lacks_object = asked.contains('{') || path.starts_with("/me/");
             let is_taken = answer.status == 200 || (answer.status == 404 && lacks_object);
-            wrong.extend((!is_taken).then(|| format!("{path}: {}", answer.body)));
+            if !is_taken { wrong.push(format!("{path}: {}", answer.body)); }
         }
         if has("idempotency-key") && route.takes_if_match() {
             assert!(has("if-match"), "{method} {path}");
@@ -59,7 +59,7 @@ fn edits() -> Vec<(Method, &'static str, [Value; 2])> {
     let numbers = |member: &str, first: u64| two(member, [json!(first), json!(first + 1)]);
     let texts = |member: &str, values: [&str; 2]| two(member, values.map(|text| json!(text)));
     let lists = |member: &str, values: [&str; 2]| two(member, values.map(|text| json!([text])));
-    let mails = [true, false].map(|each| json!({ "each_attack": each, "daily_summary": !each }));
+    let mails = [true, false].map(|is_on| json!({ "each_attack": is_on, "daily_summary": !is_on }));
     vec![
         (Method::PATCH, "vps/pbx1", lists("allowed_addresses", ["10.1.0.77", "10.1.0.78"])),
         (Method::PUT, "vps/pbx1/mac", texts("mac", ["02:00:00:00:00:08", "02:00:00:00:00:09"])),

@@ -69,7 +69,7 @@ async fn a_customer_enters_only_its_own_servers_and_their_backups() {
             (Method::GET, &from_backup),
         ] {
             let status = client.send(method, &format!("/api/v1/vps/{server}/{path}"), "").await.status;
-            assert_eq!(Some(status.as_u16()).filter(|_| !status.is_success()), refusal, "{server} {path}");
+            assert_eq!((!status.is_success()).then_some(status.as_u16()), refusal, "{server} {path}");
         }
     }
     let of_neighbour = backup("pbx1").await;
@@ -77,10 +77,10 @@ async fn a_customer_enters_only_its_own_servers_and_their_backups() {
     let replaced = customer.post("/api/v1/vps/bank1/rollback", &json!({ "to": of_neighbour })).await;
     assert_eq!([read.status, replaced.status], [StatusCode::NOT_FOUND; 2]);
 
-    let own = backup("bank1").await;
+    let own_backup = backup("bank1").await;
     customer.delete("/api/v1/vps/bank1").await.ok();
     work(&host);
-    let file = customer.get(&format!("/api/v1/vps/bank1/files?path=/%22%0A%3Cb%3E&from={own}")).await;
+    let file = customer.get(&format!("/api/v1/vps/bank1/files?path=/%22%0A%3Cb%3E&from={own_backup}")).await;
     assert_eq!((file.body.as_str(), file.header("content-type")), ("data", "application/octet-stream"));
     assert_eq!(file.header("content-disposition"), "attachment; filename*=UTF-8''%22%0A%3Cb%3E");
 }

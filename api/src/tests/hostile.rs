@@ -187,8 +187,8 @@ async fn head_answers_as_get_does_without_a_body() {
     }
 }
 
-/// A host with two places for each address, whose silent clients may stay.
-fn host_with_few_places() -> Host {
+/// A host with two connection slots for each address, whose silent clients may stay.
+fn host_with_few_slots() -> Host {
     let header_time = std::time::Duration::from_secs(3_600);
     let limits =
         Limits { connections_per_address: 2, spare_connections: 2, header_time, ..Limits::default() };
@@ -197,7 +197,7 @@ fn host_with_few_places() -> Host {
 
 #[tokio::test]
 async fn one_address_cannot_take_every_connection() {
-    let host = host_with_few_places();
+    let host = host_with_few_slots();
     let stranger = host.client().elsewhere(2);
     let _held = [stranger.connect().await, stranger.connect().await];
     assert!(stranger.connect().await.read_u8().await.is_err(), "closed at once");
@@ -206,7 +206,7 @@ async fn one_address_cannot_take_every_connection() {
 
 #[tokio::test]
 async fn a_proxy_on_this_machine_does_not_lock_out_the_command_line() {
-    let host = host_with_few_places();
+    let host = host_with_few_slots();
     let mut held = Vec::new();
     for _ in 0..5 {
         held.push(host.client().connect().await);

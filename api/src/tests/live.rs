@@ -249,7 +249,7 @@ async fn streams_are_limited_for_each_session_and_host() {
     assert_eq!(other.get("/api/v1/events").await.code(), "too_many_streams", "the host has three");
     let _of_command_line = Reader::open(&host.local(), FACTS).await;
     drop(second);
-    // A place is free as soon as the server has noticed that its reader is gone.
+    // A slot is free as soon as the server has noticed that its reader is gone.
     while one.open(Method::GET, "/api/v1/events", "").await.status() != StatusCode::OK {
         tokio::task::yield_now().await;
     }

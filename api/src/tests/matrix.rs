@@ -185,9 +185,9 @@ fn refusal(route: &Route, role: char, customer: &str, via: Via) -> Option<u16> {
 async fn walk(host: &Host, client: Client, role: char, customer: &str, via: Via) {
     let client = client.with("content-type", "application/json");
     // Last comes the request that ends the caller's own credential.
-    let own = if via == Via::Session { "/session" } else { "/me/tokens" };
+    let own_credential = if via == Via::Session { "/session" } else { "/me/tokens" };
     let mut routes: Vec<&Route> = routes().collect();
-    routes.sort_by_key(|route| route.method == Method::DELETE && route.path == own);
+    routes.sort_by_key(|route| route.method == Method::DELETE && route.path == own_credential);
     for route in routes {
         let path = path_of(host, route).await;
         let before = host.world.applied();

@@ -1,4 +1,4 @@
-//! The standing of sources, and the cluster's own servers as addresses.
+//! Known sources, and the cluster's own servers as addresses.
 
 use http::{Method, StatusCode};
 use log_format::event::{

@@ -53,7 +53,7 @@ async fn closing_a_port_names_the_users_that_lose_it_and_no_others() {
     assert_eq!(local.get(PORTS).await.ok()["others"], "open");
     local.patch(&format!("{PORTS}?confirm=true"), &request_body).await.ok();
     assert_eq!(local.get(PORTS).await.ok()["others"], "closed");
-    // Who is shut out already is not named again.
+    // A client that is already refused is not named again.
     local.patch(PORTS, &json!({ "close": ["443"] })).await.ok();
 }
 

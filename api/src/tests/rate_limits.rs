@@ -1,4 +1,4 @@
-//! A customer's users share the rations of their partition, and the provider keeps its own.
+//! A customer's users share that customer's rate limits, and the provider has separate ones.
 
 use http::Method;
 use serde_json::json;

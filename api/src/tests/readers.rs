@@ -20,13 +20,13 @@ use crate::audit::{Format, syslog};
 use crate::incidents;
 use crate::ports::{AuditLog, Reads, Tail};
 
-/// Stands before and behind the place in a marker.
+/// Encloses the name of the text's location in a marker.
 const EDGE: &str = "zq";
 /// The customers in the samples.
 const CUSTOMERS: [&[u8]; 3] = [b"bank", b"city-bank", b"acme"];
 const REASON: &str = "PartitionSuspended.reason";
 
-/// The planted places by their names.
+/// The locations of the planted markers, by name.
 struct Planted(BTreeMap<String, TextLocation>);
 
 #[tokio::test]
@@ -114,7 +114,7 @@ impl Planted {
         text.split(EDGE).filter_map(|name| self.0.get(name).copied())
     }
 
-    /// The places whose markers are in the text although the audience may not read them.
+    /// The locations whose markers are in the text although the audience may not read them.
     fn leaked(&self, audience: Audience, text: &str) -> BTreeSet<String> {
         let may_read = |place: &TextLocation| matches!(place.mark(), Some(Mark::For(least)) if least <= audience);
         self.found_in(text).filter(|place| !may_read(place)).map(|place| place.to_string()).collect()
@@ -144,7 +144,7 @@ fn samples() -> Vec<Event> {
     samples
 }
 
-/// The event with a marker in each text, and the places. A marker is the path of a quoted URL.
+/// The event with a marker in each text, and their locations. A marker is the path of a quoted URL.
 fn plant(mut event: Event, keeps_customer: bool) -> (Event, BTreeSet<TextLocation>) {
     let places = RefCell::new(BTreeSet::new());
     rewrite_entry([&mut event].into_iter(), &|place, text| {

@@ -253,8 +253,8 @@ async fn an_import_belongs_to_its_caller_and_takes_no_address_that_is_in_use() {
     check_answer("VpsTaskStarted", &import(&tenant, "name=bank2&isolated=true", &file).await.ok());
     import(&host.local(), "name=pbx2&start=false", &file).await.ok();
     work(&host);
-    let own = tenant.get("/api/v1/vps/bank2").await.ok();
-    assert_eq!(json!([own["partition"], own["address"], own["wanted"]]), json!(["bank", null, "running"]));
+    let server = tenant.get("/api/v1/vps/bank2").await.ok();
+    assert_eq!(json!([server["partition"], server["address"], server["wanted"]]), json!(["bank", null, "running"]));
     let copy = host.local().get("/api/v1/vps/pbx2").await.ok();
     assert_eq!([&copy["address"], &copy["wanted"]], ["10.1.0.4", "stopped"]);
     assert_ne!(copy["mac"], "02:00:00:00:00:07");

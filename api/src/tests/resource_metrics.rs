@@ -74,9 +74,9 @@ async fn a_customer_sees_only_the_history_of_own_servers_and_no_host() {
     set_up(&host).await;
     let customer = host.world.views().compute.named("bank1").unwrap().profile.customer.clone();
     let customer = host.user("ana@a.net", "partition-admin", &[&customer]).await;
-    let own = customer.get("/api/v1/vps/bank1/history?step=hour").await.ok();
-    assert_eq!((&own["step_seconds"], &own["complete"]), (&json!(3_600), &json!(true)));
-    assert_eq!((&own["items"][0]["cpu_percent"], &own["items"][0]["phones"]), (&json!(7.0), &Value::Null));
+    let history = customer.get("/api/v1/vps/bank1/history?step=hour").await.ok();
+    assert_eq!((&history["step_seconds"], &history["complete"]), (&json!(3_600), &json!(true)));
+    assert_eq!((&history["items"][0]["cpu_percent"], &history["items"][0]["phones"]), (&json!(7.0), &Value::Null));
     for path in ["/api/v1/vps/pbx1/history", "/api/v1/hosts/pbx-b/load", "/api/v1/hosts/pbx-b/history"] {
         assert_eq!(customer.get(path).await.status, StatusCode::NOT_FOUND, "{path}");
         host.local().get(path).await.ok();

@@ -132,7 +132,7 @@ async fn a_link_does_not_survive_a_promotion() {
 async fn a_user_who_needs_a_second_factor_finds_no_way_to_work_without_one() {
     let host = Host::with_customers().await;
     let local = host.local();
-    let own = "/api/v1/users/ana@a.net";
+    let own_path = "/api/v1/users/ana@a.net";
     let ana = host.user(ANA, "partition-admin", &["bank"]).await;
     let token = host.token(&ana, json!({})).await;
     let user = |email, role| json!({ "email": email, "role": role, "partitions": ["bank"] });
@@ -140,12 +140,12 @@ async fn a_user_who_needs_a_second_factor_finds_no_way_to_work_without_one() {
     let privileges = local.get("/api/v1/roles/partition-admin").await.ok()["privileges"].take();
     let role = |name, is_strict| json!({ "name": name, "partition": "bank", "privileges": privileges, "needs_second_factor": is_strict });
     local.post("/api/v1/roles", &role("strict", true)).await.ok();
-    local.put(own, &json!({ "role": "strict" })).await.ok();
+    local.put(own_path, &json!({ "role": "strict" })).await.ok();
     enrol(&host, &ana).await;
     for client in [&ana, &token] {
         let relaxed = json!({ "privileges": privileges, "needs_second_factor": false });
         for answer in [
-            client.put(own, &json!({ "role": "partition-admin" })).await,
+            client.put(own_path, &json!({ "role": "partition-admin" })).await,
             client.put("/api/v1/roles/strict", &relaxed).await,
             client.post("/api/v1/roles", &role("lax", false)).await,
             client.post("/api/v1/users", &user("twin@a.net", "partition-admin")).await,
@@ -163,9 +163,10 @@ async fn a_user_who_needs_a_second_factor_finds_no_way_to_work_without_one() {
 async fn a_token_does_not_move_its_owners_security_mails() {
     let host = Host::with_customers().await;
     let ana = host.user(ANA, "partition-admin", &["bank"]).await;
-    let own = "/api/v1/users/ana@a.net";
-    let (token, moved) = (host.token(&ana, json!({})).await, json!({ "email": "thief@b.net" }));
-    assert_eq!(token.put(own, &moved).await.code(), "forbidden");
-    token.put(own, &json!({ "email": ANA, "phone": "4711" })).await.ok();
-    ana.put(own, &moved).await.ok();
+    let own_path = "/api/v1/users/ana@a.net";
+    let token = host.token(&ana, json!({})).await;
+    let moved = json!({ "email": "thief@b.net" });
+    assert_eq!(token.put(own_path, &moved).await.code(), "forbidden");
+    token.put(own_path, &json!({ "email": ANA, "phone": "4711" })).await.ok();
+    ana.put(own_path, &moved).await.ok();
 }

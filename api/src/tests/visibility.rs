@@ -115,14 +115,14 @@ async fn no_kind_of_event_shows_a_customer_anything_of_another() {
         entry.events[0].event = event.clone();
         Viewer { rights: &rights, views: &views }.entry(views.applied(), entry, &Default::default(), false)
     };
-    let mut own = 0;
+    let mut seen = 0;
     for kind in Kind::ALL {
         let folder = env!("CARGO_MANIFEST_DIR");
         let schema = kind.schema();
         let bytes = std::fs::read(format!("{folder}/../log-format/golden/{}-{schema}.bin", kind.name()));
         let event = log_format::codec::decode(kind, schema, &bytes.unwrap()).unwrap();
         assert_eq!(shown("other@a.net", &event), None, "{kind:?}");
-        own += usize::from(shown("own@a.net", &event).is_some());
+        seen += usize::from(shown("own@a.net", &event).is_some());
     }
-    assert!(15 <= own, "a customer sees only {own} kinds of his own");
+    assert!(15 <= seen, "a customer sees only {seen} kinds of his own");
 }

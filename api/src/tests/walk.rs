@@ -8,7 +8,7 @@
 //! | `good` | a request that changes something; with a `file`, its query |
 //! | `path` | the route's path with real names, if it has any in braces |
 //! | `file` | the body, if that is no JSON: see `file_named` |
-//! | `before` | what the request needs: `[method, path, body]`, or a name in `Scene::arrange` |
+//! | `before` | what the request needs: `[method, path, body]`, or a name in `RouteFixture::arrange` |
 //! | `caller` | `user` or `stranger`, in place of the command line |
 //! | `if_match` | that header, if the route demands it |
 //! | `writes_nothing` | why the good request leaves no event |
@@ -140,7 +140,7 @@ impl Route<'_> {
     }
 }
 
-/// The two hosts of [`Site`], with what one row needs.
+/// The two hosts of [`FailoverFixture`], with what one row needs.
 struct RouteFixture {
     site: FailoverFixture,
     caller: Client,
@@ -185,7 +185,7 @@ impl RouteFixture {
         Ok(())
     }
 
-    /// Brings about what no request can.
+    /// Sets up a state that no request can produce.
     async fn arrange(&mut self, name: &str) {
         let world = &self.site.host.world;
         match name {
@@ -283,8 +283,8 @@ impl RouteFixture {
     }
 }
 
-/// The good value with one mistake in it, for each place that the schema has. A mistake has the
-/// right type where that allows one, so that a rule refuses it and not the parser.
+/// Variants of the good value with one mistake each, for every member of the schema. A mistake has
+/// the right type where possible, so that a rule refuses it and not the parser.
 fn spoiled(document: &Value, schema: &Value, good: &Value) -> Vec<Value> {
     let schema = resolved(document, schema);
     if let Some(members) = schema["properties"].as_object() {

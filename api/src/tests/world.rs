@@ -183,7 +183,7 @@ impl World {
         self.attack_at(IpAddr::from([10, 1, 35, 18]), source, user_agent, evidence)
     }
 
-    /// The same on another system.
+    /// A sensor reports an attack on another system.
     pub(super) fn attack_at(
         &self,
         victim: IpAddr,
@@ -229,7 +229,7 @@ impl World {
         self.decide(CommandId::new(id.to_be_bytes()), administrator().into(), body, 0).unwrap()
     }
 
-    /// The same from a certain host.
+    /// Submits a command as if it came from this host.
     pub(super) fn submit_as(&self, host: HostId, body: CommandBody) {
         let before = std::mem::replace(&mut self.state().origin, host);
         let id = u128::from(self.applied().get()) | (8 << 120);

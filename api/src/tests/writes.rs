@@ -164,7 +164,7 @@ async fn an_unblocked_address_can_be_allowed_temporarily() {
     assert_eq!(refused.code(), "allowlisted");
     let said = refused.json()["detail"].as_str().unwrap().to_owned();
     assert!(said.starts_with("address: 2001:db8::5 is ") && said.contains("palisade allow remove"), "{said}");
-    // Who gave it takes it back by a short one.
+    // The allowance is taken back by replacing it with a short one.
     assert_eq!(client.delete("/api/v1/blocks/2001:db8::5?allow_seconds=1").await.status, StatusCode::OK);
     host.world.advance(Duration::from_secs(2));
     assert_eq!(block(&client, json!({ "address": "2001:db8::5" })).await.status, StatusCode::CREATED);

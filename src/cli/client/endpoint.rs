@@ -20,9 +20,10 @@ use crate::Failure;
 
 /// How long one address may take to accept a connection and finish the handshake.
 const CONNECT_TIME: Duration = Duration::from_secs(20);
-/// While a host renews its certificate, its file and its console differ for a moment.
-const RENEWAL_LOOKS: usize = 20;
-const RENEWAL_LOOK: Duration = Duration::from_millis(250);
+/// How often a connection is tried. While a host renews its certificate, the pinned file and the
+/// console differ for a moment.
+const RENEWAL_ATTEMPTS: usize = 20;
+const RENEWAL_RETRY_INTERVAL: Duration = Duration::from_millis(250);
 
 #[derive(Clone)]
 pub struct Endpoint {
@@ -57,7 +58,8 @@ impl Endpoint {
         })
     }
 
-    /// The host at a URL, whose certificate is from an authority in `ca` or of the system.
+    /// The host at a URL. Its certificate must be from a CA in the file `ca`, or else in the
+    /// system's store.
     pub fn remote(server: &str, ca: Option<&Path>) -> Result<Self, Failure> {
         let Url { is_plain, authority, name, port } = Url::parse(server).map_err(Failure::Usage)?;
         let tls = (!is_plain).then(|| trust::authorities(ca)).transpose().map_err(Failure::Usage)?;
@@ -86,9 +88,9 @@ impl Endpoint {
                 opened = self.open_at(*address, from).await;
             }
         }
-        for _ in 0..RENEWAL_LOOKS {
+        for _ in 0..RENEWAL_ATTEMPTS {
             let (Err(ClientError::Handshake { .. }), Some(file)) = (&opened, &self.pinned) else { break };
-            sleep(RENEWAL_LOOK).await;
+            sleep(RENEWAL_RETRY_INTERVAL).await;
             let tls = Some((Arc::new(trust::pinned(file)?), self.address.ip().into()));
             opened = Self { tls, ..self.clone() }.open_at(self.address, from).await;
         }

@@ -26,7 +26,6 @@ const CONTINUE_TIMEOUT: Duration = Duration::from_secs(10);
 /// repeats an old answer, and the API forbids caching.
 const WEBSOCKET_KEY: &str = "cGFsaXNhZGUgY29tbWFuZA==";
 
-/// A WebSocket to a host.
 pub type Socket = WebSocketStream<TokioIo<Upgraded>>;
 
 impl Client {

@@ -14,7 +14,7 @@ use super::ClientError;
 
 const GIVE_CA: &str = "give --ca or PALISADE_CA a current copy of ca.pem from a host's folder";
 
-/// Accepts certificates from the authorities in a file; without one, from those of the system.
+/// Accepts certificates from the CAs in a file; without one, from those of the system.
 pub(super) fn authorities(file: Option<&Path>) -> Result<ClientConfig, String> {
     let path = file.unwrap_or_else(|| system_authorities());
     let pem = config::text_file::read_pem(path)

@@ -18,7 +18,7 @@ use crate::host::USUAL_CONFIG;
 use crate::{Failure, output};
 
 /// A host that has only just died still counts as answering, for less than this time.
-const PATIENCE_SECONDS: u32 = 10;
+const QUORUM_WAIT_SECONDS: u32 = 10;
 const RISK: &str = "If another host runs one of these servers, it is then on the network twice, until the hosts \
     hear each other again. The data of one of the two is left behind.";
 
@@ -60,7 +60,7 @@ pub(super) fn run(Arguments { all, yes, config }: &Arguments) -> Result<(), Fail
         }
     };
     let mut planned = ask(true)?;
-    for _ in 0..PATIENCE_SECONDS {
+    for _ in 0..QUORUM_WAIT_SECONDS {
         if planned.iter().all(|result| result.problem.as_ref().is_none_or(|why| why.code != ProblemCode::Fenced)) {
             break;
         }
@@ -108,7 +108,7 @@ fn as_json(result: &AloneResult) -> Started<'_> {
     Started { name: &result.name, from_recovery_point: is_copy(result), running: problem.is_none(), problem }
 }
 
-/// Without a terminal there is no consent.
+/// Asks the user for confirmation. Without a terminal the answer is no.
 fn confirm() -> Result<(), Failure> {
     if !std::io::stdin().is_terminal() {
         return Err(Failure::Refused("nothing was started; add --yes if the other hosts are off".to_owned()));

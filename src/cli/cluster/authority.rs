@@ -1,4 +1,4 @@
-//! `palisade cluster authority`: replaces the authority of the hosts' certificates without a pause.
+//! `palisade cluster authority`: replaces the CA of the hosts' certificates without a pause.
 
 use anyhow::anyhow;
 use api_types::cluster::{Cluster, Rotated};

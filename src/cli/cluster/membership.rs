@@ -198,8 +198,8 @@ pub(crate) fn invite(host: &Host, hosts: u8) -> Result<Invitation, Failure> {
 
 fn print_line(arguments: &Issue, hosts: u8) -> Result<Invitation, Failure> {
     let Issue { minutes, host, .. } = arguments;
-    let own = requests::get::<Cluster>(host, "/cluster")?.hosts.into_iter().find(|row| row.this);
-    let via = own.and_then(|row| row.address?.parse().ok()).context("the host does not name its address")?;
+    let this_host = requests::get::<Cluster>(host, "/cluster")?.hosts.into_iter().find(|row| row.this);
+    let via = this_host.and_then(|row| row.address?.parse().ok()).context("the host does not name its address")?;
     let options = if host.is_remote() { String::new() } else { shared_options(&host.load()?) };
     let invitation =
         Invitation { via, tokens: (0..hosts).map(|_| new_token(arguments)).collect::<Result<_, _>>()? };
@@ -214,10 +214,10 @@ fn print_line(arguments: &Issue, hosts: u8) -> Result<Invitation, Failure> {
 
 /// The options that give a new host the networks of this one.
 fn shared_options(config: &config::Config) -> String {
-    let own = Vec::from_iter(config.firewall.never_block.iter().map(ToString::to_string)).join(",");
+    let never_block = Vec::from_iter(config.firewall.never_block.iter().map(ToString::to_string)).join(",");
     let outside = Vec::from_iter(config.outside.allow.iter().map(ToString::to_string)).join(",");
-    let own = format!(" --own-networks {}", if own.is_empty() { "none" } else { &own });
-    if outside.is_empty() { own } else { format!("{own} --outside-allow {outside}") }
+    let option = format!(" --own-networks {}", if never_block.is_empty() { "none" } else { &never_block });
+    if outside.is_empty() { option } else { format!("{option} --outside-allow {outside}") }
 }
 
 /// The secret is made here and printed once. The cluster gets only a key that verifies it.
@@ -318,12 +318,12 @@ pub(super) fn exclude(arguments: &SetMode) -> Result<(), Failure> {
 
 pub(super) fn include(arguments: &SetMode) -> Result<(), Failure> {
     let id = set_mode(arguments, EnforcementMode::Block)?;
-    // An order at the host's own shell, or the cluster's setting, may still stop all drops.
+    // `palisade panic-open` at the host, or the cluster's setting, may still stop all drops.
     println!("host {id} is not excluded; `palisade cluster status` shows what its firewall does");
     Ok(())
 }
 
-/// Returns the host's id.
+/// Sets a host's enforcement mode, and returns the host's id.
 fn set_mode(SetMode { id, note, host }: &SetMode, mode: EnforcementMode) -> Result<String, Failure> {
     let id = host_id(host, id)?;
     requests::send::<IgnoredAny>(
@@ -427,8 +427,9 @@ fn read_token(arguments: &Join) -> Result<JoinToken, Failure> {
     JoinToken::parse(&text).map_err(|error| Failure::Usage(error.to_string()))
 }
 
-/// Connects from each of this host's addresses: the leader believes only those. These requests have
-/// no details, so they admit no host. The answer to the real one names the addresses that failed.
+/// Connects from each of this host's addresses, since the leader accepts only addresses that it has
+/// seen. These requests have no details, so they admit no host. The answer to the real request
+/// names the addresses that failed.
 async fn show_addresses(details: &JoinDetails, token: &JoinToken, via: SocketAddr, key: &HostKey) {
     for source in details.own_addresses.iter().copied().chain([details.address.ip()]) {
         drop(join::join_from(Some(source), token, via, key, Vec::new().into()).await);

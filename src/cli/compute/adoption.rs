@@ -96,7 +96,7 @@ pub(super) fn run(arguments: &Adopt) -> Result<(), Failure> {
                 output::push("adopted", &adopted);
                 println!("{}", format_adopted(&adopted, held));
                 super::archives::print_dropped(&adopted.dropped);
-                started.extend(adopted.server.then_some(held));
+                if adopted.server { started.push(held); }
             }
             Err(Failure::Refused(why) | Failure::Usage(why)) => {
                 println!("{} ({}) is left out: {}", plain(&held.name), short_id(&held.id), plain(&why));
@@ -187,7 +187,7 @@ const fn is_new_server(held: &Holding) -> bool {
 }
 
 impl Adopt {
-    /// What the request says about a server. A terminal is asked for what neither the pool nor the
+    /// Builds the request for a server. On a terminal it asks for what neither the pool nor the
     /// options say.
     fn form_for(&self, held: &Holding) -> Result<PostHolding, Failure> {
         let mut form = PostHolding {
@@ -197,7 +197,7 @@ impl Adopt {
             isolated: self.isolated,
             start: !self.no_start,
             keep_settings: self.keep_settings,
-            memory_bytes: self.memory.filter(|_| !held.described || !self.servers.is_empty()),
+            memory_bytes: if !held.described || !self.servers.is_empty() { self.memory } else { None },
         };
         if held.described || self.network.is_some() || self.isolated {
             return Ok(form);
@@ -256,7 +256,7 @@ fn format_adopted(adopted: &HoldingAdopted, held: &Holding) -> String {
         (0 < adopted.backups)
             .then(|| format!("{} in {dataset}", counted(adopted.backups as u64, "backup", "backups"))),
     ];
-    let restore = adopted.newest_backup.as_ref().filter(|_| !adopted.server && !held.known);
+    let restore = if adopted.server || held.known { None } else { adopted.newest_backup.as_ref() };
     let restore = restore
         .map(|id| format!("; `palisade backup restore {}` makes a server of the newest", short_id(id)));
     let parts = Vec::from_iter(parts.into_iter().flatten()).join(", ");

@@ -1,5 +1,12 @@
-//! `palisade server export` and `server import`: a server as one `.tar.zst`. The data travels part
-//! by part, and an export gets its name only once it is whole.
+//! `palisade server export` and `server import`: a server as one `.tar.zst`, or the migration of a
+//! running machine over `ssh`. Data is streamed, and an export gets its file name only once it is
+//! complete.
+//!
+//! A migration copies the *old machine* in *passes*: the first brings all files, and later ones the
+//! changes. Before each pass a *survey* says what will be copied and what would not work. The
+//! *switch* (`--switch-off`) stops the machine's services, makes the last pass, and starts the
+//! server on *trial*. Meanwhile the *guard*, a script on the old machine, restarts its services if
+//! the switch fails.
 
 #![expect(clippy::disallowed_methods, reason = "the command line is a shell: it reads and writes files")]
 
@@ -175,7 +182,8 @@ struct Exported<'a> {
     bytes: u64,
 }
 
-/// A private file beside its destination. Dropping it removes the file, unless it has its name.
+/// A private file beside its destination. Dropping it removes the file, unless it was renamed into
+/// place.
 struct TemporaryFile {
     file: File,
     path: PathBuf,
@@ -241,7 +249,7 @@ impl ExportTarget {
         }
     }
 
-    /// Returns the number of bytes.
+    /// Downloads the export into `file`, and returns the number of bytes.
     async fn fetch(&self, host: &Host, url: &str, file: &File) -> Result<u64, Failure> {
         let mut out = ProgressWriter::new(file, "exporting", None);
         let answer = host.client()?.fetch_file(url, &mut out).await;
@@ -348,7 +356,7 @@ fn send_file<T: DeserializeOwned>(host: &Host, request: (&str, &str), file: &str
     answer
 }
 
-/// Says which settings of a manifest a new server has not got.
+/// Prints the settings of a manifest that the new server did not get.
 pub(super) fn print_dropped(settings: &[String]) {
     if !settings.is_empty() {
         let names = plain(&settings.join(", "));

@@ -399,11 +399,11 @@ pub(super) fn toll_rows(server: &Server) -> Vec<(&'static str, String)> {
         _ => country.clone(),
     });
     let countries = Vec::from_iter(home.iter().chain(&server.always_call).cloned());
-    rows.extend((!countries.is_empty()).then(|| ("at home in", countries.join(", "))));
+    if !countries.is_empty() { rows.push(("at home in", countries.join(", "))); }
     let learned = toll_fraud.learned_prefixes.iter().map(|prefix| format!("{prefix} (learned)"));
     let prefixes = Vec::from_iter(toll_fraud.trunk_prefixes.iter().cloned().chain(learned));
-    rows.extend((!prefixes.is_empty()).then(|| ("trunk prefix", prefixes.join(", "))));
-    // A host of 0.3.0 says nothing of all this.
+    if !prefixes.is_empty() { rows.push(("trunk prefix", prefixes.join(", "))); }
+    // A host of version 0.3.0 reports none of these fields.
     if *toll_fraud != TollFraudProtection::default() && !server.nics.is_empty() {
         let gap = toll_fraud.detail.as_ref().map(|detail| format!("would not be stopped: {detail}"));
         let stopped = "would be stopped on UDP trunks, and on others if the guest has a trunk hook";

@@ -52,7 +52,7 @@ impl CephFiles {
             };
             Err(Failure::Usage(format!("read {}: {flaw}", path.display())))
         };
-        self.keyring.as_deref().into_iter().for_each(crate::secret::warn_if_readable_by_others);
+        if let Some(keyring) = &self.keyring { crate::secret::warn_if_readable_by_others(keyring); }
         let [config, keyring] = [&self.config, &self.keyring].map(|path| path.as_ref().map(read).transpose());
         Ok(PostPool {
             ceph_config: config?,

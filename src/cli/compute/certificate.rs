@@ -22,8 +22,8 @@ use crate::progress::{clear_status_line, show_status_line};
 use crate::table::{Table, all_pages};
 use crate::{Failure, Host, output, secret};
 
-/// How often an order is looked at, and how many times: for ten minutes.
-const LOOKS: (Duration, usize) = (Duration::from_millis(500), 1_200);
+/// The interval and the number of polls of an order: ten minutes in all.
+const POLLS: (Duration, usize) = (Duration::from_millis(500), 1_200);
 
 const TABLE: Table<Certificate, 6> = Table {
     headings: ["NAMES", "FOR", "STATE", "EXPIRES", "NEXT ORDER", "PROBLEM"],
@@ -208,22 +208,22 @@ fn acme(
 /// Waits for the end of an order, and says what has come of it.
 fn follow(Order { of: Name { name, host }, no_wait }: &Order) -> Result<(), Failure> {
     use CertificateState as State;
-    let look = || get::<Received<Certificate>>(host, &resource_path("certificates", name));
-    let mut own = look()?;
-    for _ in 0..LOOKS.1 {
-        if *no_wait || !matches!(own.state, State::Ordering | State::Installing) {
+    let poll = || get::<Received<Certificate>>(host, &resource_path("certificates", name));
+    let mut certificate = poll()?;
+    for _ in 0..POLLS.1 {
+        if *no_wait || !matches!(certificate.state, State::Ordering | State::Installing) {
             break;
         }
-        show_status_line(&format!("{name}: {}", own.state));
-        std::thread::sleep(LOOKS.0);
-        own = look()?;
+        show_status_line(&format!("{name}: {}", certificate.state));
+        std::thread::sleep(POLLS.0);
+        certificate = poll()?;
     }
     clear_status_line();
-    output::merge(&own);
-    let [until, next] = [&own.expires_at, &own.next_order_at].map(|at| or_dash(at.as_ref().map(format_time)));
-    let server = text_or_empty(own.server.as_ref());
+    output::merge(&certificate);
+    let [until, next] = [&certificate.expires_at, &certificate.next_order_at].map(|at| or_dash(at.as_ref().map(format_time)));
+    let server = text_or_empty(certificate.server.as_ref());
     let what = format!("a certificate for {name}, valid until {until}");
-    let sentence = match &own.state {
+    let sentence = match &certificate.state {
         State::Issued => format!("the console has {what}"),
         State::InUse => format!("{server} shows {what}"),
         State::Installed => {
@@ -232,7 +232,7 @@ fn follow(Order { of: Name { name, host }, no_wait }: &Order) -> Result<(), Fail
         State::Waiting => format!("{server} gets its certificate once it runs"),
         State::Failed | State::Expired => {
             return Err(
-                anyhow!("{}; the next order is at {next}", text_or_empty(own.problem.as_ref())).into()
+                anyhow!("{}; the next order is at {next}", text_or_empty(certificate.problem.as_ref())).into()
             );
         }
         State::Ordering | State::Installing | State::Other(_) => {

@@ -1,6 +1,6 @@
 //! `palisade server cp`: copies a file or a folder into a container, or out of it or of its
-//! snapshots. The data travels as a tar archive, part by part, and gets its name only once it is
-//! whole.
+//! snapshots. The data is streamed as a tar archive, and gets its final name only once it is
+//! complete.
 
 #![expect(clippy::disallowed_methods, reason = "the command line is a shell: it reads and writes files")]
 

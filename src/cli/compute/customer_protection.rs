@@ -69,7 +69,7 @@ impl CustomerScope {
         self.customer.as_deref().map(|name| CustomerClient { host, name })
     }
 
-    /// As a parameter of the API followed by `&`, or nothing.
+    /// The customer as a query parameter followed by `&`, or an empty string.
     pub fn parameter(&self) -> String {
         self.customer
             .as_ref()
@@ -214,7 +214,8 @@ impl CustomerClient<'_> {
         Ok(())
     }
 
-    /// The provider's lists may still decide otherwise. The change holds even if that cannot be read.
+    /// Prints what now applies to the address, since the provider's lists may decide otherwise. A
+    /// failure to read that is ignored.
     fn say_what_applies(self, address: IpAddr) {
         let ruled = get::<CustomerAddress>(self.host, &self.path(&format!("ip/{address}")));
         let sentence = ruled.map_or_else(

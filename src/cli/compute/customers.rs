@@ -21,7 +21,7 @@ use crate::client::named;
 use crate::print::{counted, plain};
 use crate::{Failure, Format, Host, output};
 
-/// How long a command waits for the servers of a customer: the longest grace period, and some.
+/// How long a command waits for the servers of a customer: the longest grace period, and a margin.
 pub(super) const WAIT_SECONDS: u32 = 660;
 
 /// The arguments of `customer add`.
@@ -193,7 +193,7 @@ fn require_settled(changed: &CustomerChanged, wanted: &str) -> Result<(), Failur
     .into())
 }
 
-/// An empty customer goes at once. Without a terminal and without `is_sure`, another is refused.
+/// Removes an empty customer at once. Any other needs confirmation on a terminal, or `is_sure`.
 pub fn remove(host: &Host, name: &str, is_sure: bool, is_purged: bool) -> Result<(), Failure> {
     let path = resource_path("partitions", name);
     let shown = match get::<CustomerQuotas>(host, &path) {

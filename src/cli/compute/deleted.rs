@@ -87,7 +87,7 @@ pub(super) fn delete_server(
             "its host does not answer: switch that machine off, since {name} may still run there. When it is back, it keeps the data as left behind"
         );
     }
-    // Scripts have always read one line on standard output.
+    // Scripts rely on reading one line from standard output.
     match &task.kept_until {
         Some(until) => {
             eprintln!("`palisade server undelete {name}` brings it back until {}", format_time(until))

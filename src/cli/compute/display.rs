@@ -85,9 +85,9 @@ pub(super) const POINT_TABLE: Table<Point, 9> = Table {
             kept,
             format_optional_bytes(point.size_bytes),
             point.check.as_ref().map_or_else(String::new, |check| {
-                match check.at.as_ref().filter(|_| check.state == CheckState::Passed) {
-                    Some(at) => format!("passed {}", format_time(at)),
-                    None => text_or_empty(Some(&check.state)),
+                match &check.at {
+                Some(at) if check.state == CheckState::Passed => format!("passed {}", format_time(at)),
+                Some(_) | None => text_or_empty(Some(&check.state)),
                 }
             }),
         ]
@@ -113,7 +113,7 @@ pub(super) fn format_addresses<'a>(all: impl Iterator<Item = &'a String>) -> Str
     Vec::from_iter(all.map(|address| plain(address))).join(",")
 }
 
-/// The output rows for a server's network. With several addresses, each network card gets a row.
+/// The output rows for a server's network. With several addresses, each NIC gets a row.
 fn network_rows(server: &Server) -> Vec<(&str, String)> {
     if all_addresses(server).nth(1).is_none() {
         let network = plain(server.network.as_deref().unwrap_or("none"));
@@ -408,7 +408,7 @@ pub(super) fn format_location(server: &Server) -> String {
 
 /// Prints the list of servers. If it is empty, prints the host's missing prerequisite, if any.
 pub(super) fn print_server_list(servers: &[Received<Server>], missing: Option<&Lack>, format: Format) {
-    if let Some(missing) = missing.filter(|_| servers.is_empty() && format == Format::Text) {
+    if let Some(missing) = missing && servers.is_empty() && format == Format::Text {
         println!(
             "no virtual servers, and this host is not ready for one: {}",
             format_missing_prerequisite(missing)

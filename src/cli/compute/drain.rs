@@ -16,7 +16,7 @@ use crate::print::{counted, plain};
 use crate::progress::clear_status_line;
 use crate::{Failure, Host, output};
 
-/// How long `undrain` waits for room on its host, which may have started a moment ago.
+/// How long `undrain` waits for free capacity on its host, which may have started a moment ago.
 const WAIT_FOR_ROOM: Duration = Duration::from_secs(15);
 /// How long `drain` waits for hooks after the last move. One is ended after two minutes.
 const WAIT_FOR_HOOKS: Duration = Duration::from_secs(150);
@@ -160,9 +160,9 @@ fn progress(host: &HostServers) -> String {
     let phones = if 0 < phones { format!("; {back} of {phones} phones are back") } else { String::new() };
     let line = format!("{done} of {} moved{phones}", host.drain.len());
     let calls = Vec::from_iter(waiting(host).map(|server| format_calls(&plain(&server.name), server.calls)));
-    match host.deadline.as_ref().filter(|_| !calls.is_empty()) {
-        Some(deadline) => format!("{line}; {}", format_wait(&calls.join(", "), deadline)),
-        None => line,
+    match &host.deadline {
+    Some(deadline) if !calls.is_empty() => format!("{line}; {}", format_wait(&calls.join(", "), deadline)),
+    Some(_) | None => line,
     }
 }
 

@@ -137,7 +137,7 @@ fn print_applied(host: &Host, name: &str) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Says which forwards and names a server has come without.
+/// Prints the forwards and names that a server lost when it came here.
 pub(super) fn print_lost(lost: Option<&LostReachability>) {
     lost.into_iter().flat_map(|reachability| &reachability.details).for_each(|detail| println!("{}", plain(detail)));
 }

@@ -1,10 +1,10 @@
-//! How the servers of a customer or of a host are, in words.
+//! Formats the health of a customer's or a host's servers as text.
 
 use api_types::compute::Health;
 
 use crate::print::counted;
 
-/// The counts that are not 0, each with its words for one and for more.
+/// Joins the counts that are not 0, each with its singular or plural.
 pub(super) fn listed(counts: &[(u64, &str, &str)]) -> String {
     let some = counts.iter().filter(|(count, ..)| 0 < *count);
     Vec::from_iter(some.map(|(count, one, many)| counted(*count, one, many))).join(", ")
@@ -21,7 +21,7 @@ pub(super) fn troubles(health: &Health) -> String {
     if wrong.is_empty() { health.state.to_string() } else { wrong }
 }
 
-/// The phones and the calls. Servers whose figures are unknown may have more.
+/// The numbers of phones and calls. Servers whose numbers are unknown may have more.
 pub(super) fn phones_and_calls(health: &Health) -> [String; 2] {
     [health.phones, health.calls].map(|count| match (health.unknown, count) {
         (0, _) => count.to_string(),

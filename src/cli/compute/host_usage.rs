@@ -1,4 +1,4 @@
-//! `palisade host list` and `show`: what each host carries, its room, and what its death would
+//! `palisade host list` and `show`: each host's load, its free capacity, and what its failure would
 //! mean.
 
 use api_types::compute::{HostOutlook, HostUsage, Pool};
@@ -26,7 +26,7 @@ const TABLE: Table<HostUsage, 8> = Table {
             },
             or_unknown(usage.cpu_percent.map(format_percent)),
             part_of(usage.memory_used_bytes, usage.memory_bytes),
-            room(usage).unwrap_or_default(),
+            free_memory(usage).unwrap_or_default(),
             if usage.pools.is_empty() { String::new() } else { or_unknown(fullest) },
             outlook(usage),
         ]
@@ -42,49 +42,49 @@ pub fn list(List { format, host }: &List) -> Result<(), Failure> {
 pub fn show(OfHost { name, format, host }: &OfHost) -> Result<(), Failure> {
     let all: Vec<Received<HostUsage>> = get_items(host, PATH)?;
     let found = all.iter().find(|received| received.host.name.eq_ignore_ascii_case(name) || received.host.id == *name);
-    let own = found.ok_or_else(|| {
+    let usage = found.ok_or_else(|| {
         Failure::Refused(format!("there is no host '{}'; `palisade host list` shows the names", plain(name)))
     })?;
     match format {
-        Format::Json => output::indented(own),
-        Format::Text => print_host(own),
+        Format::Json => output::indented(usage),
+        Format::Text => print_host(usage),
     }
     Ok(())
 }
 
-fn print_host(own: &HostUsage) {
-    let name = plain(&own.host.name);
-    let booked = format_bytes(own.booked_memory_bytes);
-    let mut rows = vec![("name", name.clone()), ("id", plain(&own.host.id)), ("state", state(own))];
-    rows.extend(health::rows(&own.health));
+fn print_host(usage: &HostUsage) {
+    let name = plain(&usage.host.name);
+    let booked = format_bytes(usage.booked_memory_bytes);
+    let mut rows = vec![("name", name.clone()), ("id", plain(&usage.host.id)), ("state", state(usage))];
+    rows.extend(health::rows(&usage.health));
     rows.extend([
-        ("processors", or_unknown(own.processors.map(|count| count.to_string()))),
-        ("in use", or_unknown(own.cpu_percent.map(format_percent))),
-        ("memory", part_of(own.memory_used_bytes, own.memory_bytes)),
+        ("processors", or_unknown(usage.processors.map(|count| count.to_string()))),
+        ("in use", or_unknown(usage.cpu_percent.map(format_percent))),
+        ("memory", part_of(usage.memory_used_bytes, usage.memory_bytes)),
         (
             "room",
-            room(own).map(|room| format!("{room} of memory can be booked, {booked} are")).unwrap_or_default(),
+            free_memory(usage).map(|free| format!("{free} of memory can be booked, {booked} are")).unwrap_or_default(),
         ),
     ]);
-    rows.extend(own.pools.iter().map(|pool| ("pool", pool_text(pool))));
-    let oldest = own.if_it_dies.loss_seconds.filter(|seconds| 0 < *seconds);
+    rows.extend(usage.pools.iter().map(|pool| ("pool", pool_text(pool))));
+    let oldest = usage.if_it_dies.loss_seconds.filter(|seconds| 0 < *seconds);
     rows.extend([
-        ("if it dies", outlook(own)),
+        ("if it dies", outlook(usage)),
         ("oldest replica", oldest.map(format_seconds).unwrap_or_default()),
     ]);
     print_name_value_rows(&rows);
-    if 0 < own.health.servers {
+    if 0 < usage.health.servers {
         println!(
             "\n`palisade server list --host {name}` lists its servers, and `palisade readiness` what they lack"
         );
     }
 }
 
-fn state(own: &HostUsage) -> String {
+fn state(usage: &HostUsage) -> String {
     format!(
         "{}{}",
-        if own.active { "active" } else { "no answer" },
-        if own.draining { ", drained" } else { "" }
+        if usage.active { "active" } else { "no answer" },
+        if usage.draining { ", drained" } else { "" }
     )
 }
 
@@ -93,8 +93,8 @@ fn part_of(part: Option<u64>, all: Option<u64>) -> String {
 }
 
 /// The memory that further servers may have.
-fn room(own: &HostUsage) -> Option<String> {
-    Some(format_bytes(own.bookable_memory_bytes?.saturating_sub(own.booked_memory_bytes)))
+fn free_memory(usage: &HostUsage) -> Option<String> {
+    Some(format_bytes(usage.bookable_memory_bytes?.saturating_sub(usage.booked_memory_bytes)))
 }
 
 fn used_bytes(pool: &Pool) -> Option<u64> {
@@ -114,8 +114,8 @@ fn pool_text(pool: &Pool) -> String {
     format!("{} ({}): {space}{warning}", plain(&pool.name), plain(pool.kind.as_str()))
 }
 
-fn outlook(own: &HostUsage) -> String {
-    let HostOutlook { keeps_majority, fail_over, require_person, no_copy, .. } = own.if_it_dies;
+fn outlook(usage: &HostUsage) -> String {
+    let HostOutlook { keeps_majority, fail_over, require_person, no_copy, .. } = usage.if_it_dies;
     let servers = health::listed(&[
         (fail_over as u64, "fails over", "fail over"),
         (require_person as u64, "needs a person", "need a person"),
@@ -136,13 +136,13 @@ mod tests {
     #[test]
     fn a_row_has_the_room_the_fullest_pool_and_the_fate_of_the_servers() {
         let pool = |free_bytes| Pool { total_bytes: Some(200), free_bytes, ..Pool::default() };
-        let mut own = HostUsage { pools: vec![pool(None)], ..HostUsage::default() };
-        assert_eq!((TABLE.row)(&own).join("|"), "|no answer|0|unknown|unknown||unknown|no majority is left");
-        own.pools = vec![pool(Some(150)), pool(Some(20))];
-        own.booked_memory_bytes = 1 << 30;
-        own.bookable_memory_bytes = Some(4 << 30);
-        own.if_it_dies =
+        let mut usage = HostUsage { pools: vec![pool(None)], ..HostUsage::default() };
+        assert_eq!((TABLE.row)(&usage).join("|"), "|no answer|0|unknown|unknown||unknown|no majority is left");
+        usage.pools = vec![pool(Some(150)), pool(Some(20))];
+        usage.booked_memory_bytes = 1 << 30;
+        usage.bookable_memory_bytes = Some(4 << 30);
+        usage.if_it_dies =
             HostOutlook { keeps_majority: true, fail_over: 27, no_copy: 1, ..HostOutlook::default() };
-        assert_eq!((TABLE.row)(&own)[5..], ["3 GiB", "90 %", "27 fail over, 1 has no replica"]);
+        assert_eq!((TABLE.row)(&usage)[5..], ["3 GiB", "90 %", "27 fail over, 1 has no replica"]);
     }
 }

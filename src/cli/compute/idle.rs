@@ -41,7 +41,7 @@ pub struct IdleArguments {
 }
 
 impl IdleArguments {
-    /// It names the choice, since a host of 0.3.0 has another default.
+    /// The request always states the choice, since a host of version 0.3.0 has another default.
     pub(super) const fn form(self) -> PostWhenIdle {
         PostWhenIdle { when_idle: Some(!self.now), deadline_seconds: self.deadline }
     }

@@ -1,6 +1,6 @@
-//! Says what a move means for a server's networks, and asks before it is cut off.
+//! Warns of what a move means for a server's networks, and asks before the server is cut off.
 //!
-//! A role may move servers without being allowed to read them, so a failed read says nothing.
+//! A role may move servers without being allowed to read them, so a failed read gives no warning.
 
 use std::collections::BTreeSet;
 
@@ -13,19 +13,20 @@ use crate::print::plain;
 use crate::table::all_pages;
 use crate::{Failure, Host};
 
-/// Call it before a server changes its host.
+/// Warns and asks before a server changes its host.
 pub(super) fn confirm_server(host: &Host, name: &str) -> Result<(), Failure> {
     let server = get::<Server>(host, &format!("{}?usage=false", resource_path("vps", name)));
     warn(server.iter())
 }
 
-/// Call it before all servers of a host leave it.
+/// Warns and asks before all servers of a host leave it.
 pub(super) fn confirm_host(host: &Host, of: &str) -> Result<(), Failure> {
     let all: Vec<Server> = all_pages(host, "/vps", "").unwrap_or_default();
     warn(all.iter().filter(|server| is_on(server, of)))
 }
 
-/// Call it before a server is made. Without a named host, the cluster chooses that of its network.
+/// Warns and asks before a server is made. Without a named host, the cluster chooses that of its
+/// network.
 pub(super) fn confirm_new(host: &Host, form: &PostServer) -> Result<(), Failure> {
     let Some(chosen) = &form.host else { return Ok(()) };
     let networks: Vec<ServerNetwork> = all_pages(host, "/networks", "").unwrap_or_default();

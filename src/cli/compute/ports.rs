@@ -178,7 +178,7 @@ pub(super) fn rows(server: &Server, visits: Option<&ServerPortVisits>) -> Vec<(&
     vec![("ports", parts.join("; ")), ("anyone reaches", exposed.unwrap_or_default())]
 }
 
-/// Says of a new server that it has no open port, before its owner looks for the fault elsewhere.
+/// Warns that a new server has no open port, before its owner looks for the fault elsewhere.
 pub(super) fn print_if_all_closed(server: &Server) {
     if server.ports.others == OtherPorts::Closed && server.ports.rules.is_empty() {
         let name = plain(&server.name);

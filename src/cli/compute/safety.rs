@@ -70,12 +70,12 @@ pub(super) fn copy_now(target: &ServerWaitArguments, verb: &str) -> Result<(), F
 }
 
 /// What becomes of a server, as the end of a sentence about its host's death.
-fn outcome_text(own: &ServerSurvival) -> String {
-    let to = text_or_empty(own.to.as_ref().map(|to| &to.name));
-    let reason = text_or_empty(own.reason.as_ref());
-    let age = format_seconds(own.loss_seconds.unwrap_or_default());
-    let is_shared = own.loss_seconds == Some(0);
-    match own.fate {
+fn outcome_text(survival: &ServerSurvival) -> String {
+    let to = text_or_empty(survival.to.as_ref().map(|to| &to.name));
+    let reason = text_or_empty(survival.reason.as_ref());
+    let age = format_seconds(survival.loss_seconds.unwrap_or_default());
+    let is_shared = survival.loss_seconds == Some(0);
+    match survival.fate {
         SurvivalFate::FailsOver if is_shared => format!("it fails over to {to}, and loses no write"),
         SurvivalFate::NeedsPerson if is_shared => {
             format!("a person can start it on {to}, with every write ({reason})")
@@ -106,14 +106,14 @@ fn fence_text(server: &Server) -> String {
 
 /// The rows of `server show`.
 pub(super) fn rows(server: &Server, survival: Option<&ServerSurvival>) -> Vec<(&'static str, String)> {
-    let own = &server.safety;
+    let safety = &server.safety;
     let settings = [
-        ("replication every", own.copy_every.as_str()),
-        ("failover", own.failover.as_str()),
-        ("backup", &own.backup),
+        ("replication every", safety.copy_every.as_str()),
+        ("failover", safety.failover.as_str()),
+        ("backup", &safety.backup),
     ];
     let settings = settings.into_iter().filter(|(_, value)| !["", "default"].contains(value));
-    let copied = own
+    let copied = safety
         .copied_every_minutes
         .map(|minutes| format!("every {}", format_seconds(u64::from(minutes) * 60)));
     let asked = server.answers_standbys.map(|answers| {
@@ -128,8 +128,8 @@ pub(super) fn rows(server: &Server, survival: Option<&ServerSurvival>) -> Vec<(&
             "own safety",
             plain(&Vec::from_iter(settings.map(|(name, value)| format!("{name} {value}"))).join(", ")),
         ),
-        ("apart from", plain(&own.apart_from.join(", "))),
-        ("together with", plain(&own.together_with.join(", "))),
+        ("apart from", plain(&safety.apart_from.join(", "))),
+        ("together with", plain(&safety.together_with.join(", "))),
         ("replicated", copied.unwrap_or_default()),
     ]
 }

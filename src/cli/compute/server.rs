@@ -638,11 +638,10 @@ pub(super) fn read_ssh_keys(file: &Path) -> Result<Vec<String>, Failure> {
 
 pub(super) fn print_accounts(ServerCreated { accounts, echo_number, .. }: &ServerCreated) {
     // JSON has the passwords itself, and standard error often goes to a log.
-    let Some(echo) = echo_number.as_ref().filter(|_| !output::is_json()) else { return };
+    if output::is_json() { return; }
+    let Some(echo) = echo_number else { return };
     println!("its SIP accounts, whose passwords are shown only now:");
-    accounts
-        .iter()
-        .for_each(|account| println!("  {}  {}", plain(&account.number), plain(&account.password)));
+    for account in accounts { println!("  {}  {}", plain(&account.number), plain(&account.password)); }
     println!("call {} to hear your echo", plain(echo));
 }
 

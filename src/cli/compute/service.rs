@@ -15,7 +15,8 @@ use crate::{Failure, Format};
 
 /// The ids of the options in [`Checks`].
 pub(super) const OPTIONS: [&str; 2] = ["check", "restart_when_silent"];
-/// A system that grants no more needs no advice. Some add a few seconds to what is set.
+/// A system that grants registrations of at most this length needs no advice. Some add a few
+/// seconds to what is set.
 const SHORT_REGISTRATION_SECONDS: u32 = 150;
 
 /// Why a list of phones may lack some.
@@ -125,7 +126,7 @@ pub(super) fn rows(server: &Server) -> Vec<(&'static str, String)> {
     );
     rows.extend(server.service.pbx.as_ref().map(|name| ("PBX", plain(name))));
     rows.extend(server.unreachable.as_ref().map(|unreachable| ("unreachable", plain(&unreachable.detail))));
-    rows.extend((!server.forwards.is_empty()).then(|| ("forwards", super::forwards::describe(&server.forwards))));
+    if !server.forwards.is_empty() { rows.push(("forwards", super::forwards::describe(&server.forwards))); }
     rows.extend(
         (!server.certificate_names.is_empty())
             .then(|| ("certificate", plain(&server.certificate_names.join(", ")))),
@@ -133,9 +134,9 @@ pub(super) fn rows(server: &Server) -> Vec<(&'static str, String)> {
     rows.extend(server.lost.iter().flat_map(|reachability| &reachability.details).map(|detail| ("lacks", plain(detail))));
     let name = plain(&server.name);
     let failing = server.service.failing_accounts;
-    rows.extend((0 < failing).then(|| {
-        ("accounts", format!("{failing} cannot register; see `palisade server phones {name} --failing`"))
-    }));
+    if 0 < failing {
+    rows.push(("accounts", format!("{failing} cannot register; see `palisade server phones {name} --failing`")));
+    }
     rows.extend(server.service.recent_calls.iter().filter(|recent| 0 < recent.calls).map(|recent| {
         let calls = counted(recent.calls.into(), "call", "calls");
         (
@@ -160,9 +161,9 @@ pub(super) fn rows(server: &Server) -> Vec<(&'static str, String)> {
             )),
         )
     }));
-    rows.extend((server.trunks != Trunks::On).then(|| ("trunks", plain(server.trunks.as_str()))));
+    if server.trunks != Trunks::On { rows.push(("trunks", plain(server.trunks.as_str()))); }
     rows.extend(super::calls::toll_rows(server));
-    rows.extend((check != "auto").then_some(("check", check)));
+    if check != "auto" { rows.push(("check", check)); }
     if let Some(endings) = &server.endings {
         let count = counted(endings.count.into(), "time", "times");
         let at = format_time(&endings.at);

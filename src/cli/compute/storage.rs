@@ -298,9 +298,9 @@ pub(super) fn query_capabilities(client: &Client) -> Option<HostCapabilities> {
 /// Starts the engine service if it is not running, through systemd if the package's unit applies
 /// and otherwise directly. Returns the capabilities that the service reports.
 pub(crate) fn ensure_engine_service_runs(
-    Config { data, engines: own, .. }: &Config,
+    Config { data, engines: engines_folder, .. }: &Config,
 ) -> Result<HostCapabilities, Failure> {
-    let client = Client::at(own.clone());
+    let client = Client::at(engines_folder.clone());
     let (unit, folder) = ENGINE_UNIT_AND_DIRECTORY;
     if let Some(capabilities) = query_capabilities(&client) {
         return Ok(capabilities);

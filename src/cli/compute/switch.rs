@@ -121,7 +121,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
                 .try_for_each(|point| submit_empty(host, "DELETE", &resource_path("points", point)))?;
             display::POINT_TABLE.print(&all_pages(host, &format!("{path}/points"), "")?, *format);
             let server: Server = get(host, &format!("{path}?usage=false"))?;
-            if let Some(recovery) = server.recovery.as_ref().filter(|_| *format == Format::Text) {
+            if *format == Format::Text && let Some(recovery) = &server.recovery {
                 println!(
                     "\nnewest recovery point on another host: {}",
                     display::format_recovery_status(recovery)
@@ -235,7 +235,7 @@ fn take_over(host: &Host, name: &str, form: &PostServerTakeover, wait: Wait) -> 
     Ok(())
 }
 
-/// Prints the result of a test boot of a recovery point or backup.
+/// Prints the result of a restore test of a recovery point or backup.
 pub(super) fn print_test_boot_result(task: &Task) {
     let sip = if task.answers_sip == Some(true) {
         "answered SIP"

@@ -168,9 +168,10 @@ pub(super) fn format_task_detail(task: &Task) -> String {
         (done, None) => format_optional_bytes(done),
         (done, total) => format!("{} of {}", format_optional_bytes(done), format_optional_bytes(total)),
     };
+    let step = if is_open { task.steps.get(task.steps_done) } else { None };
     let parts = [
         if task.automatic { "automatic failover".to_owned() } else { String::new() },
-        text_or_empty(task.steps.get(task.steps_done).filter(|_| is_open)).replace('_', " "),
+        text_or_empty(step).replace('_', " "),
         text_or_empty(task.sync.as_ref()),
         data,
         format_rate(task.rate.as_ref()),
@@ -190,7 +191,7 @@ pub(super) fn format_task_detail(task: &Task) -> String {
 
 /// What a task waits for, if that may take long: calls, or the end of a lease.
 pub(super) fn format_long_wait(task: &Task) -> Option<String> {
-    let lease = task.waits_for.as_ref().filter(|_| task.kind == TaskKind::Takeover).map(|wait| plain(wait));
+    let lease = if task.kind == TaskKind::Takeover { task.waits_for.as_ref().map(|wait| plain(wait)) } else { None };
     idle::format_task_wait(task).or(lease)
 }
 
@@ -232,10 +233,8 @@ impl Status {
             && task.waits_for.is_none()
             && task.problem.is_none();
         let slow = if warning.is_some() { " (slow link)" } else { "" };
-        let copy = task
-            .done_bytes
-            .filter(|_| is_plain)
-            .map(|done| (format!("{what}: {step}{slow}"), Extent { done, total: task.total_bytes }));
+        let done_bytes = if is_plain { task.done_bytes } else { None };
+        let copy = done_bytes.map(|done| (format!("{what}: {step}{slow}"), Extent { done, total: task.total_bytes }));
         Self { line: format!("{what}: {}", format_task_detail(task)), copy }
     }
 }
@@ -289,7 +288,8 @@ pub(crate) fn wait_until_task_ends(host: &Host, id: &str) -> Result<Task, Failur
     require_success(&task).map(|()| task)
 }
 
-/// The answer that has started a task has its state of that moment, and is the command's result.
+/// Updates the task in the command's result, which still has the state from when the task was
+/// started.
 fn update_started(task: &Task) {
     #[derive(Deserialize)]
     struct Started {

@@ -169,7 +169,7 @@ fn output_of(host: &Host, batch: &str, server: &str) -> Result<UpdateOutput, Fai
     get(host, &format!("{}/outputs/{}", resource_path("vps-batches", batch), escaped(server)))
 }
 
-/// Prints each server as its turn ends. It fails unless all are updated.
+/// Prints each server as its update ends. Fails unless all are updated.
 fn follow(host: &Host, id: &str) -> Result<(), Failure> {
     let path = format!("{}?per={ROWS_PER_PAGE}", resource_path("vps-batches", id));
     let mut told = BTreeSet::new();

@@ -16,9 +16,10 @@ use crate::requests::{get, send};
 use crate::print::plain;
 use crate::{Failure, Host, output};
 
-/// The tasks at work come first in this list. A task beyond its end is fetched by itself.
+/// Running tasks come first in this list. A task beyond its end is fetched separately.
 const TASK_LIST: &str = "/vps-tasks?per=200";
-/// The codes with which a failback is refused while a host that has just started is not heard yet.
+/// The codes with which a failback is refused while a host that has just started does not answer
+/// yet.
 const NOT_BACK_YET: [ProblemCode; 2] = [ProblemCode::HostInactive, ProblemCode::HostNotReady];
 /// How often such a failback is asked for again, and the pause before that.
 const FAILBACK_REPEATS: u32 = 30;
@@ -104,7 +105,7 @@ fn start(host: &Host, path: &str, form: &impl Serialize, repeats: u32) -> Result
         notes.print_once(path, &format!("{cause}; waiting up to {seconds} s for it"));
         std::thread::sleep(FAILBACK_PAUSE);
         let HostTasksStarted { mut tasks, skipped } = request()?;
-        // A move that is at work is in each answer.
+        // A running move is repeated in each answer.
         tasks.retain(|task| all.tasks.iter().all(|known| known.id != task.id));
         all.tasks.extend(tasks);
         all.skipped = skipped;
@@ -128,9 +129,10 @@ fn wait_for_all(host: &Host, all: &mut [Task]) -> Result<(), Failure> {
                 notes.print_once(&task.id, &format!("{}: {wait}", tasks::server_name(task)));
             }
         }
+        if lost.is_some() { return None; }
         let open = || all.iter().filter(|task| task.state == TaskState::Running);
         let shown =
-            open().min_by_key(|task| tasks::format_long_wait(task).is_none()).filter(|_| lost.is_none())?;
+            open().min_by_key(|task| tasks::format_long_wait(task).is_none())?;
         let ended = all.len() - open().count();
         let name = tasks::server_name(shown);
         Some(tasks::Status::of(&format!("{ended} of {} done; {name}", all.len()), shown))

@@ -1,4 +1,4 @@
-//! `palisade license issue`: anybody can be the authority of their own licences.
+//! `palisade license issue`: signs a licence with the user's own signing key.
 
 use std::fs::{self, OpenOptions};
 use std::io::{ErrorKind, Write as _};
@@ -75,7 +75,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         expires_at: *expires,
     };
     let path = out.join(format!("{}.license", terms.key));
-    // A web server never sends half a file.
+    // The file is written atomically, so that a web server never sends half of it.
     let file = LicenseFile::sign(&terms, &signer).to_string();
     fs::create_dir_all(out)
         .and_then(|()| whole_file::replace(&path, file.as_bytes(), whole_file::USUAL))
@@ -141,7 +141,7 @@ fn first_moment(text: &str) -> Result<Timestamp, String> {
     Ok(date_or_time(text)?.first)
 }
 
-/// A licence is written in whole seconds.
+/// Parses the end of a licence, cut to whole seconds as the file stores it.
 fn last_moment(text: &str) -> Result<Timestamp, String> {
     Ok(Timestamp::from_seconds(date_or_time(text)?.last.since(Timestamp::ZERO).as_secs()))
 }

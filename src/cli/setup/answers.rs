@@ -27,7 +27,7 @@ pub(crate) struct Invitation {
 }
 
 impl Invitation {
-    /// Whether its tokens name the authority with this hash, which is their second part.
+    /// Whether the tokens name the CA with this hash, which is their second part.
     pub(super) fn is_from(&self, authority: [u8; 32]) -> bool {
         let named = |token: &JoinToken| token.to_string().split('.').nth(1).map(str::to_owned);
         self.tokens.iter().all(|token| named(token) == named(&JoinToken::new(authority, [0; 16], [0; 32])))
@@ -77,10 +77,10 @@ pub(super) fn address(answer: &str) -> Result<SocketAddr, String> {
 /// An address of this machine, whose console has `console_port`.
 pub(super) fn own_address(answer: &str, present: &[Device], console_port: u16) -> Result<SocketAddr, String> {
     let address = address(answer)?;
-    let own: Vec<IpAddr> = present.iter().flat_map(|device| device.addresses.iter().copied()).collect();
-    if !address.ip().is_loopback() && !own.contains(&address.ip()) {
-        let own: Vec<String> = own.iter().map(ToString::to_string).chain(["127.0.0.1".to_owned()]).collect();
-        return Err(format!("'{answer}' is not an address of this machine; it has {}", own.join(", ")));
+    let addresses: Vec<IpAddr> = present.iter().flat_map(|device| device.addresses.iter().copied()).collect();
+    if !address.ip().is_loopback() && !addresses.contains(&address.ip()) {
+        let addresses: Vec<String> = addresses.iter().map(ToString::to_string).chain(["127.0.0.1".to_owned()]).collect();
+        return Err(format!("'{answer}' is not an address of this machine; it has {}", addresses.join(", ")));
     }
     if address.port() == console_port {
         return Err(format!("'{answer}' has the port of the console; use another, such as {USUAL_PORT}"));
@@ -149,12 +149,13 @@ pub(super) fn ranges(subnets: &[Subnet]) -> String {
 /// Catches an answer to another question. The cluster checks the rest.
 pub(super) fn email(answer: &str) -> Result<String, String> {
     let parts = answer.split_once('@').filter(|(user, domain)| !user.is_empty() && !domain.is_empty());
-    let address = parts.filter(|_| !answer.contains(' ')).map(|_| answer.to_owned());
+    let address = (parts.is_some() && !answer.contains(' ')).then(|| answer.to_owned());
     address.ok_or_else(|| format!("'{answer}' is not an e-mail address, such as noc@example.com"))
 }
 
 pub(super) fn mail_server(answer: &str) -> Result<(String, u16), String> {
-    let (name, port) = match answer.rsplit_once(':').filter(|_| answer.parse::<IpAddr>().is_err()) {
+    let name_and_port = if answer.parse::<IpAddr>().is_ok() { None } else { answer.rsplit_once(':') };
+    let (name, port) = match name_and_port {
         Some((name, port)) => (name.trim_matches(['[', ']']), port.parse().ok()),
         None => (answer, Some(SUBMISSION_PORT)),
     };
@@ -199,9 +200,9 @@ mod tests {
 
     #[test]
     fn answers_may_leave_out_the_port_and_separate_items_freely() {
-        let own = |answer| own_address(answer, &present(), 8443).unwrap().to_string();
+        let parse_own = |answer| own_address(answer, &present(), 8443).unwrap().to_string();
         assert_eq!(
-            [own("10.0.0.1"), own("2001:db8::1"), own("10.0.0.1:9")],
+            [parse_own("10.0.0.1"), parse_own("2001:db8::1"), parse_own("10.0.0.1:9")],
             ["10.0.0.1:7100", "[2001:db8::1]:7100", "10.0.0.1:9"]
         );
         assert_eq!(devices("eth1, eth0 eth1", &present()).unwrap(), ["eth1", "eth0"]);
@@ -249,14 +250,14 @@ mod tests {
 
     #[test]
     fn a_wrong_answer_is_quoted_beside_a_right_one() {
-        let own = |answer| own_address(answer, &present(), 8443).unwrap_err();
+        let parse_own = |answer| own_address(answer, &present(), 8443).unwrap_err();
         for (error, expected) in [
             (cluster("yes").unwrap_err(), "'yes' is not a choice; answer new or join"),
             (name("Proc 1").unwrap_err(), "'Proc 1' is not 1 to 31"),
-            (own("0.0.0.0"), "'0.0.0.0' is not the address of a host, such as"),
-            (own("10.0.0.1:0"), "'10.0.0.1:0' is not the address of a host"),
-            (own("10.0.0.2"), "'10.0.0.2' is not an address of this machine; it has 10.0.0.1, 2001:db8::1"),
-            (own("10.0.0.1:8443"), "has the port of the console"),
+            (parse_own("0.0.0.0"), "'0.0.0.0' is not the address of a host, such as"),
+            (parse_own("10.0.0.1:0"), "'10.0.0.1:0' is not the address of a host"),
+            (parse_own("10.0.0.2"), "'10.0.0.2' is not an address of this machine; it has 10.0.0.1, 2001:db8::1"),
+            (parse_own("10.0.0.1:8443"), "has the port of the console"),
             (
                 devices("eth0 eth9", &present()).unwrap_err(),
                 "'eth9' is not a device of this machine; choose from eth0",

@@ -27,7 +27,7 @@ const BY_HAND: &str =
 const SETTLE_TIME: Duration = Duration::from_secs(45);
 const CONFIRM_TIME: Duration = Duration::from_secs(60);
 
-/// What Enter stands for.
+/// The default answer, which Enter chooses.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Proposal {
     Uplink,
@@ -46,7 +46,7 @@ struct Plan {
     port: Link,
     before: Network,
     change: Change,
-    /// Those who answer ping now, and must do so afterwards.
+    /// The addresses that answer ping now, and must do so afterwards.
     ping_targets: Vec<String>,
 }
 

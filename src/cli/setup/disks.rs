@@ -10,7 +10,7 @@ use rustix::fs::{OFlags, major, minor};
 
 use super::machine;
 
-/// How the names of local disks begin. Others, such as zd0 and rbd0, may be a guest's.
+/// The name prefixes of local disks. Others, such as zd0 and rbd0, may be a guest's.
 const LOCAL: [&str; 5] = ["/dev/sd", "/dev/vd", "/dev/xvd", "/dev/nvme", "/dev/md"];
 /// A telephone system and its template need about this much.
 const MIN_BYTES: u64 = 1 << 30;
@@ -91,7 +91,8 @@ impl Disk {
         LOCAL.iter().any(|start| self.path.starts_with(start))
     }
 
-    /// The kernel refuses this while the disk or a part of it is mounted, swap, or in an array.
+    /// Opens the disk exclusively. The kernel refuses that while the disk or a part of it is
+    /// mounted, swap, or in an array.
     fn open_alone(&self) -> std::io::Result<File> {
         File::options().read(true).custom_flags(OFlags::EXCL.bits().cast_signed()).open(&self.path)
     }

@@ -65,7 +65,7 @@ impl Steps<'_> {
         self.attempt(&given.backup, Self::backups)
     }
 
-    /// A person whose answers have failed is asked again.
+    /// Runs a step. If it fails with a person's answers, that person is asked again.
     fn attempt(
         &mut self,
         option: &Option<String>,

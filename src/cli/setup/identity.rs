@@ -81,7 +81,7 @@ impl Identity {
         let question = "Your own networks, which this host never blocks (offices, carriers, monitoring)";
         let own_networks =
             prompter.answer(("--own-networks", &given.own_networks), question, "none", answers::networks)?;
-        // Other hosts get this answer with the first one's line.
+        // Other hosts get this answer through the join command that the first host prints.
         let is_asked = prompter == Prompter::Terminal && cluster == Cluster::New && machine::has("restic");
         let about_backups = if is_asked { prompter } else { Prompter::Silent };
         let option = ("--outside-allow", &given.outside_allow);
@@ -118,9 +118,9 @@ pub(super) fn compare(given: &SetupOptions, config: &Config) -> Result<(), Failu
     if let Some(name) = given.name.as_ref().filter(|name| **name != config.name) {
         return refuse(format!("not '{name}'"));
     }
-    let own = config.cluster.listen;
-    if let Some(address) = given.address.as_ref().filter(|address| answers::address(address) != Ok(own)) {
-        return refuse(format!("at {own} and not at '{address}'"));
+    let listen = config.cluster.listen;
+    if let Some(address) = given.address.as_ref().filter(|address| answers::address(address) != Ok(listen)) {
+        return refuse(format!("at {listen} and not at '{address}'"));
     }
     if let Some(line) = &given.join {
         let invitation = answers::invitation(line).map_err(|reason| wrong("--join", &reason))?;
@@ -210,11 +210,11 @@ fn ask_for_token() -> Result<JoinToken, Failure> {
     Err(too_many())
 }
 
-fn add_networks(own: &[IpNet], outside: &[IpNet], file: &Path) -> anyhow::Result<()> {
-    let [own, outside] =
-        [own, outside].map(|networks| Vec::from_iter(networks.iter().map(ToString::to_string)));
+fn add_networks(never_block: &[IpNet], outside: &[IpNet], file: &Path) -> anyhow::Result<()> {
+    let [never_block, outside] =
+        [never_block, outside].map(|networks| Vec::from_iter(networks.iter().map(ToString::to_string)));
     let mut text =
-        machine::read(file)?.replace("[firewall]\n", &format!("[firewall]\nnever_block = {own:?}\n"));
+        machine::read(file)?.replace("[firewall]\n", &format!("[firewall]\nnever_block = {never_block:?}\n"));
     if !outside.is_empty() {
         text += &format!("\n[outside]\nallow = {outside:?}\n");
     }

@@ -66,7 +66,7 @@ pub(super) fn entries(folder: &Path) -> Vec<PathBuf> {
     paths
 }
 
-/// After a power cut the file is whole, or as before. It keeps its mode.
+/// Writes a file atomically: after a power cut it is complete, or as before. It keeps its mode.
 pub(super) fn write(path: &Path, text: &str) -> anyhow::Result<()> {
     let write = || {
         // The dot hides it from tools that read a whole folder.

@@ -73,7 +73,7 @@ fn read(answer: &str, ours: &[Disk]) -> anyhow::Result<Disks> {
     }
     ensure!(ours.is_empty(), "{MOUNT} is on {} already, not on '{answer}'", paths(ours).join(" and "));
     let has_pool = disks.iter().all(Disk::has_pool) && common_uuid(&disks).is_some();
-    disks.iter().filter(|_| !has_pool).try_for_each(Disk::check_unused)?;
+    if !has_pool { disks.iter().try_for_each(Disk::check_unused)?; }
     machine::need("mkfs.btrfs", "palisade-host")?;
     ensure!(
         is_mount_point_free(),
@@ -171,7 +171,7 @@ fn storage(host: &Host) -> Result<HostStorage, Failure> {
 }
 
 fn format(disks: &[Disk]) -> anyhow::Result<()> {
-    // Minutes may have passed since the question.
+    // Check again, since minutes may have passed since the question.
     disks.iter().try_for_each(Disk::check_unused)?;
     let uuid = uuid(system::random()?);
     machine::write(&Path::new(machine::UNITS).join(UNIT), &unit(&uuid))?;
@@ -202,7 +202,7 @@ fn mount(disks: &[Disk]) -> anyhow::Result<()> {
         fs::create_dir_all(MOUNT).with_context(|| format!("make {MOUNT}"))?;
         let first = paths.first().context("no disk")?;
         let mount = |options| machine::run("mount", &["-t", "btrfs", "-o", options, first, MOUNT]);
-        // A mirror that lacks a disk serves all the same, and an alert tells of it.
+        // A mirror that lacks a disk still works, and an alert reports it.
         mount("noatime").or_else(|error| mount("noatime,degraded").map_err(|_| error))?;
     }
     fs::create_dir_all(POOL).with_context(|| format!("make {POOL}"))
@@ -232,7 +232,7 @@ fn unit(uuid: &str) -> String {
 
 fn uuid(random: [u8; 16]) -> String {
     let mut text = format!("{:032x}", u128::from_be_bytes(random));
-    [20, 16, 12, 8].into_iter().for_each(|place| text.insert(place, '-'));
+    for position in [20, 16, 12, 8] { text.insert(position, '-'); }
     text
 }
 

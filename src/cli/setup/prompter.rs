@@ -11,9 +11,9 @@ use super::arguments::SetupOptions;
 use crate::Failure;
 use crate::print::plain;
 
-/// Wrong answers to one question, after which a script is taken to be broken.
+/// The number of wrong answers to one question after which a script is taken to be broken.
 pub(super) const MAX_TRIES: usize = 10;
-/// Bytes of an answer: room for the longest list of networks.
+/// The maximum size of an answer in bytes: enough for the longest list of networks.
 const LONGEST: u64 = 16_384;
 pub(super) const INPUT_ENDED: &str = "the input ended before the last question; setup is not finished";
 

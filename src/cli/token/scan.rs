@@ -15,7 +15,7 @@ use crate::print::{plain, try_line};
 use crate::{Failure, Format, output};
 
 /// Bytes of a file that are in memory at once.
-const PIECE: u64 = 1 << 20;
+const CHUNK_BYTES: u64 = 1 << 20;
 const TOKEN_BYTES: usize = 63;
 
 #[derive(Args)]
@@ -88,12 +88,12 @@ fn contents(folder: &Path) -> io::Result<Vec<PathBuf>> {
 fn search(mut input: impl Read, mut report: impl FnMut(u64, ApiTokenId)) -> io::Result<()> {
     let mut bytes = Vec::new();
     let mut line = 1;
-    while 0 < input.by_ref().take(PIECE).read_to_end(&mut bytes)? {
+    while 0 < input.by_ref().take(CHUNK_BYTES).read_to_end(&mut bytes)? {
         bytes.retain(|byte| *byte != 0);
         let mut last = 0;
-        for (place, text) in bytes.split(|byte| *byte == b'\n').enumerate() {
-            line += u64::from(0 < place);
-            api_types::token_text::find_tokens(text).into_iter().for_each(|id| report(line, id));
+        for (index, text) in bytes.split(|byte| *byte == b'\n').enumerate() {
+            line += u64::from(0 < index);
+            for id in api_types::token_text::find_tokens(text) { report(line, id); }
             last = text.len();
         }
         // The end of the last line may begin a token, and is too short to hold one.
@@ -111,7 +111,7 @@ mod tests {
         // In two parts, so that a scan of the sources finds none.
         let line = concat!("plsd", "_Ab3dEf7h_00000000000000000000000000000000000000000001kSOMR\r\n");
         let wide = |unit: fn(u16) -> [u8; 2]| line.encode_utf16().flat_map(unit).collect::<Vec<u8>>();
-        let filler = vec![b' '; PIECE as usize - 100];
+        let filler = vec![b' '; CHUNK_BYTES as usize - 100];
         let file = [line.into(), filler, wide(u16::to_le_bytes), wide(u16::to_be_bytes)].concat();
         let mut lines = Vec::new();
         search(file.as_slice(), |line, _| lines.push(line)).unwrap();

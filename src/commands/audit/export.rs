@@ -63,12 +63,12 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     if let Some(data) = &arguments.data {
         return Ok(read(data, arguments)?);
     }
-    match arguments.host.stopped()?.filter(|_| !arguments.follow) {
-        Some(data) => {
+    match arguments.host.stopped()? {
+    Some(data) if !arguments.follow => {
             eprintln!("the host does not run, so the export is read from {}", data.display());
             Ok(read(&data, arguments)?)
         }
-        None => fetch(arguments),
+        Some(_) | None => fetch(arguments),
     }
 }
 

@@ -12,9 +12,9 @@ use crate::commands::log::Until;
 
 /// Records of one request: the most that the API gives.
 const PAGE: u64 = 200;
-/// Records of a list for people that names no beginning.
+/// The default number of records in a list as text without `--since`.
 const USUAL_LIMIT: u64 = 100;
-/// Targets, and changes, that a row shows.
+/// The most targets, and the most changes, that a row shows.
 const MAX_SHOWN: usize = 6;
 /// The type of target that a request without an event has.
 const PATH: &str = "path";

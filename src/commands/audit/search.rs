@@ -38,18 +38,18 @@ pub(super) struct Search {
 }
 
 impl Search {
-    /// Whether it leaves out records within its times.
+    /// Whether the search leaves out records within its period.
     pub(super) fn is_filtered(&self) -> bool {
         [&self.search_terms, &self.user, &self.customer, &self.result].iter().any(|candidate| candidate.is_some())
             || self.no_automatic
     }
 
-    /// Whether it names its beginning.
+    /// Whether the search names the start of its period.
     pub(super) fn has_beginning(&self) -> bool {
         self.since.is_some()
     }
 
-    /// As parameters of the API.
+    /// The search as query parameters of the API.
     pub(super) fn parameters(&self) -> String {
         let [since, until] = [self.since, self.until].map(|place| place.map(|place| place.to_string()));
         let mut text = format!("automatic={}", !self.no_automatic);
@@ -66,7 +66,7 @@ impl Search {
         text
     }
 
-    /// As a query of a data directory.
+    /// The search as a query of a data directory.
     pub(super) fn query(&self, from: LogIndex) -> Query {
         let filter = Filter {
             audience: log_format::readers::Audience::Administrator,

@@ -1,4 +1,4 @@
-//! `palisade capture --calls`: the calls of a capture, with the figures that a host would give.
+//! `palisade capture --calls`: the calls of a capture, with the statistics that a host would give.
 
 use std::path::Path;
 

@@ -18,10 +18,10 @@ use cli::{Failure, Host};
 use serde::de::DeserializeOwned;
 
 /// How long a key press may wait for a host.
-const PATIENCE: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(1);
 /// The options that say which host is asked.
 const HOST_OPTIONS: [&str; 4] = ["--config", "--server", "--ca", "--token-file"];
-/// The commands whose name is a new one.
+/// The commands that take the name of a new object, for which nothing is proposed.
 const MAKING: [&str; 2] = ["add", "invite"];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -74,7 +74,7 @@ pub(super) fn fetch(kind: Kind, words: &[OsString]) -> Vec<String> {
     let (sender, answer) = mpsc::sync_channel(1);
     // The thread ends with the process, also while it looks up the host's address.
     std::thread::spawn(move || sender.send(list(kind, &host).unwrap_or_default()));
-    let mut names = answer.recv_timeout(PATIENCE).unwrap_or_default();
+    let mut names = answer.recv_timeout(TIMEOUT).unwrap_or_default();
     // A shell puts a proposal on its command line without quotes.
     names.retain(|name| name.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_.".contains(letter)));
     names

@@ -2,7 +2,7 @@
 
 use cli::finding::{Finding, Health};
 
-/// The file of the package that raises them.
+/// The package's sysctl file, which raises these limits.
 const WANTED: &str = include_str!("../../../packaging/60-palisade.conf");
 
 /// Compares the limits with those of the package. `read` gives a file below `/proc/sys`; a limit

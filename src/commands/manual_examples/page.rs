@@ -3,7 +3,7 @@
 const PROGRAM: &str = "palisade ";
 /// Words behind which a command may begin.
 const BEFORE_COMMAND: [&str; 9] = ["$", "!", "do", "else", "if", "sudo", "then", "until", "watch"];
-/// The same for words with one argument, as in `ssh HOST` and `sudo -u USER`.
+/// Words behind which a command may begin after one argument, as in `ssh HOST` and `sudo -u USER`.
 const WITH_ARGUMENT: [&str; 2] = ["ssh", "-u"];
 
 /// The arguments of each `palisade` command in the code blocks.

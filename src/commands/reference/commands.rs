@@ -81,9 +81,9 @@ fn write_sections(command: &mut Command, text: &mut String) {
 fn row(argument: &Arg) -> String {
     let mut meaning = argument.get_long_help().or(argument.get_help()).unwrap().to_string();
     let is_flag = !argument.get_action().takes_values();
-    let values = argument.get_possible_values().into_iter().filter(|_| !is_flag);
+    let values = if is_flag { Vec::new() } else { argument.get_possible_values() };
     // Many help texts explain their values themselves.
-    let unexplained = values.filter(|value| !meaning.contains(&format!("{}:", value.get_name())));
+    let unexplained = values.into_iter().filter(|value| !meaning.contains(&format!("{}:", value.get_name())));
     let values: Vec<String> = unexplained
         .map(|value| match value.get_help() {
             Some(help) => format!("`{}` ({help})", value.get_name()),
@@ -93,8 +93,8 @@ fn row(argument: &Arg) -> String {
     if !values.is_empty() {
         meaning.push_str(&format!(": {}", values.join(", ")));
     }
-    let defaults = argument.get_default_values().iter().filter(|_| !is_flag);
-    for default in defaults.map(|default| default.to_str().unwrap()).filter(|default| !default.is_empty()) {
+    let defaults = if is_flag { &[][..] } else { argument.get_default_values() };
+    for default in defaults.iter().map(|default| default.to_str().unwrap()).filter(|default| !default.is_empty()) {
         meaning.push_str(&format!(" [default: `{default}`]"));
     }
     format!("| `{argument}` | {meaning} |\n").replace("N|TIME", "N\\|TIME")

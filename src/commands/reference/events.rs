@@ -14,10 +14,8 @@ fn the_row_of_an_event_has_its_fields() {
         let path = file.unwrap().path();
         let name = path.file_stem().unwrap().to_str().unwrap();
         let newest = |kind: &Kind| name.starts_with(&format!("{}-{}", kind.name(), kind.schema()));
-        let Some(kind) = Kind::ALL.into_iter().find(newest).filter(|_| path.extension().unwrap() == "txt")
-        else {
-            continue;
-        };
+        let Some(kind) = Kind::ALL.into_iter().find(newest) else { continue };
+        if path.extension().unwrap() != "txt" { continue; }
         let row = page.lines().find(|line| line.starts_with(&format!("| `{}` ", kind.name()))).unwrap();
         let text = fs::read_to_string(&path).unwrap();
         // Text from outside stands between quotes, and has none itself.

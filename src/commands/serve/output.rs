@@ -84,8 +84,8 @@ impl Write for Record<'_> {
 /// inherits the variable too, so device and inode must match (systemd.exec(5)).
 #[expect(clippy::disallowed_methods, reason = "systemd names the journal in the environment")]
 pub(super) fn is_journal() -> bool {
-    let own = rustix::fs::fstat(io::stderr()).map(|stat| format!("{}:{}", stat.st_dev, stat.st_ino));
-    own.is_ok_and(|candidate| std::env::var("JOURNAL_STREAM").is_ok_and(|named| named == candidate))
+    let identity = rustix::fs::fstat(io::stderr()).map(|stat| format!("{}:{}", stat.st_dev, stat.st_ino));
+    identity.is_ok_and(|identity| std::env::var("JOURNAL_STREAM").is_ok_and(|named| named == identity))
 }
 
 /// The prefix by which the journal knows a line's priority (sd-daemon(3)).

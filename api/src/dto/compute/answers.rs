@@ -12,11 +12,11 @@ use projections::decide::Rights;
 
 use super::ComputeView;
 
-/// So many systems in a hundred may have failing trunks or cut-off phones.
+/// The tolerated percentage of systems with failing trunks or cut-off phones.
 const TROUBLED_PERCENT: u64 = 1;
-/// So many calls in a hundred may sound bad.
+/// The tolerated percentage of calls with bad audio.
 const BAD_CALLS_PERCENT: u64 = 2;
-/// For a hundred registered phones, so many accounts may be refused.
+/// The tolerated number of refused accounts per hundred registered phones.
 const REFUSED_PERCENT: u64 = 5;
 
 /// Alerts about phones that do not work, although their telephone system answers.

@@ -45,7 +45,7 @@ impl ComputeView<'_> {
             step: at_work.and_then(decide::Task::step).map(|step| step.name().into()),
             exit_code: run.and_then(|run| run.exit_code),
             has_output: is_kept && run.is_some_and(|run| run.output.is_some()),
-            snapshot: task.label().filter(|_| is_kept).map(str::to_owned),
+            snapshot: if is_kept { task.label().map(str::to_owned) } else { None },
         })
     }
 

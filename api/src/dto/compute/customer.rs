@@ -1,4 +1,4 @@
-//! A partition as a customer: its state, what goes with it, and its own protection.
+//! API responses about a customer: its state, what belongs to it, and its own protection.
 
 use std::net::IpAddr;
 

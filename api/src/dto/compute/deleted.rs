@@ -34,7 +34,8 @@ impl ComputeView<'_> {
     }
 
     pub(super) fn kept_until(self, task: &Task) -> Option<Time> {
-        let kept = self.compute.kept_server(task.server().filter(|_| task.keeps_deleted())?)?;
+        if !task.keeps_deleted() { return None; }
+        let kept = self.compute.kept_server(task.server()?)?;
         Some(kept.until.into())
     }
 }

@@ -58,7 +58,8 @@ impl ComputeView<'_> {
 
     /// When the lease of a server ends whose host or engine service is down.
     fn failover_time(self, server: &Server) -> Option<Timestamp> {
-        let since = self.compute.down_since(server.place.host).filter(|_| self.compute.has_lease(server))?;
+        let since = self.compute.down_since(server.place.host)?;
+        if !self.compute.has_lease(server) { return None; }
         let lease_end = || since.after(self.compute.wait_after_renewal(server));
         let end = match self.compute.is_kept_by_gateway(server) {
             true => self.compute.unanswered_since(server.id)?,
@@ -77,7 +78,8 @@ impl ComputeView<'_> {
         let name = self.host_name(host);
         let end = self.compute.lease_end(server);
         let is_claimed = self.compute.is_armed(server.id) && self.compute.needs_claims(server);
-        let code = match self.long_lease_until(host).filter(|_| !is_claimed) {
+        let long_lease = if is_claimed { None } else { self.long_lease_until(host) };
+        let code = match long_lease {
             _ if !is_waiting => return None,
             Some(_) => WaitCode::LongLease,
             None if end.is_some() => WaitCode::HostSilent,

@@ -1,4 +1,5 @@
-//! API responses about what a server's filter has met, each with the command that allows it.
+//! API responses about the traffic that a server's filter has caught, each with the command that
+//! allows it.
 
 use std::net::IpAddr;
 

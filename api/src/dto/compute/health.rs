@@ -13,7 +13,7 @@ use projections::readiness::{BackupState, backup_state, forecast, gap_of_outcome
 use super::ComputeView;
 use crate::ports::ClusterView;
 
-/// What lists filter, sort and count a server by.
+/// The values by which lists filter, sort and count a server.
 pub(crate) struct ServerRow<'a> {
     pub(crate) server: &'a Server,
     pub(crate) state: ServerState,
@@ -36,7 +36,6 @@ impl ServerRow<'_> {
 }
 
 impl<'a> ComputeView<'a> {
-    /// A row for each of these servers.
     pub(crate) fn rows(self, servers: impl Iterator<Item = &'a Server>) -> Vec<ServerRow<'a>> {
         let mut found = BTreeMap::from_iter(servers.map(|server| (server.id, (server, Vec::new()))));
         // These are the alerts that a customer sees, too.
@@ -46,11 +45,9 @@ impl<'a> ComputeView<'a> {
         };
         for alert in self.views.mail.alerts.open().map(|open| &open.alert).filter(counts) {
             for server in &alert.servers {
-                // What a dead host has reported may be over.
-                let own = found
-                    .get_mut(&server.id)
-                    .filter(|(server, _)| alert.reporter.is_none() || self.is_active(server.place.host));
-                own.into_iter().for_each(|(_, alerts)| alerts.push(alert));
+                // Skip an alert that a dead host has reported, since its cause may be over.
+                if let Some((server, alerts)) = found.get_mut(&server.id)
+                && (alert.reporter.is_none() || self.is_active(server.place.host)) { alerts.push(alert); }
             }
         }
         found.into_values().map(|(server, alerts)| self.row(server, alerts)).collect()
@@ -60,7 +57,7 @@ impl<'a> ComputeView<'a> {
         use ServerState::{Failed, KeepsEnding, Moving, NotAnswering, OffNetwork, Paused, Unknown};
         let state = self.true_state(server);
         let copied_at = self.copied_at(server);
-        let service = self.health_of(server).filter(|_| server.is_on).map(|seen| &seen.service);
+        let service = self.health_if_on(server).map(|seen| &seen.service);
         let is_down = server.is_on
             && (matches!(state, Failed | KeepsEnding | NotAnswering | OffNetwork | Paused | Unknown)
                 || (state == Moving && !self.is_active(server.place.host)));
@@ -93,7 +90,7 @@ impl<'a> ComputeView<'a> {
         ServerRow { server, state, service, troubles, copied_at, alerts }
     }
 
-    /// A shared pool has every write.
+    /// The time of the newest data outside the server's host. A shared pool is always up to date.
     fn copied_at(self, server: &Server) -> Option<Timestamp> {
         let newest =
             self.compute.recoveries(server).next().map(|at| at.point.map_or(self.now, |point| point.taken_at));
@@ -103,7 +100,7 @@ impl<'a> ComputeView<'a> {
         })
     }
 
-    /// The servers on the hosts of these that would be back by themselves, and be reached.
+    /// The servers on these rows' hosts that would fail over automatically and then be reachable.
     pub(crate) fn failing_over(self, rows: &[ServerRow<'_>], cluster: &ClusterView) -> BTreeSet<ServerId> {
         let hosts = BTreeSet::from_iter(rows.iter().map(|row| row.server.place.host));
         let outcomes = hosts.into_iter().flat_map(|host| forecast(self.hosting, cluster, host).outcomes);
@@ -122,7 +119,6 @@ impl<'a> ComputeView<'a> {
     }
 }
 
-/// The sum of these rows.
 pub(crate) fn health_of_rows<'a>(
     rows: impl IntoIterator<Item = &'a ServerRow<'a>>,
     failing_over: &BTreeSet<ServerId>,
@@ -146,8 +142,10 @@ pub(crate) fn health_of_rows<'a>(
         alerts.extend(row.alerts.iter().map(|alert| &alert.id));
         let Some(service) = row.service else { continue };
         sum.answering += usize::from(!is_down && service.state == ServiceState::Answering);
-        sum.phones += row.phones().filter(|_| !is_down).map_or(0, u64::from);
-        sum.calls += service.calls.filter(|_| !is_down).map_or(0, u64::from);
+        if !is_down {
+        sum.phones += row.phones().map_or(0, u64::from);
+        sum.calls += service.calls.map_or(0, u64::from);
+        }
         sum.failing_accounts += u64::from(service.failing_accounts);
         sum.failed_calls += service.recent_calls.as_ref().map_or(0, |recent| u64::from(recent.failed));
         sum.bad_calls += service.recent_calls.as_ref().map_or(0, |recent| u64::from(recent.bad));

@@ -19,7 +19,7 @@ impl ComputeView<'_> {
             size_bytes: image.bytes,
             offered_to_all: image.offer == ImageOffer::All,
             offered_to: named.iter().filter(|name| rights.reaches(name)).cloned().collect(),
-            places: places.iter().filter(|_| is_provider).map(place).collect(),
+            places: if is_provider { places.iter().map(place).collect() } else { Vec::new() },
         }
     }
 }

@@ -15,7 +15,8 @@ use projections::decide::{TunnelState, Server};
 use super::{ComputeView, escape_for_display, hosts_for_servers};
 
 impl ComputeView<'_> {
-    /// A network of the provider as a customer sees it: without what would tell of neighbours.
+    /// A network of the provider as a customer sees it, without anything that reveals other
+    /// customers.
     pub(crate) fn offered_network(
         self,
         network: &log_format::event::ServerNetwork,
@@ -71,12 +72,13 @@ impl ComputeView<'_> {
     }
 
     pub(crate) fn paths(self, network: &event::ServerNetwork) -> Vec<NetworkPath> {
+        if !self.compute.is_probed(network) { return Vec::new(); }
         let compute = self.compute;
         let fault = event::HostFault::Uplink(network.name.clone());
         let shown = |host| {
             let is_heard = compute.down_since(host).is_none();
-            let path = compute.path_of(host, &network.name).filter(|_| is_heard);
-            let trouble = compute.path_trouble(host, network).filter(|_| is_heard);
+            let path = if is_heard { compute.path_of(host, &network.name) } else { None };
+            let trouble = if is_heard { compute.path_trouble(host, network) } else { None };
             let is_lost = trouble.is_some() || (is_heard && compute.fault_since(host, &fault).is_some());
             let peers = path.into_iter().flat_map(|path| &path.peers);
             let unheard = peers.filter(|(peer, is_heard)| !is_heard && !compute.is_away(*peer));
@@ -88,7 +90,7 @@ impl ComputeView<'_> {
                 unheard: unheard.map(|(peer, _)| self.host(*peer)).collect(),
             }
         };
-        hosts_for_servers(self.views).filter(|_| compute.is_probed(network)).map(shown).collect()
+        hosts_for_servers(self.views).map(shown).collect()
     }
 
     /// Until all hosts have reported on its bridge, a network may yet turn out to have a gateway.
@@ -100,17 +102,17 @@ impl ComputeView<'_> {
     }
 
     pub(super) fn forwards(self, server: &Server) -> Vec<ServerForward> {
-        let Some(own) = self.compute.forwards_of(server.id) else { return Vec::new() };
+        let Some(forwarding) = self.compute.forwards_of(server.id) else { return Vec::new() };
         let shown = |forward: &event::Forward| ServerForward {
             protocol: forward.protocol.name().into(),
             ports: forward.ports.to_string(),
             to_ports: forward.to_ports().to_string(),
-            at: own.outside.address.to_string(),
-            host: self.compute.forwarding_host(own).map(|host| self.host(host)),
-            follows: own.host.is_none(),
+            at: forwarding.outside.address.to_string(),
+            host: self.compute.forwarding_host(forwarding).map(|host| self.host(host)),
+            follows: forwarding.host.is_none(),
             closed: self.leads_to_closed_port(server, *forward),
         };
-        own.outside.forwards.iter().map(shown).collect()
+        forwarding.outside.forwards.iter().map(shown).collect()
     }
 
     pub(super) fn unreachable(self, server: &Server) -> Option<Unreachable> {
@@ -183,7 +185,7 @@ impl ComputeView<'_> {
     }
 }
 
-/// What a server has come without; `None` if nothing.
+/// The ways of reaching a server that it lost when it came here; `None` if it lost none.
 pub(crate) fn lost_reachability(server: &Server) -> Option<api_types::compute::LostReachability> {
     let words =
         [forwards_lost_text(server), names_lost_text(server, &server.lost.names)].into_iter().flatten();

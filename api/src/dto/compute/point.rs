@@ -8,9 +8,9 @@ use projections::decide::Server;
 use super::{ComputeView, server_problem};
 
 impl ComputeView<'_> {
-    /// The server of a point, or the first of its former selves. A cluster that has found backups in
-    /// a repository does not know which server was restored from which, but a restore keeps the
-    /// name, the customer and the MAC address.
+    /// The id of a point's server, or of the earliest server from which it was restored. A cluster
+    /// that has found backups in a repository does not know which server was restored from which,
+    /// but a restore keeps the name, the customer and the MAC address.
     fn original_server_id(self, point: &event::RecoveryPoint) -> ServerId {
         let mac = |point: &event::RecoveryPoint| point.profile.nics.first().map(|nic| nic.mac);
         let is_same = |other: &&event::RecoveryPoint| {
@@ -61,7 +61,7 @@ impl ComputeView<'_> {
         }
     }
 
-    /// The state of a point's last test boot; `None` if the point was never checked.
+    /// The state of a point's last restore test; `None` if the point was never tested.
     pub(super) fn restore_test_result(self, point: &event::RecoveryPoint) -> Option<PointCheck> {
         let last = self.compute.restore_test_of(point);
         let state = match last {

@@ -14,9 +14,9 @@ use super::ComputeView;
 
 /// The most ports that an answer lists. A scanner tries thousands.
 const MAX_PORTS: usize = 64;
-/// The most addresses that it names for a port, of the answered and of the refused.
+/// The most addresses that an answer names for a port, both of the answered and of the refused.
 const MAX_VISITORS: usize = 16;
-/// RTP passes at the ports of UDP from here on.
+/// RTP is let through on UDP ports from this one upwards.
 const FIRST_AUDIO_PORT: u16 = 1_024;
 
 impl ComputeView<'_> {

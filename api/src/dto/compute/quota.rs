@@ -53,7 +53,7 @@ impl ComputeView<'_> {
         }
     }
 
-    /// The same with what only the provider sees.
+    /// A customer's quotas, with the details that only the provider sees.
     pub(crate) fn customer(self, customer: &str) -> CustomerQuotas {
         let accounts = &self.views.accounts;
         CustomerQuotas {

@@ -205,8 +205,7 @@ impl ComputeView<'_> {
         }
     }
 
-    /// It names only those of the other servers that belong to the same customer, or to any for a
-    /// caller who reaches all.
+    /// A server's safety settings. Other customers' servers are named only if `reaches_all` is set.
     pub(crate) fn safety(self, server: &Server, reaches_all: bool) -> ServerSafety {
         let is_known = |other: &&Server| reaches_all || other.profile.customer == server.profile.customer;
         let others =

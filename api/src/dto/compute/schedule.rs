@@ -26,12 +26,12 @@ impl ComputeView<'_> {
     }
 
     fn only_target(self, plan: &ScheduleState) -> Option<HostId> {
-        let own = self.compute.servers().filter(|server| plan.selects(server));
-        let mut hosts = own.filter_map(|server| self.compute.copy_host(plan, server));
+        let selected = self.compute.servers().filter(|server| plan.selects(server));
+        let mut hosts = selected.filter_map(|server| self.compute.copy_host(plan, server));
         hosts.next().filter(|first| hosts.all(|host| host == *first))
     }
 
-    /// A job, with those of its servers that are in the caller's partitions.
+    /// A job, with those of its servers that the caller may see.
     pub(crate) fn schedule(self, plan: &ScheduleState, rights: &Rights) -> Schedule {
         let schedule = &plan.schedule;
         let (to, keep, dataset) = match &schedule.destination {
@@ -100,7 +100,7 @@ impl ComputeView<'_> {
         took: Option<Duration>,
     ) -> impl Iterator<Item = (Timestamp, Vec<String>)> {
         let is_listed = |plan: &ScheduleState| plan.schedule.is_enabled && 30 <= plan.schedule.cycle_minutes;
-        let own = is_listed(plan).then(|| plan.slots_after(self.now)).into_iter().flatten();
+        let starts = is_listed(plan).then(|| plan.slots_after(self.now)).into_iter().flatten();
         let length = move |took: Option<Duration>| took.unwrap_or_default().max(Duration::from_secs(60));
         let others = self
             .compute
@@ -118,7 +118,7 @@ impl ComputeView<'_> {
                 )
             })
             .collect();
-        own.take_while(move |at| *at <= self.now.after(UPCOMING_RUNS_WINDOW)).map(move |at| {
+        starts.take_while(move |at| *at <= self.now.after(UPCOMING_RUNS_WINDOW)).map(move |at| {
             let meets = |other: &&(String, Duration, Vec<_>)| {
                 other
                     .2

@@ -1,4 +1,4 @@
-//! API responses that describe a virtual server, its network cards and its resource usage.
+//! API responses that describe a server, its NICs and its resource usage.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -59,7 +59,7 @@ impl ComputeView<'_> {
         let profile = &server.profile;
         let primary = server.profile.addresses().next();
         let state = self.true_state(server);
-        let off_network = self.off_network(server).filter(|_| state == ServerState::OffNetwork);
+        let off_network = if state == ServerState::OffNetwork { self.off_network(server) } else { None };
         let options = &profile.options;
         let is_container = profile.engine == event::EngineKind::Lxc;
         Server {
@@ -131,14 +131,14 @@ impl ComputeView<'_> {
     }
 
     fn endings_without_output(self, server: &decide::Server) -> Option<ServerEndings> {
-        let endings = self.health_of(server).filter(|_| server.is_on)?.endings.clone()?;
+        let endings = self.health_if_on(server)?.endings.clone()?;
         Some(ServerEndings { last_output: Vec::new(), ..endings })
     }
 
     /// A server that is off the network answers only its own host.
     fn service(self, server: &decide::Server, state: &ServerState) -> Service {
         let mut service =
-            self.health_of(server).filter(|_| server.is_on).map(|seen| seen.service.clone()).unwrap_or_default();
+            self.health_if_on(server).map(|seen| seen.service.clone()).unwrap_or_default();
         if *state == ServerState::OffNetwork && service.state != ServiceState::Unknown {
             service.state = ServiceState::Silent;
             service.failing = Vec::new();
@@ -162,26 +162,26 @@ impl ComputeView<'_> {
 
     /// The names of the scheduled jobs of one kind (replication or backup) that include a server.
     fn job_names(self, server: &decide::Server, is_of_kind: fn(&decide::ScheduleState) -> bool) -> Vec<String> {
-        let own = self.compute.plans_of(server).filter(|plan| is_of_kind(plan));
-        own.map(|plan| plan.schedule.name.clone()).collect()
+        let plans = self.compute.plans_of(server).filter(|plan| is_of_kind(plan));
+        plans.map(|plan| plan.schedule.name.clone()).collect()
     }
 
     /// The age of a server's newest recovery point; `None` if it has none and no job replicates it.
     /// A point at a site counts only without one in the cluster, since no failover can use it.
     pub(crate) fn recovery_status(self, server: &decide::Server) -> Option<ServerRecovery> {
         let plans = |is_to_site: bool| {
-            let own = self
+            let replicating = self
                 .compute
                 .plans_of(server)
                 .filter(|plan| plan.is_replication() && self.compute.copies(plan, server));
-            own.filter(move |plan| site_of(plan).is_some() == is_to_site)
+            replicating.filter(move |plan| site_of(plan).is_some() == is_to_site)
         };
         let targets = BTreeSet::from_iter(plans(false).filter_map(|plan| self.compute.copy_host(plan, server)));
         let sites = BTreeSet::from_iter(plans(true).filter_map(site_of));
         let replica = self.compute.replicas(server).next_back();
         let is_only_at_sites = replica.is_none() && plans(false).next().is_none();
         let sent = sites.iter().filter_map(|site| Some((*site, self.compute.last_sent_to(site, server.id)?)));
-        let sent = sent.filter(|_| is_only_at_sites).max_by_key(|(_, point)| point.taken_at);
+        let sent = if is_only_at_sites { sent.max_by_key(|(_, point)| point.taken_at) } else { None };
         let goal = plans(is_only_at_sites).map(|plan| plan.goal(server, self.now)).min();
         let newest = replica.or(sent.map(|(_, point)| point));
         (goal.is_some() || newest.is_some()).then(|| ServerRecovery {

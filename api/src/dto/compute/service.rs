@@ -14,16 +14,22 @@ impl<'a> ComputeView<'a> {
         report.servers.get(&server.id.to_string())
     }
 
+    /// Like [`Self::health_of`], but `None` for a server that is switched off.
+    pub(crate) fn health_if_on(self, server: &decide::Server) -> Option<&'a ServerHealth> {
+        if server.is_on { self.health_of(server) } else { None }
+    }
+
     /// Why a server that runs on a host which answers is off the network.
     pub(crate) fn off_network(self, server: &decide::Server) -> Option<OffNetwork> {
         let seen = self.health_of(server).filter(|seen| seen.log_since == server.condition.1);
         off_network(self.compute, server, seen.and_then(|seen| seen.connection))
     }
 
-    /// The state of a server that did not serve, by the alerts that the log has of it.
+    /// The state of a server that does not serve, derived from its open alerts.
     fn alerted_state(self, server: &decide::Server) -> Option<ServerState> {
-        let mut open = self.views.mail.alerts.open().map(|open| &open.alert);
-        open.find_map(|alert| match AlertKind::of(alert).filter(|_| alert.subject.id == server.id.to_string()) {
+        let server_id = server.id.to_string();
+        let open = self.views.mail.alerts.open().map(|open| &open.alert);
+        open.filter(|alert| alert.subject.id == server_id).find_map(|alert| match AlertKind::of(alert) {
             Some(AlertKind::ServerKeepsEnding) => Some(ServerState::KeepsEnding),
             Some(AlertKind::ServerPaused) => Some(ServerState::Paused),
             Some(AlertKind::ServerOffNetwork) => Some(ServerState::OffNetwork),
@@ -31,8 +37,8 @@ impl<'a> ComputeView<'a> {
         })
     }
 
-    /// Whether this host has heard no leader for so long that a server's lease may have ended.
-    /// One that its gateway keeps on the network is as its host reports it.
+    /// Whether this host has been without a leader for so long that a server's lease may have
+    /// ended. A server that its gateway keeps on the network is shown as its host reports it.
     fn may_be_unplugged(self, server: &decide::Server) -> bool {
         let is_seen = || self.compute.is_kept_by_gateway(server) && self.health_of(server).is_some();
         server.is_on
@@ -48,7 +54,8 @@ impl<'a> ComputeView<'a> {
 
     /// Whether a server answers on the phones' network, unless the log may be behind on that.
     pub(super) fn answers_standbys(self, server: &decide::Server) -> Option<bool> {
-        Some(self.compute.answer_of(server.id).filter(|_| !self.is_stale_for(server))?.0)
+        let answer = self.compute.answer_of(server.id)?;
+        if self.is_stale_for(server) { None } else { Some(answer.0) }
     }
 
     /// The state that users see: that of the log, unless the server's host sees that it does not
@@ -70,7 +77,7 @@ impl<'a> ComputeView<'a> {
         {
             return state;
         }
-        let seen = self.health_of(server).filter(|_| server.is_on);
+        let seen = self.health_if_on(server);
         let is_current = seen.is_some_and(|seen| seen.log_since == server.condition.1);
         match (state, seen.and_then(|seen| seen.condition)) {
             (
@@ -83,7 +90,7 @@ impl<'a> ComputeView<'a> {
             (ServerPhase::Running, _) if self.off_network(server).is_some() => ServerState::OffNetwork,
             (ServerPhase::Running, Some(ServerCondition::Silent)) if is_current => ServerState::NotAnswering,
             (ServerPhase::Running, Some(ServerCondition::Starting)) if is_current => ServerState::Starting,
-            // The host has not yet looked at this run.
+            // The host has not checked the server since this start.
             (ServerPhase::Running, Some(_)) if !is_current && self.compute.required_check(server).is_some() => {
                 ServerState::Starting
             }

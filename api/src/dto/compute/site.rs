@@ -14,12 +14,12 @@ use crate::ports::{PointAtSite, SiteInventory};
 
 /// Compares a server with its settings at the source; `None` if it has kept them all.
 pub(crate) fn takeover_change(theirs: &event::ServerSpec, server: &Server) -> Option<TakeoverChange> {
-    let own = &server.profile;
-    let lost_mac = |nic: &&event::Nic| own.nics.iter().all(|kept| kept.mac != nic.mac);
-    let lost = theirs.addresses().filter(|old| !own.has_address(old.address));
-    let unchanged = TakeoverChange { server: ServerName::new(server.id, &own.name), ..TakeoverChange::default() };
+    let profile = &server.profile;
+    let lost_mac = |nic: &&event::Nic| profile.nics.iter().all(|kept| kept.mac != nic.mac);
+    let lost = theirs.addresses().filter(|old| !profile.has_address(old.address));
+    let unchanged = TakeoverChange { server: ServerName::new(server.id, &profile.name), ..TakeoverChange::default() };
     let change = TakeoverChange {
-        former_name: (theirs.name != own.name).then(|| theirs.name.clone()),
+        former_name: (theirs.name != profile.name).then(|| theirs.name.clone()),
         former_mac: theirs.nics.iter().find(lost_mac).map(|nic| nic.mac.to_string()),
         former_addresses: lost.map(|old| old.address.to_string()).collect(),
         server: unchanged.server.clone(),

@@ -73,7 +73,7 @@ impl ComputeView<'_> {
             items: all.into_iter().map(template).collect(),
             as_of: self.views.applied().get(),
             now: self.now.into(),
-            missing: self.compute.missing_for_containers(this).filter(|_| !is_ready).as_ref().map(shown_prerequisite),
+            missing: if is_ready { None } else { self.compute.missing_for_containers(this).as_ref().map(shown_prerequisite) },
         }
     }
 }

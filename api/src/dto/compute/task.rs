@@ -1,4 +1,4 @@
-//! API responses about tasks on virtual servers. The event log calls such a task a `Job`.
+//! API responses about tasks on servers.
 
 use api_types::Time;
 use api_types::compute::{
@@ -75,7 +75,7 @@ impl<'a> ComputeView<'a> {
             template: profile.map(|profile| escape_for_display(&profile.origin)),
             host: self.host(task.at.host),
             pool: task.at.pool.clone(),
-            to: task.work.target().filter(|_| !leaves_cluster).map(|place| self.host(place.host)),
+            to: if leaves_cluster { None } else { task.work.target().map(|place| self.host(place.host)) },
             site: task.site.clone(),
             repository: task.repository.clone(),
             run: task.run().map(|run| run.to_string()),
@@ -101,7 +101,7 @@ impl<'a> ComputeView<'a> {
             fenced: fenced_clients(task),
             pause_ms: task.arrival().filter(|millis| *millis != 0),
             answers_sip: task.output_of(Step::Try).map(Output::has_answered),
-            answers_strangers: answers_unknown_sources(task).filter(|_| self.compute.knows_phones_way()),
+            answers_strangers: if self.compute.knows_phones_way() { answers_unknown_sources(task) } else { None },
             check: self.point_made_by(task).and_then(|point| self.restore_test_result(point)),
             mac_held_by: task.mac_held_by.clone(),
             problem: failure.map(server_problem),
@@ -143,23 +143,26 @@ impl<'a> ComputeView<'a> {
         }
     }
 
-    /// The count in the log, or else that of the server's host while the phones are awaited.
+    /// How many phones are back: the count in the log, or the host's live count while the task
+    /// waits.
     pub(super) fn phones_back(self, task: &decide::Task) -> Option<PhonesBack> {
         let so_far = || {
-            let server = self.compute.server(task.server()?).filter(|_| self.compute.awaits_phones(task, self.now))?;
+            let server = self.compute.server(task.server()?)?;
+            if !self.compute.awaits_phones(task, self.now) { return None; }
             self.health_of(server).filter(|seen| seen.log_since == server.condition.1)?.service.phones_back.clone()
         };
         task.phones.as_ref().map(PhonesBack::from).or_else(so_far).filter(|count| 0 < count.phones)
     }
 
     pub(super) fn idle_wait(self, task: &decide::Task) -> Option<IdleWait> {
-        let deadline = task.deadline.filter(|_| task.awaits_idle())?.into();
+        if !task.awaits_idle() { return None; }
+        let deadline = task.deadline?.into();
         let seen = task.server().and_then(|id| self.health_of(self.compute.server(id)?));
         Some(IdleWait { deadline, calls: seen.and_then(|seen| seen.service.calls) })
     }
 }
 
-/// A wait for a host, and the same as a sentence.
+/// A wait for a host, as data and as a sentence.
 pub(super) fn wait_for_host(code: WaitCode, host: String) -> (TaskWait, String) {
     let sentence = match code {
         WaitCode::OlderCopy => format!("host {host} removes an older recovery point first"),

@@ -1,4 +1,4 @@
-//! The API's words against those of the log, from which the answers take them by name.
+//! Checks that the API's enums match the log's, since responses convert them by name.
 
 use api_types::compute as dto;
 use engine_protocol::{FailureSentence, FallbackSentence, PrerequisiteSentence};

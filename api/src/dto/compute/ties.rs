@@ -8,7 +8,7 @@ use log_format::ids::HostId;
 
 use super::ComputeView;
 
-/// The kinds of copies, each with its name for one and for more. The rarest data comes first.
+/// The kinds of copies, each with its singular and plural. The rarest data comes first.
 const COPIES: [(TieKind, &str, &str); 4] = [
     (TieKind::LeftBehind, "volume of data left behind", "volumes of data left behind"),
     (TieKind::Backups, "backup", "backups"),

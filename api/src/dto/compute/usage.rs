@@ -1,4 +1,4 @@
-//! What the servers of partitions have used in a month.
+//! What customers' servers have used in a month.
 
 use std::time::Duration;
 

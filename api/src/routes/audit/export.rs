@@ -174,7 +174,7 @@ impl Export {
             query.from = next.unwrap_or(upto.next()).max(query.from);
             if next.is_none() && upto < query.upto {
                 sleep(PAUSE).await;
-                // A token also ends while the log stands still.
+                // Wake up regularly, since a token can expire while the log does not advance.
                 let _ = timeout(self.app.limits.heartbeat, applied.changed()).await;
             }
         }

@@ -25,8 +25,8 @@ struct SearchParameters {
     automatic: Option<bool>,
 }
 
-/// Takes them out of the request. The query finds only records that are kept and that the caller
-/// may see.
+/// Takes the shared parameters out of the request. The query finds only records that are kept and
+/// that the caller may see.
 pub(super) async fn take(call: &mut Call) -> Result<(ReadContext, Query), ApiError> {
     let context = ReadContext::of_present(call, "send until for the records up to a time").await?;
     let of = call

@@ -37,7 +37,7 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 
 /// The memory of a server that no manifest describes.
 const ASSUMED_MEMORY: u64 = 512 << 20;
-/// The name of an adopted pool, and the start of the names that are made up.
+/// The name of an adopted pool, and the prefix of generated names.
 const ADOPTED: &str = "adopted";
 
 async fn adopt_pool(mut call: Call) -> Result<Response, ApiError> {
@@ -63,7 +63,7 @@ async fn adopt_pool(mut call: Call) -> Result<Response, ApiError> {
         std::iter::once(ADOPTED.to_owned()).chain((2..=pools.len() + 1).map(|n| format!("{ADOPTED}-{n}")));
     let free = usual.find(|name| pools.iter().all(|pool| pool.name != *name));
     // A reinstalled host gets its servers back only in a pool of the old name.
-    let only = awaited.first().filter(|_| awaited.len() == 1);
+    let only = if awaited.len() == 1 { awaited.first() } else { None };
     let former = awaited.iter().find(|pool| is_at(pool, &path)).or(only).map(|pool| pool.name.clone());
     answer.pool = name.or(former).or(free).unwrap_or_default();
     let command = RemoteCommand::AdoptPool { pool: PoolRef { host, pool: answer.pool.clone() }, path };
@@ -76,13 +76,13 @@ async fn adopt_pool(mut call: Call) -> Result<Response, ApiError> {
 
 /// A shared pool is named by its pool in Ceph, as in `storage init`.
 fn is_at(pool: &Pool, path: &str) -> bool {
-    let in_ceph = pool.location.split_once('/').filter(|_| pool.kind == StoreKind::Rbd);
+    let in_ceph = if pool.kind == StoreKind::Rbd { pool.location.split_once('/') } else { None };
     pool.location.trim_end_matches('/') == path.trim_end_matches('/')
         || in_ceph.is_some_and(|(_, in_ceph)| in_ceph == path)
 }
 
-/// Asks the host of the pool in the path for its holdings. Those that the cluster keeps for an
-/// image or for a source are left out.
+/// Asks the host of the pool in the path which servers it stores. Data that the cluster keeps for
+/// an image or for a source is left out.
 async fn fetch_stored_servers(call: &mut Call, host: Option<&str>) -> Result<(PoolRef, Vec<StoredServer>), ApiError> {
     require_all_customers(call.rights()?)?;
     call.catch_up_with_log().await;
@@ -92,9 +92,9 @@ async fn fetch_stored_servers(call: &mut Call, host: Option<&str>) -> Result<(Po
     if app.ports.reads.views().compute.pool(&place).is_none() {
         return Err(Refused::NotFound("pool", place.pool).into());
     }
-    // Each image in Ceph is mounted to be read, so only the one in the path is.
+    // Reading an image in Ceph means mounting it, so read only the one that the path names.
     let is_shared = app.ports.reads.views().compute.is_shared(&place);
-    let one = ServerId::parse(call.path_value("id")).filter(|_| is_shared).map(|id| image_pool(&place.pool, id));
+    let one = if is_shared { ServerId::parse(call.path_value("id")).map(|id| image_pool(&place.pool, id)) } else { None };
     let asked = PoolRef { host: place.host, pool: one.unwrap_or_else(|| place.pool.clone()) };
     let mut holdings = app.ports.engines.stored_servers(asked).await.map_err(api_error)?;
     let compute = &app.ports.reads.views().compute;
@@ -172,7 +172,7 @@ impl<'a> AdoptionCandidate<'a> {
     }
 
     fn spec(self) -> ServerSpec {
-        let described = self.manifest().filter(|_| !self.is_known()).map(Manifest::spec);
+        let described = if self.is_known() { None } else { self.manifest().map(Manifest::spec) };
         described.or_else(|| self.spec_in_log().cloned()).unwrap_or_else(|| ServerSpec {
             name: self.proposed_name(),
             customer: SYSTEM.to_owned(),
@@ -190,26 +190,26 @@ impl<'a> AdoptionCandidate<'a> {
 
     /// The first label of the guest's host name, if that is a name and is free.
     fn proposed_name(self) -> String {
-        let own = self.held.host_name.as_deref().and_then(|name| name.trim().split('.').next());
-        let own = own
+        let label = self.held.host_name.as_deref().and_then(|name| name.trim().split('.').next());
+        let label = label
             .map(str::to_ascii_lowercase)
             .filter(|name| is_name(name) && self.compute.named(name).is_none());
-        own.unwrap_or_else(|| format!("{ADOPTED}-{:.8}", self.held.server.to_string()))
+        label.unwrap_or_else(|| format!("{ADOPTED}-{:.8}", self.held.server.to_string()))
     }
 
-    fn network(self, own: &ManifestAddress) -> HoldingNetwork {
+    fn network(self, recorded: &ManifestAddress) -> HoldingNetwork {
         let holds_address =
-            self.compute.networks().any(|network| network.range.contains(&own.address.addr()));
+            self.compute.networks().any(|network| network.range.contains(&recorded.address.addr()));
         HoldingNetwork {
             // People paste this name into a shell.
-            name: if is_name(&own.network.to_ascii_lowercase()) {
-                own.network.clone()
+            name: if is_name(&recorded.network.to_ascii_lowercase()) {
+                recorded.network.clone()
             } else {
                 ADOPTED.to_owned()
             },
-            range: own.address.trunc().to_string(),
-            gateway: own.gateway.map(|gateway| gateway.to_string()),
-            exists: holds_address || self.compute.network(&own.network).is_some(),
+            range: recorded.address.trunc().to_string(),
+            gateway: recorded.gateway.map(|gateway| gateway.to_string()),
+            exists: holds_address || self.compute.network(&recorded.network).is_some(),
         }
     }
 

@@ -126,7 +126,7 @@ struct ImportQuery {
     dry_run: bool,
 }
 
-/// The server's primary card; `None`: it gets no network, since it had none or is `isolated`.
+/// The server's primary NIC; `None` if it gets no network, since it had none or is `isolated`.
 pub(super) fn nic_for(
     had_nic: bool,
     wanted: NicRequest,
@@ -139,7 +139,8 @@ pub(super) fn nic_for(
     Ok((is_chosen || (had_nic && !isolated)).then_some(wanted))
 }
 
-/// A client that leaves ends its handler, and the task that it has started must still be cancelled.
+/// A client that disconnects drops its handler, but the task that it has started must still be
+/// cancelled.
 async fn import(mut call: Call) -> Result<Response, ApiError> {
     if call.query::<ImportQuery>()?.dry_run {
         return try_import(call).await;
@@ -215,8 +216,9 @@ async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<StartedTa
     }
 }
 
-/// The server of an export, or without a manifest that of a machine. The old machine may still
-/// serve, so its server stays off. Its files may name its address, so that is left open.
+/// Describes the server to import: that of an export's manifest, or else a migrated machine. The
+/// old machine may still serve, so its server stays off. Its files may name its address, so that is
+/// left open.
 fn incoming_server(
     query: &ImportQuery,
     manifest: Option<&Manifest>,
@@ -228,7 +230,7 @@ fn incoming_server(
         (None, Some(name)) => passes::spec_of_machine(name.clone()),
         (None, None) => return Err(ApiError::invalid_field("name", advice)),
     };
-    query.disk_bytes.into_iter().for_each(|bytes| spec.set(ServerOption::Disk(bytes)));
+    if let Some(bytes) = query.disk_bytes { spec.set(ServerOption::Disk(bytes)); }
     if let Some(typed) = &query.check {
         spec.set(ServerOption::Check(parse_check(typed)?));
     }
@@ -242,7 +244,7 @@ fn incoming_server(
     })
 }
 
-/// The settings in a manifest that the server of a new task has not got.
+/// The settings in a manifest that the imported server did not get.
 pub(super) fn dropped_in(
     app: &App,
     started: &StartedTask,
@@ -261,8 +263,8 @@ pub(super) fn dropped(given: &ServerSpec, made: &ServerSpec, is_owner_chosen: bo
     owner.into_iter().chain(dropped_settings(given, made)).map(str::to_owned).collect()
 }
 
-/// Reads the manifest from the start of the body, unless that is the root of a machine. Returns the
-/// bytes that it has taken too.
+/// Reads the manifest from the start of the body, unless that is the root of a machine. Also
+/// returns the bytes that were consumed.
 async fn read_head(parts: &mut BodyParts) -> Result<(Option<Manifest>, Vec<u8>), ApiError> {
     let no_export = |why: String| ApiError::new(Code::InvalidField, why).in_field("body");
     let mut head = Head::new().map_err(no_export)?;

@@ -75,7 +75,7 @@ async fn list_datasets(mut call: Call) -> Result<Response, ApiError> {
     }))
 }
 
-/// The name of a host's first pool; empty if it has none, which the rules then say.
+/// The name of a host's first pool. It is empty if the host has none, which the rules then refuse.
 pub(super) fn first_pool(app: &App, host: HostId) -> String {
     let views = app.ports.reads.views();
     views
@@ -188,7 +188,8 @@ async fn restore_point(mut call: Call) -> Result<Response, ApiError> {
     if isolated && (network.is_some() || address.is_some()) {
         return Err(ApiError::invalid_field("isolated", "an isolated server has no network and no address"));
     }
-    let nic = Some(parse_nic_request(network, address.as_deref(), None)?).filter(|_| !isolated);
+    let nic = parse_nic_request(network, address.as_deref(), None)?;
+    let nic = (!isolated).then_some(nic);
     let app = call.app.clone();
     let customer = customer.as_deref().map(plain_name);
     let given =

@@ -40,7 +40,7 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::post("/vps-batches/{id}/cancel", |call| Box::pin(cancel(call))).may(Privilege::ServerRead),
 ];
 
-/// Room for the ids of the largest batch, each on a line of its own.
+/// Enough for the ids of the largest batch, each on a line of its own.
 const MAX_BODY_BYTES: usize = 64 * MAX_BATCH_SERVERS + MAX_COMMAND_BYTES;
 /// The most bytes of the command of an update, as JSON.
 const MAX_COMMAND_BYTES: usize = 16 << 10;
@@ -55,8 +55,8 @@ fn find_servers(call: &Call, typed: &[String]) -> Result<Vec<ServerId>, ApiError
     }
     let rights = call.rights()?;
     let views = call.app.ports.reads.views();
-    let own = views.compute.servers().filter(|server| rights.reaches(&server.profile.customer));
-    let named = BTreeMap::from_iter(own.map(|server| (&server.profile.name, server.id)));
+    let visible = views.compute.servers().filter(|server| rights.reaches(&server.profile.customer));
+    let named = BTreeMap::from_iter(visible.map(|server| (&server.profile.name, server.id)));
     typed
         .iter()
         .map(|typed| named.get(typed).copied().map_or_else(|| find_server(&views, rights, typed), Ok))
@@ -82,7 +82,7 @@ async fn order(mut call: Call) -> Result<Response, ApiError> {
     let servers = find_servers(&call, &form.servers)?;
     let write = call.write()?;
     let app = call.app.clone();
-    // A customer pays as for a request about each server.
+    // A customer's rate limit is charged as for one request per server.
     if !call.rights()?.reaches(SYSTEM) {
         servers.iter().skip(1).try_for_each(|_| call.charge_audit_record())?;
     } else if work.action == BatchAction::Move {
@@ -127,7 +127,8 @@ async fn update_command(
     let program = if is_for_packages { Some(packages::PROGRAM.to_owned()) } else { command.first().cloned() };
     let command = if is_for_packages { packages::command(timeout_seconds) } else { command };
     // The leader refuses an update without a command, with a host, or without the privilege.
-    let Some(program) = program.filter(|_| may_enter && work.to.is_none()) else { return Ok(None) };
+    if !may_enter || work.to.is_some() { return Ok(None); }
+    let Some(program) = program else { return Ok(None) };
     let json = serde_json::to_vec(&command).unwrap_or_default();
     if MAX_COMMAND_BYTES < json.len() || command.iter().any(|word| word.contains('\0')) {
         let advice = "it may have 16 KiB of text; copy a longer script in with `palisade server cp`";
@@ -173,8 +174,8 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let rights = call.rights()?;
     let now = context.now();
     context.json(&context.view(|views| {
-        let own = views.compute.batches().rev().filter(|batch| batch.is_shown_to(rights));
-        let rows = own.map(|batch| {
+        let visible = views.compute.batches().rev().filter(|batch| batch.is_shown_to(rights));
+        let rows = visible.map(|batch| {
             ComputeView::new(views, now).batch(batch, &Default::default(), Page { skip: 0, take: 0 })
         });
         List::whole(rows.collect(), views.applied(), now)
@@ -183,8 +184,8 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
 
 fn batch_from_path(call: &Call, views: &ReadModels) -> Result<BatchId, ApiError> {
     let rights = call.rights()?;
-    let own = views.compute.batches().filter(|batch| batch.is_shown_to(rights));
-    find_by_prefix("batch", own.map(|batch| batch.order.batch), call.path_value("id"))
+    let visible = views.compute.batches().filter(|batch| batch.is_shown_to(rights));
+    find_by_prefix("batch", visible.map(|batch| batch.order.batch), call.path_value("id"))
 }
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {

@@ -52,10 +52,10 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
         .may(Privilege::ServerEdit),
 ];
 
-/// The calls of a page: unless the request says, and at most.
+/// The default number of calls on a page.
 const USUAL_CALLS: usize = 50;
 const MAX_CALLS: usize = 200;
-/// The same for a file.
+/// The maximum number of calls in an exported file.
 const MAX_EXPORTED: usize = 10_000;
 /// The longest account, number or Call-ID to look for.
 const MAX_TEXT_BYTES: usize = 256;
@@ -157,7 +157,7 @@ async fn trace(request: &mut Call) -> Result<CallTrace, ApiError> {
     let call = answer.calls.into_iter().next().map(|(_, call)| call);
     let mut messages = answer.messages;
     // A gap says why the call may exist all the same.
-    if let Some(id) = id.filter(|_| call.is_none() && answer.gaps.is_empty()) {
+    if let Some(id) = id && call.is_none() && answer.gaps.is_empty() {
         return Err(Refused::NotFound("call", id).into());
     }
     messages.sort_by_key(|message| message.micros);

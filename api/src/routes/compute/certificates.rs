@@ -1,4 +1,4 @@
-//! Routes for certificates, their authority, and the names that customers may have.
+//! Routes for certificates, their CA, and the names that customers may have.
 
 use api_types::compute::{
     self as types, Acme, CertificateNames, CertificateState, PostCertificate, PutAcme, PutCertificateNames,
@@ -45,15 +45,15 @@ struct Search {
     per: Option<usize>,
 }
 
-fn state(own: Certificate<'_>, now: Timestamp) -> CertificateState {
-    match own.installed() {
-        _ if !own.is_running() => CertificateState::Waiting,
-        _ if own.next_order() <= now => CertificateState::Ordering,
-        _ if own.record.issued.as_ref().is_some_and(|issued| issued.expires_at <= now) => {
+fn state(certificate: Certificate<'_>, now: Timestamp) -> CertificateState {
+    match certificate.installed() {
+        _ if !certificate.is_running() => CertificateState::Waiting,
+        _ if certificate.next_order() <= now => CertificateState::Ordering,
+        _ if certificate.record.issued.as_ref().is_some_and(|issued| issued.expires_at <= now) => {
             CertificateState::Expired
         }
-        _ if own.record.failed.is_some() || own.limited_until() > Some(now) => CertificateState::Failed,
-        _ if own.server.is_none() => CertificateState::Issued,
+        _ if certificate.record.failed.is_some() || certificate.limited_until() > Some(now) => CertificateState::Failed,
+        _ if certificate.server.is_none() => CertificateState::Issued,
         None => CertificateState::Installing,
         Some(seen) if seen.problem.is_some() => CertificateState::Failed,
         Some(seen) if seen.is_in_use => CertificateState::InUse,
@@ -62,28 +62,28 @@ fn state(own: Certificate<'_>, now: Timestamp) -> CertificateState {
 }
 
 /// `None` if the caller may not see it.
-fn row(own: Certificate<'_>, rights: &Rights, now: Timestamp) -> Option<types::Certificate> {
+fn row(certificate: Certificate<'_>, rights: &Rights, now: Timestamp) -> Option<types::Certificate> {
     let customer =
-        Some(own.server.map_or(SYSTEM, |server| &server.profile.customer)).filter(|candidate| rights.reaches(candidate))?;
-    let of_order = own.record.failed.as_ref().map(|failed| match &failed.hook_problem {
+        Some(certificate.server.map_or(SYSTEM, |server| &server.profile.customer)).filter(|candidate| rights.reaches(candidate))?;
+    let of_order = certificate.record.failed.as_ref().map(|failed| match &failed.hook_problem {
         Some(hook) if rights.reaches_all() => format!("{}; {hook}", failed.problem),
         Some(_) | None => failed.problem.clone(),
     });
-    let is_held = own.limited_until() > Some(now);
+    let is_held = certificate.limited_until() > Some(now);
     let is_rate_limited =
-        is_held || own.record.failed.as_ref().is_some_and(CertificateFailed::is_rate_limited);
+        is_held || certificate.record.failed.as_ref().is_some_and(CertificateFailed::is_rate_limited);
     let of_order = of_order
         .or_else(|| is_held.then(|| "a rate limit of the CA holds up new names of this domain".to_owned()));
     Some(types::Certificate {
         rate_limited: is_rate_limited,
-        names: own.names.to_vec(),
-        server: own.server.map(|server| server.profile.name.clone()),
+        names: certificate.names.to_vec(),
+        server: certificate.server.map(|server| server.profile.name.clone()),
         customer: customer.to_owned(),
-        state: state(own, now),
-        serial: own.record.issued.as_ref().map(|issued| issued.serial.clone()),
-        expires_at: own.record.issued.as_ref().map(|issued| issued.expires_at.into()),
-        next_order_at: Some(own.next_order()).filter(|at| now < *at).map(Into::into),
-        problem: of_order.or_else(|| own.installed()?.problem.clone()).map(|text| escape_for_display(&text)),
+        state: state(certificate, now),
+        serial: certificate.record.issued.as_ref().map(|issued| issued.serial.clone()),
+        expires_at: certificate.record.issued.as_ref().map(|issued| issued.expires_at.into()),
+        next_order_at: Some(certificate.next_order()).filter(|at| now < *at).map(Into::into),
+        problem: of_order.or_else(|| certificate.installed()?.problem.clone()).map(|text| escape_for_display(&text)),
     })
 }
 

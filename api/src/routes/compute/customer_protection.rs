@@ -1,4 +1,4 @@
-//! Routes for the protection of one partition's systems: its blocks, unblocks, lists and countries.
+//! Routes for the protection of one customer's systems: its blocks, unblocks, lists and countries.
 
 use api_types::compute::{
     PostCustomerEntries, PostCustomerRemoval, PostCustomerUnblock, PutCustomerCountries,
@@ -50,7 +50,7 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 
 const AN_ADDRESS: &str = "an address such as 203.0.113.7";
 
-/// The customer's partition that the path names.
+/// The customer that the path names.
 fn customer_of(call: &Call) -> Result<String, ApiError> {
     let name = short_name(call.path_value("partition"));
     if !call.rights()?.reaches(&name) || !call.app.ports.reads.views().accounts.has_customer(&name) {
@@ -64,14 +64,15 @@ fn customer_of(call: &Call) -> Result<String, ApiError> {
     Ok(name)
 }
 
-/// The past of a partition may be that of a removed one with the same name.
+/// Begins a read of the customer in the path. Its past may be that of a removed customer with the
+/// same name.
 async fn begin_read(call: &mut Call) -> Result<(ReadContext, String), ApiError> {
     let instead = "a customer's protection is shown as it is now; its attacks have since and until";
     let context = ReadContext::of_present(call, instead).await?;
     Ok((context, customer_of(call)?))
 }
 
-/// The same for a change, which may come right after the partition was added through another host.
+/// Begins a change of the customer in the path, who may just have been added through another host.
 async fn begin_write(call: &mut Call) -> Result<String, ApiError> {
     if customer_of(call).is_err() {
         call.catch_up_with_log().await;
@@ -132,9 +133,9 @@ async fn explain(mut call: Call) -> Result<Response, ApiError> {
     let here = local_facts(&call.app, address);
     let now = context.now();
     context.json(&context.view(|views| {
-        let own = CustomerView::new(views, &customer, now);
-        let ruling = own.ruling(address, &here);
-        customer_address(&customer, &ruling, here.country, own.offices().contains(&ruling.address))
+        let view = CustomerView::new(views, &customer, now);
+        let ruling = view.ruling(address, &here);
+        customer_address(&customer, &ruling, here.country, view.offices().contains(&ruling.address))
     }))
 }
 

@@ -33,7 +33,7 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 async fn suspend(mut call: Call) -> Result<Response, ApiError> {
     let PostSuspension { reason } = call.optional_json().await?;
     let name = short_name(call.path_value("partition"));
-    // The rules refuse the other ones, and the caller must learn nothing of their phones.
+    // The rules refuse any other customer, and the caller must learn nothing of its phones.
     if name != SYSTEM && call.rights()?.reaches(&name) {
         let now = call.app.ports.reads.now();
         let harm = harm::of_suspension(&call.app.ports.reads.views(), &name, now);
@@ -52,7 +52,7 @@ struct RemovalQuery {
 }
 
 async fn remove(call: Call) -> Result<Response, ApiError> {
-    // This route has always ignored parameters that it does not know.
+    // For compatibility, this route ignores unknown parameters.
     let has_options = ["contents", "purge"].iter().any(|name| call.request.query.contains(name));
     match has_options.then(|| call.query::<RemovalQuery>()).transpose()? {
         Some(RemovalQuery { contents: true, purge }) => {
@@ -98,8 +98,9 @@ async fn change(call: Call, command: CustomerCommand) -> Result<Response, ApiErr
     };
     let mut response =
         respond::json(if is_removal { StatusCode::ACCEPTED } else { StatusCode::OK }, &changed)?;
-    let location = format!("/api/v1/partitions/{name}").parse().ok().filter(|_| is_removal);
-    response.headers_mut().extend(location.map(|location| (http::header::LOCATION, location)));
+    if is_removal && let Ok(location) = format!("/api/v1/partitions/{name}").parse() {
+    response.headers_mut().insert(http::header::LOCATION, location);
+    }
     Ok(response)
 }
 

@@ -37,7 +37,7 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
         .may(Privilege::CustomerEdit),
 ];
 
-/// Whether a removal is to keep nothing. These routes have always ignored unknown parameters.
+/// Whether a removal is to keep nothing. For compatibility, these routes ignore unknown parameters.
 pub(super) fn is_purge(call: &Call) -> Result<bool, ApiError> {
     #[derive(Deserialize)]
     struct PurgeQuery {
@@ -49,9 +49,9 @@ pub(super) fn is_purge(call: &Call) -> Result<bool, ApiError> {
 
 /// Finds the last deleted server of a name, or else one by the first digits of its id.
 fn find_server(views: &ReadModels, rights: &Rights, typed: &str) -> Result<ServerId, ApiError> {
-    let own = || views.compute.kept_servers().filter(|kept| rights.reaches(&kept.server.profile.customer));
-    let last = own().filter(|kept| kept.server.profile.name == typed).max_by_key(|kept| kept.deleted_at);
-    let by_id = || find_by_prefix("deleted server", own().map(|kept| kept.server.id), typed);
+    let visible = || views.compute.kept_servers().filter(|kept| rights.reaches(&kept.server.profile.customer));
+    let last = visible().filter(|kept| kept.server.profile.name == typed).max_by_key(|kept| kept.deleted_at);
+    let by_id = || find_by_prefix("deleted server", visible().map(|kept| kept.server.id), typed);
     last.map_or_else(by_id, |kept| Ok(kept.server.id))
 }
 
@@ -66,8 +66,8 @@ async fn list_servers(mut call: Call) -> Result<Response, ApiError> {
     let rights = call.rights()?;
     let now = context.now();
     context.json(&context.view(|views| {
-        let own = views.compute.kept_servers().filter(|kept| rights.reaches(&kept.server.profile.customer));
-        let mut all = Vec::from_iter(own);
+        let visible = views.compute.kept_servers().filter(|kept| rights.reaches(&kept.server.profile.customer));
+        let mut all = Vec::from_iter(visible);
         let shown = ComputeView::new(views, now);
         all.sort_by_key(|kept| Reverse(kept.deleted_at));
         Ok::<_, ApiError>(
@@ -88,12 +88,12 @@ async fn purge_server(mut call: Call) -> Result<Response, ApiError> {
     call.submit_compute(StatusCode::OK, ComputeCommand::Purge(server)).await
 }
 
-/// The last one first.
+/// The removed customers, the most recent first.
 fn removed_customers(views: &ReadModels) -> impl Iterator<Item = &KeptCustomer> {
     views.compute.kept_customers().rev().filter(|customer| customer.stage == CustomerStage::Removed)
 }
 
-/// Finds the last removed customer of a name, or else one by his id.
+/// Finds the last removed customer of a name, or else one by its id.
 fn find_customer(views: &ReadModels, typed: &str) -> Option<KeptCustomer> {
     let name = short_name(typed);
     let by_id = || removed_customers(views).find(|customer| customer.removed_at.nanos().to_string() == typed);
@@ -114,7 +114,7 @@ async fn list_customers(mut call: Call) -> Result<Response, ApiError> {
     let rights = call.rights()?;
     let now = context.now();
     context.json(&context.view(|views| {
-        let all = removed_customers(views).filter(|_| rights.reaches_all()).collect();
+        let all = if rights.reaches_all() { removed_customers(views).collect() } else { Vec::new() };
         let shown = ComputeView::new(views, now);
         Ok::<_, ApiError>(
             paginate(&call.pages, shown, (all, page), |customer: &&KeptCustomer| customer.removed_at.nanos())

@@ -19,7 +19,7 @@ pub(super) enum ServerAction {
     Submit(Box<ComputeCommand>),
     /// This task does the work already.
     Follow(TaskId),
-    /// It is not meant to run, for this reason.
+    /// The server is skipped, for this reason.
     LeftOut(String),
 }
 
@@ -37,7 +37,7 @@ impl TaskPerServer {
         Self { app, write, tasks: Vec::new(), skipped: Vec::new() }
     }
 
-    /// Does the next thing for a server, and returns its refusal as an error.
+    /// Carries out the action for a server, and returns a refusal as an error.
     pub(super) async fn start(&mut self, id: ServerId, name: &str, next: ServerAction) -> Result<(), ApiError> {
         match next {
             ServerAction::Follow(task) => self.tasks.push(task),
@@ -52,7 +52,7 @@ impl TaskPerServer {
         Ok(())
     }
 
-    /// The same, but a server that is refused is left out.
+    /// Like [`Self::start`], but a server that is refused is left out.
     pub(super) async fn start_or_skip(
         &mut self,
         id: ServerId,
@@ -85,7 +85,8 @@ impl TaskPerServer {
     }
 }
 
-/// Any other error would come back for each server, so it ends the request.
+/// Whether an error is about one server only. Any other would recur for each, so it ends the
+/// request.
 fn concerns_one_server(error: &ApiError) -> bool {
     match error.status() {
         StatusCode::CONFLICT | StatusCode::NOT_FOUND => true,

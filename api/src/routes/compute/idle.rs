@@ -1,4 +1,4 @@
-//! What the routes share whose work can wait for a moment without a call.
+//! Helpers for routes whose work can wait until a server has no calls.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use crate::app::App;
 use crate::error::ApiError;
 use crate::ports::HostHealth;
 
-/// The seconds for which the work may wait; `None`: it was asked not to.
+/// The seconds for which the work may wait; `None` if it must not wait.
 pub(super) fn idle_deadline(form: PostWhenIdle) -> Result<Option<u32>, ApiError> {
     match (form.when_idle.unwrap_or(true), form.deadline_seconds) {
         (true, seconds) => Ok(Some(seconds.unwrap_or(DEFAULT_DEADLINE_SECONDS))),

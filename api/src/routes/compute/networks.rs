@@ -47,12 +47,12 @@ async fn list_networks(mut call: Call) -> Result<Response, ApiError> {
                     .customers()
                     .any(|name| rights.reaches(name) && views.compute.is_offered(network, name))
         };
-        let own = views
+        let visible = views
             .compute
             .networks()
             .filter(|network| rights.reaches(&network.customer) || is_offered(network));
         let shown = ComputeView::new(views, now);
-        paginate(&call.pages, shown, (Vec::from_iter(own), page), |network| network.name.clone()).map(
+        paginate(&call.pages, shown, (Vec::from_iter(visible), page), |network| network.name.clone()).map(
             |network| match rights.reaches(&network.customer) {
                 true if rights.reaches(SYSTEM) => api_types::compute::ServerNetwork {
                     hook_errors: shown.hook_errors(network),

@@ -1,8 +1,8 @@
-//! The route that adds a partition, and with it a whole customer: quotas, first user, server and
-//! its copies.
+//! The route that adds a customer with its quotas, its first user, a server and that server's
+//! copies.
 //!
-//! All that is one command, so a refusal leaves nothing of it. The answer has a note for each thing
-//! that the customer works without, and has not got.
+//! All that is one command, so a refusal leaves nothing behind. The answer has a note for each
+//! optional part that the customer did not get.
 
 use std::sync::Arc;
 
@@ -59,7 +59,7 @@ impl CommandSequence {
         self.part(name).submit(&self.app.ports, command).await
     }
 
-    /// The same for a repeated request, which so finds its user.
+    /// The first user's id. A repeated request derives the same id, and so finds that user.
     fn user_id(&self) -> UserId {
         UserId::new(self.part("user").id.get())
     }
@@ -121,7 +121,7 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
     Ok(response)
 }
 
-/// The customer himself, with his quotas, limits and texts.
+/// The commands for the customer itself, with its quotas, limits and texts.
 fn customer_parts(customer: &str, form: PatchCustomer) -> Result<Vec<Part>, ApiError> {
     let texts = description_command(customer, &form)?;
     let limits = limits_command(customer, &form);
@@ -132,7 +132,7 @@ fn customer_parts(customer: &str, form: PatchCustomer) -> Result<Vec<Part>, ApiE
     Ok([created].into_iter().chain(settings).map(Part::from).collect())
 }
 
-/// The command that adds the first user, and the secret of his link.
+/// The command that adds the first user, and the secret of that user's link.
 fn user_command(
     steps: &CommandSequence,
     PostFirstUser { email, first_name, last_name }: PostFirstUser,
@@ -150,7 +150,7 @@ fn user_command(
     Ok((CommandBody::account(created), secret))
 }
 
-/// The user that the request has added. A repeated request has drawn a link that opens nothing.
+/// The user that the request has added. The link that a repeated request generates is not valid.
 fn first_user(steps: &CommandSequence, secret: &str) -> Option<FirstUser> {
     let views = steps.app.ports.reads.views();
     let user = views.accounts.user(steps.user_id())?;
@@ -193,11 +193,13 @@ async fn server_command(
         ..NewServer::named(&name.unwrap_or_else(|| name_with(&steps.customer, "pbx")), source)
     };
     let sealed = seal_setup(call, &setup).await?;
+    let mut options = Vec::new();
     let is_off = jobs == Some(false) && steps.app.ports.reads.views().compute.defaults().is_some();
-    let off = [ServerOption::CopyEvery(ReplicationInterval::Off), ServerOption::Backup(BackupTarget::Off)];
+    if is_off { options.extend([ServerOption::CopyEvery(ReplicationInterval::Off), ServerOption::Backup(BackupTarget::Off)]); }
+    options.extend(sizes.into_iter().flatten());
     let command = ComputeCommand::create(
         new,
-        off.into_iter().filter(|_| is_off).chain(sizes.into_iter().flatten()).collect(),
+        options,
         sealed,
     );
     Ok((command.anywhere(), setup))
@@ -314,11 +316,8 @@ fn add_note(added: &mut CustomerAdded, code: NoteCode, what: &str, why: &str) {
 async fn mail_link(steps: &CommandSequence, admin: &FirstUser) -> Result<bool, ApiError> {
     let user = {
         let views = steps.app.ports.reads.views();
-        views
-            .accounts
-            .user_by_email(&admin.email)
-            .filter(|_| views.mail.server.is_some())
-            .map(|user| user.person())
+        if views.mail.server.is_none() { return Ok(false); }
+        views.accounts.user_by_email(&admin.email).map(|user| user.person())
     };
     let Some((user, secret)) = user.zip(admin.link.as_deref().and_then(|link| link.rsplit('#').next()))
     else {
@@ -328,7 +327,7 @@ async fn mail_link(steps: &CommandSequence, admin: &FirstUser) -> Result<bool, A
     steps.submit("mail", CommandBody::mail(LoginMailOrdered { user, link })).await.map(|_| true)
 }
 
-/// A name for something of a partition, such as `acme-pbx`.
+/// A name for something that belongs to a customer, such as `acme-pbx`.
 fn name_with(customer: &str, ending: &str) -> String {
     format!("{customer:.length$}-{ending}", length = LONGEST_NAME - 1 - ending.len())
 }

@@ -123,12 +123,12 @@ pub(super) fn parse_always_called(typed: &[String]) -> Result<AlwaysCalled, ApiE
     typed.iter().map(|one| parse_country("always_call", one)).collect::<Result<_, _>>().map(AlwaysCalled)
 }
 
-/// An empty text is no home.
+/// Parses a home country. An empty text means none.
 pub(super) fn parse_home(field: &str, typed: &str) -> Result<Option<Country>, ApiError> {
     (!typed.is_empty()).then(|| parse_country(field, typed)).transpose()
 }
 
-/// A mistyped home would stop the calls at the real one.
+/// Refuses an unknown country, since a mistyped home country would block calls to the real one.
 fn parse_country(field: &str, typed: &str) -> Result<Country, ApiError> {
     Country::read(&typed.trim().to_ascii_uppercase()).filter(|country| numbering::has_plan(*country)).ok_or_else(
         || {

@@ -35,7 +35,7 @@ const MAX_PHONES_OF_A_HOST: usize = 2_000;
 /// The longest text to search for. No account is longer.
 const MAX_SEARCH_BYTES: usize = 256;
 
-/// The hosts that this one hears, and that the log calls active.
+/// The hosts that are reachable from this one, and active according to the log.
 pub(super) fn answering_hosts(app: &App) -> Vec<HostId> {
     let cluster = app.ports.reads.cluster();
     let views = app.ports.reads.views();
@@ -44,7 +44,7 @@ pub(super) fn answering_hosts(app: &App) -> Vec<HostId> {
     heard.map(|host| host.id).filter(|host| *host == cluster.this || is_active(*host)).collect()
 }
 
-/// What those of the wanted hosts that answer have last seen of their servers and systems.
+/// Fetches the health reports of the wanted hosts. Hosts that do not answer are left out.
 pub(in crate::routes) async fn fetch_health(
     app: &App,
     is_wanted: impl Fn(&HostId) -> bool,
@@ -54,7 +54,7 @@ pub(in crate::routes) async fn fetch_health(
     hosts.into_iter().zip(reports).filter_map(|(host, report)| Some((host, report?))).collect()
 }
 
-/// What the hosts of some servers have last seen of them. The past has none of it.
+/// The health reports of some servers' hosts. A read of the past has none.
 #[derive(Default)]
 pub(in crate::routes) struct FetchedHealth {
     health: Vec<(HostId, Arc<HostHealth>)>,
@@ -152,8 +152,8 @@ async fn search(mut call: Call) -> Result<Response, ApiError> {
     let lists = join_all(queries.into_iter().map(ask)).await;
     let complete = lists.iter().all(|list| list.as_ref().is_some_and(|list| list.complete));
     let total: usize = lists.iter().flatten().map(|list| list.total).sum();
-    let mut failing =
-        Vec::from_iter(lists.iter().flatten().flat_map(|list| list.failing.clone()).filter(|_| skip == 0));
+    let mut failing = Vec::new();
+    if skip == 0 { failing.extend(lists.iter().flatten().flat_map(|list| list.failing.clone())); }
     let rank =
         |account: &FailingAccount| (account.stranger, account.system.clone(), account.account.clone(), account.address.clone());
     failing.sort_by_cached_key(rank);
@@ -189,9 +189,11 @@ fn queries(
     for server in views.compute.servers().filter(is_wanted) {
         queries.entry(server.place.host).or_insert_with(|| wanted.clone()).servers.push(server.id);
     }
-    let named = views.endpoints.iter().map(|(network, _)| network).filter(|_| rights.has(Privilege::SipRead));
+    if !rights.has(Privilege::SipRead) { return queries; }
+    let named = views.endpoints.iter().map(|(network, _)| network);
     let systems = Vec::from_iter(named.filter(|named| system.is_none_or(|system| named.contains(&system))));
-    for host in hosts.iter().filter(|_| !systems.is_empty()) {
+    if systems.is_empty() { return queries; }
+    for host in hosts {
         queries.entry(*host).or_insert_with(|| wanted.clone()).systems.clone_from(&systems);
     }
     queries

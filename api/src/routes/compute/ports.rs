@@ -53,7 +53,7 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
         .await
 }
 
-/// Refuses a change that cannot hold, and says what a right one would do.
+/// Refuses an invalid change, and describes the harm that a valid one would do.
 fn checked_harm(
     app: &App,
     id: ServerId,

@@ -11,8 +11,8 @@ use crate::app::App;
 use crate::error::ApiError;
 use crate::write::IdempotentWrite;
 
-/// How many addresses are probed at once, after the first one was of no use. A host sends
-/// four frames a second for that.
+/// How many addresses are probed at once, after the first one proved to be taken. A host sends four
+/// frames a second for that.
 const ADDRESSES_AT_ONCE: usize = 4;
 /// The most probes for one command.
 const MAX_PROBES: usize = 64;

@@ -39,7 +39,7 @@ async fn show_quotas(mut call: Call) -> Result<Response, ApiError> {
         let rows = shown.rows(shown.compute.servers().filter(|server| is_own(server)));
         Some(CustomerQuotas {
             health: health_of_rows(&rows, &shown.failing_over(&rows, &cluster)),
-            note: shown.text_about(&name, |customer_described| &customer_described.note).filter(|_| rights.reaches(SYSTEM)),
+            note: if rights.reaches(SYSTEM) { shown.text_about(&name, |described| &described.note) } else { None },
             ..if is_provider { shown.customer(&name) } else { shown.quotas(&name) }
         })
     });

@@ -81,7 +81,7 @@ async fn respond_with_progress<T: Serialize>(
     )
 }
 
-/// This route has always ignored parameters that it does not know.
+/// For compatibility, this route ignores unknown parameters.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct ListQuery {

@@ -45,7 +45,7 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 /// The template for a new server if the request names neither a template nor an image.
 const DEFAULT_TEMPLATE: &str = "busybox";
 
-/// A server's check. The line of a command may hold a password.
+/// A server's health check as the caller may see it. A command's line may hold a password.
 pub(super) fn check_for(rights: &Rights, server: &Server) -> String {
     let check = ServerOption::check(&server.profile.options).cloned().unwrap_or_default();
     if rights.has(Privilege::ServerEnter) { check.with_line() } else { check.to_string() }
@@ -70,9 +70,9 @@ async fn show_server(mut call: Call) -> Result<Response, ApiError> {
         ))
     })?;
     let ShowServerQuery { usage: wants_usage } = call.query()?;
-    let usage = match host.filter(|_| wants_usage != Some(false)) {
-        Some(host) => app.ports.engines.usage(host, id).await,
-        None => None,
+    let usage = match host {
+    Some(host) if wants_usage != Some(false) => app.ports.engines.usage(host, id).await,
+    Some(_) | None => None,
     };
     let health = fetch_health(&app, |other| Some(*other) == host).await;
     let rights = call.rights()?;
@@ -173,7 +173,7 @@ async fn create_server(mut call: Call) -> Result<Response, ApiError> {
     };
     let options = [options, safety.parse(&call)?].concat();
     let is_anywhere = form.host.as_deref().is_some_and(|typed| is_auto(&call.app, typed));
-    let typed_host = form.host.as_deref().filter(|_| !is_anywhere);
+    let typed_host = if is_anywhere { None } else { form.host.as_deref() };
     let accounts = new_accounts(&call, &source)?;
     let ssh_keys = form.ssh_keys;
     let environment = form.env;

@@ -31,8 +31,8 @@ const MAX_TIME_WITHOUT_LEADER: Duration = Duration::from_secs(60);
 pub(super) struct ServerAccess {
     pub(super) app: Arc<App>,
     server: ServerId,
-    /// The server's partition at the start. The session ends if the caller loses access to it, or the
-    /// server goes to one that he does not reach.
+    /// The server's customer at the start. The session ends if the caller loses access to that
+    /// customer, or the server goes to one that the caller cannot access.
     customer: String,
     /// The host of the server, or of the snapshot that is read.
     host: HostId,
@@ -110,7 +110,7 @@ impl ServerAccess {
         self.write.submit(&self.app.ports, command).await.map(drop)
     }
 
-    /// What opens the repository that holds a backup; `None`: a pool holds it.
+    /// The credentials of the repository that holds a backup; `None` if a pool holds it.
     pub(super) async fn repository_of(&self, point: &RecoveryPoint) -> Result<Option<RepositoryAccess>, ApiError> {
         let dataset = self.app.ports.reads.views().compute.repository_of(point).cloned();
         let Some(dataset) = dataset else { return Ok(None) };

@@ -96,7 +96,8 @@ pub(super) fn new_accounts(call: &Call, source: &Source) -> Result<Vec<SipAccoun
     };
     let is_telephone_system =
         matches!(source, Source::Template(name) if TELEPHONE_TEMPLATES.contains(&name.as_str()));
-    SipAccount::NUMBERS.into_iter().filter(|_| is_telephone_system).map(account).collect()
+    if !is_telephone_system { return Ok(Vec::new()); }
+    SipAccount::NUMBERS.into_iter().map(account).collect()
 }
 
 /// A root password that no person knows, for a server whose image has a public one.

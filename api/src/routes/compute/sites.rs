@@ -46,7 +46,7 @@ pub(super) fn find_site<'a>(
     rights: &Rights,
     name: &str,
 ) -> Result<&'a SiteState, ApiError> {
-    let found = views.compute.site(name).filter(|_| rights.reaches_all());
+    let found = if rights.reaches_all() { views.compute.site(name) } else { None };
     Ok(found.ok_or_else(|| Refused::NotFound("site", name.to_owned()))?)
 }
 
@@ -63,8 +63,8 @@ async fn list_sites(mut call: Call) -> Result<Response, ApiError> {
     let now = context.now();
     let sees_sites = call.rights()?.reaches_all();
     context.json(&context.view(|views| {
-        let sites = views.compute.sites().filter(|_| sees_sites);
-        List::whole(sites.map(|site| ComputeView::new(views, now).site(site)).collect(), views.applied(), now)
+        let sites = if sees_sites { views.compute.sites().map(|site| ComputeView::new(views, now).site(site)).collect() } else { Vec::new() };
+        List::whole(sites, views.applied(), now)
     }))
 }
 
@@ -131,7 +131,7 @@ async fn invite(mut call: Call) -> Result<Response, ApiError> {
     let before = check_pairing(&mut call, &name, true).await?;
     let app = call.app.clone();
     let former_host =
-        before.as_ref().and_then(Site::policy).map(|policy| policy.host).filter(|_| host.is_none());
+        if host.is_none() { before.as_ref().and_then(Site::policy).map(|policy| policy.host) } else { None };
     let host = former_host.map_or_else(|| named_or_local_host(&app, host.as_deref()), Ok)?;
     let draft = app.ports.engines.draft_invitation(before.map(|site| site.id), host, address);
     let draft = draft.await.map_err(api_error)?;

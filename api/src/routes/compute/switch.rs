@@ -31,12 +31,13 @@ async fn list_points(mut call: Call) -> Result<Response, ApiError> {
     context.json(&context.view(|views| {
         let shown = ComputeView::new(views, now);
         let server = find_server(views, call.rights()?, call.path_value("vps"))?;
-        // What a deleted server has left behind is looked for under the name of its restored self.
-        let own = views.compute.server(server);
+        // The points that a deleted server has left behind are listed under the server restored
+        // from it.
+        let current = views.compute.server(server);
         let is_inherited = |point: &&RecoveryPoint| {
             point.server != server
                 && point.purpose == SnapshotPurpose::Diverged
-                && own.is_some_and(|other_server| views.compute.belongs_to(point, other_server))
+                && current.is_some_and(|current| views.compute.belongs_to(point, current))
         };
         let points = views
             .compute
@@ -57,10 +58,12 @@ async fn list_points(mut call: Call) -> Result<Response, ApiError> {
 async fn move_to_host(mut call: Call) -> Result<Response, ApiError> {
     let server = call.server().await?;
     let PostServerMove { to, pool, live, when_idle, deadline_seconds } = call.json().await?;
-    let own = call.app.ports.reads.views().compute.server(server).map(|server| server.place.host);
-    let to = own
-        .filter(|_| to.is_empty() && pool.is_some())
-        .map_or_else(|| find_host(&call.app, "to", &to), Ok)?;
+    let current_host = call.app.ports.reads.views().compute.server(server).map(|server| server.place.host);
+    let is_within_host = to.is_empty() && pool.is_some();
+    let to = match current_host {
+    Some(host) if is_within_host => host,
+    Some(_) | None => find_host(&call.app, "to", &to)?,
+    };
     let when_idle = when_idle.or(Some(!live));
     let deadline = idle_deadline(PostWhenIdle { when_idle, deadline_seconds })?;
     let command = match (live, deadline) {

@@ -32,8 +32,8 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 
 fn task_from_path(call: &Call, views: &ReadModels) -> Result<TaskId, ApiError> {
     let rights = call.rights()?;
-    let own = views.compute.tasks().filter(|task| Viewer { rights, views }.sees_task(task));
-    find_by_prefix("task", own.map(|task| task.id), call.path_value("task"))
+    let visible = views.compute.tasks().filter(|task| Viewer { rights, views }.sees_task(task));
+    find_by_prefix("task", visible.map(|task| task.id), call.path_value("task"))
 }
 
 #[derive(Deserialize)]

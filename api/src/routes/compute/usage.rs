@@ -29,7 +29,8 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
 #[serde(deny_unknown_fields)]
 struct Query {
     month: Option<String>,
-    /// Not that of other lists: a removed partition has its last bill to come.
+    /// Unlike the filter of other lists, this may name a removed customer, whose last bill is still
+    /// due.
     #[serde(rename = "partition")]
     customer: Option<String>,
     format: Option<String>,
@@ -113,7 +114,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     }
 }
 
-/// The newest that any host knows of each host's days which the log lacks.
+/// Fetches each host's days of usage that the log lacks, in the newest version that any host has.
 async fn fetch_open_days(app: &App) -> BTreeMap<HostId, OpenDays> {
     let hosts = {
         let views = app.ports.reads.views();

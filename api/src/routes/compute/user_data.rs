@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::de::IgnoredAny;
 
-/// How the forms of user data begin that cloud-init knows.
+/// The prefixes of the forms of user data that cloud-init knows.
 const STARTS: [&str; 7] =
     ["#cloud-", "#!", "#include", "#part-handler", "## template:", "content-type:", "mime-version:"];
 /// The parser's time grows with the square of the open brackets.
@@ -33,8 +33,8 @@ fn syntax_error(text: &str, is_list: bool) -> Option<(usize, String)> {
         let last_document = || (1..).zip(text.lines()).filter(|(_, line)| line.starts_with("---")).last();
         return Some((line_of(&error).or_else(|| Some(last_document()?.0)).unwrap_or(1), error.to_string()));
     }
-    let error =
-        serde_norway::from_str::<Option<BTreeMap<String, IgnoredAny>>>(text).err().filter(|_| !is_list)?;
+    if is_list { return None; }
+    let error = serde_norway::from_str::<Option<BTreeMap<String, IgnoredAny>>>(text).err()?;
     Some((line_of(&error).unwrap_or(1), "it needs keys with values, as in `packages: [asterisk]`".to_owned()))
 }
 

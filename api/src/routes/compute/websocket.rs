@@ -39,7 +39,7 @@ pub(super) fn accept<F: Future<Output = ()> + Send>(
     let is_websocket = request.header("upgrade").is_some_and(|name| name.eq_ignore_ascii_case("websocket"))
         && request.header("sec-websocket-version") == Some("13");
     let accept =
-        request.header("sec-websocket-key").filter(|_| is_websocket).and_then(websocket_accept_header);
+        if is_websocket { request.header("sec-websocket-key").and_then(websocket_accept_header) } else { None };
     let (Some(accept), Some(upgrade)) = (accept, request.upgrade.take()) else {
         return Err(ApiError::invalid_parameter(
             "Upgrade",

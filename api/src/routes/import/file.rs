@@ -13,8 +13,8 @@ use crate::dto::block::address_text;
 use crate::dto::list_entry::leave_out;
 use crate::error::{ApiError, Code};
 
-/// Maximum lines of a file: the longest list with three comments for each network. Also the maximum
-/// of networks with repeated ones, since a range may become hundreds.
+/// The maximum number of lines in a file: the longest list, with three comments for each network.
+/// It also limits the networks, counting repeated ones, since a range may become hundreds.
 const MOST_LINES: usize = 1_000_000;
 /// Networks that a host uses for itself and its customers: private, shared and unique local.
 const PRIVATE: [&str; 5] = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7"];
@@ -28,7 +28,6 @@ pub(super) struct FileEntry {
     pub(super) note: Option<Text>,
 }
 
-/// How a file is read.
 pub(super) struct Options {
     pub(super) list: AddressList,
     pub(super) set: Option<String>,
@@ -59,7 +58,7 @@ pub(super) const fn capacity(list: AddressList) -> usize {
 }
 
 impl File {
-    /// Reads a file. One that is no list has a single line left out, with the reason.
+    /// Parses a file. A file that is not a list yields a single skipped line, with the reason.
     pub(super) fn read(bytes: &[u8], options: &Options) -> Result<Self, ApiError> {
         let Options { list, set, is_plain, .. } = options;
         let too_large =
@@ -84,7 +83,7 @@ impl File {
                 answer.lines = summary.lines;
                 answer.remarks = summary.remarks;
                 let cut = format!("notes are cut to {} characters; {cut_notes} had more", Text::MAX_NOTE);
-                answer.remarks.extend((0 < *cut_notes).then_some(cut));
+                if 0 < *cut_notes { answer.remarks.push(cut); }
             }
             Err(unreadable) => {
                 file = Self::new(*list);
@@ -102,7 +101,7 @@ impl File {
             entries: Vec::new(),
             answer: Imported::default(),
             seen: BTreeMap::new(),
-            private: private.filter(|_| list == AddressList::Deny).collect(),
+            private: if list == AddressList::Deny { private.collect() } else { Vec::new() },
             networks: 0,
             cut_notes: 0,
         }
@@ -136,7 +135,7 @@ impl File {
             return leave_out(&mut self.answer, line, LeftOutKind::TooWide, reason);
         }
         let is_new = range.networks().any(|network| !self.seen.contains_key(&network));
-        if let Some(reason) = self.doubt(range).filter(|_| is_new && !options.takes_doubtful) {
+        if is_new && !options.takes_doubtful && let Some(reason) = self.doubt(range) {
             return leave_out(&mut self.answer, line, LeftOutKind::Doubtful, reason);
         }
         self.cut_notes += usize::from(note.is_some_and(|note| note.chars().nth(Text::MAX_NOTE).is_some()));
@@ -170,7 +169,7 @@ impl File {
         leave_out(&mut self.answer, line, LeftOutKind::Repeated, reason);
     }
 
-    /// Why a person must confirm a range.
+    /// Why a person must confirm a range; `None` if it needs no confirmation.
     fn doubt(&self, range: AddressRange) -> Option<String> {
         let meets =
             |network: &IpNet| self.private.iter().any(|other_network| other_network.contains(network) || network.contains(other_network));

@@ -14,7 +14,7 @@ const TLS_PORT: u16 = 5061;
 /// Lower ports belong to other services, such as DNS and NTP.
 const FIRST_PORT_TO_TRY: u16 = 1024;
 const MAX_PORTS_TO_TRY: usize = 64;
-/// How the names of the devices begin that a container has too, or that only the system uses.
+/// The name prefixes of devices that a container has too, or that only the system uses.
 const USUAL_DEVICES: &str = "null zero full random urandom tty ptmx pts/ console shm/ mqueue hugepages kmsg autofs \
                              input/ rfkill watchdog dri/ vport virtio-ports/ hvc vsock fuse mapper/ initctl net/tun \
                              rtc ptp cpu .lxc lxc/";
@@ -30,7 +30,7 @@ pub(super) struct Facts {
     pub(super) swap_files: Vec<String>,
     /// The program to which `/sbin/init` leads.
     pub(super) init: Option<String>,
-    /// Of `tar`, `find` and `ip`, those that it has in a form that a move can use.
+    /// Which of `tar`, `find` and `ip` the machine has in a form that a migration can use.
     pub(super) programs: BTreeSet<String>,
     /// Each global address with the name of its interface.
     pub(super) addresses: Vec<(String, IpAddr)>,
@@ -53,7 +53,7 @@ pub(super) struct Facts {
 pub(super) struct State {
     /// The uppermost mount on each folder.
     pub(super) mounts: BTreeMap<String, Mount>,
-    /// Whether the guard of a switch runs.
+    /// Whether the guard script of a switch is running.
     pub(super) has_guard: bool,
     /// The sockets that other machines can reach.
     sockets: Vec<Socket>,
@@ -70,7 +70,7 @@ struct Socket {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Sip {
     Plain(u16),
-    /// A host's check cannot speak to this one.
+    /// A host's health check cannot speak TLS.
     Tls(u16),
 }
 
@@ -217,7 +217,7 @@ impl Sip {
         }
     }
 
-    /// The check of a server that serves as this machine does.
+    /// The health check for a server that serves as this machine does.
     pub(super) fn check(self) -> String {
         match self {
             Self::Plain(port) => format!("sip:{port}"),

@@ -18,15 +18,15 @@ const BLOCK_BYTES: u64 = 512;
 /// Where the server keeps the originals of the files that were changed for a container.
 const SET_ASIDE: &str = "/var/lib/palisade/set-aside";
 
-/// What is listed of a machine. Everything comes that is not named here.
+/// Which of a machine's files are listed. Everything that is not named here is copied.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Selection {
     /// The paths of `--exclude`.
     pub(super) excluded: BTreeSet<String>,
-    /// The mounts that come as empty folders, each with the reason.
+    /// The mounts that are copied as empty folders, each with the reason.
     pub(super) named_mounts: BTreeMap<String, String>,
     pub(super) swap_files: Vec<String>,
-    /// The mounts whose files come, without the root.
+    /// The mounts whose files are copied, without the root.
     pub(super) mounts: BTreeMap<String, Mount>,
 }
 
@@ -36,7 +36,7 @@ pub(super) struct Files {
     pub(super) listing: Listing,
     /// The root, and each mount and subvolume below it.
     pub(super) parts: Vec<Part>,
-    /// What not even root can read there.
+    /// The paths that not even root can read.
     pub(super) unreadable: Vec<String>,
     /// The excluded paths and the swap files that exist.
     pub(super) skipped: BTreeSet<String>,
@@ -44,7 +44,7 @@ pub(super) struct Files {
     pub(super) foreign: Vec<String>,
     /// The machine's state after the last file was listed.
     pub(super) state: State,
-    /// The paths of each file that has several, by its device and its inode.
+    /// The paths of each file with several hard links, by its device and its inode.
     hard_links: BTreeMap<(u64, u64), Vec<Vec<u8>>>,
 }
 
@@ -53,7 +53,7 @@ pub(super) struct Files {
 pub(super) struct Part {
     pub(super) folder: String,
     pub(super) files: u64,
-    /// Without holes, and with a file of several names counted once.
+    /// The size without holes, and with hard links counted once.
     pub(super) bytes: u64,
 }
 
@@ -111,8 +111,8 @@ impl Selection {
         )
     }
 
-    /// Whether an error of `find` is about a path that does not come anyway. One that root may not
-    /// enter, or that leads back to a folder above it, is added to `denied`.
+    /// Whether an error of `find` is about a path that is not copied anyway. A path that root may
+    /// not enter, or that leads back to a folder above it, is added to `denied`.
     pub(super) fn explains(&self, error: &str, denied: &mut Vec<String>) -> bool {
         let Some((_, rest)) = error.split_once("'.") else { return false };
         let Some((path, why)) = rest.split_once("' is part").or_else(|| rest.rsplit_once("': ")) else {
@@ -122,7 +122,7 @@ impl Selection {
             return true;
         }
         let is_denied = why == "Permission denied" || why.contains("same file system loop");
-        denied.extend(is_denied.then(|| path.to_owned()));
+        if is_denied { denied.push(path.to_owned()); }
         is_denied
     }
 }
@@ -242,8 +242,9 @@ impl Files {
         self.parts.iter().fold(0, |sum, part| sum.saturating_add(part.bytes))
     }
 
-    /// What makes the server's `copy` equal to these files. A path that was not listed is neither
-    /// sent nor removed. `earlier` are the folders of the disks that earlier passes have copied.
+    /// The changes that make the server's `copy` equal to these files. A path that was not listed
+    /// is neither sent nor removed. `earlier` are the folders of the disks that earlier passes have
+    /// copied.
     pub(super) fn changes_to(
         &self,
         mut copy: Listing,
@@ -265,7 +266,7 @@ impl Files {
             let is_in_memory = selection.mounts.get(folder).is_some_and(Mount::is_in_memory);
             if has_copies(&folder.as_str()) && !selection.is_excluded(folder) {
                 kept.push(folder);
-                lost_mounts.extend((!is_in_memory).then(|| folder.clone()));
+                if !is_in_memory { lost_mounts.insert(folder.clone()); }
             }
         }
         let mut listing = self.listing.clone();
@@ -273,7 +274,8 @@ impl Files {
             set_apart(relative(path), &mut listing, &mut copy);
         }
         let mut pass = listing.pass_to(&copy);
-        // A name that is sent alone, as in a renamed folder, would become a file of its own.
+        // Send all hard links of a file together. One sent alone, as in a renamed folder, would
+        // become a separate file.
         for names in self.hard_links.values() {
             if names.iter().any(|name| pass.sent.contains(name)) {
                 pass.sent
@@ -292,10 +294,12 @@ impl Files {
 /// Takes a path out of both lists. The folders above it stay in the copy, also if the machine lacks
 /// them.
 fn set_apart(path: &[u8], listing: &mut Listing, copy: &mut Listing) {
-    for folder in folders_of(path).filter(|_| copy.files.contains_key(path)) {
-        if let Some(copied) = copy.files.get(folder) {
-            listing.files.entry(folder.to_vec()).or_insert(*copied);
-        }
+    if copy.files.contains_key(path) {
+    for folder in folders_of(path) {
+    if let Some(copied) = copy.files.get(folder) {
+    listing.files.entry(folder.to_vec()).or_insert(*copied);
+    }
+    }
     }
     for list in [listing, copy] {
         let inner = Vec::from_iter(below(list, path).map(|(inner, _)| inner.clone()));

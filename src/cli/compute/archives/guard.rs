@@ -21,10 +21,11 @@ use super::{placement, script};
 
 /// A machine that has left the network returns if it has not seen its server within this time.
 pub(super) const START_TIME: Duration = Duration::from_secs(45);
-/// The same for one whose ARP nobody answers. Every trial of a server has ended by then.
+/// Replaces [`START_TIME`] for a machine whose ARP requests get no answer. Every trial of a server
+/// has ended by then.
 pub(super) const BLIND_TIME: Duration = Duration::from_secs(300);
 const BEAT_INTERVAL: Duration = Duration::from_millis(50);
-/// The guard gives up after about as long without a beat.
+/// The guard gives up after about as long without a heartbeat.
 const MAX_SILENCE: Duration = Duration::from_secs(20);
 /// A guard that was told to leave the network has done so once it is silent for this long.
 const SILENCE_OF_ABSENCE: Duration = Duration::from_millis(600);
@@ -41,7 +42,7 @@ pub(super) struct Guard {
     pub(super) shares_address: bool,
 }
 
-/// The guard's last word.
+/// The state that the guard has last reported.
 struct GuardStatus {
     state: String,
     at: Instant,
@@ -122,7 +123,8 @@ impl Guard {
         Ok(Self { ssh, commands, status, shares_address: shared_address(facts, server).is_some() })
     }
 
-    /// Waits until the guard has left a state, or is silent, and returns its last word.
+    /// Waits until the guard has left a state, or is silent, and returns the last state that it
+    /// reported.
     fn await_end_of(&self, state: &str, max_silence: Duration, is_given_up: &dyn Fn() -> bool) -> String {
         let (status, changed) = &*self.status;
         let mut status = status.lock().unwrap_or_else(PoisonError::into_inner);
@@ -147,8 +149,8 @@ impl Guard {
         }
     }
 
-    /// Has the machine leave the network. From then on, the end of this connection brings it back
-    /// no more. Returns whether it can still be reached, as through a second interface.
+    /// Has the machine leave the network. From then on, losing this connection does not bring it
+    /// back. Returns whether it can still be reached, as through a second interface.
     pub(super) fn hand_over(&self) -> Result<bool, String> {
         let mut state = self.order("leave", "stopped", MAX_SILENCE);
         if state == "leaving" {
@@ -176,7 +178,8 @@ impl Drop for Guard {
     }
 }
 
-/// Sends each order, and beats in between, until the connection or the guard's owner is gone.
+/// Sends each command, and heartbeats in between, until the connection or the guard's owner is
+/// gone.
 fn relay(
     mut input: ChildStdin,
     output: ChildStdout,

@@ -11,7 +11,7 @@ pub(super) struct Mount {
     pub(super) source: String,
     /// The number of its device, and the folder of that device which it shows.
     pub(super) identity: String,
-    /// Whether its file system says that it has no room for data.
+    /// Whether its file system reports no blocks for data.
     pub(super) has_no_blocks: bool,
 }
 
@@ -39,7 +39,8 @@ impl Mount {
         })
     }
 
-    /// No type of file system is unknown here: what is neither the kernel's nor remote is copied.
+    /// Decides how the mount is handled. Any file system that is neither the kernel's nor remote is
+    /// copied.
     pub(super) fn handling(&self) -> MountHandling {
         let Self { folder, kind, source, .. } = self;
         if folder == "/" {
@@ -77,7 +78,7 @@ pub(super) fn is_within(path: &str, folder: &str) -> bool {
     path.strip_prefix(folder).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
-/// A path as the kernel prints it in its tables.
+/// Decodes a path as the kernel escapes it in its tables.
 pub(super) fn unescaped(text: &str) -> String {
     text.replace("\\040", " ").replace("\\011", "\t").replace("\\012", "\n").replace("\\134", "\\")
 }

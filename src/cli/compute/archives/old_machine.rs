@@ -24,8 +24,8 @@ use crate::print::plain;
 const MAX_TEXT_BYTES: u64 = 32 << 20;
 /// A connection counts as lost when nothing has come for this long. `ssh` itself would wait hours.
 const MAX_PAUSE: Duration = Duration::from_secs(120);
-/// The same for a question to a machine that may be off the network.
-const MAX_PAUSE_OF_LOOK: Duration = Duration::from_secs(4);
+/// Replaces [`MAX_PAUSE`] when polling a machine that may be off the network.
+const MAX_PAUSE_OF_POLL: Duration = Duration::from_secs(4);
 /// How long the errors of a script that has ended are waited for.
 const ERRORS_WAIT: Duration = Duration::from_secs(5);
 /// The rate of the connection is measured with at most this much.
@@ -72,7 +72,7 @@ impl Read for Output {
 }
 
 impl OldMachine {
-    /// For clap.
+    /// The value parser for clap.
     pub(super) fn parse(typed: &str) -> Result<Self, String> {
         if typed.is_empty() || typed.starts_with('-') || typed.contains(char::is_whitespace) {
             return Err(
@@ -141,7 +141,7 @@ impl OldMachine {
         let mut facts = Facts::parse(&ask(&format!("{}\n{}", script::FACTS, script::STATE))?);
         let ports = facts.state.ports_to_try();
         let mut answering = Vec::new();
-        if let Some(address) = facts.address.filter(|_| !ports.is_empty()) {
+        if let Some(address) = facts.address && !ports.is_empty() {
             let ports = Vec::from_iter(ports.iter().map(u16::to_string)).join(" ");
             let variables = [("address", address.to_string()), ("ports", ports)];
             let said = ask(&script::with_variables(&variables, &[script::SIP_PORTS]))?;
@@ -151,10 +151,10 @@ impl OldMachine {
         Ok(facts)
     }
 
-    /// `None`: `ssh` does not get in within a few seconds.
+    /// Polls the machine's state; `None` if `ssh` cannot connect within a few seconds.
     pub(super) fn look(&self) -> Option<State> {
         let script = format!("{}\n[ -e {} ] && echo 'has guard'\ntrue", script::STATE, script::GUARD_FOLDER);
-        self.text(&script, MAX_PAUSE_OF_LOOK).ok().map(|text| Facts::parse(&text).state)
+        self.text(&script, MAX_PAUSE_OF_POLL).ok().map(|text| Facts::parse(&text).state)
     }
 
     /// Gives the guard an order over a new connection.
@@ -170,7 +170,7 @@ impl OldMachine {
             output.read_exact(&mut [0])?;
             let began = Instant::now();
             let bytes = io::copy(&mut output.take(SAMPLE_BYTES), &mut io::sink())?;
-            rate = Some(bytes as f64 / began.elapsed().as_secs_f64()).filter(|_| 0 < bytes);
+            if 0 < bytes { rate = Some(bytes as f64 / began.elapsed().as_secs_f64()); }
             Ok(())
         };
         let script = format!("timeout 1 head -c {SAMPLE_BYTES} /dev/zero");

@@ -29,7 +29,8 @@ use crate::{Failure, Host, block_on, checked};
 
 /// A server gets the memory of its old machine, rounded up to a multiple of this.
 const MEMORY_STEP: u64 = 256 << 20;
-/// A container may show all memory of its host.
+/// The most memory that is taken over from the old machine. A container may show all memory of its
+/// host.
 const MOST_MEMORY: u64 = 4 << 30;
 /// About what a tar archive adds to each entry.
 const ENTRY_BYTES: u64 = 1_800;
@@ -59,7 +60,7 @@ impl<'a> Source<'a> {
 
     fn begin_survey(&self, arguments: &Import) -> Survey {
         let own_groups =
-            std::fs::read_to_string("/proc/self/cgroup").ok().filter(|_| !arguments.host.is_remote());
+            if arguments.host.is_remote() { None } else { std::fs::read_to_string("/proc/self/cgroup").ok() };
         let has_cgroup_v1 = own_groups.map(|groups| groups.contains("name=systemd"));
         let mut survey = Survey::of(self.old.name(), &self.facts, has_cgroup_v1);
         let order = self.facts.units.stop_order(&self.facts.sip_processes());
@@ -73,7 +74,7 @@ impl<'a> Source<'a> {
         let (files, copy) = thread::scope(|scope| {
             // The server's list must not be begun before the machine's; see `Listing::pass_to`.
             let copy = scope.spawn(move || has_begun.recv().ok().map(|()| list_server(host, name)));
-            let files = self.old.list(&self.selection, move || _ = begin.send(()));
+            let files = self.old.list(&self.selection, move || { let _ = begin.send(()); });
             (files, copy.join().ok().flatten())
         });
         let files = files?;
@@ -149,13 +150,13 @@ pub(super) fn first_over_ssh(arguments: &Import, old: &OldMachine) -> Result<Opt
     }
     let former = OldMachineDefaults {
         address: former_address.map(|address| address.to_string()),
-        mac: facts.mac.filter(|_| former_address.is_some()).map(|mac| mac.to_string()),
+        mac: former_address.and(facts.mac).map(|mac| mac.to_string()),
         memory_bytes: facts.memory_bytes.map(|bytes| bytes.min(MOST_MEMORY).next_multiple_of(MEMORY_STEP)),
         check: facts.sip.filter(|sip| *sip != Sip::Plain(DEFAULT_SIP_PORT)).map(Sip::check),
     };
     let url = arguments.url(&former);
     let mut refusals = placement::refusals(arguments, address, bytes)?;
-    // The leader names only its first cause, which would be one of those.
+    // The leader names only its first cause, which would repeat one of these refusals.
     if refusals.is_empty() {
         refusals.extend(placement::refusal_of_leader(&arguments.host, &url)?);
     }
@@ -176,7 +177,7 @@ pub(super) struct FirstPass {
     pub(super) serves_sip: bool,
 }
 
-/// Prints what the first pass has done, and waits for the test boot.
+/// Prints what the first pass has done, and waits for the restore test.
 pub(super) fn finish_first(arguments: &Import, moved: &MovedIn, serves_sip: bool) -> Result<(), Failure> {
     print_changes(moved);
     let server = placement::read_server(&arguments.host, arguments.name.as_deref().unwrap_or_default())?;

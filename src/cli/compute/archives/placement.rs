@@ -1,4 +1,4 @@
-//! Asks the cluster whether it has a place for a machine, before any file is copied.
+//! Asks the cluster whether it can take a machine, before any file is copied.
 
 use std::net::IpAddr;
 
@@ -82,7 +82,7 @@ pub(super) fn refusal_of_leader(host: &Host, url: &str) -> Result<Option<String>
     }
 }
 
-/// `None`: the caller may not know.
+/// Whether the object at this path of the API exists; `None` if the caller may not know.
 fn exists(host: &Host, path: &str) -> Result<Option<bool>, Failure> {
     let answer = block_on(host.client()?.ask("GET", path, None))?;
     match answer.status {
@@ -95,14 +95,15 @@ fn exists(host: &Host, path: &str) -> Result<Option<bool>, Failure> {
 fn network_refusal(networks: &[ServerNetwork], chosen: Option<&str>, address: Option<IpAddr>) -> Option<String> {
     let is_chosen = |network: &&ServerNetwork| chosen.is_none_or(|name| network.name.eq_ignore_ascii_case(name));
     let mut candidates = networks.iter().filter(is_chosen).peekable();
-    if let Some(name) = chosen.filter(|_| candidates.peek().is_none()) {
+    if let Some(name) = chosen && candidates.peek().is_none() {
         return Some(format!("there is no network '{name}'; `palisade network list` shows them"));
     }
     let address = address.filter(|address| !candidates.any(|network| has(network, *address)))?;
     Some(format!("no network has {address}; add one with `palisade network add`, or choose with --address"))
 }
 
-/// Only a lack of room in every pool that could be chosen is certain.
+/// Refuses only if every pool that could be chosen lacks the space, since the choice is not known
+/// yet.
 fn pool_refusal(hosts: &[HostStorage], arguments: &Import, bytes: u64) -> Option<String> {
     let is_chosen = |storage: &&HostStorage| {
         let is_named =

@@ -43,7 +43,7 @@ impl Record {
     }
 }
 
-/// A path on the old machine in its plain form. For clap too.
+/// Normalises a path on the old machine. It is also a value parser for clap.
 pub(super) fn parse_path(typed: &str) -> Result<String, String> {
     let parts = Vec::from_iter(typed.split('/').filter(|part| !["", "."].contains(part)));
     if !typed.starts_with('/') || parts.is_empty() || parts.contains(&"..") || typed.contains('\0') {

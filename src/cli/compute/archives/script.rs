@@ -10,7 +10,7 @@ pub(super) const BELL: &str = include_str!("scripts/bell.sh");
 /// Where the guard has its state and takes its orders.
 pub(super) const GUARD_FOLDER: &str = "/run/palisade-move";
 
-/// A text as one word of a shell.
+/// Quotes a text as one word for a shell.
 pub(super) fn quoted(text: &str) -> String {
     format!("'{}'", text.replace('\'', r"'\''"))
 }

@@ -1,4 +1,5 @@
-//! What a move would bring and leave out, what would not work afterwards, and what forbids it.
+//! The survey before a pass: what a migration would copy and leave out, what would not work
+//! afterwards, and what forbids it.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -16,7 +17,7 @@ use crate::{Failure, output};
 
 /// An older systemd hangs on a host that has only cgroup v2.
 const FIRST_SYSTEMD: u32 = 232;
-/// What a host needs to write one entry, beside its data.
+/// The time that a host needs to write one entry, besides its data.
 const SECONDS_FOR_ENTRY: f64 = 0.000_15;
 /// The most parts that are printed, and the most paths in one sentence.
 const MAX_PARTS: usize = 20;
@@ -27,7 +28,7 @@ const NEED_A_KERNEL: [&str; 6] = ["docker", "containerd", "libvirtd", "nfs-serve
 /// Services that hand a machine's work to its peer when they stop.
 const CLUSTER_MANAGERS: [&str; 4] = ["pacemaker", "heartbeat", "keepalived", "drbd-reactor"];
 
-/// It is also the member `survey` of the command's JSON.
+/// The survey is printed as text, or as the member `survey` of the command's JSON.
 #[derive(Debug, Default, Serialize)]
 pub(super) struct Survey {
     machine: String,
@@ -41,7 +42,7 @@ pub(super) struct Survey {
     /// Whether the server has the other files already.
     only_changes: bool,
     parts: Vec<Part>,
-    /// The reason for each path that does not come.
+    /// The reason for each path that is not copied.
     left_out: BTreeMap<String, String>,
     /// The number of files at each path that the pass removes from the server.
     removed: BTreeMap<String, u64>,
@@ -175,7 +176,7 @@ impl Survey {
         self.only_changes = true;
     }
 
-    /// Prints it, and fails with all causes if the move is refused.
+    /// Prints the survey, and fails with all causes if the migration is refused.
     pub(super) fn present(&self) -> Result<(), Failure> {
         output::set("survey", self);
         self.lines().iter().for_each(|line| println!("{}", plain(line)));
@@ -207,7 +208,7 @@ impl Survey {
         let what = if self.only_changes { "changes that will come" } else { "will come" };
         let mut lines =
             vec![format!("{what}: {}{}", amount(self.files, self.bytes), time.unwrap_or_default())];
-        let mut parts = Vec::from_iter(self.parts.iter().filter(|_| !self.only_changes));
+        let mut parts = if self.only_changes { Vec::new() } else { Vec::from_iter(&self.parts) };
         parts.sort_by_key(|part| std::cmp::Reverse(part.bytes));
         let part_line = |part: &&Part| format!("  {}: {}", part.folder, amount(part.files, part.bytes));
         lines.extend(parts.iter().take(MAX_PARTS).map(part_line));
@@ -236,7 +237,7 @@ pub(super) fn advice_for_lost(folder: &str) -> String {
     )
 }
 
-/// How many files go, and the folders that lose the most. `None` if there are none.
+/// Says how many files are removed, and which folders lose the most. `None` if there are none.
 pub(super) fn removals_text(removals: &[(String, u64)]) -> Option<String> {
     let mut by_folder = BTreeMap::<&str, Vec<_>>::new();
     for (path, count) in removals {

@@ -26,15 +26,16 @@ use crate::print::{self, plain};
 use crate::table::all_pages;
 use crate::{Failure, Host, output};
 
-/// The snapshot that is test-booted before the switch, and then removed.
+/// The label of the snapshot that gets a restore test before the switch, and is then removed.
 const TEST_LABEL: &str = "before-switch";
-/// A server gets this long for its first answer, and three times what its test boot took.
+/// A server gets this long for its first answer, and three times what its restore test took.
 const LEAST_BOOT_TIME: Duration = Duration::from_secs(30);
 const MOST_BOOT_TIME: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// An old machine notices within this time that its server is there. It then returns sooner.
 const DETECTION_TIME: Duration = Duration::from_secs(3);
-/// What a server has written in a failed trial is of no use, and the phones are waiting.
+/// The grace period for stopping a server after a failed trial. It is short, since what the server
+/// has written is of no use, and the phones are waiting.
 const GRACE_SECONDS: u32 = 5;
 /// How long an old machine may take to serve again, or to fall silent, once it knows.
 const MAX_MACHINE_TIME: Duration = Duration::from_secs(60);
@@ -98,11 +99,12 @@ fn is_checked(server: &Server) -> bool {
     !["auto", "off"].contains(&server.check.as_str())
 }
 
-/// Gives the server the check that its old machine passes, and boots a copy of it in isolation.
-/// Returns how long the server may take to its first answer; `None` if it has no check.
+/// Gives the server the health check that its old machine passes, and boots a copy of it in
+/// isolation. Returns how long the server may take to its first answer; `None` if it has no check.
 fn test_copy(host: &Host, server: &Server, source: &Source<'_>) -> Result<Option<Duration>, Failure> {
     let path = resource_path("vps", &server.name);
-    match source.facts.sip.filter(|_| server.check == "auto") {
+    let sip = if server.check == "auto" { source.facts.sip } else { None };
+    match sip {
         Some(sip) => {
             submit(host, "PATCH", &path, &PatchServer { check: Some(sip.check()), ..PatchServer::default() })?
         }
@@ -128,7 +130,7 @@ fn test_copy(host: &Host, server: &Server, source: &Source<'_>) -> Result<Option
     let point = find_snapshot()?.context("the snapshot for the restore test is gone")?;
     let task =
         send_empty(host, "POST", &format!("{}/check", resource_path("points", &point.id))).and_then(finish);
-    // The next switch removes one that is left.
+    // A failure is ignored, since the next switch removes a leftover snapshot.
     drop(remove_snapshot());
     let advice = advice_for_silent_copy(&plain(&server.name));
     let task = task.map_err(|failure| Failure::Refused(format!("{}; {advice}", describe(&failure))))?;
@@ -148,7 +150,7 @@ impl Switch<'_> {
         plain(&self.server.name)
     }
 
-    /// Says in advance what helps if this command is killed.
+    /// Prints in advance what to do if this command is killed.
     fn print_recovery_advice(&self) {
         let old = self.old();
         let name = self.name();
@@ -314,7 +316,8 @@ fn signal_switch_off(host: &Host, server: &Server, address: IpAddr) -> bool {
     exec::run_script(host, &server.name, &Secrets::of(server).switch_off_script(address)).is_ok()
 }
 
-/// From here on the first signal turns the switch back, and only a second one ends the command.
+/// Installs signal handlers: the first signal rolls the switch back, and only a second one ends the
+/// command.
 fn listen_for_signals() -> Result<(), Failure> {
     let listen = || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;

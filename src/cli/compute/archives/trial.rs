@@ -8,15 +8,15 @@ use api_types::compute::{Reach, ServerState, Server};
 /// How long the start may take. The old machine waits longer for the server to appear.
 pub(super) const START_LIMIT: Duration = Duration::from_secs(30);
 /// How long a server may be off the network, or without its gateway.
-const PATIENCE: Duration = Duration::from_secs(20);
-/// How long a server that drops strangers has for its first phone.
+const MAX_TIME_OFF_NETWORK: Duration = Duration::from_secs(20);
+/// How long a server that drops unknown sources may take to get its first phone.
 const PHONE_WAIT: Duration = Duration::from_secs(60);
 /// How long a server without a check must run.
 const STEADY_RUN: Duration = Duration::from_secs(5);
-/// The end of a trial whose findings keep changing.
+/// The overall time limit, for a trial whose findings keep changing.
 const LIMIT: Duration = Duration::from_secs(200);
 
-/// What the server's host says of it.
+/// The server's state according to its host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Finding {
     /// It has not booted, or its host says nothing.
@@ -58,7 +58,7 @@ impl Trial {
         Self { boot_limit, needs_gateway, has_booted: false, finding: (Finding::Absent, Duration::ZERO) }
     }
 
-    /// Returns the verdict once there is one.
+    /// Takes the latest finding, and returns the verdict once there is one.
     pub(super) fn see(&mut self, finding: Finding, waited: Duration) -> Option<Result<(), &'static str>> {
         if self.finding.0 != finding {
             self.finding = (finding, waited);
@@ -70,8 +70,8 @@ impl Trial {
             (Finding::NoGateway, _) if !self.needs_gateway => return Some(Ok(())),
             (Finding::Silent | Finding::Nearby, None) if STEADY_RUN <= lasted => return Some(Ok(())),
             (Finding::Absent, _) if !self.has_booted => ("has not started", START_LIMIT),
-            (Finding::Absent | Finding::Down, _) => ("does not keep running on the network", PATIENCE),
-            (Finding::NoGateway, _) => ("does not reach its gateway", PATIENCE),
+            (Finding::Absent | Finding::Down, _) => ("does not keep running on the network", MAX_TIME_OFF_NETWORK),
+            (Finding::NoGateway, _) => ("does not reach its gateway", MAX_TIME_OFF_NETWORK),
             (Finding::Nearby, _) => ("answers no SIP from outside its subnet, and no phone", PHONE_WAIT),
             (Finding::Silent, limit) => ("fails its health check", limit.unwrap_or(LIMIT)),
         };

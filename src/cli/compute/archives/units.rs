@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The units that run on until the machine is off: the way in, the network, the disks and the
-/// system below them. A name counts without its type and its instance.
+/// The units that keep running until the machine is off: remote login, the network, the disks and
+/// the system below them. Names are compared without type and instance.
 const KEPT: &str = "ssh sshd dropbear dbus dbus-broker polkit getty serial-getty console-getty container-getty \
                     networking network ifup NetworkManager dhcpcd dhclient wpa_supplicant firewalld auditd \
                     openvpn openvpn-client openvpn-server strongswan strongswan-starter ipsec tailscaled zerotier-one \
                     qemu-guest-agent sssd nslcd winbind iscsid multipathd mdmonitor dm-event rpcbind rpc-statd";
-/// How the names of further such units begin.
+/// The name prefixes of further units that keep running.
 const KEPT_FAMILIES: [&str; 4] = ["systemd-", "sshd-", "sssd-", "lvm2-"];
 /// Units seldom say that they need their database, so these are stopped last.
 const DATABASES: [&str; 7] = ["mariadb", "mysql", "mysqld", "postgresql", "redis", "redis-server", "mongod"];
@@ -93,7 +93,8 @@ impl Units {
     /// The scopes with processes, without login sessions. systemd could not start one again.
     pub(super) fn scopes(&self) -> BTreeSet<&str> {
         let outermost = self.groups.values().filter_map(|parts| {
-            parts.iter().rfind(|part| part.ends_with(".scope")).filter(|_| self.unit_in(parts).is_none())
+            if self.unit_in(parts).is_some() { return None; }
+            parts.iter().rfind(|part| part.ends_with(".scope"))
         });
         let names = outermost.map(String::as_str);
         names.filter(|name| *name != "init.scope" && !name.starts_with("session-")).collect()
@@ -127,7 +128,8 @@ impl Units {
         names
     }
 
-    /// First what could start a service again, then the PBX, the other services, and the databases.
+    /// Orders the units: first those that could restart a service, then the PBX, the other
+    /// services, and the databases.
     pub(super) fn stop_order(&self, sip_processes: &BTreeSet<u32>) -> StopOrder {
         let mut services = self.services();
         let mut telephone = BTreeSet::new();

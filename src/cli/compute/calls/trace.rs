@@ -20,7 +20,7 @@ use crate::table::Table;
 use crate::{Failure, Format, Host, output};
 
 const ASK_EVERY: Duration = Duration::from_secs(1);
-/// A message may reach the store so much later than a newer one.
+/// A message may reach the store this much later than a newer one, so each poll overlaps the last.
 const OVERLAP_MICROS: u64 = 10_000_000;
 /// The characters between two rails of the ladder.
 const RUNG: usize = 34;
@@ -101,7 +101,7 @@ pub(in crate::compute) fn trace((host, system): Scope<'_>, options: &TraceOption
         let new = Vec::from_iter(
             trace.messages.iter().filter(|message| last.as_ref().is_none_or(|last| !last.messages.contains(message))),
         );
-        if let Some(path) = options.pcap.as_ref().filter(|_| last.is_none() || !new.is_empty()) {
+        if let Some(path) = &options.pcap && (last.is_none() || !new.is_empty()) {
             save(host, &query, path)?;
         }
         if last.as_ref().is_none_or(|last| last.gaps != trace.gaps) {
@@ -129,7 +129,7 @@ pub(in crate::compute) fn trace((host, system): Scope<'_>, options: &TraceOption
     if is_text && ladder.day.is_empty() {
         println!("no message was found");
     }
-    call.iter().filter(|_| is_text).for_each(print_call);
+    if is_text && let Some(call) = &call { print_call(call); }
     Ok(())
 }
 
@@ -188,7 +188,7 @@ impl Ladder {
             (false, true) => println!("{time:<14}|{arrow}|"),
             (false, false) => println!("{time:<14}|{arrow}|{:RUNG$}|", ""),
         }
-        message.text.lines().filter(|_| is_full).for_each(|line| println!("    {}", plain(line)));
+        if is_full { for line in message.text.lines() { println!("    {}", plain(line)); } }
     }
 }
 

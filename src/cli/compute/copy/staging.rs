@@ -12,7 +12,7 @@ use tar::EntryType;
 
 /// The time, in seconds since 1970, that marks a link as a guest's.
 const COPIED_LINK_TIME: i64 = 86_400;
-/// So many zeros in a row become a hole.
+/// A run of this many zero bytes becomes a hole in a sparse file.
 const HOLE_BYTES: usize = 64 << 10;
 
 /// Refuses a destination whose path leads through a link that an earlier copy has brought.
@@ -20,7 +20,7 @@ pub(crate) fn refuse_copied_link(typed: &Path) -> io::Result<()> {
     let is_copied = |path: &&Path| {
         fs::symlink_metadata(path).is_ok_and(|found| found.is_symlink() && found.mtime() == COPIED_LINK_TIME)
     };
-    // Without a slash at its end, which would follow a link.
+    // Normalise the path, since a trailing slash would follow a link.
     let path = PathBuf::from_iter(std::path::absolute(typed)?.components());
     path.ancestors().find(is_copied).map_or(Ok(()), |link| {
         Err(io::Error::other(format!(
@@ -135,7 +135,7 @@ impl Staging {
     }
 }
 
-/// After a failure the file has the same contents, and only takes more room.
+/// Makes a file sparse. After a failure it has the same contents, and only takes more space.
 fn punch_holes(path: &Path) -> io::Result<()> {
     let mut file = fs::File::options().read(true).write(true).open(path)?;
     let found = file.metadata()?;

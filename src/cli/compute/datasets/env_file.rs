@@ -14,7 +14,8 @@ pub(crate) fn read(path: &Path) -> Result<BTreeMap<String, String>, Failure> {
     parse(&text).map_err(unusable)
 }
 
-/// Leaves only the keys: a file that was written for restic itself also names the repository.
+/// Takes out the password and leaves only the keys. A file that was written for restic itself also
+/// names the repository.
 pub(crate) fn take_password(variables: &mut BTreeMap<String, String>) -> Option<String> {
     variables.remove("RESTIC_REPOSITORY");
     variables.remove("RESTIC_PASSWORD")

@@ -66,7 +66,7 @@ const POINT_TABLE: Table<SitePoint, 7> = Table {
     empty: "no recovery points",
 };
 
-/// The room that a source's copies take; empty if that is unknown.
+/// The space that a source's replicas take; empty if that is unknown.
 pub(super) fn format_use(used: Option<u64>, quota: Option<u64>) -> String {
     let of = quota.map(|quota| format!(" of {}", format_bytes(quota))).unwrap_or_default();
     used.map(|used| format_bytes(used) + &of).unwrap_or_default()
@@ -166,13 +166,13 @@ pub(super) fn print_points(host: &Host, site: Option<&str>, format: Format) -> R
     if !uses.is_empty() || failures.is_empty() {
         POINT_TABLE.print(&points, format);
     }
-    uses.iter().filter(|_| format == Format::Text).for_each(|line| println!("{line}"));
+    if format == Format::Text { for line in &uses { println!("{line}"); } }
     let last = failures.pop();
-    failures.iter().for_each(Failure::print);
+    for failure in &failures { failure.print(); }
     last.map_or(Ok(()), Err)
 }
 
-/// All points of a site, and the room that they take.
+/// All recovery points of a site, and the space that they take.
 fn fetch_points(host: &Host, name: &str) -> Result<(Vec<Received<SitePoint>>, String), Failure> {
     let used = std::cell::Cell::new(String::new());
     let points = pages(|page| {

@@ -84,8 +84,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             let started = chosen.start("failback", &PostSiteServers { to: to.clone(), ..chosen.form() })?;
             chosen.follow("failback", &started, |task| {
                 display::wait_and_print_location(&chosen.site.host, task)?;
-                if let Some(label) =
-                    task.label.as_ref().filter(|_| task.steps.contains(&TaskStep::LastSnapshot))
+                if let Some(label) = &task.label && task.steps.contains(&TaskStep::LastSnapshot)
                 {
                     println!("the data that {} had here is the snapshot {}", server_name(task), plain(label));
                 } else if !task.steps.contains(&TaskStep::Stop) {

@@ -105,7 +105,7 @@ fn rewrite(files: &Files, Link { ifname, mac, .. }: &Link) -> anyhow::Result<Fil
                     let renamed = words.iter().map(|word| if *word == port { BRIDGE } else { word });
                     format!("\t{}\n", Vec::from_iter(renamed).join(" "))
                 }
-                // Settings of the card stay with the card.
+                // Settings of the NIC stay with the NIC.
                 [_, tool, ..] if tool.ends_with("ethtool") => {
                     new += line;
                     continue;
@@ -115,7 +115,7 @@ fn rewrite(files: &Files, Link { ifname, mac, .. }: &Link) -> anyhow::Result<Fil
             ensure!(!mentions(&line, port), unclear());
             new += &line;
         }
-        changed.extend((new != *text).then(|| (path.clone(), new)));
+        if new != *text { changed.push((path.clone(), new)); }
     }
     sections.dedup();
     ensure!(

@@ -115,7 +115,7 @@ impl Network {
     pub(super) fn subnets(&self, link: &Link) -> Vec<Subnet> {
         let ranges = link.addresses().filter_map(|address| IpNet::new(address.local, address.prefixlen).ok());
         let subnet = |range: IpNet| {
-            Some(Subnet { range: range.trunc(), gateway: self.gateways(link).find(|it| range.contains(it))? })
+            Some(Subnet { range: range.trunc(), gateway: self.gateways(link).find(|gateway| range.contains(gateway))? })
         };
         let mut subnets = Vec::from_iter(ranges.filter_map(subnet));
         subnets.dedup();

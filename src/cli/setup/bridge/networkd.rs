@@ -1,5 +1,5 @@
 //! The bridge for systemd-networkd. The first file that matches an interface counts, so three new
-//! files do it, and the administrator's own stays as it is.
+//! files are enough, and the administrator's file stays as it is.
 
 use std::path::{Path, PathBuf};
 

@@ -34,31 +34,31 @@ pub(in crate::setup) fn undo_unconfirmed(outcome: &mut Outcome) -> anyhow::Resul
     Ok(())
 }
 
-/// Writes both scripts, and starts the timer. `restore` ends the way back.
+/// Writes both scripts, and starts the timer. `restore` are the last commands of the undo script.
 pub(super) fn prepare(change: &Change, restore: &str) -> anyhow::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(FOLDER).with_context(|| format!("make {FOLDER}"))?;
-    let own = |name: &str, text: &str| machine::write(&Path::new(FOLDER).join(name), text);
+    let write_file = |name: &str, text: &str| machine::write(&Path::new(FOLDER).join(name), text);
     let mut install = String::new();
     let mut put_back = String::new();
     for (number, (path, text)) in change.files.iter().enumerate() {
         let file = format!("'{}'", path.display().to_string().replace('\'', r"'\''"));
-        own(&format!("{number}.new"), text)?;
+        write_file(&format!("{number}.new"), text)?;
         install += &format!("cp {number}.new {file}\nsync {file}\n");
         put_back += &match path.exists() {
-            true => own(&format!("{number}.old"), &machine::read(path)?)
+            true => write_file(&format!("{number}.old"), &machine::read(path)?)
                 .map(|()| format!("cp {number}.old {file} || exit\n"))?,
             false => format!("rm -f {file}\n"),
         };
     }
     let Change { apply: [down, up], undo: [remove, bring_back], .. } = change;
-    own("apply.sh", &format!("set -e\ncd {FOLDER}\n{down}\n{install}{up}\n"))?;
+    write_file("apply.sh", &format!("set -e\ncd {FOLDER}\n{down}\n{install}{up}\n"))?;
     let script = format!(
         "cd {FOLDER} || exit\nif mv pending undoing 2>/dev/null || [ -e undoing ]; then\n\
          systemctl kill --signal=KILL {APPLY}.service 2>/dev/null\n\
          {remove}\n{put_back}{bring_back}\n{restore}sync -f /etc\nrm undoing\nfi\n\
          systemctl disable --now {UNDO}.timer\nrm -r {UNITS}/{UNDO}.timer {UNITS}/{UNDO}.service {FOLDER}\n"
     );
-    own("undo.sh", &script)?;
+    write_file("undo.sh", &script)?;
     let about = "[Unit]\nDescription=Palisade: takes back a bridge that was not confirmed\n";
     // With this KillMode a client of DHCP outlives the script that has started it.
     let service =
@@ -72,7 +72,7 @@ pub(super) fn prepare(change: &Change, restore: &str) -> anyhow::Result<()> {
         machine::run("systemctl", &[verb, &format!("{UNDO}.timer")])?;
     }
     machine::run("sync", &["-f", UNITS])?;
-    own("pending", "")
+    write_file("pending", "")
 }
 
 /// Runs as a unit, so that the end of a session does not stop it halfway.

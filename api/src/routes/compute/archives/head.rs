@@ -57,7 +57,7 @@ impl Head {
     pub(super) fn push(&mut self, part: &[u8]) -> Result<(), String> {
         let unread = if self.is_zstd() { self.packed.len() } else { 0 };
         self.packed.extend_from_slice(part);
-        let part = self.packed.get(unread..).filter(|_| self.is_zstd()).unwrap_or_default();
+        let part = if self.is_zstd() { self.packed.get(unread..).unwrap_or_default() } else { &[] };
         let mut input = InBuffer::around(part);
         while input.pos() < part.len() && self.filled < UNPACKED_BYTES {
             let mut output = OutBuffer::around_pos(self.unpacked.as_mut_slice(), self.filled);

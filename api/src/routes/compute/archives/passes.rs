@@ -1,4 +1,5 @@
-//! The passes of a machine that moves in: what follows the first one, and the routes of later ones.
+//! Migration of a machine into a server. A *pass* is one upload of the machine's files. This module
+//! has the steps after the first pass, and the routes of later ones.
 
 use std::time::Duration;
 
@@ -23,7 +24,7 @@ use crate::routes::call::Call;
 use crate::routes::respond;
 use crate::write::IdempotentWrite;
 
-/// The memory of a machine whose own is unknown. FreePBX asks for this much.
+/// The memory for a machine whose memory is unknown. FreePBX needs this much.
 const USUAL_MEMORY_BYTES: u64 = 2 << 30;
 /// A database needs longer to shut down than a template does.
 const GRACE_SECONDS: u32 = 90;
@@ -32,7 +33,7 @@ const FIRST_LABEL: &str = "moved-in";
 /// How long a request waits for one of its own tasks, none of which copies data.
 const TASK_WAIT: Duration = Duration::from_secs(120);
 
-/// The settings of a machine that moves in, before its files say more.
+/// The initial settings of a migrated machine, before its files are read.
 pub(super) fn spec_of_machine(name: String) -> ServerSpec {
     ServerSpec {
         name,
@@ -49,7 +50,7 @@ pub(super) fn spec_of_machine(name: String) -> ServerSpec {
     }
 }
 
-/// What the caller of a first pass has left to the machine's files.
+/// The settings that the caller of a first pass has left to be read from the machine's files.
 pub(super) struct Choices {
     /// `None`: the server is isolated.
     pub(super) nic: Option<NicRequest>,
@@ -83,7 +84,7 @@ impl CommandSequence<'_> {
         (ended.state == Some(TaskState::Completed)).then_some(()).ok_or_else(failed)
     }
 
-    /// Returns the task.
+    /// Starts a restore test, and returns its task.
     async fn start_test_boot(&self) -> Result<Option<String>, ApiError> {
         self.snapshot(FIRST_LABEL).await?;
         let point = self.app.ports.reads.views().compute.labelled(self.server, FIRST_LABEL).map(|recovery_point| recovery_point.id);
@@ -103,7 +104,7 @@ impl CommandSequence<'_> {
             notes.extend(refusal(&format!("it has not got its old address {former}"), given));
         }
         if wanted.address.is_none() && !has_former {
-            // Unlike the former address, which the old machine still has, this one must be silent.
+            // Probe this address: unlike the old machine's, it must not be in use.
             let command = CommandBody::compute(ComputeCommand::AddAddress { server: self.server, request: wanted.clone() });
             let given = probes::submit(self.app, &self.write.part_named(b"address"), command).await;
             notes.extend(refusal("it has no address", given));
@@ -151,8 +152,8 @@ pub(super) async fn settle(
     StartedTask { moved_in: Some(moved), ..started }
 }
 
-/// Refuses a server that takes no pass. Returns the label for a snapshot of what it has written
-/// itself, if it has run and lacks that snapshot.
+/// Refuses a server that cannot take a pass. If the server has run and has no snapshot of its own
+/// writes, returns the label for one.
 fn check_server(app: &App, id: ServerId) -> Result<Option<String>, ApiError> {
     let compute = &app.ports.reads.views().compute;
     let server = compute.server(id).ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;

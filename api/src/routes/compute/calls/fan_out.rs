@@ -1,4 +1,5 @@
-//! Asks every host that may have records of a system, and puts the reading into the audit log.
+//! Queries every host that may have call records of a system, and records the read in the audit
+//! log.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -23,15 +24,16 @@ use crate::routes::call::Call;
 use crate::routes::compute::find_server;
 use crate::routes::compute::phones::answering_hosts;
 
-/// One audit record stands for a caller's readings of a system for so long.
+/// One audit record covers all of a caller's reads of a system for this long.
 const RECORD_LASTS: Duration = Duration::from_secs(600);
-/// The most readings that are remembered. Further ones are recorded each time.
+/// The maximum number of remembered reads. Further ones are recorded each time.
 const MAX_READINGS: usize = 16_384;
 
 /// The most calls that a host is asked for at once.
 const MAX_ASKED: usize = 201;
 
-/// The system that a request names; neither: all that the caller may see.
+/// The system that a request names. If both fields are `None`, it means all that the caller may
+/// see.
 pub(super) struct Scope {
     pub(super) server: Option<String>,
     pub(super) system: Option<String>,
@@ -41,7 +43,8 @@ type Systems = Vec<(RecordedSystem, String)>;
 
 impl Scope {
     fn systems(&self, views: &ReadModels, rights: &Rights, is_list: bool) -> Result<Systems, ApiError> {
-        let named = views.endpoints.iter().map(|(network, _)| network).filter(|_| rights.reaches(SYSTEM));
+        let named: Vec<_> = if rights.reaches(SYSTEM) { views.endpoints.iter().map(|(network, _)| network).collect() } else { Vec::new() };
+        let named = named.into_iter();
         let servers = views.compute.servers().filter(|server| rights.reaches(&server.profile.customer));
         let of_network = |network| (RecordedSystem::Named(network), SYSTEM.to_owned());
         let of_server =
@@ -86,8 +89,9 @@ impl Scope {
     }
 }
 
-/// The hosts that may have records of some of these systems, with those. The log does not keep all
-/// hosts of a server, so any may have had one that has ever moved. A standby has copies.
+/// Groups these systems by the hosts that may have their records. The log does not keep all former
+/// hosts of a server, so any host may have records of one that has ever moved. A standby has
+/// copies.
 fn by_host(
     views: &ReadModels,
     systems: &Systems,
@@ -106,12 +110,12 @@ fn by_host(
         RecordedSystem::Named(_) => true,
     };
     let hosts = views.hosts.rows().filter(|row| row.state != HostState::Removed).map(|row| row.host);
-    let own =
+    let with_systems =
         |host| (host, Vec::from_iter(systems.iter().filter(|(system, _)| may_have(host, *system)).cloned()));
-    hosts.map(own).filter(|(_, systems)| !systems.is_empty()).collect()
+    hosts.map(with_systems).filter(|(_, systems)| !systems.is_empty()).collect()
 }
 
-/// The answers of all hosts as one. A list has one call fewer than its filter's limit at most.
+/// Merges the answers of all hosts. A list has at most one call fewer than its filter's limit.
 pub(super) async fn ask(
     call: &mut Call,
     scope: Scope,
@@ -176,7 +180,7 @@ async fn ask_hosts(app: &App, rights: &Rights, systems: &Systems, question: &Cal
     let views = app.ports.reads.views();
     let has_messages = matches!(question, CallQuestion::Call(..) | CallQuestion::Account(..));
     let name = |host| {
-        views.hosts.get(host).filter(|_| rights.has(Privilege::HostRead)).map(|row| row.name.visible())
+        if rights.has(Privilege::HostRead) { views.hosts.get(host).map(|row| row.name.visible()) } else { None }
     };
     let named = |host, gap| CallGap { host: name(host).unwrap_or_default(), ..gap };
     // The host of a server has all summaries, or says which it lacks.
@@ -188,7 +192,7 @@ async fn ask_hosts(app: &App, rights: &Rights, systems: &Systems, question: &Cal
     let mut gaps = Vec::new();
     for (host, answer) in &answers {
         let away = CallGap { code: CallGapCode::HostAway, ..CallGap::default() };
-        gaps.extend((answer.is_none() && is_needed(*host)).then(|| named(*host, away)));
+        if answer.is_none() && is_needed(*host) { gaps.push(named(*host, away)); }
         gaps.extend(answer.iter().flat_map(|answer| &answer.gaps).map(|gap| named(*host, gap.clone())));
     }
     let lacks = answers.iter().flat_map(|(_, answer)| answer).flat_map(|answer| &answer.lacks);

@@ -49,13 +49,13 @@ pub(super) async fn change(mut call: Call) -> Result<Response, ApiError> {
     respond::json(StatusCode::OK, &shown(&call)?)
 }
 
-/// The partition in the path, with its choice.
+/// The customer in the path, with its settings against toll fraud.
 fn toll_fraud_settings(call: &Call) -> Result<(String, TollSettings), ApiError> {
     let customer = shown(call)?.customer.unwrap_or_default();
     let views = call.app.ports.reads.views();
-    let own = views.compute.toll_fraud_settings_of(&customer).cloned().unwrap_or_default();
-    let always_call = own.always_call.0.iter().map(ToString::to_string).collect();
-    Ok((customer, TollSettings { mode: own.mode.map(|mode| mode.name().into()), always_call }))
+    let settings = views.compute.toll_fraud_settings_of(&customer).cloned().unwrap_or_default();
+    let always_call = settings.always_call.0.iter().map(ToString::to_string).collect();
+    Ok((customer, TollSettings { mode: settings.mode.map(|mode| mode.name().into()), always_call }))
 }
 
 pub(super) async fn show_toll_fraud_settings(mut call: Call) -> Result<Response, ApiError> {

@@ -1,4 +1,4 @@
-//! Routes that drill and take over the servers of a source, and fetch them back from a site.
+//! Routes that test and take over the servers of a source, and fetch them back from a site.
 
 use std::sync::Arc;
 
@@ -39,8 +39,8 @@ struct SelectedServers {
     is_single: bool,
 }
 
-/// Chooses among the servers in `known`. Of several with one name, the last one is meant.
-/// `lack` says what is wrong with another name.
+/// Chooses among the servers in `known`. Of several with one name, the last one is meant. `reason`
+/// says what is wrong with any other name.
 fn choose(form: &PostSiteServers, known: Vec<(String, ServerId)>, reason: &str) -> Result<SelectedServers, ApiError> {
     if form.all != form.servers.is_empty() {
         return Err(ApiError::invalid_field("vps", "name the servers, or choose all of them"));
@@ -136,7 +136,7 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
     let write = call.write()?;
     let site = call.path_value("site").to_owned();
     let mut answer = start_for_each((Arc::clone(&app), write.clone()), &chosen, |compute, id| {
-        if let Some(state) = compute.reason_to_leave_out(id).filter(|_| all && compute.server(id).is_none()) {
+        if all && compute.server(id).is_none() && let Some(state) = compute.reason_to_leave_out(id) {
             return Ok(ServerAction::LeftOut(format!(
                 "it is {} at {site}; name it to start it all the same",
                 state.name()
@@ -167,8 +167,8 @@ fn changes(compute: &Compute, chosen: &SelectedServers) -> Vec<TakeoverChange> {
     chosen.servers.iter().filter_map(|(_, id)| change(*id)).collect()
 }
 
-/// Puts the allowlist of a source on this one, since its blocks apply here from now on. Returns the
-/// number of new entries, and the last refusal. An entry that is there already keeps its end.
+/// Copies a source's allowlist into this cluster's, whose blocks apply to its servers from now on.
+/// Returns the number of new entries, and the last refusal. An existing entry keeps its expiry.
 async fn allow_as_source_does(app: &App, write: &IdempotentWrite, site: &str) -> (usize, Option<String>) {
     let new: Vec<IpNet> = {
         let now = app.ports.reads.now();
