@@ -10,12 +10,12 @@ use log_format::event::{
 use crate::address::shown;
 use crate::block_table::network_of;
 
-/// What an action is about.
+/// The object that an audited action applies to.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Target {
     /// Such as `address`, `user` or `settings`.
     pub kind: &'static str,
-    /// Its name, safe to show.
+    /// The target's name, safe to show.
     pub name: String,
 }
 
@@ -41,7 +41,7 @@ const SCHEDULE: &[(&str, &str)] = &[("schedule", "schedule")];
 const ADDRESS: &[(&str, &str)] = &[("source", "address"), ("network", "address")];
 const TOKENS: &[(&str, &str)] = &[("token", "token"), ("tokens", "token"), ("email", "user")];
 
-/// `None`: the kind is an observation or bookkeeping, and no action.
+/// Returns `None` for observations and bookkeeping, which are not audited.
 pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
     let (action, targets): (_, &[_]) = match kind {
         Kind::AddressBlocked => ("address.block", ADDRESS),
@@ -186,7 +186,7 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::RepositoryDefined => ("dataset.set-repository", &[("name", "dataset")]),
         Kind::RepositoryRemovalSet => ("dataset.set-removal", &[("name", "dataset")]),
         Kind::RepositoryCheckBegun | Kind::RepositoryExamined => return None,
-        // Its record is that of the entry which it holds.
+        // The audit record is made from the entry that this event carries.
         Kind::RecordCarried => return None,
         Kind::StateRestored => ("cluster.restore", &[]),
         Kind::ServerAdopted => ("vps.adopt", &[("vps", "vps")]),
@@ -239,7 +239,6 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
     Some(Audited { action, targets })
 }
 
-/// The events of an entry.
 pub(crate) fn events(envelope: &Envelope) -> impl Iterator<Item = &Event> {
     // A description whose texts expire has a lasting copy beside it.
     let is_copied =
@@ -247,7 +246,7 @@ pub(crate) fn events(envelope: &Envelope) -> impl Iterator<Item = &Event> {
     envelope.events.iter().filter(move |recorded| !is_copied(recorded)).map(|recorded| &recorded.event)
 }
 
-/// Whether an event is an action. What a job leaves behind is bookkeeping.
+/// Whether an event is an audited action. The side effects of a task are bookkeeping.
 pub(crate) fn is_audited(event: &Event) -> bool {
     let is_of_task = matches!(event, Event::Compute(event)
         if matches!(&**event, ComputeEvent::LeftoversNoted(noted) if noted.task.is_some()));
@@ -268,18 +267,16 @@ pub(crate) fn main_event(envelope: &Envelope) -> Option<&Event> {
         Kind::ChangeRequested,
     ];
     let audited = events(envelope).filter(|event| is_audited(event));
-    // The name of a virtual server's address follows from the job that made the server.
+    // The name of a server's address is a side effect of the task that created the server.
     let ends_task = events(envelope).any(|event| event.kind() == Kind::TaskEnded);
     let audited = audited.filter(|event| !ends_task || !matches!(event, Event::Settings(_)));
     audited.min_by_key(|event| FOLLOWING.iter().position(|kind| *kind == event.kind()))
 }
 
-/// The event, if it is about users and their rights.
 pub(crate) fn account(event: &Event) -> Option<&AccountEvent> {
     if let Event::Account(event) = event { Some(event) } else { None }
 }
 
-/// The event, if it is about mail.
 pub(crate) fn mail(event: &Event) -> Option<&MailEvent> {
     if let Event::Mail(event) = event { Some(event) } else { None }
 }
@@ -379,7 +376,7 @@ pub(crate) fn action(event: &Event) -> &'static str {
             match request.map(|request| (request.method.as_bytes(), request.route.as_bytes())) {
                 Some((b"POST", b"/session")) => "session.sign-in",
                 Some((b"GET", b"/audit/export")) => "audit.export",
-                // No requests to the API: no route has these paths.
+                // These actions do not come through the API: no route has these paths.
                 Some((b"SSH", b"support/open")) => "support.open",
                 Some((b"SSH", b"support/sign-in")) => "support.sign-in",
                 Some((b"SSH", b"support/close")) => "support.close",

@@ -10,13 +10,13 @@ use sha2::{Digest, Sha256};
 
 /// The bytes of a hash that make an alert's id.
 const ID_BYTES: usize = 5;
-/// The most bytes of the alerts in one event, well below the limit of a payload.
+/// The maximum size of the alerts in one event, well below the limit of a payload.
 const MAX_EVENT_BYTES: usize = 48_000;
 /// How long the alert about toll fraud outlasts the calls, unless a person dismisses it.
 pub(crate) const FRAUD_LASTS: Duration = Duration::from_secs(86_400);
-/// The remedy of the alerts about self-tests, which tells them from those that a sensor causes.
+/// The remedy of alerts about self-tests. It distinguishes them from alerts that a sensor causes.
 pub(crate) const TEST_AGAIN: &str = "`palisade selftest` tests again";
-/// The patience for a matter of set-up, which is a setting of the host.
+/// Marks a configuration problem: the delay before its alert is a setting of the host.
 const SET_UP: Option<u64> = None;
 
 macro_rules! kinds {
@@ -335,7 +335,7 @@ impl AlertKind {
         PARTS.iter().find_map(|(kind, part)| (*kind == self).then_some(*part))
     }
 
-    /// Whether a person can end it, since it rests on what is remembered.
+    /// Whether a person can dismiss the alert, which is so if it rests on remembered failures.
     pub fn is_dismissible(self) -> bool {
         self.part().is_some()
             || matches!(self, Self::TollFraud | Self::CephOrphans | Self::TestCallFailed)
@@ -351,7 +351,7 @@ impl AlertKind {
         hex(hash.get(..ID_BYTES).unwrap_or_default())
     }
 
-    /// The place of an alert in a list: by severity, and then in the order of the table.
+    /// The sort key of an alert: its severity, and then its position in the table of kinds.
     pub fn rank(alert: &Alert) -> (Severity, usize) {
         (alert.severity, Self::of(alert).map_or(usize::MAX, |kind| kind as usize))
     }
@@ -359,7 +359,8 @@ impl AlertKind {
 
 /// How many of the first alerts fit into one event.
 pub fn fits_an_event(alerts: &[Alert]) -> usize {
-    /// More than the numbers and the lengths of an alert, or of one of its servers, take.
+    /// An upper bound for the bytes that numbers and lengths take in an alert or one of its
+    /// servers.
     const OVERHEAD: usize = 40;
     let bytes = |alert: &Alert| {
         let texts = [

@@ -5,6 +5,9 @@
 //!                                  ├─> Tracker ──┤
 //! a host's facts ──> own_findings ─┘             └─> open ───> API, shell, console, metrics
 //! ```
+//! An alert *explains* another one if it names the cause, as a host that is down explains its
+//! silent servers. An explained alert gets no messages of its own. A problem is *undecided* while a
+//! host cannot judge it: its alert then neither begins nor ends. See [`Findings`].
 
 mod affected;
 mod audio;
@@ -53,9 +56,9 @@ use crate::decide::SYSTEM;
 use crate::decide::Server;
 use crate::read::{Hosting, ReadModels};
 
-/// The most characters of each text of an alert.
+/// The maximum length of each text of an alert.
 const MAX_TEXT_CHARACTERS: usize = 600;
-/// The most servers that a sentence names.
+/// The maximum number of servers that a sentence names.
 const MAX_NAMED_SERVERS: usize = 12;
 
 /// What an alert is about, with the host and the server that belong to it.
@@ -67,12 +70,11 @@ pub struct AlertTarget {
 }
 
 impl AlertTarget {
-    /// Something that is on no single host.
+    /// A target that belongs to no single host.
     pub fn named(kind: SubjectKind, id: &str, name: &str) -> Self {
         Self { subject: AlertSubject { kind, id: id.to_owned(), name: cut(name) }, host: None, server: None }
     }
 
-    /// The whole cluster.
     pub fn cluster() -> Self {
         Self::named(SubjectKind::Cluster, "cluster", "cluster")
     }
@@ -81,7 +83,6 @@ impl AlertTarget {
         Self { host: Some(id), ..Self::named(SubjectKind::Host, &id.to_string(), name) }
     }
 
-    /// A pool of a host.
     pub fn pool(host: HostId, name: &str) -> Self {
         Self { host: Some(host), ..Self::named(SubjectKind::Pool, name, name) }
     }
@@ -99,7 +100,8 @@ impl AlertTarget {
     /// The id that an alert of this kind about this subject has.
     pub fn id(&self, kind: AlertKind) -> String {
         // A server keeps its alerts when it moves, but two hosts may each have a pool of one name.
-        let host = self.host.filter(|_| self.subject.kind == SubjectKind::Pool).unwrap_or_default();
+        let is_pool = self.subject.kind == SubjectKind::Pool;
+        let host = if is_pool { self.host.unwrap_or_default() } else { HostId::default() };
         kind.id(self.subject.kind, host, &self.subject.id)
     }
 
@@ -146,7 +148,9 @@ fn is_working(shown: Hosting<'_>, host: HostId) -> bool {
 /// The host that alone can see an alert's trouble, and so ends it. The alerts about a server go
 /// with it to its next host.
 fn responsible_host(views: &ReadModels, alert: &Alert) -> Option<HostId> {
-    match alert.servers.first().filter(|_| alert.subject.kind == SubjectKind::Server) {
+    let is_about_server = alert.subject.kind == SubjectKind::Server;
+    let server = if is_about_server { alert.servers.first() } else { None };
+    match server {
         Some(server) => alert.reporter.and(views.compute.server(server.id)).map(|server| server.place.host),
         None => alert.reporter,
     }
@@ -182,7 +186,7 @@ fn servers_text(servers: &[&Subject]) -> String {
         left -= names.len();
         (!names.is_empty()).then(|| format!("{} ({customer})", names.join(", ")))
     }));
-    groups.extend((MAX_NAMED_SERVERS < servers.len()).then(|| "and more".to_owned()));
+    if MAX_NAMED_SERVERS < servers.len() { groups.push("and more".to_owned()); }
     let counted = |count: usize, noun| format!("{count} {noun}{}", if count == 1 { "" } else { "s" });
     let at_least = if servers.len() == Alert::MAX_SERVERS { "at least " } else { "" };
     let customers = by_customer.keys().filter(|customer| **customer != SYSTEM).count();
@@ -210,8 +214,8 @@ mod tests {
         let alert = dead_host(servers.into_iter().map(|(name, customer)| (name.into(), customer.into())));
         let whole = "h1 is down: no route; this affects 3 servers of 2 customers: a, b (acme), c (bank)";
         assert_eq!(sentence(&alert, |_| true), whole);
-        let own = "h1 is down; this affects 1 server of 1 customer: c (bank)";
-        assert_eq!(sentence(&alert, |customer| customer == "bank"), own);
+        let for_bank = "h1 is down; this affects 1 server of 1 customer: c (bank)";
+        assert_eq!(sentence(&alert, |customer| customer == "bank"), for_bank);
         assert_eq!(sentence(&alert, |_| false), "h1 is down");
     }
 

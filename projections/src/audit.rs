@@ -1,7 +1,11 @@
 //! The audit log: entries of the log, read as who did what to which target, and with what result.
 //!
-//! It is no store and no fold. [`Record::of`] makes a record of one entry, from its events of the
-//! classes `Audit` and `Control`, so erasing attacks changes no record. [`Index`] finds records.
+//! The audit log has no storage or folded state of its own. [`Record::of`] makes a record from one
+//! entry's events of the classes `Audit` and `Control`, so erasing attacks changes no record.
+//! [`Index`] finds records.
+//!
+//! The log is stored in *chapters*: runs of entries, each closed by a *seal* that holds its hash
+//! and its times.
 
 mod carried;
 mod change;

@@ -26,8 +26,8 @@ use log_format::time::Timestamp;
 use crate::decide::{Caller, Command, CommandBody, HostState, Model, Settings, decide_again, expired_events};
 use crate::read::{ListSource, ReadModels, network_of};
 
-/// Maximum sources with penalties: as many as strike at once, and more than an administrator looks
-/// at. Further ones are only counted.
+/// The maximum number of sources with penalties: as many as can have failed authentications at
+/// once, and more than an administrator looks at. Further sources are only counted.
 pub const MAX_PENALTIES: usize = 65_536;
 
 /// Folds the log with other settings.
@@ -64,13 +64,13 @@ pub struct Penalty {
 /// The difference that other settings make for a source.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Change {
-    /// It would have been blocked, and was not.
+    /// The source would have been blocked, and was not.
     Blocked,
-    /// It was blocked, and would not have been.
+    /// The source was blocked, and would not have been.
     Spared,
-    /// It would have been blocked more severely.
+    /// The source would have been blocked more severely.
     Harder,
-    /// It would have been blocked less severely.
+    /// The source would have been blocked less severely.
     Milder,
 }
 
@@ -79,7 +79,6 @@ pub enum Change {
 pub struct Difference {
     /// The source; a single address is a full-length prefix.
     pub source: IpNet,
-    /// The difference.
     pub change: Change,
     /// Its actual penalty.
     pub was: Option<Penalty>,
@@ -137,7 +136,7 @@ impl Backtest {
             }
         }
         if let Some(recorded) = events.first() {
-            expired_events(&self.model, *at).into_iter().for_each(|event| add(recorded, event));
+            for event in expired_events(&self.model, *at) { add(recorded, event); }
         }
         let folded = Envelope { command: *command, origin: *origin, accepted_at: *at, events: folded };
         self.penalties.note(&folded);
@@ -148,13 +147,13 @@ impl Backtest {
     fn replay_of(&mut self, event: &Event) -> Replay {
         match event {
             Event::Attack(AttackEvent::Observed(observed)) => {
-                Replay::Decide(AttackEvent::Observed(self.weighed(observed.clone())))
+                Replay::Decide(AttackEvent::Observed(self.apply_limits(observed.clone())))
             }
             Event::Attack(AttackEvent::AuthFailuresCounted(counted)) => {
                 Replay::Decide(AttackEvent::AuthFailuresCounted(counted.clone()))
             }
             Event::Attack(AttackEvent::KnownSourcesSeen(_) | AttackEvent::PhonesSpared(_)) => Replay::Keep,
-            Event::Attack(AttackEvent::Noted(noted)) => match self.charge(noted) {
+            Event::Attack(AttackEvent::Noted(noted)) => match self.attack_from_note(noted) {
                 Some(observed) => Replay::Decide(AttackEvent::Observed(observed)),
                 None => Replay::Keep,
             },
@@ -181,7 +180,7 @@ impl Backtest {
     }
 
     /// An attack below the limits of these settings gets no sanction.
-    fn weighed(&self, observed: AttackObserved) -> AttackObserved {
+    fn apply_limits(&self, observed: AttackObserved) -> AttackObserved {
         let settings = self.model.settings();
         let counts = match observed.rule {
             Rule::BadRegistrations => settings.bad_registrations_per_minute <= observed.count,
@@ -214,11 +213,11 @@ impl Backtest {
 
     /// Turns a note into an attack if its rule, or its User-Agent, is blocked by these settings.
     /// The log does not record the evidence for a note, so it counts as unproven.
-    fn charge(&self, noted: &NoteObserved) -> Option<AttackObserved> {
+    fn attack_from_note(&self, noted: &NoteObserved) -> Option<AttackObserved> {
         let settings = self.model.settings();
         let is_enforced = |rule: &Rule| settings.mode_of(*rule) == RuleMode::Enforce;
-        let agent = Some(Rule::BlockedUserAgent).filter(|_| settings.blocks_agent(&noted.user_agent));
-        let observed = noted.rule.filter(|_| noted.kind == NoteKind::RuleObserved);
+        let agent = settings.blocks_agent(&noted.user_agent).then_some(Rule::BlockedUserAgent);
+        let observed = if noted.kind == NoteKind::RuleObserved { noted.rule } else { None };
         let rule = observed.filter(is_enforced).or_else(|| agent.filter(is_enforced))?;
         let NoteObserved { source, source_port, victim, victim_port, attack, count, .. } = *noted;
         Some(AttackObserved {
@@ -258,11 +257,11 @@ impl Backtest {
 
 /// How a backtest treats an event of the log.
 enum Replay {
-    /// It does not depend on the settings.
+    /// The event does not depend on the settings.
     Keep,
-    /// An observation: it is decided again.
+    /// The event is an observation, which is decided again.
     Decide(AttackEvent),
-    /// It followed from the settings of that time.
+    /// The event followed from the settings of that time.
     Skip,
     /// An erased observation.
     Erased,

@@ -14,13 +14,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::digest::{Canonical, CanonicalHasher};
 
-/// Maximum blocked addresses of the cluster: as many as a kernel set holds without slowing down, by
-/// measurement. A million distinct sources at once is a spoofed flood, and soft blocks would never
-/// keep up with it.
+/// The maximum number of blocked addresses in the cluster: as many as a kernel set holds without
+/// slowing down, by measurement. A million distinct sources at once is a spoofed flood, and soft
+/// blocks would never keep up with it.
 pub(crate) const MAX_BLOCKED_ADDRESSES: usize = 1_048_576;
 /// Maximum blocks of one address: one of each sanction for the address, and some of its ports.
 pub(crate) const MAX_BLOCKS_OF_ADDRESS: usize = 8;
-/// Maximum blocks of one address that hold at one system each. They take no room from the others.
+/// The maximum number of blocks of one address that apply to a single system each. They are counted
+/// apart from the other blocks.
 pub(crate) const MAX_BLOCKS_AT_SYSTEMS: usize = 256;
 
 /// The prefix length of one site's IPv6 network.
@@ -35,8 +36,8 @@ pub(crate) fn blockable(address: IpAddr, length: u8) -> Option<(IpAddr, u8)> {
     Some((base_of(address, length)?, length))
 }
 
-/// The first address of the network around an IPv6 address; `None` for IPv4, where strangers share
-/// a network.
+/// The first address of the network around an IPv6 address; `None` for IPv4, where unrelated
+/// parties share a network.
 fn base_of(address: IpAddr, length: u8) -> Option<IpAddr> {
     match address {
         IpAddr::V4(_) => None,
@@ -65,7 +66,7 @@ pub fn network_of(address: IpAddr, scope: Scope) -> IpNet {
 pub(crate) struct Block<T> {
     pub(crate) id: BlockId,
     pub(crate) scope: Scope,
-    /// The one system at which it holds; `None`: all.
+    /// The only telephone system to which the block applies; `None` means all.
     pub(crate) system: Option<IpAddr>,
     pub(crate) sanction: Sanction,
     pub(crate) until: Timestamp,
@@ -124,7 +125,7 @@ pub(crate) struct BlockTable<T> {
     /// only soft blocks and for the others.
     soft_ends: BTreeSet<(Timestamp, IpAddr)>,
     firm_ends: BTreeSet<(Timestamp, IpAddr)>,
-    /// Addresses, or single blocks of one, that were dropped for others.
+    /// The number of addresses, or single blocks of one, that were evicted to make space.
     evicted: u64,
     #[serde(skip, default = "most_addresses")]
     limit: usize,
@@ -159,16 +160,16 @@ impl<T> BlockTable<T> {
         self.evicted
     }
 
-    /// Whether there is room for a block of this sanction. A firm block may replace a soft one, and
-    /// an address in the table has its place.
+    /// Whether the table can take a block with this sanction. A firm block (any that is not soft)
+    /// may replace a soft one, and an address that is in the table already needs no new slot.
     pub(crate) fn has_room_for(&self, address: IpAddr, sanction: Sanction) -> bool {
         self.by_address.len() < self.limit
             || self.by_address.contains_key(&address)
             || (Sanction::SoftBlock < sanction && !self.soft_ends.is_empty())
     }
 
-    /// Whether there is room for a firm block after `earlier` others of the same entry, each of
-    /// which uses a free place or replaces a soft block.
+    /// Whether the table can take a firm block after `earlier` others of the same entry, each of
+    /// which uses a free slot or replaces a soft block.
     pub(crate) fn has_room_after(&self, earlier: usize, address: IpAddr) -> bool {
         let places = self.limit.saturating_add(self.soft_ends.len());
         self.by_address.len().saturating_add(earlier) < places || self.by_address.contains_key(&address)
@@ -209,10 +210,10 @@ impl<T> BlockTable<T> {
 
     /// The strongest live block of the whole address or of a network around it.
     pub(crate) fn held(&self, address: IpAddr, now: Timestamp) -> Option<LiveBlock> {
-        let own = self.strongest(address, now).map(|block| block.held(address));
+        let direct = self.strongest(address, now).map(|block| block.held(address));
         let around = self.around(address).filter(|(_, block)| block.scope.is_whole() && block.is_live(now));
         let around = around.map(|(base, block)| block.held(base));
-        own.into_iter().chain(around).max_by_key(|held| (held.sanction, held.until))
+        direct.into_iter().chain(around).max_by_key(|held| (held.sanction, held.until))
     }
 
     /// The live blocks of its ports, also those that hold at one system.
@@ -354,11 +355,12 @@ impl<T> BlockTable<T> {
     /// the one whose blocks end first.
     pub(crate) fn displaced_by(&self, address: IpAddr) -> Option<IpAddr> {
         let is_full = self.limit <= self.by_address.len() && !self.by_address.contains_key(&address);
-        let first = self.soft_ends.first().or(self.firm_ends.first()).filter(|_| is_full);
+        if !is_full { return None; }
+        let first = self.soft_ends.first().or(self.firm_ends.first());
         first.map(|(_, address)| *address)
     }
 
-    /// Drops an address for another one.
+    /// Evicts an address to make space for another one.
     pub(crate) fn evict(&mut self, address: IpAddr) {
         self.release(address);
         self.evicted = self.evicted.saturating_add(1);
@@ -442,10 +444,8 @@ pub struct BlockedPorts {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LiveBlock {
-    /// The blocked network.
     pub network: IpNet,
     pub sanction: Sanction,
-    /// Its end.
     pub until: Timestamp,
 }
 

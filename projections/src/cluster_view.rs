@@ -17,31 +17,27 @@ use crate::read::{HostRow, ReadModels, SystemTest};
 pub struct ClusterView {
     /// Whether this is made of the log alone, which does not say what hosts did at a moment.
     pub is_from_log: bool,
-    /// Which cluster.
     pub cluster: ClusterId,
-    /// The host that answers.
+    /// The host whose view this is.
     pub this: HostId,
-    /// The leader, if one is known.
     pub leader: Option<HostId>,
-    /// The current term.
+    /// The current Raft term.
     pub term: Term,
     /// What the cluster has committed, as far as this host knows.
     pub commit: LogIndex,
     /// What this host has applied.
     pub applied: LogIndex,
-    /// How old what this host shows may be: the time since a leader last spoke to it; zero for the
-    /// leader itself.
+    /// How stale this host's data may be: the time since its last message from a leader, or zero on
+    /// the leader.
     pub staleness: Duration,
-    /// Whether the host that answers was removed from the cluster: then it knows no leader, and
-    /// never will.
+    /// Whether this host was removed from the cluster. If so, it knows no leader and never will.
     pub is_removed: bool,
-    /// Hashes of the keys of the authorities that this host trusts, the oldest first; empty before
-    /// it has looked.
+    /// The key hashes of the CAs that this host trusts, the oldest first. The list is empty before
+    /// the first poll.
     pub authorities: Vec<[u8; 32]>,
     /// Provisional blocks in force on this host alone: its sensor acted, the cluster has not
     /// decided yet.
     pub provisional_blocks: u32,
-    /// The hosts that vote.
     pub voters: Vec<HostId>,
     /// Every enrolled host, in order of its id.
     pub hosts: Vec<HostView>,
@@ -118,23 +114,21 @@ pub struct HostView {
     pub id: HostId,
     /// The name that people see.
     pub name: String,
-    /// Where its peers reach it.
+    /// The address at which its peers reach the host.
     pub address: Option<SocketAddr>,
-    /// Its part in consensus.
     pub role: Role,
-    /// Whether it answers.
     pub presence: Presence,
-    /// How long ago it was last heard, by this host's monotonic clock; `None`: never since this
-    /// host's start.
+    /// The time since the host's last message, by the viewing host's monotonic clock. `None` if
+    /// none has arrived since the viewing host's start.
     pub last_heard: Option<Duration>,
-    /// Since when the host that answers does not know what this one does: when it was last heard,
-    /// or the start of the host that answers. `None`: it is heard, and what follows is true now.
+    /// Since when the host's state is unknown: the time of its last message, or the start of the
+    /// viewing host. `None` if the host answers, so that the following fields are current.
     pub unknown_since: Option<Timestamp>,
-    /// What it has applied.
+    /// The last entry that the host has applied.
     pub applied: Option<LogIndex>,
-    /// What it knows to be committed.
+    /// The last entry that the host knows to be committed.
     pub commit: Option<LogIndex>,
-    /// What it reports about itself; `None`: it has not reported yet.
+    /// The host's report about itself; `None` before its first one.
     pub status: Option<HostStatus>,
     /// Its wall clock minus this host's, in milliseconds.
     pub clock_offset_ms: Option<i64>,
@@ -151,7 +145,7 @@ impl HostView {
     }
 }
 
-/// A host's part in consensus.
+/// A host's role in consensus.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Role {
     Leader,
@@ -159,7 +153,7 @@ pub enum Role {
     Candidate,
     PreCandidate,
     Learner,
-    /// It has not told.
+    /// The host has not reported its role.
     Unknown,
 }
 

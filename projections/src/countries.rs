@@ -8,7 +8,8 @@ const COUNTRIES: &str = include_str!("countries.txt");
 
 /// Reads an existing country's code in capital letters.
 pub fn read_country(code: &str) -> Option<Country> {
-    Country::read(code).filter(|_| name_of(code).is_some())
+    name_of(code)?;
+    Country::read(code)
 }
 
 /// A country's English name; the code if it has none.

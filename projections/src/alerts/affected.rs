@@ -9,9 +9,9 @@ use super::AlertKind;
 use crate::decide::{FailoverHold, Task, OutageReason, Server};
 use crate::read::Hosting;
 
-/// A longer text gives way to the title of its kind.
+/// A longer headline is replaced by the title of the alert's kind.
 const MAX_HEADLINE_WORDS: usize = 16;
-/// The alerts about a host that servers may leave.
+/// The alerts about a host whose servers may have to move to another one.
 const OUTAGES: [AlertKind; 7] = [
     AlertKind::HostInactive,
     AlertKind::EnginesDown,
@@ -22,22 +22,25 @@ const OUTAGES: [AlertKind; 7] = [
     AlertKind::PoolReadOnly,
 ];
 
-/// What becomes of a server whose host does not serve it. The order is that of a sentence.
+/// What happens to a server during an outage of its host. Sentences list the variants in this
+/// order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FailoverOutcome {
-    /// The cluster brings it to this host.
+    /// The cluster fails the server over to this host.
     FailsOver(HostId),
-    /// A person has this host take it over.
+    /// A person has ordered a takeover by this host.
     TakenOver(HostId),
-    /// It is on this host now.
+    /// The server has moved to this host.
     HasLeft(HostId),
-    /// It waits for a person.
+    /// The server needs a manual takeover.
     NeedsPerson,
-    /// No other host could start it.
+    /// No other host has a recovery point from which it could start the server.
     NoPoint,
-    /// Its gateway may keep it on the network, and no standby has said whether it answers.
+    /// The gateway fence may keep the server on the network, and no standby has reported whether it
+    /// answers.
     Unknown,
-    /// It answers on the phones' network; or it has no lease, and its host only renews none.
+    /// The server answers on the phones' network. Or it needs no lease, and its host's only fault
+    /// is that it renews no leases.
     StaysPluggedIn,
 }
 
@@ -63,7 +66,7 @@ impl FailoverOutcome {
         }
     }
 
-    /// What is said of so many servers with this fate.
+    /// The words for this outcome, in the singular or plural according to `servers`.
     pub const fn describe(self, servers: usize) -> &'static str {
         let (one, many) = match self {
             Self::FailsOver(_) => ("fails over", "fail over"),
@@ -82,24 +85,24 @@ impl FailoverOutcome {
 #[derive(Debug, Clone, Copy)]
 pub struct Affected<'a> {
     pub server: &'a Subject,
-    /// What becomes of it, in an open alert about its host or its pool.
+    /// Set only in an open alert about the server's host or pool.
     pub outcome: Option<FailoverOutcome>,
-    /// How old the recovery point for its takeover was when the trouble began.
+    /// The age of the recovery point for a takeover, at the time when the outage began.
     pub point_age: Option<Duration>,
-    /// Why it does not fail over by itself, although its job says so.
+    /// Why the server does not fail over automatically, although its job asks for that.
     pub hold: Option<FailoverHold>,
 }
 
 /// The servers that an alert affects, in the order of their fates.
 pub fn affected<'a>(shown: Hosting<'_>, alert: &'a Alert, is_open: bool) -> Vec<Affected<'a>> {
     let host =
-        alert.host.filter(|_| is_open && AlertKind::of(alert).is_some_and(|kind| OUTAGES.contains(&kind)));
+        if is_open && AlertKind::of(alert).is_some_and(|kind| OUTAGES.contains(&kind)) { alert.host } else { None };
     let row = |server: &'a Subject| {
-        let server_record = host.and(shown.compute.server(server.id));
-        let (outcome, point) = server_record.zip(host).map(|(server, host)| outcome_of(shown, server, host)).unzip();
-        let since = server_record.and_then(|server| shown.compute.outage_of(server)).map_or(alert.since, |(_, since)| since);
+        let existing_server = host.and(shown.compute.server(server.id));
+        let (outcome, point) = existing_server.zip(host).map(|(server, host)| outcome_of(shown, server, host)).unzip();
+        let since = existing_server.and_then(|server| shown.compute.outage_of(server)).map_or(alert.since, |(_, since)| since);
         let since = shown.compute.unanswered_since(server.id).map_or(since, |silent| silent.max(since));
-        let hold = server_record.and_then(|server| shown.compute.failover_of(server, shown.now)?.err());
+        let hold = existing_server.and_then(|server| shown.compute.failover_of(server, shown.now)?.err());
         Affected { server, outcome, point_age: point.flatten().map(|point| since.since(point.taken_at)), hold }
     };
     let mut rows = Vec::from_iter(alert.servers.iter().map(row));
@@ -107,13 +110,13 @@ pub fn affected<'a>(shown: Hosting<'_>, alert: &'a Alert, is_open: bool) -> Vec<
     rows
 }
 
-/// What is wrong in about a dozen words, with the fates of these servers.
+/// A summary of the alert in about a dozen words, with the failover outcomes of these servers.
 pub fn headline(alert: &Alert, rows: &[Affected<'_>]) -> String {
     let trouble = alert.text.split("; ").next().unwrap_or_default();
-    let trouble = match AlertKind::of(alert).filter(|_| MAX_HEADLINE_WORDS < trouble.split(' ').count()) {
-        Some(kind) => format!("{}: {}", alert.subject.name, kind.title()),
-        None => trouble.to_owned(),
-    };
+    let is_too_long = MAX_HEADLINE_WORDS < trouble.split(' ').count();
+    let trouble = if is_too_long && let Some(kind) = AlertKind::of(alert) {
+        format!("{}: {}", alert.subject.name, kind.title())
+    } else { trouble.to_owned() };
     let outcomes = Vec::from_iter(rows.iter().filter_map(|row| row.outcome));
     let groups =
         outcomes.chunk_by(|one, other| one.name() == other.name()).enumerate().filter_map(|(place, group)| {

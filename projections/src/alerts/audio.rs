@@ -1,4 +1,5 @@
-//! Alerts about lasting bad sound. They are in the log, so they name no number and no address.
+//! Alerts about persistently bad audio. They stay in the log, so they name no phone number and no
+//! address.
 
 use log_format::outcomes::{AudioOutcomes, Outcome};
 

@@ -8,7 +8,7 @@ use super::{AlertTarget, AlertKind, Findings, with_error};
 use crate::decide::Certificate;
 use crate::read::{Hosting, moment};
 
-/// How long a renewal may wait for its turn.
+/// How long a renewal may be queued before it counts as failing.
 const TIME_FOR_RENEWAL: Duration = Duration::from_secs(86_400);
 
 pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
@@ -41,12 +41,12 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
 
 fn not_issued(
     shown: Hosting<'_>,
-    own: Certificate<'_>,
+    certificate: Certificate<'_>,
     name: &str,
     about: impl Fn() -> AlertTarget,
 ) -> Option<Alert> {
-    let failed = own.record.failed.as_ref();
-    let (kind, text) = match &own.record.issued {
+    let failed = certificate.record.failed.as_ref();
+    let (kind, text) = match &certificate.record.issued {
         Some(issued) if issued.expires_at <= shown.now => {
             (AlertKind::CertificateExpired, format!("the certificate for {name} has expired"))
         }
@@ -57,11 +57,11 @@ fn not_issued(
         None if failed.is_some() => (AlertKind::CertificateFailing, format!("{name} gets no certificate")),
         Some(_) | None => return None,
     };
-    let remedy = match own.is_running() {
+    let remedy = match certificate.is_running() {
         true if failed.is_some_and(CertificateFailed::is_rate_limited) => format!(
             "a rate limit of the CA holds the order until {}, and renewals go first; ask the CA for a higher \
              limit, or name another with `palisade certificate acme`",
-            moment(own.next_order())
+            moment(certificate.next_order())
         ),
         true => {
             format!(

@@ -51,7 +51,7 @@ pub(super) fn troubles(views: &ReadModels, now: Timestamp) -> Vec<Alert> {
         .collect()
 }
 
-/// The messages that wait for a server which takes none, and those that were given up.
+/// The alert about messages that a mail server or webhook does not accept, or that were given up.
 fn unsent(views: &ReadModels) -> Option<Alert> {
     let mut troubles = Vec::new();
     let mut failed = 0;

@@ -45,13 +45,13 @@ pub(super) fn find(
             ),
             (shown.compute.is_without_servers(plan), AlertKind::ScheduleEmpty, "it has no servers".to_owned()),
         ];
-        // A job of the defaults waits for servers, and its link says nothing meanwhile.
+        // A default job may have no servers yet. Its transfer rate means nothing until it has some.
         let is_waiting = plan.follows_defaults && shown.compute.is_without_servers(plan);
         let troubles = troubles.into_iter().filter(|(is_there, ..)| *is_there && !is_waiting);
         for (_, kind, trouble) in troubles {
             let is_displaced = |server: &Server| plan.selects(server) && awaits_copy_after_takeover(shown, server);
             let is_explained = kind == AlertKind::ScheduleEmpty && shown.compute.servers().any(is_displaced);
-            // The alert about the site that runs a job's servers stands for these.
+            // If a site runs the job's servers, the alert about that site covers these problems.
             let mut selected = shown.compute.servers().filter(|server| plan.selects(server)).peekable();
             if selected.peek().is_none() || !selected.all(|server| is_at_site(shown, server)) {
                 findings.add(alert(kind, &trouble), is_explained);
@@ -119,13 +119,13 @@ fn is_at_site(shown: Hosting<'_>, server: &Server) -> bool {
     shown.compute.taken_over_by(server.id).is_some()
 }
 
-/// Whether a job copies to a site that does not answer. The alert about that site stands for it.
+/// Whether a job copies to a site that does not answer. The alert about that site covers the job.
 fn has_silent_site(shown: Hosting<'_>, plan: &ScheduleState) -> bool {
     site_of(plan).and_then(|site| shown.compute.site(site)).is_some_and(|state| state.problem.is_some())
 }
 
-/// Whether a server's former host is down, and no other host has got a recovery point since. The
-/// alert about that host stands for it.
+/// Whether a server's former host is down, and no other host has received a recovery point since.
+/// The alert about that host covers the missing replica.
 fn awaits_copy_after_takeover(shown: Hosting<'_>, server: &Server) -> bool {
     server.former_place.as_ref().is_some_and(|place| shown.compute.down_since(place.host).is_some())
         && !shown.compute.replicas(server).any(|point| is_working(shown, point.place.host))

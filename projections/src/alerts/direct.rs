@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 use super::tracker::{CALM_AFTER_FLAPPING, FLAPPING};
 use crate::decide::{Channel, MAX_DEFERRAL};
 
-/// The limits of the patience with a missing leader. An election is shorter than the first, and a
-/// restart of all hosts than the second.
+/// The minimum and maximum delay before the alert about a missing leader. An election takes less
+/// than the minimum, and a restart of all hosts less than the maximum.
 const NO_LEADER_PATIENCE: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(90));
 /// How long the other hosts stay ready to send an alert that is due, in case its sender has died.
 const STANDBY: Duration = Duration::from_secs(30);
@@ -22,13 +22,12 @@ const STANDBY: Duration = Duration::from_secs(30);
 const CALM: Duration = Duration::from_secs(3);
 /// The longest pause between two attempts; pauses double up to it.
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(300);
-/// The most attempts for one message, which take about a day.
+/// The maximum number of attempts for one message. Together they take about a day.
 const MAX_ATTEMPTS: u32 = 300;
 
-/// What a host sees at one look.
+/// The result of one poll of a host.
 #[derive(Debug, Clone, Default)]
 pub struct DirectFindings {
-    /// The troubles that it finds.
     pub found: Vec<Alert>,
     /// Whether this host is the sender among those that reach each other.
     pub is_sender: bool,
@@ -40,7 +39,6 @@ pub struct DirectFindings {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DirectMessage {
     pub alert: Alert,
-    /// Whether the alert is over.
     pub is_end: bool,
     /// When the message was queued.
     pub at: Timestamp,
@@ -54,7 +52,8 @@ pub struct DirectMessage {
 /// end.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DirectOutbox {
-    /// Each open alert with its addressees, by id. It has none if another host has sent it.
+    /// Each open alert with its addressees, by id. The list is empty if another host has sent the
+    /// alert.
     open: BTreeMap<String, (Alert, Vec<Option<String>>)>,
     /// The ids and the ends of the alerts of the last hour.
     ended: Vec<(String, Timestamp)>,
@@ -76,7 +75,7 @@ pub struct DirectAlerts {
 }
 
 impl DirectAlerts {
-    /// `set_up_patience` is how long a matter of set-up must last before it becomes an alert.
+    /// `set_up_patience` is how long a configuration problem must last before it becomes an alert.
     pub fn new(outbox: DirectOutbox, set_up_patience: Duration) -> Self {
         let deferral = Timestamp::ZERO..Timestamp::ZERO;
         let patience = set_up_patience.clamp(NO_LEADER_PATIENCE.0, NO_LEADER_PATIENCE.1);
@@ -160,7 +159,6 @@ impl DirectAlerts {
 }
 
 impl DirectOutbox {
-    /// Whether any message waits.
     pub const fn has_waiting(&self) -> bool {
         !self.waiting.is_empty()
     }
@@ -187,7 +185,7 @@ mod tests {
 
     const PATIENCE: Duration = Duration::from_secs(300);
 
-    /// A host that looks once a second.
+    /// A host that polls once a second.
     struct Host {
         alerts: DirectAlerts,
         findings: DirectFindings,

@@ -19,7 +19,7 @@ pub(super) fn find(shown: Hosting<'_>, place: &PoolRef, liveness: &PoolLiveness,
     let about = AlertTarget::pool(place.host, &place.pool);
     match liveness.has_failing_disk {
         None => findings.undecided.extend(KINDS.map(|kind| about.id(kind))),
-        // An engine service of 0.2.0 says no more than that.
+        // An engine service of version 0.2.0 reports no details.
         Some(true) if liveness.flaws.is_empty() => {
             let host = shown.host_name(place.host);
             let pool = &place.pool;

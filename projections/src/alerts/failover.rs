@@ -1,7 +1,7 @@
-//! What becomes of the servers of a host that is down or is being drained.
+//! What happens to the servers of a host that is down or is being drained.
 //!
-//! Names of servers go into an alert's `error` only, which a reader gets only if he may see all of
-//! the alert's servers. Its `text` and `remedy` name hosts.
+//! Names of servers go only into an alert's `error`, which is shown only to readers who may see all
+//! of the alert's servers. The `text` and the `remedy` name hosts.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,15 +15,15 @@ use log_format::time::{Timestamp, format_seconds};
 
 use crate::read::{Hosting, has_left};
 
-/// The most servers that are named with the same fate.
+/// The maximum number of servers that are named for one outcome.
 const MAX_NAMED: usize = 8;
-/// The most characters about the fates of servers. An alert cuts a longer text.
+/// The maximum length of the text about the outcomes. An alert truncates a longer text.
 const MAX_CHARACTERS: usize = 600;
-/// The most characters of one reason, so that a long error leaves room for other servers.
+/// The maximum length of one reason, so that a long error leaves space for other servers.
 const MAX_REASON_CHARACTERS: usize = 250;
 
-/// Adds to the alert about a host that is down what becomes of each of its servers, and the
-/// commands that a person needs. The servers have been off the network since `since`.
+/// Adds each server's failover outcome, and the commands that a person needs, to the alert about a
+/// host that is down. The servers have been off the network since `since`.
 pub(super) fn with_outcomes(shown: Hosting<'_>, mut alert: Alert, host: HostId, since: Timestamp) -> Alert {
     let here = shown.compute.servers_by_priority(host).into_iter().filter(|server| server.is_on);
     let all = Vec::from_iter(here.chain(taken_over(shown, &alert, host)).take(Alert::MAX_SERVERS));
@@ -147,7 +147,8 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
     }
 }
 
-/// It is found when the alert about the host itself is due, so that both share a mail.
+/// The alert about held failovers. It becomes due together with the alert about the host, so that
+/// both share a mail.
 fn held(shown: Hosting<'_>, host: HostId) -> Option<Alert> {
     let is_down = shown.compute.down_since(host).is_some();
     let patience = match shown.is_active(host) {
@@ -178,7 +179,7 @@ fn held(shown: Hosting<'_>, host: HostId) -> Option<Alert> {
     Some(with_reasons(AlertTarget::host(host, &name).alert(AlertKind::FailoverHeld, &text, &remedy), &reasons))
 }
 
-/// A hook that is at work needs no person yet.
+/// While a hook is still running, no person is needed and there is no alert.
 fn depended_on(shown: Hosting<'_>, host: HostId, name: &str) -> Option<Alert> {
     let mut all = shown.compute.dependents_of(host);
     all.retain(|(.., why)| *why != Dependence::HookPending);
@@ -189,7 +190,8 @@ fn depended_on(shown: Hosting<'_>, host: HostId, name: &str) -> Option<Alert> {
     Some(with_servers(alert, all.into_iter().map(|(server, ..)| server)))
 }
 
-/// A drained host that is away has an alert of its own, and none of its servers can move.
+/// The alert about a drain that cannot finish. A drained host that is down has its own alert
+/// instead, since none of its servers can move.
 fn stuck_drain(shown: Hosting<'_>, host: HostId) -> Option<Alert> {
     shown.compute.drain_of(host).filter(|drain| drain.is_draining && !shown.compute.is_away(host))?;
     let progress = shown.compute.drain_progress(host).into_iter();

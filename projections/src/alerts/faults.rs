@@ -11,7 +11,7 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
     for host in shown.compute.engine_hosts().filter(|host| shown.compute.faults_of(*host).next().is_some()) {
         let about = AlertTarget::host(host, &shown.host_name(host));
         if !shown.is_active(host) || shown.compute.capabilities_of(host).is_err() {
-            // The alert about the host or its engine service stands for a stall.
+            // The alert about the host or its engine service covers a stall.
             findings.undecided.insert(about.id(AlertKind::HostStalled));
         } else {
             findings.found.extend(stalled(shown, &about, host));

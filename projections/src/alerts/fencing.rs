@@ -1,4 +1,4 @@
-//! Networks whose gateways could keep their servers on the wire, and do not.
+//! Alerts about networks on which the fence `gateway` could keep servers online, but does not work.
 
 use log_format::event::{Alert, ServerNetwork};
 use log_format::ids::HostId;
@@ -19,7 +19,7 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
     }
 }
 
-/// It names no server, since all of them serve, and no customer can mend it.
+/// The alert names no server, since all of them still work and no customer can fix the problem.
 fn unheard(shown: Hosting<'_>, host: HostId) -> Option<Alert> {
     let compute = shown.compute;
     let failed_test = |server: &Server| {

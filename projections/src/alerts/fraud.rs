@@ -13,7 +13,7 @@ use crate::decide::{TollGap, Server};
 use crate::incidents::{fraud_calls, fraud_origin, is_account_fraud};
 use crate::read::{Hosting, ReadModels};
 
-/// The most systems with this alert: those with the newest calls.
+/// The maximum number of systems with this alert. Those with the newest calls are kept.
 const MAX_SYSTEMS: usize = 256;
 const AFTERWARDS: &str = "change the password or close the hole, and tell the carrier";
 
@@ -43,9 +43,9 @@ fn subject<'a>(shown: Hosting<'a>, at: Timestamp, noted: &NoteObserved) -> (Aler
     let address = noted.victim.to_string();
     // A later holder of the address has nothing to do with these calls.
     let was_held = shown.compute.holder_of_address(victim).is_none_or(|(_, since)| since <= at);
-    let name = shown.views.endpoints.of(victim).filter(|_| was_held).map(|named| named.name.visible());
+    let name = if was_held { shown.views.endpoints.of(victim).map(|named| named.name.visible()) } else { None };
     let system = || AlertTarget::named(SubjectKind::System, &address, name.as_ref().unwrap_or(&address));
-    let server = shown.compute.sender_of(victim).filter(|_| was_held);
+    let server = if was_held { shown.compute.sender_of(victim) } else { None };
     (server.map_or_else(system, AlertTarget::server), server)
 }
 
@@ -105,7 +105,8 @@ fn remedy(shown: Hosting<'_>, server: &Server, name: &str) -> String {
     }
 }
 
-/// A stop outlasts the alert that has caused it, and must not be forgotten then.
+/// The alert about closed destinations. They stay closed after the alert about fraud has ended, and
+/// must not be forgotten.
 fn calls_stopped(server: &Server) -> Option<Alert> {
     let stop = server.profile.toll_stop()?;
     let about = AlertTarget::server(server);

@@ -31,8 +31,8 @@ pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Fin
             let remedy = if danger.remedy.is_empty() { "see `palisade doctor`" } else { &danger.remedy };
             about.alert(danger.kind, &format!("{}: {}", host.name, danger.trouble), remedy)
         }));
-        let Some(status) = host.status.as_ref().filter(|_| host.unknown_since.is_none()) else {
-            findings.undecided.extend(own_alerts(shown, host.id));
+        let (Some(status), None) = (&host.status, host.unknown_since) else {
+            findings.undecided.extend(undecidable_alerts(shown, host.id));
             continue;
         };
         if shown.views.settings.current().mode == EnforcementMode::Watch {
@@ -40,34 +40,34 @@ pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Fin
         }
         let troubles =
             [firewall(&about, status), sensor(&about, status), countries(&about, &status.geo, shown.now)];
-        let protects = !shown.views.hosts.is_witness(host.id);
-        let troubles = troubles.into_iter().flatten().filter(|_| protects);
+        let is_witness = shown.views.hosts.is_witness(host.id);
         // A sensor's alert about the same host has the same id, and says more.
         let is_noticed = |alert: &Alert| {
             noticed.iter().any(|danger| danger.host == host.id && AlertKind::of(alert) == Some(danger.kind))
         };
-        findings.found.extend(troubles.chain(tests(&about, host, shown.now).filter(|alert| !is_noticed(alert))));
+        if !is_witness { findings.found.extend(troubles.into_iter().flatten()); }
+        findings.found.extend(tests(&about, host, shown.now).filter(|alert| !is_noticed(alert)));
         findings.found.extend(engines(shown, &about, host.id));
         disk(&about, status, findings);
     }
 }
 
-/// The hosts that this one does not hear, although the log does not say so yet.
+/// Alerts about the hosts that do not answer this one, but that the log still lists as active.
 pub(super) fn unheard<'a>(shown: Hosting<'a>, cluster: &'a ClusterView) -> impl Iterator<Item = Alert> {
-    let is_news = move |host: &&HostView| {
+    let is_unrecorded = move |host: &&HostView| {
         !matches!(shown.views.hosts.get(host.id).map(|row| row.state), Some(HostState::Inactive { .. }))
     };
-    cluster.hosts.iter().filter(is_news).filter_map(move |host| Some(down(shown, host, host.unknown_since?)))
+    cluster.hosts.iter().filter(is_unrecorded).filter_map(move |host| Some(down(shown, host, host.unknown_since?)))
 }
 
-/// The ids of the open alerts about a host, which cannot be judged while it is not heard.
-fn own_alerts(shown: Hosting<'_>, host: HostId) -> impl Iterator<Item = String> {
+/// The ids of the open alerts about a host that cannot be judged while the host does not answer.
+fn undecidable_alerts(shown: Hosting<'_>, host: HostId) -> impl Iterator<Item = String> {
     let alerts = shown.views.mail.alerts.open().map(|open| &open.alert);
-    let own = alerts.filter(move |alert| alert.subject.kind == SubjectKind::Host && alert.host == Some(host));
+    let host_alerts = alerts.filter(move |alert| alert.subject.kind == SubjectKind::Host && alert.host == Some(host));
     let is_in_log = |kind| {
         matches!(kind, Some(AlertKind::HostInactive | AlertKind::FailoverHeld | AlertKind::HostStalled))
     };
-    own.filter(move |alert| !is_in_log(AlertKind::of(alert))).map(|alert| alert.id.clone())
+    host_alerts.filter(move |alert| !is_in_log(AlertKind::of(alert))).map(|alert| alert.id.clone())
 }
 
 fn down(shown: Hosting<'_>, host: &HostView, since: Timestamp) -> Alert {

@@ -64,7 +64,8 @@ pub fn open(views: &ReadModels, cluster: &ClusterView, background_tasks: &[Faili
     open_about(views, cluster, background_tasks, None, now)
 }
 
-/// The same. With `only` it is quicker, and is complete only about hosts, pools and those servers.
+/// Like [`open`]. With `only` it is faster, and is complete only for hosts, pools and those
+/// servers.
 pub fn open_about(
     views: &ReadModels,
     cluster: &ClusterView,
@@ -81,7 +82,7 @@ pub fn open_about(
     for alert in &mut alerts {
         alert.since = log.get(&alert.id).map_or(alert.since, |open| open.alert.since);
     }
-    // What a dead host has reported may be over; the alert about that host stands for it.
+    // A problem that a dead host has reported may be over. The alert about that host covers it.
     let is_current = |alert: &&Alert| responsible_host(views, alert).is_some_and(|host| shown.is_active(host));
     alerts.extend(log.open().map(|open| &open.alert).filter(is_current).cloned());
     let mut ids = BTreeSet::new();
@@ -90,7 +91,7 @@ pub fn open_about(
     alerts
 }
 
-/// The open alerts that the log has, the gravest first. The past has no others.
+/// The open alerts in the log, the most severe first. A view of the past has only these.
 pub fn recorded(views: &ReadModels) -> Vec<Alert> {
     let mut alerts = Vec::from_iter(views.mail.alerts.open().map(|open| open.alert.clone()));
     alerts.sort_by_cached_key(|alert| (AlertKind::rank(alert), alert.subject.name.clone()));

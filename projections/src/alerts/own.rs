@@ -1,4 +1,5 @@
-//! The troubles that only one host can see: those of its servers, pools, tasks and named systems.
+//! The problems that only one host can see: those of its servers, pools, background tasks and named
+//! telephone systems.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -18,99 +19,90 @@ use crate::cluster_view::ClusterView;
 use crate::decide::{Compute, Server, ServerPhase};
 use crate::read::Hosting;
 
-/// A disk with less room takes no voicemail. The file system needs some of that for itself.
+/// A disk with less free space cannot store a voicemail, since the file system needs some of it.
 const MIN_ROOM_BYTES: u64 = 4 << 20;
-/// So long before the end of the cluster's CA, an alert says so.
+/// The alert about the cluster's CA begins this many days before the CA expires.
 const AUTHORITY_NOTICE_DAYS: u32 = 365;
-/// The kinds that stand for a server that does not serve.
+/// The kinds of alerts that mean that a server is out of service.
 const OUTAGES: [AlertKind; 3] =
     [AlertKind::ServerSilent, AlertKind::ServerPaused, AlertKind::ServerKeepsEnding];
 
-/// What a host has seen at one look.
+/// What a host has observed in one poll.
 #[derive(Debug, Clone, Default)]
 pub struct OwnFacts {
-    /// Its background tasks that fail.
     pub background_tasks: Vec<FailingBackgroundTask>,
-    /// Its pools; `None` if the engine service does not tell.
+    /// `None` if the engine service does not answer.
     pub pools: Option<Vec<PoolLiveness>>,
-    /// Its servers that are to run.
+    /// The host's servers that are switched on.
     pub servers: Vec<ServerFacts>,
-    /// The named telephone systems whose traffic it sees.
+    /// The named telephone systems whose traffic the host sees.
     pub systems: Vec<SystemFacts>,
-    /// Whether audio arrives well through its uplink.
+    /// Whether audio arrives well through the host's uplink.
     pub uplink_audio: Outcome<u32>,
-    /// When the newest CA that it trusts ends.
+    /// When the newest CA that the host trusts expires.
     pub authority_ends: Option<Timestamp>,
     /// The machines outside the cluster that answer for addresses of its servers.
     pub foreign_machines: BTreeMap<IpAddr, Mac>,
 }
 
-/// A background task that fails.
 #[derive(Debug, Clone)]
 pub struct FailingBackgroundTask {
     pub name: &'static str,
-    /// Its last error.
+    /// The task's last error.
     pub problem: String,
 }
 
-/// What a host has seen of a server that is to run.
+/// What a host has observed of a server that is switched on.
 #[derive(Debug, Clone, Default)]
 pub struct ServerFacts {
     pub id: ServerId,
-    /// Whether it serves; `None` if the engine service does not tell.
+    /// `None` if the engine service does not answer.
     pub condition: Option<ServerCondition>,
-    /// Why it is paused.
     pub pause: Option<PauseReason>,
-    /// What has last ended it.
+    /// The cause of the server's last exit.
     pub last_ending: String,
-    /// Whether it has passed its check since it last missed one.
+    /// Whether the server has passed a health check since it last failed one.
     pub is_proven: bool,
-    /// Its port and its limits.
+    /// The state of the server's port, and its usage of its limits.
     pub gauges: Gauges,
-    /// Its programs that were killed for lack of memory.
     pub memory_kills: Option<MemoryKills>,
-    /// How its calls sound.
     pub audio: AudioOutcomes,
-    /// Its phones and carriers.
     pub phones: PhoneFacts,
 }
 
 /// What a host has seen of a named telephone system.
 #[derive(Debug, Clone)]
 pub struct SystemFacts {
-    /// The system.
     pub about: AlertTarget,
-    /// Its phones and carriers.
     pub phones: PhoneFacts,
 }
 
-/// Whether a server that is to run serves.
+/// Whether a server that is switched on is in service.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ServerCondition {
-    /// It has no process, or has not answered yet in this run.
+    /// The server has no process, or has not answered since its start.
     Starting,
-    /// It answers, or is not expected to.
+    /// The server answers its health check, or is not expected to.
     Running,
-    /// It runs, and does not answer.
+    /// The server runs, but does not answer its health check.
     Silent,
-    /// It is paused or frozen.
+    /// The server is paused or frozen.
     Paused,
-    /// It ends soon after each start.
+    /// The server exits soon after each start.
     KeepsEnding,
 }
 
 /// Why a server that runs is off the network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OffNetwork {
-    /// Its lease has ended.
     LeaseEnded,
     /// A port is out of its bridge, or its interface is down.
     PortUnplugged,
-    /// Its card lacks its address.
+    /// The server's NIC lacks its address.
     AddressMissing,
-    /// Its host does not reach its network.
+    /// The host does not reach the server's network.
     UplinkDown,
-    /// Its address does not lead to its host.
+    /// The server's address is not routed to its host.
     NotRouted,
 }
 
@@ -160,11 +152,11 @@ pub fn own_findings(shown: Hosting<'_>, cluster: &ClusterView, facts: &OwnFacts)
         findings.found.extend(liveness.fault.map(|fault| of_pool(shown, &place, fault)));
         disks::find(shown, &place, liveness, &mut findings);
     }
-    for server in &facts.servers {
-        let Some(server_record) = shown.compute.server(server.id) else { continue };
-        let is_broken = |pool: &PoolLiveness| pool.pool == server_record.place.pool && pool.fault.is_some();
-        of_server(shown, server_record, server, facts.pools.iter().flatten().any(is_broken), &mut findings);
-        findings.found.extend(address_conflict(server_record, &facts.foreign_machines));
+    for server_facts in &facts.servers {
+    let Some(server) = shown.compute.server(server_facts.id) else { continue };
+    let is_broken = |pool: &PoolLiveness| pool.pool == server.place.pool && pool.fault.is_some();
+    of_server(shown, server, server_facts, facts.pools.iter().flatten().any(is_broken), &mut findings);
+    findings.found.extend(address_conflict(server, &facts.foreign_machines));
     }
     for SystemFacts { about, phones } in &facts.systems {
         let listing = "the page Telephone systems lists the phones";
@@ -192,7 +184,7 @@ fn address_conflict(server: &Server, foreign_machines: &BTreeMap<IpAddr, Mac>) -
     Some(AlertTarget::server(server).alert(AlertKind::AddressConflict, &text, &remedy))
 }
 
-/// All hosts trust the same CA, so only the first one that answers tells of its end.
+/// All hosts trust the same CA, so only the first host that answers reports its expiry.
 fn authority(shown: Hosting<'_>, cluster: &ClusterView, ends: Timestamp) -> Option<Alert> {
     let first = cluster
         .hosts
@@ -235,8 +227,8 @@ fn is_out_of_sight(shown: Hosting<'_>, this: HostId, facts: &OwnFacts, alert: &A
 /// The troubles of the background tasks of the host that runs them.
 pub(super) fn failing_background_tasks(cluster: &ClusterView, background_tasks: &[FailingBackgroundTask]) -> Vec<Alert> {
     let name = cluster.hosts.iter().find(|host| host.id == cluster.this).map_or("", |host| &host.name);
-    // Feeds, countries and the outbox have alerts of their own, and a single host has none that could
-    // test it.
+    // Feeds, countries and the outbox have alerts of their own, and a single host has no peer that
+    // could test it.
     let is_told = |task| {
         matches!(task, "geoip" | "feed_downloads" | "mail" | "webhook")
             || (task == "selftest" && cluster.hosts.len() == 1)
@@ -295,16 +287,16 @@ fn of_server(
         findings.undecided.extend(OUTAGES.map(|kind| about.id(kind)));
     }
     let outage = outage(&about, server, facts, check.as_ref());
-    // A server that has missed a check is about to have an alert that says more.
+    // A server that has failed a health check is about to get a more specific alert.
     let is_out = outage.is_some()
         || (check.is_some() && !facts.is_proven)
         || off.is_some()
         || facts.condition != Some(ServerCondition::Running)
         || shown.compute.state_of(server) != ServerPhase::Running;
-    outage.into_iter().for_each(|alert| {
-        findings.add(alert, has_pool_fault || off.is_some() || facts.gauges.is_in_emergency == Some(true))
-    });
-    // Other alerts stand for an ended lease, a lost uplink and a missing route.
+    if let Some(alert) = outage {
+    findings.add(alert, has_pool_fault || off.is_some() || facts.gauges.is_in_emergency == Some(true));
+    }
+    // Other alerts cover an ended lease, a lost uplink and a missing route.
     let trouble = match off {
         Some(OffNetwork::PortUnplugged) => Some("its port is detached, or its interface is down"),
         Some(OffNetwork::AddressMissing) => Some("its interface has lost its address"),
@@ -375,7 +367,7 @@ fn outage(about: &AlertTarget, server: &Server, facts: &ServerFacts, check: Opti
     })
 }
 
-/// The troubles inside a server that its first process outlives.
+/// Finds the problems inside a guest that do not end its first process.
 fn of_guest(shown: Hosting<'_>, about: &AlertTarget, facts: &ServerFacts, findings: &mut Findings) {
     let name = about.name();
     match facts.gauges.is_in_emergency {
@@ -447,7 +439,7 @@ fn of_limits(shown: Hosting<'_>, server: &Server, about: &AlertTarget, gauges: G
     let mut judge = |fill: Option<(LimitUsage, bool)>, [near, at]: [(AlertKind, &str); 2], remedy: &str| {
         let [near, at] = [near, at].map(|(kind, text)| about.alert(kind, &format!("{name}: {text}"), remedy));
         match fill {
-            Some(fill) => findings.add_limit(log, fill, near, at),
+            Some((usage, is_at_limit)) => findings.add_limit(log, usage, is_at_limit, near, at),
             None => findings.undecided.extend([near.id, at.id]),
         }
     };

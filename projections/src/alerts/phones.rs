@@ -9,17 +9,17 @@ use log_format::time::Timestamp;
 use super::{AlertTarget, AlertKind, Findings};
 use crate::decide::Alerts;
 
-/// The most carriers that a sentence names.
+/// The maximum number of carriers that a sentence names.
 const MAX_NAMED_CARRIERS: usize = 3;
-/// So many missing phones of one office are more than a laptop that was shut meanwhile.
+/// The number of missing phones of one office that counts as a failure. A single one may be a
+/// laptop that was shut in the meantime.
 const MISSED_PHONES: u32 = 2;
 /// How long phones may take to register again after the end of a block.
 const RETURN_AFTER_BLOCK: Duration = Duration::from_secs(300);
 
-/// Who keeps phones from working.
+/// The party whose fault keeps phones from working.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Side {
-    /// The telephone system.
     System,
     Carrier,
     /// An office with its phones.
@@ -43,11 +43,11 @@ impl Side {
 /// What a host has seen of a telephone system's phones and carriers.
 #[derive(Debug, Clone, Default)]
 pub struct PhoneFacts {
-    /// What becomes of its registrations and calls.
+    /// The results of the system's registrations and calls.
     pub outcomes: Outcomes,
     /// Whether the kernel passes the packets of its phones.
     pub passage: Outcome<()>,
-    /// Whether the phones that it had before its last start have come back in time.
+    /// Whether the phones that were registered before the last start have returned in time.
     pub back: Outcome<PhonesBack>,
 }
 
@@ -64,7 +64,8 @@ impl PhoneFacts {
         }
     }
 
-    /// Judges the count of a server that has run for so long; `None`: it does not run.
+    /// Judges how many phones have returned. `run` is the server's uptime; `None` if it does not
+    /// run.
     pub fn judge_return(count: Option<&PhonesBack>, run: Option<Duration>) -> Outcome<PhonesBack> {
         let is_missed = |count: &&PhonesBack| {
             count.offices.iter().any(|office| MISSED_PHONES <= office.phones)
@@ -86,7 +87,7 @@ impl PhoneFacts {
         let refuses_phones = is_deaf || registrations.failure().is_some();
         let has_other_cause =
             carriers.failure().or(trunks.failure()).is_some() || offices.failure().is_some();
-        // No other trouble makes a system turn its carrier away.
+        // No other problem makes a system refuse its carrier's calls.
         let fails_calls =
             calls.failure().is_some_and(|status| !has_other_cause || matches!(status, 401 | 403 | 407 | 488));
         let sides = [
@@ -103,11 +104,11 @@ impl PhoneFacts {
 #[derive(Clone, Copy)]
 pub(super) struct System<'a> {
     pub(super) about: &'a AlertTarget,
-    /// Says where its phones are listed.
+    /// The hint in a remedy that says where the system's phones are listed.
     pub(super) listing: &'a str,
-    /// Says where to look for its own faults.
+    /// The hint in a remedy that says where to look for the system's own faults.
     pub(super) advice: &'a str,
-    /// Whether it does not serve at all, which explains every other trouble.
+    /// Whether the system is out of service, which explains every other problem.
     pub(super) is_out: bool,
 }
 
@@ -121,7 +122,7 @@ pub(super) fn find(system: System<'_>, facts: &PhoneFacts, findings: &mut Findin
         Outcome::Fails(text) if side == Side::Block || (sides.contains(&side) && !is_out) => {
             findings.found.push(about.alert(kind, &text, remedy));
         }
-        // What follows from another trouble proves nothing, however long it lasts.
+        // A failure that another problem causes proves nothing, however long it lasts.
         Outcome::Fails(_) | Outcome::Unknown => drop(findings.undecided.insert(about.id(kind))),
     };
     let text =
@@ -216,7 +217,7 @@ fn find_not_back(
 ) {
     match &facts.back {
         Outcome::Works => {}
-        // Any other trouble of its phones says more.
+        // Any other problem with the system's phones gives a more specific alert.
         Outcome::Fails(count) if !is_out && facts.sides().iter().all(|side| *side == Side::Carrier) => {
             let text = format!("{}: since its start only {count}", about.name());
             let remedy = format!("{listing}; they come back when they register again, or are restarted");

@@ -1,4 +1,5 @@
-//! Servers that have come without their forwards, or without a name of their certificate.
+//! Alerts about servers that have come back, as after a restore, without their forwards or without
+//! a name of their certificate.
 
 use log_format::event::Trunks;
 
@@ -17,7 +18,7 @@ pub fn forwards_lost_text(server: &Server) -> Option<(String, String)> {
     Some((format!("{name} has lost its forwards {lost}"), command))
 }
 
-/// These names that a server lacks, and the command that gives one back.
+/// The text about the certificate names that a server lacks, and the command that restores one.
 pub fn names_lost_text(server: &Server, names: &[String]) -> Option<(String, String)> {
     let server = &server.profile.name;
     let first = names.first()?;
@@ -27,7 +28,7 @@ pub fn names_lost_text(server: &Server, names: &[String]) -> Option<(String, Str
     ))
 }
 
-/// A copy whose trunks are off stands beside its original, and needs neither.
+/// A copy whose trunks are off runs beside its original, so it needs neither forwards nor names.
 pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
     let is_lacking = |server: &&Server| !server.lost.is_empty() && server.is_on && server.profile.trunks() == Trunks::On;
     for server in shown.compute.servers().filter(is_lacking) {

@@ -38,10 +38,10 @@ const fn kind_of(gap: GapKind) -> Option<AlertKind> {
             AlertKind::BackupsLacking
         }
         GapKind::RestoreTestLate => AlertKind::ProofLate,
-        // The server or the repository has an alert.
+        // The server or the repository has its own alert.
         GapKind::RestoreTestFailed => return None,
         GapKind::NoMailServer | GapKind::NoRecipient => AlertKind::AlertsReachNobody,
-        // The first mail of any kind proves the server, and one that fails has an alert.
+        // The first mail of any kind tests the mail server, and a failed message has its own alert.
         GapKind::MailUnproven | GapKind::WebhookUnproven => return None,
     })
 }
@@ -73,12 +73,12 @@ pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Fin
         AlertKind::BackupsLacking,
         AlertKind::Misplaced,
     ] {
-        let own = Vec::from_iter(gaps.iter().filter(|gap| kind_of(gap.kind) == Some(kind)));
+        let gaps_of_kind = Vec::from_iter(gaps.iter().filter(|gap| kind_of(gap.kind) == Some(kind)));
         if is_host_out && kind != AlertKind::AlertsReachNobody {
             // The alert about that host says enough, and these cannot be judged without it.
             findings.undecided.insert(about.id(kind));
         } else if has_defaults || kind == AlertKind::WouldNotSurvive {
-            findings.found.extend(alert(shown, kind, &own));
+            findings.found.extend(alert(shown, kind, &gaps_of_kind));
         }
     }
 }
@@ -103,7 +103,8 @@ fn has_own_alert(shown: Hosting<'_>, gap: GapKind, server: &Server) -> bool {
             || is_failing())
 }
 
-/// It names no server, since these change while it lasts, and no customer can mend it.
+/// The alert names no server, since the affected servers change while it is open and no customer
+/// can fix the problem.
 fn alert(shown: Hosting<'_>, kind: AlertKind, gaps: &[&Gap<'_>]) -> Option<Alert> {
     let first = gaps.first()?;
     let describe = |gap: &&Gap<'_>| match gap.servers.len() {

@@ -12,7 +12,7 @@ use log_format::time::format_seconds;
 use super::is_working;
 use crate::read::Hosting;
 
-/// The longest cycle of a job twice, and two hours for the copy itself.
+/// Twice the longest interval of a job, plus two hours for the transfer.
 const MAX_SILENCE_OF_SOURCE: Duration = Duration::from_secs(50 * 3_600);
 /// How long a backup of the cluster's state may be due. It waits for the tasks of its dataset.
 const MAX_DELAY_OF_STATE: Duration = Duration::from_secs(3_600);
@@ -81,7 +81,7 @@ fn quota(shown: Hosting<'_>, state: &SiteState, about: &AlertTarget, findings: &
     };
     findings.add_limit(
         &shown.views.mail.alerts,
-        (fill, fill.reaches(AT_LIMIT_PERCENT)),
+        fill, fill.reaches(AT_LIMIT_PERCENT),
         alert(kinds.0),
         alert(kinds.1),
     );
@@ -103,7 +103,8 @@ fn took_over(shown: Hosting<'_>, site: &str, about: &AlertTarget) -> Option<Aler
     Some(Alert { since, ..with_servers(about.alert(AlertKind::SiteTookOver, &text, &remedy), servers) })
 }
 
-/// A source whose servers run here has nothing to send.
+/// The alert about a source cluster that sends no recovery points. A source whose servers run here
+/// is exempt, since it has nothing to send.
 fn late_source(shown: Hosting<'_>, state: &SiteState, about: &AlertTarget) -> Option<Alert> {
     let name = &state.site.name;
     let newest = shown.newest_points_of(name).map(|point| point.taken_at).max()?;

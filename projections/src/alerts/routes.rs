@@ -11,7 +11,7 @@ use super::{AlertTarget, AlertKind, Findings, is_working};
 use crate::decide::{AddressFailover, MoveWarning, TunnelState, Unreachable, Server, ServerPhase, obstacle_text};
 use crate::read::Hosting;
 
-/// How long after a server's start a hook may be at work without an alert.
+/// How long after a server's start a hook may run without an alert.
 const TIME_FOR_HOOK: Duration = Duration::from_secs(90);
 
 /// Why an address does not lead to its server, in words.
@@ -184,7 +184,8 @@ fn route(shown: Hosting<'_>, about: &AlertTarget, host: HostId) -> Option<Alert>
     ))
 }
 
-/// Servers of different customers may never have needed each other.
+/// The alert about a network that is not joined between hosts. Only servers of one customer count,
+/// since those of different customers may not need to reach each other.
 fn split(shown: Hosting<'_>, network: &ServerNetwork) -> Option<Alert> {
     let mut running = Vec::from_iter(shown.compute.servers_on(network).filter(|server| server.is_on));
     running.sort_by_key(|server| (&server.profile.customer, server.place.host));

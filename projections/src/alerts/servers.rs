@@ -59,7 +59,7 @@ fn failure(shown: Hosting<'_>, server: &Server, about: &AlertTarget, findings: &
     findings.add(Alert { since: server.condition.1, ..with_error(alert, &problem.detail) }, is_explained);
 }
 
-/// A forced new cluster removes hosts that still have servers.
+/// The alert about a server whose host was removed, as happens when a new cluster is forced.
 fn stranded(shown: Hosting<'_>, server: &Server, about: &AlertTarget) -> Option<Alert> {
     (server.is_on && shown.compute.is_removed(server.place.host)).then(|| {
         let name = about.name();

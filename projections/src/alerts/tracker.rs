@@ -1,4 +1,4 @@
-//! Turns the troubles that a host finds at each look into beginnings and ends of alerts.
+//! Turns the problems that a host finds in each poll into beginnings and ends of alerts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -16,20 +16,19 @@ use crate::decide::Alerts;
 const PATIENCE_AFTER_CAUSE: Duration = Duration::from_secs(90);
 /// How much sooner an alert begins if another of its kind does.
 const TOGETHER: Duration = Duration::from_secs(30);
-/// An alert that has ended this often within this time flaps.
+/// An alert counts as flapping once it has ended this many times within this period.
 pub(super) const FLAPPING: (usize, Duration) = (4, Duration::from_secs(3_600));
 /// How long the trouble of a flapping alert must be gone before it ends. This bounds its mails.
 pub(super) const CALM_AFTER_FLAPPING: Duration = Duration::from_secs(900);
 
-/// The share of a limit from which there is a warning, and the share below which that ends.
+/// The usage of a limit, in percent, at which the warning begins, and below which it ends.
 const NEAR_LIMIT_PERCENT: (u8, u8) = (90, 85);
 /// The share from which a limit counts as reached.
 pub(super) const AT_LIMIT_PERCENT: u8 = 98;
 
-/// What a host has found at one look.
+/// The problems that a host has found in one poll.
 #[derive(Debug, Clone, Default)]
 pub struct Findings {
-    /// The troubles that it sees.
     pub found: Vec<Alert>,
     /// The ids of the troubles that follow from another alert. They get no messages of their own.
     pub explained: BTreeSet<String>,
@@ -42,15 +41,16 @@ pub struct Findings {
 impl Findings {
     /// Adds a trouble, which may follow from another alert.
     pub fn add(&mut self, alert: Alert, is_explained: bool) {
-        self.explained.extend(is_explained.then(|| alert.id.clone()));
+        if is_explained { self.explained.insert(alert.id.clone()); }
         self.found.push(alert);
     }
 
-    /// Adds the warning before a limit, or the alert at it. The warning outlasts that alert.
+    /// Adds `warning` if the usage is near a limit, or `alert` if it is at the limit. An open
+    /// warning stays open while the alert lasts.
     pub(super) fn add_limit(
         &mut self,
         log: &Alerts,
-        (fill, is_at_limit): (LimitUsage, bool),
+        usage: LimitUsage, is_at_limit: bool,
         warning: Alert,
         alert: Alert,
     ) {
@@ -58,7 +58,7 @@ impl Findings {
         if is_at_limit {
             self.undecided.insert(warning.id);
             self.found.push(alert);
-        } else if fill.reaches(near) {
+        } else if usage.reaches(near) {
             self.found.push(warning);
         }
     }
@@ -67,9 +67,7 @@ impl Findings {
 /// The alerts that have to begin and to end. Each list fits into one event.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Changes {
-    /// Those that begin.
     pub raised: Vec<Alert>,
-    /// Those that end.
     pub ended: Vec<Alert>,
 }
 
@@ -85,12 +83,13 @@ pub struct Tracker {
 }
 
 impl Tracker {
-    /// `set_up_patience` is how long a matter of set-up must last before it becomes an alert.
+    /// `set_up_patience` is how long a configuration problem must last before it becomes an alert.
     pub const fn new(reporter: Option<HostId>, set_up_patience: Duration) -> Self {
         Self { reporter, set_up_patience, found: BTreeMap::new(), gone: BTreeMap::new() }
     }
 
-    /// Compares one look with the log's alerts. It returns a change until the log has it.
+    /// Compares one poll's findings with the log's alerts. A change is returned again until the log
+    /// has recorded it.
     pub fn changes(&mut self, findings: &Findings, log: &Alerts, now: Timestamp) -> Changes {
         let before = std::mem::take(&mut self.found);
         let mut waiting = Vec::new();

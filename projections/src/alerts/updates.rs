@@ -18,7 +18,8 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
         .filter(|batch| batch.update.is_some() && batch.ended_at.is_none_or(|at| shown.now.since(at) < DAY));
     for (batch, item) in recent.flat_map(|batch| batch.items.values().map(move |item| (batch, item))) {
         let has_run = compute.update_in(batch, item.server).is_some_and(|task| task.may_have_updated());
-        let Some(server) = compute.server(item.server).filter(|_| has_run) else { continue };
+        if !has_run { continue; }
+        let Some(server) = compute.server(item.server) else { continue };
         let is_newest = !matches!(item.state, BatchItemState::Running(_)) && judged.insert(item.server);
         let (true, BatchItemState::Failed(problem)) = (is_newest, &item.state) else { continue };
         let about = AlertTarget::server(server);

@@ -1,7 +1,7 @@
-//! The records of a lost cluster in the log of a recovered one.
+//! The audit records of a lost cluster, carried in the log of the recovered one.
 //!
-//! Each old entry lies as bytes in an entry of its own. So it has a number and a seal like any
-//! other, and no fold meets its events.
+//! Each old entry is stored as bytes inside a new entry. So it has an index and a seal like any
+//! other entry, and no projection applies its events.
 
 use std::borrow::Cow;
 
@@ -35,7 +35,7 @@ impl Carried {
         })
     }
 
-    /// What a state keeps of an entry; `None` if it has no record.
+    /// The copy of an entry that a saved state keeps; `None` if the entry has no audit record.
     pub(crate) fn for_state(
         entry: &Envelope,
         accounts: &Accounts,
@@ -55,13 +55,13 @@ impl Carried {
         Some(carried)
     }
 
-    /// A customer reads the record if he was there at this time. In a recovered cluster all
-    /// customers date from the recovery.
+    /// A customer may read the record only if the customer existed at this time. In a recovered
+    /// cluster all customers date from the recovery.
     pub(super) const fn time_for_readers(&self, recovered_at: Timestamp) -> Timestamp {
         if self.is_of_present_customers { recovered_at } else { self.envelope.accepted_at }
     }
 
-    /// The events of the entry that holds it.
+    /// Splits the carried entry into the events of the entry that carries it.
     pub(crate) fn parts(&self) -> Result<Vec<RecordCarried>, EnvelopeError> {
         let bytes = self.envelope.encode()?;
         let parts = (0..).zip(bytes.chunks(RecordCarried::MAX_BYTES)).map(|(part, bytes)| RecordCarried {
@@ -73,7 +73,7 @@ impl Carried {
         Ok(parts.collect())
     }
 
-    /// The event, if it is such a part.
+    /// Returns the event if it is a part of a carried entry.
     pub(crate) fn part_in(event: &Event) -> Option<&RecordCarried> {
         let Event::Compute(event) = event else { return None };
         if let ComputeEvent::RecordCarried(part) = &**event { Some(part) } else { None }

@@ -13,11 +13,10 @@ const PERSON: [&str; 4] = ["user", "email", "name", "partitions"];
 pub struct Change {
     /// The target's name, if the record's targets changed in different ways.
     pub of: Option<String>,
-    /// The field's name.
     pub field: String,
-    /// `None`: it had no value, or the log does not say which.
+    /// `None` if the field had no value, or the log does not record it.
     pub before: Option<String>,
-    /// `None`: it is gone.
+    /// `None` if the value was removed.
     pub after: Option<String>,
 }
 
@@ -38,11 +37,12 @@ impl Change {
 /// The changes that an event states by itself.
 pub(super) fn changes(event: &Event) -> Vec<Change> {
     let kind = event.kind();
-    let Some(audited) = audited(kind).filter(|_| kind != Kind::ChangeRequested) else { return Vec::new() };
+    if kind == Kind::ChangeRequested { return Vec::new(); }
+    let Some(audited) = audited(kind) else { return Vec::new() };
     let all: Vec<Change> = event.fields().iter().map(Change::of_field).collect();
     let is_named = |field: &str| field == "by" || audited.targets.iter().any(|(name, _)| *name == field);
-    let own = all.iter().filter(|change| !is_named(&change.field)).cloned();
-    let beside_user = own.clone().filter(|change| !PERSON.contains(&change.field.as_str()));
+    let fields = all.iter().filter(|change| !is_named(&change.field)).cloned();
+    let beside_user = fields.clone().filter(|change| !PERSON.contains(&change.field.as_str()));
     let mut states = all.split(|change| change.field == "state");
     let hidden = |field| Change::to(field, HIDDEN.to_owned());
     match account(event) {
@@ -50,9 +50,9 @@ pub(super) fn changes(event: &Event) -> Vec<Change> {
         Some(AccountEvent::RoleDefined(defined)) if defined.before.is_some() => {
             differences(states.next_back(), states.next())
         }
-        Some(AccountEvent::UserCreated(_)) => own.collect(),
+        Some(AccountEvent::UserCreated(_)) => fields.collect(),
         Some(AccountEvent::UserRemoved(_) | AccountEvent::RoleRemoved(_)) => {
-            own.map(Change::reversed).collect()
+            fields.map(Change::reversed).collect()
         }
         Some(AccountEvent::PasswordSet(_)) => beside_user.chain([hidden("password")]).collect(),
         Some(AccountEvent::TotpEnrolled(_)) => beside_user.chain([hidden("second_factor")]).collect(),
@@ -64,22 +64,22 @@ pub(super) fn changes(event: &Event) -> Vec<Change> {
             let has_password =
                 matches!(mail(event), Some(MailEvent::ServerSet(set)) if set.changes_password());
             let mut changes = differences(states.next_back(), states.next());
-            changes.extend(has_password.then(|| hidden("password")));
+            if has_password { changes.push(hidden("password")); }
             changes
         }
         None if kind == Kind::ServerChanged => differences(states.next_back(), states.next()),
-        None if matches!(event, Event::Compute(_)) => own.filter(|change| change.field != "id").collect(),
+        None if matches!(event, Event::Compute(_)) => fields.filter(|change| change.field != "id").collect(),
         None if mail(event).is_some() => beside_user.collect(),
-        None if kind == Kind::SettingsChanged => own.map(by_rule).collect(),
+        None if kind == Kind::SettingsChanged => fields.map(by_rule).collect(),
         None if kind == Kind::AddressReleased => {
             let state =
                 Change { before: Some("true".to_owned()), ..Change::to("blocked", "false".to_owned()) };
-            [state].into_iter().chain(own).collect()
+            [state].into_iter().chain(fields).collect()
         }
         None if kind == Kind::AddressDelisted => {
-            own.map(|change| if change.field == "list" { change.reversed() } else { change }).collect()
+            fields.map(|change| if change.field == "list" { change.reversed() } else { change }).collect()
         }
-        None => own.collect(),
+        None => fields.collect(),
     }
 }
 

@@ -21,23 +21,23 @@ use crate::subjects::{WantedSubject, named_customers};
 /// The conditions for a record; without any, every record matches.
 #[derive(Clone, Default)]
 pub struct Filter {
-    /// Its reader, who must have all its partitions; `None`: one who has all that there are.
+    /// The reader, who must have access to all customers of a record. `None` is a reader with
+    /// access to every customer.
     pub reader: Option<Reader>,
-    /// Which of its texts the reader may read.
+    /// Which texts of a record the reader may read.
     pub audience: Audience,
-    /// Its author's e-mail address or name, in lower case.
+    /// The author's e-mail address or name, in lower case.
     pub user: Option<String>,
-    /// What it mentions.
+    /// A term that the record must mention.
     pub search_terms: Option<SearchTerm>,
-    /// What it is about. The records of a customer name no other customer.
+    /// The subject that the record must be about. The records of a customer name no other customer.
     pub of: Option<WantedSubject>,
-    /// How it ended.
     pub result: Option<Outcome>,
-    /// Whether what the cluster did by itself is left out.
+    /// Whether the cluster's automatic actions are left out.
     pub is_without_automatic: bool,
-    /// It is from this time or later.
+    /// The earliest time of a record, inclusive.
     pub since: Timestamp,
-    /// It is from this time or earlier.
+    /// The latest time of a record, inclusive.
     pub until: Option<Timestamp>,
     /// When the cluster was recovered. The entries before that may hold records of any age.
     pub recovered_at: Timestamp,
@@ -51,9 +51,9 @@ pub struct Reader(BTreeMap<String, Timestamp>);
 impl Reader {
     /// `None` if the rights reach all partitions.
     pub fn of(rights: &Rights, accounts: &Accounts) -> Option<Self> {
-        let own = accounts.customers().filter(|name| rights.reaches(name));
-        let own = own.map(|name| (name.to_owned(), accounts.customer_since(name)));
-        (!rights.reaches_all()).then(|| Self(own.collect()))
+        if rights.reaches_all() { return None; }
+        let customers = accounts.customers().filter(|name| rights.reaches(name));
+        Some(Self(customers.map(|name| (name.to_owned(), accounts.customer_since(name))).collect()))
     }
 
     pub(super) fn customers(&self) -> impl Iterator<Item = &str> {
@@ -88,7 +88,8 @@ pub fn kept_since(days: Option<u32>, now: Timestamp) -> Timestamp {
 }
 
 impl Filter {
-    /// The conditions that an entry shows before its record is made, which costs far more.
+    /// Checks the conditions that can be judged from the entry alone, since making its record costs
+    /// far more.
     pub(super) fn fits_entry(&self, entry: &Envelope) -> bool {
         match Carried::within(entry) {
             Some(carried) => self.fits_events(&carried.envelope, carried.time_for_readers(self.recovered_at)),
@@ -98,7 +99,8 @@ impl Filter {
 
     fn fits_events(&self, envelope: &Envelope, time_for_readers: Timestamp) -> bool {
         let at = envelope.accepted_at;
-        let Some(main) = main_event(envelope).filter(|_| self.meets_times(at, at)) else { return false };
+        let Some(main) = main_event(envelope) else { return false };
+        if !self.meets_times(at, at) { return false; }
         let author = Author::of(envelope, main);
         let is_mentioned = match &self.search_terms {
             Some(SearchTerm::Network(asked)) => {
@@ -110,7 +112,8 @@ impl Filter {
             let WantedSubject::Customer(name) = of else {
                 return events(envelope).any(|event| of.is_in(event));
             };
-            // They may be handed to him, and he does not learn that the provider keeps a note.
+            // These records may be handed to the customer, who must not learn of the provider's
+            // notes.
             let mut named = named_customers(main).peekable();
             customers(envelope, main, &author) == [name.as_str()]
                 || (main.kind() != Kind::CustomerDescribed
@@ -128,15 +131,15 @@ impl Filter {
             && self.user.as_ref().is_none_or(|user| names(author.who()).any(|name| name == *user))
     }
 
-    /// Takes out the texts that the reader may not read. The records of one customer may be handed
-    /// to him, so they have only his texts.
+    /// Removes the texts that the reader may not read. The records of one customer may be handed to
+    /// that customer, so they keep only the texts that the customer may read.
     pub(super) fn hide(&self, entry: &mut Envelope) {
         let is_for_customer = matches!(self.of, Some(WantedSubject::Customer(_)));
         let audience = if is_for_customer { Audience::Customer } else { self.audience };
         audience.hide(entry);
     }
 
-    /// The other conditions.
+    /// Checks the conditions that need the finished record.
     pub(super) fn fits_record(&self, record: &Record) -> bool {
         match &self.search_terms {
             Some(SearchTerm::Text(text)) => {

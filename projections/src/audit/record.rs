@@ -22,39 +22,34 @@ use crate::action::{
 use crate::decide::SYSTEM;
 use crate::read::HostsView;
 
-/// Events that a record's sentence describes; an import has a thousand.
+/// The maximum number of events that a record's sentence describes. An import has a thousand.
 const MAX_SENTENCES: usize = 3;
-/// A note that waited longer than this for a leader says when its request came.
+/// If a note waited longer than this for a leader, its record says when the request arrived.
 const LATE: Duration = Duration::from_secs(5);
 
 /// Who did what. All texts are safe to show, and none is a secret.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Record {
-    /// The entry.
     pub seq: LogIndex,
-    /// When the leader accepted it.
+    /// When the leader accepted the entry.
     pub at: Timestamp,
     /// The host that took the request.
     pub host: HostId,
-    /// That host's name today.
+    /// The current name of that host.
     pub host_name: String,
     /// Such as `address.unblock`.
     pub action: &'static str,
-    /// The same for people.
+    /// The action as a sentence for people.
     pub sentence: String,
-    /// The author.
     pub actor: Who,
     /// The author's address.
     pub source: Option<String>,
-    /// The request to the API.
     pub request: Option<Request>,
-    /// A reader needs all of these partitions; empty: all that there are.
+    /// A reader needs access to all of these customers. An empty list requires access to every
+    /// customer.
     pub customers: Vec<String>,
-    /// What it is about.
     pub targets: Vec<Target>,
-    /// What changed.
     pub changes: Vec<Change>,
-    /// How it ended.
     pub result: Outcome,
     /// The answer's status, for a request that changed nothing in the cluster.
     pub http_status: Option<u16>,
@@ -65,7 +60,7 @@ pub struct Record {
 /// A request to the API.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Request {
-    /// Its id in the answer.
+    /// The request's id, as sent in the response.
     pub id: String,
     /// Such as `DELETE`.
     pub method: String,
@@ -80,7 +75,6 @@ pub struct Request {
 /// How an action ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outcome {
-    /// It was done.
     Success,
     /// Credentials, rights or a rule did not allow it.
     Denied,
@@ -89,7 +83,6 @@ pub enum Outcome {
 }
 
 impl Outcome {
-    /// Every outcome.
     pub const ALL: [Self; 3] = [Self::Success, Self::Denied, Self::Error];
 
     /// The name in API and exports.
@@ -160,7 +153,7 @@ impl Record {
         };
         told.retain(|event| event.kind() == main.kind() || event.kind() != Kind::SessionsEnded);
         record.changes = changes(seq, &told, values);
-        if let Some(request) = record.request.as_ref().filter(|_| record.targets.is_empty()) {
+        if record.targets.is_empty() && let Some(request) = &record.request {
             record.targets.push(Target { kind: "path", name: request.path.clone() });
         }
         if let Some(noted) = note(main) {
@@ -225,29 +218,29 @@ fn sentence(told: &[&Event], hosts: &HostsView) -> String {
 }
 
 /// Changes that all events share are listed once; others name their target, if there are several.
-fn changes(seq: LogIndex, told: &[&Event], values: &Values) -> Vec<Change> {
-    let each = told.iter().map(|event| (*event, values.changes(seq, event)));
-    let mut each: Vec<_> = each.filter(|(_, changes)| !changes.is_empty()).collect();
-    if each.is_sorted_by(|(_, one), (_, next)| one == next) {
-        return each.pop().map(|(_, changes)| changes).unwrap_or_default();
+fn changes(seq: LogIndex, events: &[&Event], values: &Values) -> Vec<Change> {
+    let by_event = events.iter().map(|event| (*event, values.changes(seq, event)));
+    let mut by_event: Vec<_> = by_event.filter(|(_, changes)| !changes.is_empty()).collect();
+    if by_event.is_sorted_by(|(_, one), (_, next)| one == next) {
+        return by_event.pop().map(|(_, changes)| changes).unwrap_or_default();
     }
     let name = |event| targets(event).into_iter().next().map(|target| target.name);
-    let has_several = !each.is_sorted_by(|(one, _), (next, _)| name(*one) == name(*next));
-    let named = each.into_iter().flat_map(|(event, changes)| {
-        let of = name(event).filter(|_| has_several);
+    let has_several = !by_event.is_sorted_by(|(one, _), (next, _)| name(*one) == name(*next));
+    let named = by_event.into_iter().flat_map(|(event, changes)| {
+        let of = if has_several { name(event) } else { None };
         changes.into_iter().map(move |change| Change { of: of.clone(), ..change })
     });
     named.collect()
 }
 
-/// The partitions of an entry's record, which tells of all its changes.
+/// The customers of an entry's record, which covers all changes of the entry.
 pub(super) fn customers(envelope: &Envelope, main: &Event, author: &Author<'_>) -> Vec<String> {
     let is_request = events(envelope).any(|event| event.kind() == Kind::ChangeRequested);
     if is_request && tells_more_than_main(envelope) { Vec::new() } else { customers_of(main, author) }
 }
 
 /// Whether a request has a part that the customer of its main change must not read: the provider's
-/// texts about him, or the next owner of the server whose settings it has changed.
+/// texts about that customer, or the next owner of the server whose settings it has changed.
 fn tells_more_than_main(envelope: &Envelope) -> bool {
     let mut changed_servers = BTreeSet::new();
     events(envelope).any(|event| {
@@ -260,7 +253,8 @@ fn tells_more_than_main(envelope: &Envelope) -> bool {
     })
 }
 
-/// The partitions of what was changed. A request that changed nothing belongs to its user's.
+/// The customers that own what was changed. A request that changed nothing belongs to the customers
+/// of its user.
 fn customers_of(main: &Event, author: &Author<'_>) -> Vec<String> {
     let of_author = || author.user.map(|user| user.customers.clone()).unwrap_or_default();
     let both = |one: &[String], other: &[String]| match one.is_empty() || other.is_empty() {
@@ -273,7 +267,7 @@ fn customers_of(main: &Event, author: &Author<'_>) -> Vec<String> {
     {
         return user.customers.clone();
     }
-    // A customer does not learn that the provider keeps a note about him.
+    // A customer must not learn of the provider's notes.
     if main.kind() == Kind::CustomerDescribed {
         return Vec::new();
     }

@@ -1,6 +1,6 @@
 //! Finds records in a log of any length, with bounded work for each call.
 //!
-//! A search passes chapters by the times in their seals, and by the summaries that earlier searches
+//! A search skips chapters by the times in their seals, and by the summaries that earlier searches
 //! left in the [`Index`]. The index lives in memory only: losing it costs time and nothing else.
 
 use std::collections::BTreeMap;
@@ -18,15 +18,15 @@ use super::summary::Summary;
 use super::values::Values;
 use crate::read::{HostsView, SortOrder};
 
-/// Entries of a span: a usual chapter fits, although it is cut a little late.
+/// The maximum number of entries in a span. A usual chapter fits, although it is cut a little late.
 const SPAN: u64 = 32_768;
 /// Once a call has read so many entries it begins no further span.
 const MAX_READ: u64 = 4 * SPAN;
 /// Opening a chapter's files costs as much as reading so many entries.
 const OPENING: u64 = 256;
-/// Once its records have so many bytes a call ends.
+/// A call ends once the records that it has found take this many bytes.
 const MAX_BYTES: usize = 2 << 20;
-/// Sealed spans with a summary; those of the oldest give way.
+/// The maximum number of summaries of sealed spans. The oldest are evicted first.
 const MAX_SUMMARIES: usize = 4_096;
 
 /// An entry with its events.
@@ -34,13 +34,12 @@ pub type Entry = (LogIndex, Envelope);
 
 /// The committed log, as a search reads it.
 pub trait Log {
-    /// Why it cannot be read.
     type Error;
 
     /// The seals of its chapters, in order.
     fn seals(&self) -> &[Seal];
 
-    /// Its last entry.
+    /// The index of the last entry.
     fn last(&self) -> LogIndex;
 
     /// The entries of a span, in order. Events of the class `Attack` may be left out.
@@ -50,16 +49,13 @@ pub trait Log {
 /// Entries that are read together: a chapter, or a part of a long one or of the unsealed log.
 #[derive(Debug, Clone, Copy)]
 pub struct Span<'a> {
-    /// The first entry.
     pub first: LogIndex,
-    /// The last entry.
     pub last: LogIndex,
-    /// The chapter's seal.
+    /// `None` for the unsealed end of the log.
     pub seal: Option<&'a Seal>,
 }
 
 impl<'a> Span<'a> {
-    /// A chapter.
     pub fn of(seal: &'a Seal) -> Self {
         Self { first: seal.first.index, last: seal.last.index, seal: Some(seal) }
     }
@@ -88,15 +84,13 @@ impl<'a> Span<'a> {
 /// Which records to find.
 #[derive(Clone)]
 pub struct Query {
-    /// The first entry.
+    /// The first entry to search.
     pub from: LogIndex,
-    /// The last entry.
+    /// The last entry to search.
     pub upto: LogIndex,
-    /// Which come first.
     pub order: SortOrder,
-    /// The limit.
+    /// The maximum number of records to return.
     pub most: usize,
-    /// The conditions.
     pub filter: Filter,
 }
 
@@ -169,10 +163,7 @@ impl Index {
                 let next = if is_backwards { span.last.min(query.upto) } else { span.first };
                 return Ok(Found { next: Some(next), ..found });
             }
-            let passed = span
-                .seal
-                .filter(|_| is_backwards)
-                .map_or(0, |seal| span.first.get() - seal.first.index.get());
+            let passed = if is_backwards && let Some(seal) = span.seal { span.first.get() - seal.first.index.get() } else { 0 };
             read += passed + span.cost();
             for (seq, mut envelope) in in_order(self.read(log, &span)?, query.order) {
                 reached = envelope.accepted_at;
@@ -210,7 +201,7 @@ impl Index {
     }
 
     /// A chapter can only be unpacked from its start. So before a search goes backwards through a
-    /// long one, it reads it forwards once, as far as the call may read.
+    /// long chapter, it summarises the chapter forwards once, as far as the call may read.
     fn summarise_upto<L: Log>(
         &mut self,
         log: &L,
@@ -229,7 +220,7 @@ impl Index {
         Ok(())
     }
 
-    /// Reads a span, and learns from it.
+    /// Reads a span, and updates the index from its entries.
     fn read<L: Log>(&mut self, log: &L, span: &Span<'_>) -> Result<Vec<Entry>, L::Error> {
         let entries = log.read(span)?;
         if span.seal.is_some() {

@@ -1,4 +1,4 @@
-//! What a chapter may hold, so that a search can pass it without reading it.
+//! Summaries of what a chapter may hold, so that a search can skip it without reading it.
 
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -13,10 +13,11 @@ use super::record::{Outcome, customers};
 use super::who::{Author, WhoKind};
 use crate::action::main_event;
 
-/// With these two, about one chapter in a hundred is read in vain.
+/// These two parameters give a false positive for about one chapter in a hundred.
 const BITS_PER_KEY: usize = 10;
 const PROBES: u64 = 5;
-/// Words of a summary, at least and at most. Beyond 32 KiB more chapters are read in vain.
+/// The minimum and maximum size of a summary in 64-bit words. A chapter that needs more than 32 KiB
+/// gives more false positives.
 const WORDS: (usize, usize) = (8, 4_096);
 
 /// What a search can ask a summary for.
@@ -30,7 +31,7 @@ enum Key<'a> {
     Network(IpNet),
 }
 
-/// A Bloom filter of a chapter's records: it may claim too much, never too little.
+/// A Bloom filter of a chapter's records: it has false positives, but no false negatives.
 #[derive(Debug)]
 pub(super) struct Summary {
     words: Vec<u64>,
@@ -54,7 +55,7 @@ impl Summary {
             last = last.max(envelope.accepted_at);
             let author = Author::of(envelope, main);
             hashes.extend([Key::Record, Key::Result(Outcome::of(main).name())].map(hash));
-            hashes.extend((author.kind != WhoKind::System).then_some(Key::NotAutomatic).map(hash));
+            if author.kind != WhoKind::System { hashes.extend([hash(Key::NotAutomatic)]); }
             hashes.extend(names(author.who()).map(|name| hash(Key::User(&name))));
             // A reader needs all partitions of a record, so the first one is enough.
             hashes.extend(customers(envelope, main, &author).first().map(|name| hash(Key::Customer(name))));

@@ -12,7 +12,8 @@ use super::change::{Change, changes};
 use crate::action::{Target, events, main_target};
 use crate::decide::Settings;
 
-/// Changes that are remembered, of some 400 bytes each. Later ones have no value before.
+/// The maximum number of remembered changes, of some 400 bytes each. Later changes are shown
+/// without their previous value.
 const MAX_CHANGES: usize = 100_000;
 
 /// The fields of a target, by name.
@@ -23,7 +24,7 @@ type State = BTreeMap<String, String>;
 #[derive(Debug, Clone, Default)]
 pub struct Values {
     states: BTreeMap<(Target, LogIndex), State>,
-    /// The first entry that found no room.
+    /// The first entry that was not remembered because the limit was reached.
     full_at: Option<LogIndex>,
 }
 
@@ -59,7 +60,7 @@ impl Values {
         noted.for_each(|event| self.note_event(index, event));
     }
 
-    /// The same for an entry as it is stored. All readers of a search share the values.
+    /// Like [`Self::note`], for an entry as it is stored. All readers of a search share the values.
     pub(super) fn note_for_viewers(&mut self, index: LogIndex, envelope: &Envelope) {
         if Self::are_needed(envelope) {
             self.note(index, &Audience::Viewer.copy_of(envelope));
@@ -105,7 +106,8 @@ impl Values {
     }
 }
 
-/// All of these have the class `Audit`, so chapters without that class need not be read.
+/// Whether the values that an event sets are tracked. All such events have the class `Audit`, so
+/// chapters without that class need not be read.
 fn is_followed(event: &Event) -> bool {
     matches!(
         event.kind(),

@@ -11,7 +11,7 @@ use log_format::event::{
 
 use crate::action::{account, events};
 
-/// How the author is known.
+/// How the author was identified.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum WhoKind {
     /// A user, by password or session.
@@ -26,7 +26,8 @@ pub enum WhoKind {
     Named,
     /// The cluster itself.
     System,
-    /// A client without valid credentials. A user beside it is the account that it tried.
+    /// A client without valid credentials. If a user is named, it is the account that the client
+    /// tried.
     Unauthenticated,
 }
 
@@ -48,16 +49,14 @@ impl WhoKind {
 /// The author at that time. All texts are safe to show.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Who {
-    /// How they are known.
     pub kind: WhoKind,
     pub user_id: Option<String>,
     /// The name; for a user without one the e-mail address.
     pub name: String,
-    /// The user's e-mail address.
     pub email: Option<String>,
     /// The public name of the API token.
     pub token_id: Option<String>,
-    /// What its owner called it.
+    /// The name that the token's owner gave it.
     pub token_name: Option<String>,
 }
 
@@ -157,7 +156,8 @@ impl<'a> Author<'a> {
 
 /// The person that an event names as its author.
 fn named(event: &Event) -> Option<Text> {
-    // A search meets millions of these two, and writing their fields would be most of its time.
+    // A search meets millions of these two events, and formatting their fields would dominate its
+    // time.
     if let Event::Denylist(
         DenylistEvent::AddressBlocked(AddressBlocked { reason: BlockReason::Attack { .. }, .. })
         | DenylistEvent::AddressReleased(AddressReleased { cause: ReleaseCause::Expired, .. }),

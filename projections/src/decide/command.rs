@@ -30,7 +30,8 @@ pub const HOUSEKEEPING: CommandId = CommandId::new([0; 16]);
 /// A command with its identity and origin.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Command {
-    /// Submitted twice, it takes effect once; except for [`HOUSEKEEPING`].
+    /// A command that is submitted twice with the same id takes effect once, except for
+    /// [`HOUSEKEEPING`].
     pub id: CommandId,
     /// Where it entered the cluster. Observations are numbered from 1 in the order in which their
     /// host submits them; all other commands have the sequence 0.
@@ -39,7 +40,6 @@ pub struct Command {
     pub observed_at: Timestamp,
     /// Who asks for it.
     pub by: Caller,
-    /// The request.
     pub body: CommandBody,
 }
 
@@ -107,11 +107,13 @@ impl From<CommandBody> for Part {
     }
 }
 
-/// The requests.
+/// What a command asks for.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CommandBody {
-    /// Record an observation of a sensor. It is a fact and never refused; strikes beyond
-    /// [`AuthFailuresCounted::MAX_DELTAS`](log_format::event::StrikesCounted::MAX_DELTAS) are cut off.
+    /// Record an observation of a sensor. It is a fact and never refused; failed authentications
+    /// beyond
+    /// [`AuthFailuresCounted::MAX_DELTAS`](log_format::event::AuthFailuresCounted::MAX_DELTAS) are
+    /// cut off.
     Observe(AttackEvent),
     /// Block an address for a time.
     BlockAddress {
@@ -165,9 +167,9 @@ pub enum CommandBody {
     NameEndpoint(EndpointNamed),
     /// Remove the name of a telephone system.
     UnnameEndpoint(EndpointUnnamed),
-    /// Remove an address's standing at all telephone systems.
+    /// Stop treating an address as a known source, at all telephone systems.
     RemoveKnownSource(KnownSourceRemoved),
-    /// Keep the URL of the webhook or of a feed sealed, unless that has changed meanwhile.
+    /// Store the URL of the webhook or of a feed encrypted, unless the URL has changed meanwhile.
     SealUrl(UrlSealed),
     /// Enrol a configured host, or correct its name and addresses. A member keeps its role.
     EnrolHost {
@@ -200,7 +202,7 @@ pub enum CommandBody {
     /// A host has not answered for fifteen seconds.
     MarkHostInactive {
         host: HostId,
-        /// When the leader last heard it.
+        /// When the leader last received a message from the host.
         last_heard: Timestamp,
     },
     /// Remove a host, even an active one. Its id is never reused, and its peers end their
@@ -309,16 +311,17 @@ pub enum CommandBody {
 /// pending.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CommandPriority {
-    /// It waits on the host that observed it.
+    /// The command waits on the host that made the observation.
     Observation,
-    /// It is refused while the disk is nearly full.
+    /// The command is refused while the disk is nearly full.
     Ordinary,
-    /// It is accepted as long as the log can be written: it releases an address, frees space, or
-    /// keeps the cluster together.
+    /// The command is accepted as long as the log can be written: it releases an address, frees
+    /// space, or keeps the cluster together.
     Necessary,
 }
 
-/// Without the result of an attempt in the log, a message would be sent again.
+/// Whether an event records an attempt to send a message. If it were refused, the message would be
+/// sent again.
 const fn is_about_an_attempt(event: &MailEvent) -> bool {
     matches!(
         event,
@@ -337,7 +340,6 @@ impl CommandBody {
         Self::Mail(Box::new(wanted.into()))
     }
 
-    /// The command for a wish about virtual servers.
     pub fn compute(asked: ComputeCommand) -> Self {
         Self::Compute(Box::new(asked))
     }
@@ -513,11 +515,11 @@ impl CommandBody {
 }
 
 /// The id of a block. The first block of a command has the command's id; the ids of further ones
-/// are derived from it and from their place.
-pub fn block_id(command: CommandId, place: u16) -> BlockId {
+/// are derived from it and from their position.
+pub fn block_id(command: CommandId, position: u16) -> BlockId {
     let mut id = command.get();
-    if 0 < place {
-        let hash = Sha256::new().chain_update(id).chain_update(place.to_be_bytes()).finalize();
+    if 0 < position {
+        let hash = Sha256::new().chain_update(id).chain_update(position.to_be_bytes()).finalize();
         id.iter_mut().zip(hash).for_each(|(byte, hashed)| *byte = hashed);
     }
     BlockId::new(id)

@@ -21,8 +21,8 @@ use crate::digest::{Canonical, CanonicalHasher};
 /// How long a command's id is remembered: a client that repeats a request after more than a day
 /// means a new one.
 pub const REMEMBERED_FOR: Duration = Duration::from_secs(86_400);
-/// Maximum ids. Administrators send some thousands a day; a client in a loop must not fill the
-/// memory.
+/// The maximum number of remembered ids. Administrators send some thousands a day; a client in a
+/// loop must not fill the memory.
 pub const MAX_REMEMBERED: usize = 65_536;
 /// Maximum host incarnations, far more than a cluster ever has. The least recently active one is
 /// dropped.
@@ -33,7 +33,7 @@ pub const MAX_ORIGINS: usize = 4_096;
 struct Acknowledged {
     sequence: OriginSequence,
     index: LogIndex,
-    /// How often the numbers skipped some.
+    /// How often the sequence numbers had a gap.
     gaps: u64,
 }
 
@@ -108,7 +108,7 @@ impl Dedupe {
         self.forget(*accepted_at);
     }
 
-    /// The host dropped its observations up to there and reported that.
+    /// Skips the observations up to `to`, which the host has reported as dropped.
     fn skip(&mut self, index: LogIndex, origin: &Origin, to: OriginSequence) {
         let held = self.held(index, origin);
         held.sequence = held.sequence.max(to);

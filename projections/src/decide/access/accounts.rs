@@ -27,9 +27,9 @@ pub struct Accounts {
     by_email: BTreeMap<String, UserId>,
     /// The number of users of each partition that has any.
     members: BTreeMap<String, usize>,
-    /// Without the built-in ones.
+    /// The custom roles, without the built-in ones.
     pub(super) roles: BTreeMap<String, Role>,
-    /// Without [`SYSTEM`]; each with the time at which it was added.
+    /// The customers except [`SYSTEM`], each with the time at which it was added.
     #[serde(rename = "partitions")]
     pub(super) customers: BTreeMap<String, Timestamp>,
     pub(super) tokens: BTreeMap<ApiTokenId, ApiToken>,
@@ -46,17 +46,16 @@ pub struct User {
     pub profile: Profile,
     /// The hash of the password; `None` until an invited user has set one.
     pub password: Option<Sealed>,
-    /// The link that waits for its use.
+    /// The unused link with which the user can set a password.
     pub link: Option<PasswordLink>,
     /// The second factor.
     pub totp: Option<Totp>,
-    /// When the user was added.
     pub created_at: Timestamp,
     /// When the user last signed in, and from where.
     pub signed_in: Option<(Timestamp, IpAddr)>,
     /// Whether the user has signed in with the present e-mail address.
     pub(in crate::decide) has_used_address: bool,
-    /// Expired ones too, until a new one needs the place.
+    /// Includes expired tokens, until a new one needs the slot.
     pub(super) tokens: BTreeSet<ApiTokenId>,
 }
 
@@ -67,7 +66,7 @@ pub struct Totp {
     pub seed: Sealed,
     /// The hashes of the unused recovery codes.
     pub recovery_codes: Vec<[u8; 32]>,
-    /// The last step that was accepted.
+    /// The last TOTP time step that was accepted.
     pub(crate) step: u64,
     wrong_codes: u8,
 }
@@ -75,18 +74,15 @@ pub struct Totp {
 /// An API token that was not revoked.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ApiToken {
-    /// Its public name.
+    /// The token's public name.
     pub id: ApiTokenId,
-    /// Its owner.
     pub user: UserId,
-    /// What it is for.
+    /// The owner's description of the token.
     pub name: String,
     /// SHA-256 of the whole token.
     pub hash: [u8; 32],
-    /// Its limits.
     #[serde(rename = "narrowing")]
     pub restrictions: TokenRestrictions,
-    /// When it was created.
     pub created_at: Timestamp,
     /// The last use that a host reported.
     pub last_used: Option<TokenUse>,
@@ -122,7 +118,7 @@ impl Totp {
 }
 
 impl ApiToken {
-    /// Whether its time is not over.
+    /// Whether the token has not expired.
     pub fn is_active(&self, now: Timestamp) -> bool {
         self.restrictions.until.is_none_or(|until| now < until)
     }
@@ -169,7 +165,6 @@ impl Accounts {
         [SYSTEM].into_iter().chain(self.customers.keys().map(String::as_str))
     }
 
-    /// Whether a partition exists.
     pub fn has_customer(&self, name: &str) -> bool {
         name == SYSTEM || self.customers.contains_key(name)
     }
@@ -184,7 +179,7 @@ impl Accounts {
         self.customers.get(name).copied().unwrap_or_default()
     }
 
-    /// Gives a customer who has come back the time at which he was first added.
+    /// Gives a customer that has come back the time at which it was first added.
     pub(crate) fn backdate_customer(&mut self, name: &str, since: Timestamp) {
         self.customers.entry(name.to_owned()).and_modify(|added_at| *added_at = since);
     }
@@ -273,9 +268,9 @@ impl Accounts {
             }),
             AccountEvent::ApiTokenCreated(created) => self.add_token(created, at),
             AccountEvent::ApiTokensRevoked(revoked) => {
-                revoked.tokens.iter().for_each(|id| self.remove_token(&revoked.user, *id));
+                for id in &revoked.tokens { self.remove_token(&revoked.user, *id); }
             }
-            AccountEvent::ApiTokensUsed(used) => used.uses.into_iter().for_each(|used| self.note_use(used)),
+            AccountEvent::ApiTokensUsed(used) => { for token_use in used.uses { self.note_use(token_use); } }
             AccountEvent::AuditRetentionSet(set) => self.audit_days = set.days,
             AccountEvent::OldEventsExpire(_) => self.do_old_events_expire = true,
             AccountEvent::CallerIdentified(_)
@@ -317,21 +312,22 @@ impl Accounts {
 
     fn add_token(&mut self, created: ApiTokenCreated, created_at: Timestamp) {
         let ApiTokenCreated { user, token: id, name, hash, restrictions } = created;
-        // The leader found room, so of a full set the token that ends first has expired.
+        // The leader has accepted a new token, so if the set is full, the one that ends first has
+        // expired.
         let full = self.users.get(&user.id).filter(|user| MAX_API_TOKENS <= user.tokens.len());
         let held = full.into_iter().flat_map(|user| &user.tokens);
         if let Some((_, expired)) = held.filter_map(|id| Some((self.token(*id)?.restrictions.until?, *id))).min()
         {
             self.remove_token(&user, expired);
         }
-        self.change(&user, |user| _ = user.tokens.insert(id));
+        self.change(&user, |user| { user.tokens.insert(id); });
         self.tokens
             .insert(id, ApiToken { id, user: user.id, name, hash, restrictions, created_at, last_used: None });
     }
 
     fn remove_token(&mut self, owner: &Person, id: ApiTokenId) {
         self.tokens.remove(&id);
-        self.change(owner, |user| _ = user.tokens.remove(&id));
+        self.change(owner, |user| { user.tokens.remove(&id); });
     }
 
     fn note_use(&mut self, used: TokenUse) {

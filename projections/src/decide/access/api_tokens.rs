@@ -65,7 +65,7 @@ impl Rules<'_> {
         self.require_host_caller()?;
         uses.truncate(ApiTokensUsed::MAX_USES);
         // A time in the future would hide later uses.
-        uses.iter_mut().for_each(|used| used.at = used.at.min(self.now));
+        for used in &mut uses { used.at = used.at.min(self.now); }
         Ok(vec![ApiTokensUsed { uses }.into()])
     }
 }

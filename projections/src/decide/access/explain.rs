@@ -8,19 +8,18 @@ use super::accounts::{Accounts, ApiToken, User};
 use super::reach::rate_limited_customers;
 use super::roles::{OF_OWN_SYSTEMS, SYSTEM, is_of_system, only_reads, privileges_of};
 
-/// What is asked.
+/// The question whether a user has a privilege for a customer's objects.
 #[derive(Debug, Clone, Copy)]
 pub struct AccessQuestion<'a> {
     pub user: &'a User,
     /// One of the user's tokens; `None`: a session.
     pub token: Option<&'a ApiToken>,
-    /// The action.
     pub privilege: Privilege,
-    /// Where its object is.
+    /// The customer that owns the object.
     pub customer: &'a str,
 }
 
-/// How it stands with one condition. All must be met.
+/// The result of checking one condition. All conditions must be met.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AccessFinding {
     UserActive,

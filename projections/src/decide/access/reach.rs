@@ -35,7 +35,7 @@ pub struct Rights {
 }
 
 impl Accounts {
-    /// The rights behind a credential, if it still opens anything.
+    /// The rights that a credential gives, if it is still valid.
     pub fn rights(
         &self,
         sessions: &Sessions,
@@ -135,7 +135,7 @@ impl Rights {
         }
     }
 
-    /// The same rights in one partition only; `None` if the caller does not reach it.
+    /// These rights, restricted to one customer; `None` if the caller does not reach it.
     pub fn within(&self, customer: &str) -> Option<Self> {
         self.reaches(customer)
             .then(|| Self { customers: Some([customer.to_owned()].into()), ..self.clone() })
@@ -172,7 +172,7 @@ impl Rights {
         self.require_in_own(privilege)
     }
 
-    /// The same for all of the caller's partitions, whichever they are.
+    /// Like [`Self::require_in`], for all of the caller's customers.
     pub fn require_in_own(&self, privilege: Privilege) -> Result<(), Refused> {
         if self.privileges.contains(&privilege) {
             return Ok(());
@@ -191,14 +191,14 @@ impl Rights {
         allow(!self.is_read_only, "this API token is read-only; use another one")
     }
 
-    /// Refuses every token: a stolen one must not make credentials that outlive it.
+    /// Refuses every API token, since a stolen one must not create credentials that outlive it.
     pub fn require_person(&self) -> Result<(), Refused> {
         let advice = "an API token cannot create tokens or change passwords and second factors; \
                       use the console, or the command line on a host";
         allow(self.token.is_none(), advice)
     }
 
-    /// Whether a user exists for the caller. Users of all partitions belong to [`SYSTEM`].
+    /// Whether the caller may know that a user exists. Users of all customers belong to [`SYSTEM`].
     pub fn sees(&self, user: &User) -> bool {
         let customers = &user.profile.customers;
         self.user == Some(user.id)
@@ -211,7 +211,7 @@ impl Rights {
         self.user == Some(user.id) && self.covers(&user.profile.customers)
     }
 
-    /// Whether a role exists for the caller.
+    /// Whether the caller may know that a role exists.
     pub fn sees_role(&self, role: &Role) -> bool {
         role.customer == SYSTEM || self.reaches(&role.customer)
     }

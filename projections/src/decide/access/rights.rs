@@ -1,5 +1,5 @@
-//! The leader's check of rights. The host that takes a request checks its caller, but that host may
-//! be behind, or in other hands.
+//! The leader's check of rights. The host that takes a request checks its caller too, but that host
+//! may be behind or compromised.
 
 use log_format::event::{
     AccountEvent, Actor, CallerIdentified, ChangeRequested, Credential, Event, HttpRequest, MailEvent,
@@ -17,11 +17,12 @@ use crate::decide::{Command, CommandBody, Model, Rejection};
 pub struct Caller {
     /// The author that events name.
     pub actor: Actor,
-    /// What the caller showed; `None` for the cluster itself.
+    /// The credential that the caller presented; `None` for the cluster itself.
     pub credential: Option<Credential>,
     /// The request, for the audit log.
     pub request: Option<Box<HttpRequest>>,
-    /// The entry at which the caller has read what he changes; `None`: he overwrites any change.
+    /// The entry at which the caller read the object that it changes. With `None`, concurrent
+    /// changes are overwritten.
     pub read_at: Option<log_format::ids::LogIndex>,
 }
 
@@ -90,9 +91,9 @@ fn check_privilege(model: &Model, rights: &Rights, body: &CommandBody) -> Result
                 open.all(|id| rights.rules_session_of(&model.accounts, model.sessions.user_of(*id)));
             allow(is_allowed, "you may not end the sessions of this user")
         }
-        // Their rules check, since the answer depends on the user that they concern.
+        // The rules of these commands check the rights, which depend on the user concerned.
         CommandBody::Account(_) | CommandBody::Mail(_) | CommandBody::Compute(_) => Ok(()),
-        // Each part is checked when its turn comes.
+        // Each part is checked when it is decided.
         CommandBody::Together(_) => Ok(()),
         _ => allow(rights.user.is_none(), "only a host asks for that"),
     }

@@ -56,7 +56,8 @@ pub fn is_built_in(name: &str) -> bool {
 pub(super) fn privileges_of(role: &Role) -> impl Iterator<Item = Privilege> {
     let named = || role.privileges.iter().filter_map(|name| Privilege::from_name(name));
     let has = |wanted: &Privilege| named().any(|privilege| privilege == *wanted);
-    // Roles from before `calls.read` must go on managing operators, and can so make one who reads.
+    // A role from before `calls.read` must still be able to manage operators. It could create one
+    // who reads calls, so it gets that privilege too.
     let manages_operators = [UserEdit, TokenAdmin].iter().any(has) && VIEW.iter().chain(&OPERATE).all(has);
     named().chain((manages_operators && !has(&CallsRead)).then_some(CallsRead))
 }

@@ -16,8 +16,8 @@ use crate::digest::{Canonical, CanonicalHasher};
 
 /// Maximum open sessions of one host, those of the provider and of all customers together.
 pub const MAX_SESSIONS: usize = 1_024;
-/// Sessions that are remembered of one host. Ended ones stay, so that a host which is behind cannot
-/// use them.
+/// The number of sessions that are remembered for one host. Ended ones are kept, so that a host
+/// which is behind cannot use them.
 const REMEMBERED: usize = 2 * MAX_SESSIONS;
 
 /// Open and recently ended sessions.

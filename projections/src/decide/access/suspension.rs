@@ -1,4 +1,4 @@
-//! Suspended partitions, and which users that shuts out.
+//! Suspended customers, and the users that a suspension locks out.
 
 use log_format::event::CustomerSuspended;
 use log_format::ids::ServerId;
@@ -9,10 +9,8 @@ use super::accounts::{Accounts, User};
 use super::reach::rate_limited_customers;
 use super::refused::Refused;
 
-/// The suspension of a partition.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Suspension {
-    /// When it began.
     pub since: Timestamp,
     /// The provider's reason; may be empty.
     pub reason: String,
@@ -23,17 +21,17 @@ pub struct Suspension {
 }
 
 impl Accounts {
-    /// The suspension of a partition.
     pub fn suspension(&self, customer: &str) -> Option<&Suspension> {
         self.suspended.get(customer)
     }
 
     /// Refuses a customer's user, all of whose partitions are suspended.
     pub fn require_unsuspended(&self, user: &User) -> Result<(), Refused> {
-        let own = rate_limited_customers(&user.profile.customers);
-        match own.first().filter(|_| own.iter().all(|name| self.suspended.contains_key(name))) {
-            Some(customer) => Err(Refused::CustomerSuspended(customer.clone())),
-            None => Ok(()),
+        let customers = rate_limited_customers(&user.profile.customers);
+        let are_all_suspended = customers.iter().all(|name| self.suspended.contains_key(name));
+        match customers.first() {
+            Some(customer) if are_all_suspended => Err(Refused::CustomerSuspended(customer.clone())),
+            Some(_) | None => Ok(()),
         }
     }
 

@@ -13,7 +13,7 @@ use super::values::{check_email, check_text};
 
 /// Maximum users.
 const MAX_USERS: usize = 20_000;
-/// Roles that an error names as examples.
+/// The number of roles that an error names as examples.
 const ROLES_SHOWN: usize = 12;
 
 impl Rules<'_> {

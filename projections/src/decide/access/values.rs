@@ -8,14 +8,14 @@ use unicode_normalization::char::is_combining_mark;
 use super::refused::Refused;
 use crate::digest::{Canonical, CanonicalHasher};
 
-/// Bytes of a role's or partition's name, as of a DNS label.
+/// The maximum bytes of a role's or customer's name, as for a DNS label.
 const LONGEST_NAME: usize = 63;
-/// Bytes of free text: a first and a last name together fit into a [`Text`].
+/// The maximum bytes of free text. A first and a last name together fit into a [`Text`].
 const LONGEST_TEXT: usize = 127;
-/// Bytes of an e-mail address (RFC 5321).
+/// The maximum bytes of an e-mail address (RFC 5321).
 const LONGEST_EMAIL: usize = 254;
 
-/// The Latin letters that Unicode does not take apart.
+/// ASCII spellings of the Latin letters that Unicode does not decompose.
 const SPELLINGS: [(char, &str); 9] = [
     ('ß', "ss"),
     ('æ', "ae"),

@@ -54,7 +54,7 @@ impl Authorities {
         self.retired.iter().copied()
     }
 
-    /// Grows with every change.
+    /// A counter that grows with every change.
     pub(crate) fn changes(&self) -> usize {
         self.trusted.len() + 2 * self.retired.len()
     }

@@ -22,9 +22,9 @@ pub use super::states::States;
 use crate::decide::{CommandBody, Model, Rejection};
 use crate::digest::{Canonical, CanonicalHasher};
 
-/// Maximum chapters in the model, in some ten megabytes: three months of one every two minutes. For
-/// a dropped chapter no more witnesses are accepted, and its attack data is erased with a later
-/// one.
+/// The maximum number of chapters in the model, some ten megabytes: three months at one chapter
+/// every two minutes. A dropped chapter accepts no more witnesses, and its attack data is erased
+/// with a later one.
 pub const MAX_CHAPTERS: usize = 65_536;
 /// Maximum counts of one roll-up: a chapter's days, hosts and kinds of attack, far below the
 /// codec's limit.
@@ -39,9 +39,9 @@ const NANOS_PER_DAY: u64 = 86_400_000_000_000;
 /// When the leader cuts a chapter, besides every midnight (UTC).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ChapterLimits {
-    /// Entries of a chapter.
+    /// The maximum number of entries in a chapter.
     pub entries: u64,
-    /// Bytes of a chapter's entries.
+    /// The maximum size of a chapter's entries.
     pub bytes: u64,
 }
 
@@ -63,7 +63,6 @@ pub struct LogStats {
 pub struct Chapter {
     /// Its last entry.
     pub last: LogIndex,
-    /// When it was cut.
     pub cut_at: Timestamp,
     /// Its seal's hash, once it is sealed.
     pub seal: Option<[u8; 32]>,
@@ -132,7 +131,7 @@ impl Chapters {
                 self.change(*chapter, |held| held.seal = Some(*seal));
             }
             ChapterEvent::Witnessed(SealWitnessed { chapter, host, signature: _ }) => {
-                self.change(*chapter, |held| _ = held.witnesses.insert(*host));
+                self.change(*chapter, |state| { state.witnesses.insert(*host); });
             }
             ChapterEvent::Erased(RetentionCut { chapter, last, by: _ }) => {
                 self.erased_upto = self.erased_upto.max(Some((*chapter, *last)));

@@ -35,30 +35,28 @@ pub const MAX_ADDRESSES_OF_HOST: usize = 64;
 /// ```
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum HostState {
-    /// It answers.
     Active,
-    /// It has not answered for too long.
+    /// The host has not answered for too long.
     Inactive {
-        /// When the leader last heard it.
+        /// When the leader last received a message from the host.
         last_heard: Timestamp,
     },
-    /// It no longer belongs to the cluster.
+    /// The host does not belong to the cluster any more.
     Removed,
 }
 
 /// An administrator's order that a host blocks nothing.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Exclusion {
-    /// Since when it blocks nothing.
     pub since: Timestamp,
     /// Who gave the newest order.
     pub by: Actor,
-    /// The reason in it; may be empty.
+    /// The reason given in that order; may be empty.
     pub note: Text,
 }
 
 impl Exclusion {
-    /// What is in force after another order. A new reason does not begin the exclusion again.
+    /// The exclusion that is in force after another order. A new reason does not reset `since`.
     pub(crate) fn after(before: Option<&Self>, order: &HostModeSet, at: Timestamp) -> Option<Self> {
         let HostModeSet { host: _, mode, by, note } = order;
         let since = before.map_or(at, |before| before.since);
@@ -107,7 +105,6 @@ pub struct Member {
     pub incarnation: Option<Incarnation>,
     /// The role that it may take.
     pub role: HostRole,
-    /// Whether it answers.
     pub is_active: bool,
 }
 
@@ -358,8 +355,8 @@ pub(in crate::decide) fn join(model: &Model, joining: Joining, now: Times) -> Re
         .concat())
 }
 
-/// The silent host that a joiner was before its reinstallation: it has the joiner's name, and an
-/// address from which the joiner has connected.
+/// The inactive host that a joining host was before its reinstallation. It has the same name, and
+/// an address from which the joining host has connected.
 fn former_self(model: &Model, name: &Text, proven: &BTreeSet<IpAddr>, peer: SocketAddr) -> Option<HostId> {
     let is_it = |(_, host): &(HostId, &Host)| {
         let is_own =
@@ -371,7 +368,8 @@ fn former_self(model: &Model, name: &Text, proven: &BTreeSet<IpAddr>, peer: Sock
     model.hosts.others(HostId::default()).find(is_it).map(|(id, _)| id)
 }
 
-/// The former id goes for ever: its vote and its keys count no more.
+/// Replaces a host's former identity. The former id is removed for good, with its vote and its
+/// keys.
 fn replace(model: &Model, former: HostId, host: HostId, role: HostRole) -> Result<Vec<Event>, Rejection> {
     let other_role = model.hosts.role(former).filter(|host_role| *host_role != role);
     let obstacle = other_role.map(|host_role| format!("it was {}; join as that, or remove it first", host_role.name()));
@@ -519,7 +517,7 @@ pub(in crate::decide) fn switch(
 }
 
 /// Decides on excluding a host from protection or including it again. Any host may ask for it. An
-/// order that changes neither mode nor reason is none.
+/// order that changes neither mode nor reason gives no event.
 pub(in crate::decide) fn set_mode(model: &Model, order: HostModeSet) -> Result<Vec<Event>, Rejection> {
     let host = order.host;
     match model.hosts.state(host) {

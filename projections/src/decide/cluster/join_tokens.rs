@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 use crate::decide::{CLOCK_TOLERANCE, Model, Rejection, Times};
 use crate::digest::{Canonical, CanonicalHasher};
 
-/// Maximum and default life of a token: long enough to type it on another machine.
+/// The maximum and default lifetime of a token: long enough to type it on another machine.
 pub const MAX_JOIN_TOKEN_SECONDS: u64 = 900;
 const LONGEST: Duration = Duration::from_secs(MAX_JOIN_TOKEN_SECONDS);
 /// Maximum tokens, used and void ones included until they are forgotten: more than hosts that join
@@ -59,13 +59,11 @@ impl JoinToken {
 /// The state of a token. It does not change with time: an open token may have expired.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum JoinTokenState {
-    /// It is unused.
     Open,
-    /// A host joined with it.
+    /// A host has joined with the token.
     Used {
         host: HostId,
     },
-    /// An administrator revoked it.
     Revoked,
 }
 

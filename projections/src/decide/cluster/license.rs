@@ -24,7 +24,7 @@ use crate::decide::Rejection;
 use crate::digest::{Canonical, CanonicalHasher};
 use crate::license::{LicenseFile, LicenseRefused};
 
-/// How long before its end a licence is reported: time to order another one.
+/// How long before its expiry a licence is reported, which leaves time to order another one.
 const WARNING: Duration = Duration::from_secs(30 * 86_400);
 /// How long after its end hosts may still join.
 const GRACE: Duration = Duration::from_secs(14 * 86_400);
@@ -36,22 +36,20 @@ pub struct Licensing(Option<License>);
 /// A licence in force.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct License {
-    /// What its file says.
+    /// The contents of the licence file.
     pub terms: LicenseTerms,
-    /// When it was applied.
     pub applied_at: Timestamp,
     /// Who applied it.
     pub by: Actor,
 }
 
-/// Where a licence is in its life.
+/// The stage of a licence's lifetime. The module's documentation has the diagram.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LicenseState {
-    /// Its end is far.
     Valid,
-    /// It ends soon.
+    /// The licence expires within 30 days.
     Expiring,
-    /// It has ended, and hosts may still join.
+    /// The licence has expired, but hosts may still join.
     Grace,
     /// No host may join.
     Expired,
@@ -148,7 +146,7 @@ impl Licensing {
             return Ok(Vec::new());
         }
         let newer = current.map(|current| current.issued_at).filter(|current| terms.issued_at < *current);
-        if let Some(current) = newer.filter(|_| !wanted.forced) {
+        if !wanted.forced && let Some(current) = newer {
             return Err(LicenseRefused::Older { issued_at: terms.issued_at, current });
         }
         let file = file.to_string();

@@ -15,16 +15,14 @@ use crate::digest::{Canonical, CanonicalHasher};
 
 /// How far the log may be ahead of a clock before one of them counts as wrong.
 pub const CLOCK_TOLERANCE: Duration = Duration::from_secs(120);
-/// By which factor the log's time slows down while it is ahead: small, so that the clock catches up
-/// soon, for reports of strikes count as late until then.
+/// The factor by which the log's time slows down while it is ahead. It is small so that the clock
+/// catches up soon, because reports of failed authentications count as late until then.
 const SLOWER: u32 = 2;
 
 /// One moment in the log and on a host's clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Times {
-    /// The log's time.
     pub log: Timestamp,
-    /// What the clock shows.
     pub clock: Timestamp,
 }
 
@@ -62,7 +60,7 @@ impl LogTime {
     /// The log's time, from that of its last entry and the clock. A clock that has reached the last
     /// entry needs no conversion: it may be the clock that was wrong.
     pub(crate) fn now(self, last: Times) -> Timestamp {
-        self.ahead.filter(|_| last.is_log_ahead()).map_or(last.clock, |ahead| ahead.log_at(last.clock))
+        if last.is_log_ahead() && let Some(ahead) = self.ahead { ahead.log_at(last.clock) } else { last.clock }
     }
 
     /// Moves the ends in a decision's events so that they last as long as was asked, by the clock.

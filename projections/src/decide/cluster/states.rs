@@ -8,10 +8,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::digest::{Canonical, CanonicalHasher};
 
-/// The most chapters whose hashes are kept. A host that is further behind saves a later state.
+/// The maximum number of chapters whose hashes are kept. A host that is further behind saves a
+/// later state.
 const MAX_STATES: usize = 8;
 
-/// The form of a state, and its hash.
+/// The format version of a saved state, and its hash.
 type Announced = (u32, [u8; 32]);
 
 /// What each host has announced for each chapter.
@@ -44,7 +45,8 @@ impl States {
         }
         let most = votes.values().copied().max().filter(|most| at_least <= *most)?;
         votes.retain(|_, count| *count == most);
-        votes.pop_first().filter(|_| votes.is_empty()).map(|(hash, _)| hash)
+        let (hash, _) = votes.pop_first()?;
+        votes.is_empty().then_some(hash)
     }
 
     /// The newest chapter with such a hash.
