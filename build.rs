@@ -29,7 +29,7 @@ fn main() {
     // `cargo install --git` leaves `.cargo-ok` in its checkout, which it builds only once.
     let is_for_users =
         env::var(NAME_COMMIT).is_ok_and(|value| value == "1") || Path::new(".cargo-ok").exists();
-    let commit = is_for_users.then(watched_commit).flatten();
+    let commit = if is_for_users { watched_commit() } else { None };
     println!("cargo::rustc-env=PALISADE_COMMIT={}", commit.as_deref().unwrap_or("unknown"));
     for option in linker_options() {
         println!("cargo::rustc-link-arg-bins=-Wl,{option}");

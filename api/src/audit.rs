@@ -1,4 +1,8 @@
 //! Audit records as text, for the API, the command line and syslog.
+//!
+//! Each format has a submodule. The log is stored in *chapters*, and a closed chapter is *sealed*
+//! with a hash. The argument `sealed` is the last index that a seal covers, so that each record can
+//! say whether it is sealed.
 
 mod cef;
 mod json;

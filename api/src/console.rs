@@ -76,8 +76,8 @@ impl Encoding {
 pub(crate) fn answer(files: ConsoleFiles, path: &str, headers: &HeaderMap) -> Result<Response, ApiError> {
     let name = path.trim_start_matches('/');
     let is_asset = path.starts_with("/assets/");
-    if let Some(found) = find(files, name, headers) {
-        return Ok(respond(found, name, if is_asset { FOR_EVER } else { ASK_AGAIN }, headers));
+    if let Some((file, encoding)) = find(files, name, headers) {
+        return Ok(respond(file, encoding, name, if is_asset { FOR_EVER } else { ASK_AGAIN }, headers));
     }
     if is_asset {
         return Err(ApiError::new(
@@ -86,7 +86,7 @@ pub(crate) fn answer(files: ConsoleFiles, path: &str, headers: &HeaderMap) -> Re
         ));
     }
     match find(files, "index.html", headers) {
-        Some(page) => Ok(respond(page, "index.html", ASK_AGAIN, headers)),
+        Some((page, encoding)) => Ok(respond(page, encoding, "index.html", ASK_AGAIN, headers)),
         None => Ok(placeholder()),
     }
 }
@@ -125,7 +125,7 @@ fn accepts(header: &str, encoding: Encoding) -> bool {
 }
 
 fn respond(
-    (file, encoding): (ConsoleFile, Encoding),
+    file: ConsoleFile, encoding: Encoding,
     name: &str,
     cache: &'static str,
     asked: &HeaderMap,

@@ -219,7 +219,7 @@ impl AcceptLoop {
                 slots.take((is_local, SourcePrefix::of(remote.ip())), self.limits.connections_per_address);
             let held = permit.ok().zip(slot);
             let spare_slot =
-                (held.is_none() && is_local).then(|| spare_slots.take(self.limits.spare_connections)).flatten();
+                if held.is_none() && is_local { spare_slots.take(self.limits.spare_connections) } else { None };
             if held.is_none() && spare_slot.is_none() {
                 app.count_refused(remote);
                 continue;

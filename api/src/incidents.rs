@@ -70,10 +70,10 @@ pub fn of_message(message: &Message, entry: Option<&Envelope>, cluster: &Cluster
     let shown = entry.map(|entry| Audience::Viewer.copy_of(entry));
     let entry = shown.as_ref();
     if let Topic::Incident { ordinal } = message.topic {
-        return of_event((message.index, ordinal.into()), entry?, cluster);
+        return of_event(message.index, ordinal.into(), entry?, cluster);
     }
     if let Topic::Alerts { ordinal, place: position } = message.topic {
-        return of_alert((message.index, ordinal, position?), entry?, cluster);
+        return of_alert(message.index, ordinal, position?, entry?, cluster);
     }
     of_failure(&message.topic, message.queued_at, cluster)
 }
@@ -113,11 +113,10 @@ pub fn test(cluster: &ClusterView, now: Timestamp) -> Incident {
 
 /// The incident of the event at this index and ordinal, if it is one.
 pub(crate) fn of_event(
-    position: (LogIndex, usize),
+    index: LogIndex, ordinal: usize,
     envelope: &Envelope,
     cluster: &ClusterView,
 ) -> Option<Incident> {
-    let (index, ordinal) = position;
     let found = incident(&envelope.events.get(ordinal)?.event, &|host| name_of(host, cluster));
     let incidents::Incident { kind, host, address, text } = found?;
     Some(Incident {
@@ -133,8 +132,7 @@ pub(crate) fn of_event(
 }
 
 /// The beginning of an alert has the alert's kind as its type.
-fn of_alert(position: (LogIndex, u16, u16), envelope: &Envelope, cluster: &ClusterView) -> Option<Incident> {
-    let (index, ordinal, position) = position;
+fn of_alert(index: LogIndex, ordinal: u16, position: u16, envelope: &Envelope, cluster: &ClusterView) -> Option<Incident> {
     let at = envelope.accepted_at;
     let Event::Mail(event) = &envelope.events.get(usize::from(ordinal))?.event else { return None };
     let (alerts, ended_at) = if let MailEvent::AlertsRaised(raised) = &**event {

@@ -80,7 +80,7 @@ pub fn view(name: &str, views: &ReadModels, now: Timestamp) -> Option<serde_json
 }
 
 /// Why an address was blocked at `now`, or why not, like `GET /ip/{address}?at=`.
-pub fn explain(views: &ReadModels, (address, port): (IpAddr, Option<u16>), now: Timestamp) -> Explanation {
+pub fn explain(views: &ReadModels, address: IpAddr, port: Option<u16>, now: Timestamp) -> Explanation {
     let cluster = ClusterView::from_log(views);
     let around = BlockContext { threshold: views.settings.current().block_threshold, view: &cluster };
     let feeds = if views.feeds.iter().any(|(_, feed)| feed.live(now).is_some()) {
@@ -88,14 +88,13 @@ pub fn explain(views: &ReadModels, (address, port): (IpAddr, Option<u16>), now: 
     } else {
         FeedListings::By(Vec::new())
     };
-    let explained = (&views.explain(address, port, now), None, feeds);
-    explanation(explained, views, around)
+    explanation(&views.explain(address, port, now), None, feeds, views, around)
 }
 
 /// The sources that other settings treat differently, like `POST /settings/firewall/preview`, but
 /// without registrations.
-pub fn backtested(judged: (&Penalties, &Backtest), times: (Timestamp, Timestamp)) -> Backtested {
-    backtest::backtested(judged, times, None)
+pub fn backtested(was: &Penalties, would: &Backtest, since: Timestamp, until: Timestamp) -> Backtested {
+    backtest::backtested(was, would, since, until, None)
 }
 
 fn list<T: Serialize>(items: impl Iterator<Item = T>) -> serde_json::Result<Value> {

@@ -29,7 +29,7 @@ type Object = Map<String, Value>;
 pub(crate) fn document() -> Value {
     let mut shared: Value = read("shared.json");
     let mut components = shared["components"].take();
-    components["responses"].as_object_mut().unwrap().values_mut().for_each(|error| *error = problem(error));
+    for error in components["responses"].as_object_mut().unwrap().values_mut() { *error = problem(error); }
     components["schemas"] = schemas().into();
     json!({
         "openapi": shared["openapi"],

@@ -92,7 +92,7 @@ impl Pages {
     pub(crate) fn page<T, K: Hash>(
         &self,
         views: &ReadModels, now: Timestamp,
-        (all, page): (Vec<T>, Page),
+        all: Vec<T>, page: Page,
         key: impl Fn(&T) -> K,
     ) -> List<T> {
         // Rows with the same key are told apart by their order.

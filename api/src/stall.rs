@@ -22,7 +22,7 @@ pub(crate) struct StallGuard<S> {
     exemption: StallExemption,
 }
 
-/// Lifts the time limit of a connection while that carries a session of a virtual server, whose
+/// Lifts the time limit of a connection while that carries a session of a server, whose
 /// reader may be a pager. Such sessions are counted, and end with their credential.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct StallExemption(Arc<AtomicBool>);

@@ -1,5 +1,5 @@
 //! What a caller sees of the log, the outbox and the tasks, which hold the people and servers of
-//! all partitions.
+//! all customers.
 
 use api_types::cluster::{Entry, EntrySubject, EntrySubjectKind};
 use log_format::envelope::Envelope;
@@ -70,7 +70,7 @@ impl Viewer<'_> {
                 let user = message.user.and_then(|id| self.views.accounts.user(id));
                 user.map_or(!message.is_for_customer, |user| self.rights.sees(user))
             }
-            // These name a server, which may be in any partition.
+            // These name a server, which may be in any customer.
             Topic::ReplicationFailed { .. } | Topic::ReplicationRecovered { .. } | Topic::Alerts { .. } => {
                 false
             }
@@ -165,13 +165,13 @@ impl Viewer<'_> {
         if entry.events.iter().any(|recorded| is_foreign(&recorded.event)) {
             entry.events.retain(|recorded| !is_foreign(&recorded.event) && !matches!(recorded.event, Event::Settings(_)));
         }
-        // Events about people concern every partition.
+        // Events about people concern every customer.
         if !(self.rights.reaches_all() && self.rights.has(Privilege::AuditRead)) {
             entry.events.retain(|recorded| !self.is_about_people(&recorded.event));
         }
     }
 
-    /// Whether an event names something of a partition that the caller does not reach.
+    /// Whether an event names something of a customer that the caller does not reach.
     fn is_foreign(self, event: &Event, at: Timestamp) -> bool {
         let has_foreign = |alerts: &[Alert]| {
             alerts
@@ -349,13 +349,13 @@ impl Viewer<'_> {
                 Selection::Customer(name) => customer(name),
                 Selection::Listed(ids) => ids.iter().copied().all(server),
             },
-            // Sites and repositories concern all partitions.
+            // Sites and repositories concern all customers.
             E::SiteDefined(_) | E::SiteRemoved(_) | E::SiteJudged(_) | E::SiteAllowlistSet(_) => false,
             E::SitePointExpected(_) | E::SitePointReceived(_) | E::SourceServerSet(_) => false,
             E::RecordCarried(_) | E::ChoicesFound(_) => false,
             E::RepositoryDefined(_) | E::StateBackedUp(_) | E::StateRestored(_) => false,
             E::RepositoryRemovalSet(_) | E::RepositoryCheckBegun(_) | E::RepositoryExamined(_) => false,
-            // These name no server, network or partition.
+            // These name no server, network or customer.
             E::HostCapabilitiesReported(_)
             | E::HostReplaced(_)
             | E::CapacityMeasured(_)

@@ -181,7 +181,7 @@ impl IdempotentWrite {
 
 fn command_id(parts: &[&[u8]]) -> CommandId {
     let mut id = [0; 16];
-    id.iter_mut().zip(digest(parts)).for_each(|(byte, hashed)| *byte = hashed);
+    for (byte, hashed) in id.iter_mut().zip(digest(parts)) { *byte = hashed; }
     CommandId::new(id)
 }
 

@@ -1,5 +1,9 @@
 //! The command line as a client of the host's API. It signs in with an API token, or with the token
 //! that a host on this machine keeps in its data directory.
+//!
+//! [`Client`] sends requests and returns each [`Answer`] as it came; `requests` turns answers into
+//! types and failures. The certificate of a local host is pinned, and that of a remote one is
+//! checked against CAs.
 
 #![expect(
     clippy::disallowed_methods,

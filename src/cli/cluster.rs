@@ -152,7 +152,7 @@ fn status(arguments: &Status) -> Result<(), Failure> {
         output::document(&cluster);
     } else {
         print_cluster(&cluster);
-        server_notes(&cluster).iter().for_each(|note| println!("{note}"));
+        for note in &server_notes(&cluster) { println!("{note}"); }
         print_protection(&cluster.hosts);
         print_alerts(&cluster.hosts);
     }

@@ -1,4 +1,7 @@
-//! The commands for virtual servers, and their shared helpers for requests and formatting.
+//! The commands for servers, and their shared helpers for requests and formatting.
+//!
+//! Each subject has a submodule with its arguments and a `run` function. Most changes start a task
+//! at the host; `tasks` waits for it unless `--no-wait` is given.
 
 mod addresses;
 pub(crate) mod adoption;

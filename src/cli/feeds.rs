@@ -79,7 +79,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Show(Named { name, host }) => {
             let feed =
                 TABLE.print_named(requests::get::<api_types::List<_>>(host, "/feeds")?.items, "feeds", name)?;
-            failure(&feed).iter().for_each(|line| println!("{line}"));
+            if let Some(line) = &failure(&feed) { println!("{line}"); }
             Ok(())
         }
         Command::Add(Add { name, url, lasts, mode, host }) => {
@@ -117,7 +117,7 @@ fn list(List { format, host }: &List) -> Result<(), Failure> {
     let feeds = requests::get::<api_types::List<Received<Feed>>>(host, "/feeds")?.items;
     TABLE.print(&feeds, *format);
     if *format == Format::Text {
-        feeds.iter().filter_map(|feed| failure(feed)).for_each(|line| println!("{line}"));
+        for line in feeds.iter().filter_map(|feed| failure(feed)) { println!("{line}"); }
     }
     Ok(())
 }

@@ -123,10 +123,7 @@ fn print_entry(host: &Host, entry: &Entry, causes: &mut BTreeMap<u64, String>) -
         }
         causes.insert(cause, sentence.unwrap_or("It is not shown with your rights.".to_owned()));
     }
-    causes
-        .get(&cause)
-        .iter()
-        .for_each(|why| println!("{}", columns("", "", &format!("  Because of entry {cause}: {why}"))));
+    if let Some(why) = causes.get(&cause) { println!("{}", columns("", "", &format!("  Because of entry {cause}: {why}"))); }
     Ok(())
 }
 

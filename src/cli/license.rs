@@ -87,8 +87,8 @@ pub fn update(Update { key, file, force, host }: &Update) -> Result<(), Failure>
         return Err(anyhow!("nothing was changed: {}", plain(&detail)).into());
     }
     let answer: LicenseApplied = requests::read_change(answer)?;
-    applied_lines(&answer).iter().for_each(|line| println!("{line}"));
-    warnings(&answer.licensing).iter().for_each(|warning| eprintln!("warning: {warning}"));
+    for line in &applied_lines(&answer) { println!("{line}"); }
+    for warning in &warnings(&answer.licensing) { eprintln!("warning: {warning}"); }
     Ok(())
 }
 
@@ -134,7 +134,7 @@ fn show(Show { format, host }: &Show) -> Result<(), Failure> {
         ] {
             println!("{name:<12} {value}");
         }
-        warnings(&answer).iter().for_each(|warning| eprintln!("warning: {warning}"));
+        for warning in &warnings(&answer) { eprintln!("warning: {warning}"); }
     } else {
         println!("no licence: the cluster needs none, and has no host limit and no expiry date");
     }

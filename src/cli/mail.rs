@@ -180,7 +180,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 println!("Subject: {}\n", plain(&letter.subject));
             }
             let body = if *html { &letter.html } else { &letter.text };
-            body.lines().for_each(|line| println!("{}", plain(line)));
+            for line in body.lines() { println!("{}", plain(line)); }
         }
     }
     Ok(())
@@ -261,7 +261,7 @@ fn show_mail_server(host: &Host) -> Result<(), Failure> {
 
 /// Prints how a test of the mail server or the webhook went.
 pub(crate) fn print_delivery_test(trial: &Trial) -> Result<(), Failure> {
-    trial.dialogue.iter().for_each(|line| println!("{}", plain(line)));
+    for line in &trial.dialogue { println!("{}", plain(line)); }
     let [to, host, error] = [&trial.to, &trial.host, &or_dash(trial.error.as_ref())].map(|text| plain(text));
     if !trial.accepted {
         return Err(anyhow!("the test from {host} to {to} failed: {error}").into());

@@ -38,7 +38,13 @@ enum Layout {
     Jsonl,
 }
 
-/// What has been printed to standard output so far.
+/// What has been printed to standard output so far. It decides how [`end`] closes the JSON.
+///
+/// ```text
+/// Nothing ──document──> Document
+///    ├──list──> EmptyList ──a line──┐
+///    └──a line──────────────────────┴──> Items <──> PartOfItem (until its line ends)
+/// ```
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Printed {
     Nothing,
@@ -117,7 +123,7 @@ pub fn indented(value: &impl Serialize) {
 /// Prints a whole list, which may be empty.
 pub fn list(items: &[impl Serialize]) {
     state().printed = Printed::EmptyList;
-    items.iter().for_each(item);
+    for value in items { item(value); }
 }
 
 /// Prints the next item of a list.
@@ -220,7 +226,7 @@ pub fn print_result_now() {
 /// Prints the result so far as the next item of a list, and begins another.
 pub fn print_result_as_item() {
     let result = state().result.take();
-    result.iter().for_each(try_item);
+    if let Some(result) = &result { try_item(result); }
 }
 
 #[cfg(test)]

@@ -36,7 +36,7 @@ pub fn run(Arguments { tested, format, host }: &Arguments) -> Result<(), Failure
     let test = block_on(test(&client, tested.as_deref()))?;
     match format {
         Format::Json => output::document(&test),
-        Format::Text => test.systems.iter().for_each(|system| println!("{}", line(system))),
+        Format::Text => { for system in &test.systems { println!("{}", line(system)); } }
     }
     verdict(&test)
 }

@@ -295,7 +295,7 @@ fn show(Show { format, host }: &Show) -> Result<(), Failure> {
     let settings: Received<FirewallSettings> = requests::get(host, PATH)?;
     match format {
         Format::Json => output::document(&settings),
-        Format::Text => text(&settings).iter().for_each(|line| println!("{line}")),
+        Format::Text => { for line in &text(&settings) { println!("{line}"); } }
     }
     Ok(())
 }

@@ -201,7 +201,7 @@ fn whole_host(
         adopt(installation, &staging, outcome)?;
     }
     let config = load(installation, outcome)?;
-    bridge.iter().for_each(|bridge| bridge.warn_if_unwatched(&config));
+    if let Some(bridge) = &bridge { bridge.warn_if_unwatched(&config); }
     let host = Host::local(installation.configuration());
     start(&config, &host, outcome)?;
     if !is_witness(&host)? {
@@ -277,7 +277,7 @@ fn start(config: &Config, host: &Host, outcome: &mut Outcome) -> Result<(), Fail
         let is_current = answer.behind.is_none() && requests::read::<Cluster>(answer)?.leader.is_some();
         is_current.then_some(()).ok_or(Failure::NoLeader)
     };
-    machine::retry(machine::PATIENCE, has_caught_up).inspect_err(|_| {
+    machine::retry(machine::READY_TIMEOUT, has_caught_up).inspect_err(|_| {
         let port = config.cluster.listen.port();
         eprintln!("The other hosts must reach this one on port {port}. Then run `palisade setup` again.");
     })

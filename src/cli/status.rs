@@ -84,7 +84,7 @@ const HOSTS: Table<ClusterHost, 5> =
 pub fn run(Arguments { format, host }: &Arguments) -> Result<(), Failure> {
     let facts = StatusResponses::ask(host)?;
     match format {
-        Format::Text => facts.lines().iter().for_each(|line| println!("{line}")),
+        Format::Text => { for line in &facts.lines() { println!("{line}"); } }
         Format::Json => output::document(&facts.json()?),
     }
     cluster::verdict(&facts.cluster)
@@ -231,7 +231,7 @@ impl StatusResponses {
             Some(servers) => servers,
         };
         let mut states: BTreeMap<String, usize> = BTreeMap::new();
-        servers.iter().for_each(|server| *states.entry(server.state.as_str().replace('_', " ")).or_default() += 1);
+        for server in servers.iter() { *states.entry(server.state.as_str().replace('_', " ")).or_default() += 1; }
         let states = Vec::from_iter(states.iter().map(|(state, count)| format!("{count} {}", plain(state))));
         let services = servers.iter().map(|server| &server.service);
         let serving = services.clone().filter(|service| service.state != ServiceState::Unknown);

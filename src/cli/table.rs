@@ -169,7 +169,7 @@ impl<T: DeserializeOwned, const N: usize> Table<T, N> {
         if rows.is_empty() {
             return println!("{}", self.empty);
         }
-        self.aligned(rows).iter().for_each(|line| println!("{line}"));
+        for line in &self.aligned(rows) { println!("{line}"); }
     }
 
     pub fn lines<'a>(&self, items: impl IntoIterator<Item = &'a T>) -> Vec<String>
@@ -225,7 +225,7 @@ fn shown(cell: String) -> String {
 /// The lines of these rows, after `widths` has grown to hold them.
 fn lined_up<const N: usize>(rows: &[[String; N]], widths: &mut [usize; N]) -> Vec<String> {
     for row in rows {
-        widths.iter_mut().zip(row).for_each(|(width, cell)| *width = cell.chars().count().max(*width));
+        for (width, cell) in widths.iter_mut().zip(row) { *width = cell.chars().count().max(*width); }
     }
     let line = |row: &[String; N]| {
         let cells: String =

@@ -11,8 +11,9 @@ use super::print::{counted, or_dash, or_never};
 use super::table::{Table, each_item, joined};
 use super::{Failure, Format, Host, output};
 
-/// The default number of rows when one table is shown. The next constant is for all four.
+/// The default number of rows when one table is shown.
 const USUAL_LIMIT: u64 = 20;
+/// The default number of rows of each table when all four are shown.
 const OVERVIEW_LIMIT: u64 = 5;
 
 #[derive(Args)]
@@ -154,7 +155,7 @@ impl Ranking<'_> {
         let total =
             each_item(self.host, &self.path, Some(self.limit), |row: &Received<T>| rows.push(row.clone()))?;
         if self.format == Format::Json {
-            rows.iter().for_each(|row| output::item(&Ranked { row, top: self.by.name() }));
+            for row in rows.iter() { output::item(&Ranked { row, top: self.by.name() }); }
             return Ok(rows);
         }
         println!("\n{}", table.lines(rows.iter().map(|row| &row.typed)).join("\n"));

@@ -53,13 +53,13 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         }
         Command::Sessions { format, host } => {
             print(&requests::get(host, "/sessions")?, *format);
-            cluster(host).iter().for_each(warn_of_gaps);
+            if let Some(cluster) = &cluster(host) { warn_of_gaps(cluster); }
         }
         Command::SignOut { session, all: _, host } => {
             let path = session.map_or_else(|| "/sessions".to_owned(), |id| format!("/sessions/{id}"));
             let SessionsEnded { ended } = requests::send_empty(host, "DELETE", &path)?;
             println!("sessions ended: {ended}");
-            cluster(host).iter().for_each(warn_of_gaps);
+            if let Some(cluster) = &cluster(host) { warn_of_gaps(cluster); }
         }
     }
     Ok(())

@@ -60,7 +60,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     };
     match arguments.format {
         Format::Json => output::document(&compared),
-        Format::Text => lines(&compared).iter().for_each(|line| println!("{line}")),
+        Format::Text => { for line in &lines(&compared) { println!("{line}"); } }
     }
     Ok(())
 }
@@ -106,7 +106,7 @@ fn offline(arguments: &Arguments, data: &Path, other: &PolicyOverrides) -> Resul
     let log = LogView::open(&StdDisk, data).with_context(|| format!("read the log in {}", data.display()))?;
     check_reached(&log, arguments.since, "--since")?;
     let judged = judge(&log, arguments.since, other)?;
-    Ok(api::offline::backtested((&judged.was, &judged.would), (judged.since, judged.until)).into())
+    Ok(api::offline::backtested(&judged.was, &judged.would, judged.since, judged.until).into())
 }
 
 struct BacktestResult {

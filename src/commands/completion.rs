@@ -70,7 +70,7 @@ pub(super) fn propose(CompleteArguments { words }: &CompleteArguments, program: 
         Candidates::Names(kind) => names::fetch(kind, &words),
         Candidates::File => return Err(Failure::Command(WANTS_FILE)),
     };
-    proposals.iter().filter(|word| word.starts_with(begun)).for_each(|word| println!("{kept}{word}"));
+    for word in proposals.iter().filter(|word| word.starts_with(begun)) { println!("{kept}{word}"); }
     Ok(())
 }
 

@@ -54,7 +54,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         }
         Format::Text => {
             println!("from entry {} ({}) to entry {} ({})", before.index, before.now, after.index, after.now);
-            lines(&changes).iter().for_each(|line| println!("{line}"));
+            for line in &lines(&changes) { println!("{line}"); }
         }
     }
     Ok(())

@@ -68,8 +68,7 @@ fn explain_past(arguments: &Arguments, at: Until) -> Result<Received<Explanation
         LogView::open(&StdDisk, &data).with_context(|| format!("read the log in {}", data.display()))?;
     check_reached(&log, Some(at), "--at")?;
     let replayed = replay(&log, Some(at))?;
-    let asked = (arguments.address, arguments.port);
-    Ok(api::offline::explain(&replayed.folded.views, asked, replayed.now).into())
+    Ok(api::offline::explain(&replayed.folded.views, arguments.address, arguments.port, replayed.now).into())
 }
 
 /// The answer in a sentence, then the evidence. The API has escaped invisible characters of

@@ -319,7 +319,7 @@ fn dump(arguments: &Dump) -> Result<(), Failure> {
             Some(_) | None => render::entry_lines(&entry),
         };
         match arguments.which.format {
-            Format::Text => lines().iter().for_each(|line| println!("{line}")),
+            Format::Text => { for line in &lines() { println!("{line}"); } }
             Format::Json => output::item(&dumped(&entry, envelope.as_ref(), &views)),
         }
     }

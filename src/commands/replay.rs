@@ -71,7 +71,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     };
     match (arguments.view.is_some(), arguments.format) {
         (true, Format::Json) => output::document(&printed),
-        (true, Format::Text) => lines(&printed).iter().for_each(|line| println!("{line}")),
+        (true, Format::Text) => { for line in &lines(&printed) { println!("{line}"); } }
         (false, Format::Json) => output::document(&hashes(&replayed)),
         (false, Format::Text) => print_progress(&replayed),
     }

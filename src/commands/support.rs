@@ -39,7 +39,7 @@ const LONGEST: Duration = Duration::from_secs(7 * 86_400);
 const LONGEST_KEY: u64 = 16_384;
 /// How often, and how many times, to check whether OpenSSH listens.
 const START_POLL_INTERVAL: Duration = Duration::from_millis(50);
-const START_LOOKS: usize = 1_200;
+const START_POLLS: usize = 1_200;
 
 #[derive(Subcommand)]
 pub(super) enum Command {
@@ -193,7 +193,7 @@ fn start(length: Duration) -> anyhow::Result<()> {
     let arguments: Vec<&str> =
         arguments.iter().map(String::as_str).chain([SSHD, "-D", "-e", "-f", &config]).collect();
     output("systemd-run", &arguments)?;
-    for _ in 0..START_LOOKS {
+    for _ in 0..START_POLLS {
         // OpenSSH writes this file once it listens.
         if file("sshd.pid").exists() {
             return Ok(());

@@ -13,8 +13,7 @@ const MOST_NAMED: usize = 200;
 
 /// Compares two sets of penalties. `is_registered` tells whether a source registered recently.
 pub(crate) fn backtested(
-    (was, would): (&Penalties, &Backtest),
-    (since, until): (Timestamp, Timestamp),
+    was: &Penalties, would: &Backtest, since: Timestamp, until: Timestamp,
     is_registered: Option<&dyn Fn(IpAddr) -> bool>,
 ) -> Backtested {
     let differences = was.compare(would.penalties()).into_iter();

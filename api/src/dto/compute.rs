@@ -63,7 +63,7 @@ use crate::brief::without_shell_advice;
 
 use crate::ports::HostHealth;
 
-/// Builds the API's responses about virtual servers from the read models at one point in time.
+/// Builds the API's responses about servers from the read models at one point in time.
 #[derive(Clone, Copy)]
 pub(crate) struct ComputeView<'a> {
     pub(crate) hosting: Hosting<'a>,

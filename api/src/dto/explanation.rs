@@ -46,7 +46,7 @@ fn passed_step(step: Step, why: &Passed) -> PassedStep {
 /// Converts an explanation for the API. `spared` (the exempt network that holds the address) and
 /// `named` (the feeds that list it) come from this host, not from the log.
 pub(crate) fn explanation(
-    (explanation, spared, named): (&read::Explanation<'_>, Option<ExemptNetwork>, FeedListings),
+    explanation: &read::Explanation<'_>, spared: Option<ExemptNetwork>, named: FeedListings,
     views: &ReadModels,
     around: BlockContext<'_>,
 ) -> Explanation {

@@ -46,7 +46,7 @@ impl Message {
 pub(crate) fn messages<'a>(
     index: LogIndex,
     envelope: &'a Envelope,
-    (around, endpoints): (BlockContext<'a>, &'a Endpoints),
+    around: BlockContext<'a>, endpoints: &'a Endpoints,
     then: &'a AttackContext,
 ) -> impl Iterator<Item = (Position, Message)> + 'a {
     (0..).zip(&envelope.events).filter_map(move |(ordinal, recorded)| {

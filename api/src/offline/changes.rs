@@ -110,9 +110,9 @@ fn compare(before: Value, after: Value, key: &[&str]) -> ListChanges {
 fn without_volatile_members(mut item: Value) -> Value {
     if let Some(members) = item.as_object_mut() {
         members.retain(|name, _| !VOLATILE_MEMBERS.contains(&name.as_str()));
-        members.values_mut().for_each(|member| *member = without_volatile_members(member.take()));
+        for member in members.values_mut() { *member = without_volatile_members(member.take()); }
     }
-    item.as_array_mut().into_iter().flatten().for_each(|member| *member = without_volatile_members(member.take()));
+    for member in item.as_array_mut().into_iter().flatten() { *member = without_volatile_members(member.take()); }
     item
 }
 

@@ -10,7 +10,7 @@ use log_format::event::{Mac, Problem, Rate, TestCall};
 use log_format::ids::{HostId, TaskId, ServerId};
 use tokio::sync::mpsc;
 
-/// The purpose for which root's password of a new virtual server is sealed.
+/// The purpose for which root's password of a new server is sealed.
 pub const ROOT_PASSWORD: &str = "root password of a virtual server";
 /// The purpose for which the SSH keys, variables and SIP accounts of a new server are sealed.
 pub const GUEST_SETUP: &str = "set-up of a virtual server";
@@ -40,7 +40,7 @@ pub trait Engines: super::Remotes {
     /// The size of a host's pools; empty if it does not answer.
     fn space(&self, host: HostId) -> BoxFuture<'_, Vec<Space>>;
 
-    /// What a virtual server uses on its host.
+    /// What a server uses on its host.
     fn usage(&self, host: HostId, server: ServerId) -> BoxFuture<'_, Option<Usage>>;
 
     /// Who has reached the ports of a server on its host; `None` if that is unknown.

@@ -116,7 +116,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         let found = Vec::from_iter(open.iter().map(|alert| (alert, None)).chain(over).filter(is_asked));
         let list = call
             .pages
-            .page(views, now, (found, page), |(alert, end)| (alert.id.clone(), end.map(|end| end.nanos())));
+            .page(views, now, found, page, |(alert, end)| (alert.id.clone(), end.map(|end| end.nanos())));
         list.map(|(alert, end)| shown.alert(alert, end, rights, is_named))
     }))
 }

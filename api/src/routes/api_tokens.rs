@@ -70,7 +70,7 @@ async fn list(mut call: Call, owner: Option<Owner>) -> Result<Response, ApiError
             rights.token == Some(token.id) || rights.covers(&user.profile.customers)
         });
         found.sort_by_key(|(token, _)| Reverse(token.created_at));
-        let list = call.pages.page(views, now, (found, page), |(token, _)| token.id.to_string());
+        let list = call.pages.page(views, now, found, page, |(token, _)| token.id.to_string());
         list.map(|(token, user)| dto::api_token::token(token, user))
     });
     context.json(&ApiTokenList { list, limit: MAX_API_TOKENS })

@@ -149,7 +149,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
             (context.view(|views| show(views, &found)), found.total)
         }
     };
-    items.iter_mut().for_each(|block| locate(block, |address| context.country_of(address)));
+    for block in items.iter_mut() { locate(block, |address| context.country_of(address)); }
     let list = List { items, total, as_of: as_of.get(), now: now.to_string() };
     context.json(&BlockList { list, behind: context.behind() })
 }
@@ -170,8 +170,8 @@ async fn countries(mut call: Call) -> Result<Response, ApiError> {
     let question = as_of.to_string();
     let counts = context.search_for(COUNTED_FOR, |app| &app.searches.countries, question, count).await?;
     let now = context.now();
-    let rows = (counts.to_vec(), page);
-    context.json(&context.view(|views| call.pages.page(views, now, rows, |country| country.country.clone())))
+    let rows = counts.to_vec();
+    context.json(&context.view(|views| call.pages.page(views, now, rows, page, |country| country.country.clone())))
 }
 
 /// Counts each blocked address and network once.

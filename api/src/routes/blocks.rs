@@ -80,7 +80,7 @@ fn own_address(app: &App, remote: IpAddr) -> Option<IpAddr> {
     never.is_none().then_some(remote)
 }
 
-/// The virtual server that a block of this address would cut off.
+/// The server that a block of this address would cut off.
 fn server_at(app: &App, source: IpAddr) -> Option<OwnServer> {
     let now = app.ports.reads.now();
     lock_out::dropped_server(&app.ports.reads.views(), AddressList::Deny, &[source.into()], now)

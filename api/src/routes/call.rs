@@ -190,10 +190,10 @@ impl Call {
         if route.is_paged {
             self.open_pages()?;
         }
-        if let Some(typed) = route.can_wait.then(|| self.take_parameter("wait")).flatten() {
+        if route.can_wait && let Some(typed) = self.take_parameter("wait") {
             self.wait = Some((super::waiting::parse(&typed)?, self.stream_slot()?));
         }
-        if let Some(typed) = route.names_harm.then(|| self.take_parameter("confirm")).flatten() {
+        if route.names_harm && let Some(typed) = self.take_parameter("confirm") {
             self.is_confirmed =
                 typed.parse().map_err(|_| ApiError::invalid_parameter("confirm", "use true or false"))?;
         }

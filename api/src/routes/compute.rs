@@ -91,10 +91,10 @@ fn requested_page(call: &Call) -> Result<Page, ApiError> {
 
 fn paginate<T, K: std::hash::Hash>(
     pages: &crate::pages::Pages, shown: ComputeView<'_>,
-    rows: (Vec<T>, Page),
+    rows: Vec<T>, page: Page,
     key: impl Fn(&T) -> K,
 ) -> List<T> {
-    pages.page(shown.views, shown.now, rows, key)
+    pages.page(shown.views, shown.now, rows, page, key)
 }
 
 /// Finds a server by id or name, among the customers that the caller may access.
@@ -191,7 +191,7 @@ impl Call {
         self.app.ports.reads.confirm().await;
     }
 
-    /// Finds the virtual server named in the URL path, after catching up with the cluster's log.
+    /// Finds the server named in the URL path, after catching up with the cluster's log.
     async fn server(&mut self) -> Result<ServerId, ApiError> {
         self.catch_up_with_log().await;
         find_server(&self.app.ports.reads.views(), self.rights()?, self.path_value("vps"))

@@ -1,4 +1,4 @@
-//! The list of partitions. The routes about one customer are in `compute`.
+//! The list of customers. The routes about one customer are in `compute`.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -103,7 +103,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
             rows.sort_by_cached_key(|row| shown.sorting_name(&row.name));
             sort(&mut rows, order);
         }
-        let list = call.pages.page(shown.views, shown.now, (rows, page), |row| row.name.clone());
+        let list = call.pages.page(shown.views, shown.now, rows, page, |row| row.name.clone());
         CustomerList {
             items: list.items,
             total: list.total,
@@ -116,11 +116,11 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
 
 fn customers(shown: ComputeView<'_>, rights: &Rights) -> Vec<Customer> {
     let mut servers = BTreeMap::<&str, usize>::new();
-    shown.compute.servers().for_each(|server| *servers.entry(&server.profile.customer).or_default() += 1);
+    for server in shown.compute.servers() { *servers.entry(&server.profile.customer).or_default() += 1; }
     let row = |name: &str| Customer {
         name: name.to_owned(),
         display_name: shown.display_name(name),
-        contact: shown.text_about(name, |customer_described| &customer_described.contact),
+        contact: shown.text_about(name, |described| &described.contact),
         health: None,
         users: shown.views.accounts.member_count(name),
         servers: servers.get(name).copied().unwrap_or(0),

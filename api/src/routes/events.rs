@@ -241,7 +241,7 @@ impl EventStream {
                     let around = BlockContext { threshold, view: &view };
                     for (index, envelope) in entries {
                         let whole = self.whole(&rights, index, &envelope);
-                        self.send_entry(index, &envelope, whole, (around, &endpoints), &then).await?;
+                        self.send_entry(index, &envelope, whole, around, &endpoints, &then).await?;
                     }
                     if upto <= after {
                         return Ok(after);
@@ -263,11 +263,11 @@ impl EventStream {
     async fn send_entry(
         &self,
         index: LogIndex, envelope: &Envelope, whole: Option<sse::Event>,
-        around: (BlockContext<'_>, &Endpoints),
+        around: BlockContext<'_>, endpoints: &Endpoints,
         then: &AttackContext,
     ) -> Result<(), Ended> {
         let is_new = |position: &Position| self.seen.is_none_or(|seen| seen < *position);
-        let mut wanted = live::messages(index, envelope, around, then)
+        let mut wanted = live::messages(index, envelope, around, endpoints, then)
             .filter(|(position, data)| is_new(position) && self.topics.contains(&Topic::of(data)))
             .peekable();
         while let Some((position, mut data)) = wanted.next() {

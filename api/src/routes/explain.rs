@@ -39,7 +39,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let address = parse_address("address", call.path_value("address"))?;
     let now = context.now();
     if let Some(views) = context.past() {
-        return context.json(&offline::explain(views, (address, port), now));
+        return context.json(&offline::explain(views, address, port, now));
     }
     let reads = &call.app.ports.reads;
     let cluster = reads.cluster();
@@ -58,8 +58,8 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
         let customers = ruled.collect();
         let around = BlockContext { threshold: settings.block_threshold, view: &cluster };
         let found = views.explain_with(address, port, here, now);
-        let explained = (&found, spared, FeedListings::By(named));
-        Explanation { customers, behind: context.behind(), ..explanation(explained, views, around) }
+        let explained = explanation(&found, spared, FeedListings::By(named), views, around);
+        Explanation { customers, behind: context.behind(), ..explained }
     });
     context.json(&explained)
 }

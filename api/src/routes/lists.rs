@@ -188,7 +188,7 @@ fn check_length(length: usize, instead: &str) -> Result<(), ApiError> {
     Err(ApiError::invalid_field("items", reason))
 }
 
-/// Refuses denials that would cut off the caller, a virtual server, working phones or a trunk.
+/// Refuses denials that would cut off the caller, a server, working phones or a trunk.
 fn check_denial(call: &Call, networks: &[IpNet]) -> Result<(), ApiError> {
     if call.is_confirmed {
         return Ok(());
@@ -199,7 +199,7 @@ fn check_denial(call: &Call, networks: &[IpNet]) -> Result<(), ApiError> {
     harm::check_with_lock_out(harm, call.is_confirmed, checked)
 }
 
-/// Refuses a change that would block the caller's own address or a virtual server: these networks
+/// Refuses a change that would block the caller's own address or a server: these networks
 /// denied, or no longer allowed.
 fn check_lock_out(app: &App, remote: IpAddr, list: AddressList, networks: &[IpNet]) -> Result<(), ApiError> {
     let now = app.ports.reads.now();

@@ -1,5 +1,5 @@
 //! The guard against lock-outs: a change that would block the caller, or one of the cluster's
-//! virtual servers, needs `confirm`.
+//! servers, needs `confirm`.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -13,7 +13,7 @@ use projections::read::ReadModels;
 use crate::dto::endpoint::own_server;
 use crate::error::{ApiError, Code};
 
-/// A virtual server that would be dropped with these networks denied, or no longer allowed.
+/// A server that would be dropped with these networks denied, or no longer allowed.
 pub(super) fn dropped_server(
     views: &ReadModels,
     list: AddressList, networks: &[IpNet],

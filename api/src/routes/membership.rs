@@ -118,7 +118,7 @@ fn parse_verifier(text: &str) -> Result<[u8; 32], ApiError> {
         return Err(ApiError::invalid_field("verifier", "send 64 hexadecimal digits"));
     };
     let mut verifier = [0; 32];
-    verifier.iter_mut().zip(one.get().into_iter().chain(two.get())).for_each(|(to, from)| *to = from);
+    for (to, from) in verifier.iter_mut().zip(one.get().into_iter().chain(two.get())) { *to = from; }
     Ok(verifier)
 }
 

@@ -58,7 +58,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         let mut all: Vec<_> = Channel::ALL.into_iter().flat_map(of).collect();
         all.retain(|(.., message)| Viewer { rights, views }.sees_message(message));
         all.sort_by_key(|(_, state, message)| (*state, Reverse(message.number)));
-        let list = call.pages.page(views, now, (all, page), |(.., message)| message.number);
+        let list = call.pages.page(views, now, all, page, |(.., message)| message.number);
         let api_types::List { items, total, as_of, .. } =
             list.map(|(channel, state, message)| row(views, channel, state, message));
         let [mail, webhook] = Channel::ALL.map(queue).map(|queue| {

@@ -52,6 +52,6 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let Judged { tests, since, until } = reads.backtest(tests, since).await.map_err(past::problem)?;
     let [was, would] = &tests;
     let is_registered = |address| reads.has_registered(address);
-    let judged = backtested((was.penalties(), would), (since, until), Some(&is_registered));
+    let judged = backtested(was.penalties(), would, since, until, Some(&is_registered));
     respond::json(StatusCode::OK, &judged)
 }

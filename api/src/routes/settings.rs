@@ -94,7 +94,7 @@ fn changes(
     let harm =
         sip_ports_of(&changes).and_then(|ports| harm::of_sip_ports(&app.ports.reads.views(), ports, now));
     if harm::check_with_lock_out(harm, confirm, needs_trial)? == Some(false) {
-        changes.iter_mut().for_each(without_trial);
+        for change in changes.iter_mut() { without_trial(change); }
     }
     Ok(changes)
 }

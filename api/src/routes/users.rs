@@ -74,7 +74,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     };
     context.json(&context.view(|views| {
         let found: Vec<&User> = views.accounts.users().filter(fits).collect();
-        let list = call.pages.page(views, now, (found, page), |user| user.id);
+        let list = call.pages.page(views, now, found, page, |user| user.id);
         list.map(|user| dto::user::user(user, rights, &views.accounts, now))
     }))
 }

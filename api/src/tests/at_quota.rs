@@ -92,7 +92,7 @@ const ENTERING: [&str; 11] = [
     "GET /points/{point}/export",
 ];
 
-/// What a customer at his quota gets for a request with this body; `None`: the route only reads, or
+/// What a customer at the quota gets for a request with this body; `None`: the route only reads, or
 /// is not about servers.
 fn expected(route: &Route) -> Option<(Outcome, Value)> {
     use Outcome::{Free, ProviderOnly, Refused, Stream};
@@ -163,7 +163,7 @@ fn expected(route: &Route) -> Option<(Outcome, Value)> {
     })
 }
 
-/// A customer whose server `bank1` and its snapshot `one` fill all his quotas.
+/// A customer whose server `bank1` and its snapshot `one` fill all its quotas.
 async fn at_quota() -> Host {
     let host = host().await;
     let local = host.local();

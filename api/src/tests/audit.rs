@@ -1,4 +1,4 @@
-//! The audit log: lists, files, partitions and retention.
+//! The audit log: lists, files, customers and retention.
 
 use std::convert::Infallible;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Virtual servers: what tenants see of them, and what the answers hold. `tests/it/servers` has
+//! Servers: what tenants see of them, and what the answers hold. `tests/it/servers` has
 //! real engines; here the test reports for the host.
 
 use std::net::IpAddr;

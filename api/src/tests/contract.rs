@@ -250,7 +250,7 @@ fn check(document: &Value, schema: &Value, value: &Value, at: &str) {
         assert!(allowed.contains(value), "{at}: {value} is none of {allowed:?}");
     }
     if let (Some(items), Some(values)) = (schema.get("items"), value.as_array()) {
-        values.iter().for_each(|value| check(document, items, value, &format!("{at}[]")));
+        for value in values.iter() { check(document, items, value, &format!("{at}[]")); }
     }
     let (Some(properties), Some(members)) = (schema["properties"].as_object(), value.as_object()) else {
         return;

@@ -85,7 +85,7 @@ fn steady(mut value: Value) -> Value {
         members.retain(|name, _| {
             !["log_index", "as_of", "now", "instance", "request_id"].contains(&name.as_str())
         });
-        members.values_mut().for_each(|member| *member = steady(member.take()));
+        for member in members.values_mut() { *member = steady(member.take()); }
     }
     value
 }

@@ -48,7 +48,7 @@ async fn a_new_customer_is_made_whole_or_not_at_all_and_once() {
 
     work(&host);
     host.local().delete("/api/v1/partitions/acme?contents=true").await.ok();
-    (0..12).for_each(|_| work(&host));
+    for _ in 0..12 { work(&host); }
     script.post("/api/v1/partitions", &order("asterisk")).await;
     assert!(!read(&host, "partitions").await.to_string().contains("acme"), "an order takes effect once");
 }
@@ -124,16 +124,16 @@ async fn a_removal_takes_what_it_has_named_and_can_be_undone_unless_it_purges() 
 
     assert_eq!(local.delete("/api/v1/partitions/bank?contents=true").await.ok()["state"], "removing");
     // Each report of a host moves the removal on by one step.
-    (0..12).for_each(|_| work(&host));
+    for _ in 0..12 { work(&host); }
     assert_eq!(local.get("/api/v1/partitions/bank").await.status, 404);
     assert_eq!(read(&host, "removed-partitions").await["items"][0]["servers"], json!(["bank1"]));
 
     local.post("/api/v1/removed-partitions/bank/undelete", &json!({})).await.ok();
-    (0..12).for_each(|_| work(&host));
+    for _ in 0..12 { work(&host); }
     assert_eq!(read(&host, "partitions/bank").await["contents"], contents);
 
     local.delete("/api/v1/partitions/bank?contents=true&purge=true").await.ok();
-    (0..12).for_each(|_| work(&host));
+    for _ in 0..12 { work(&host); }
     for list in ["deleted-vps", "removed-partitions"] {
         assert_eq!(read(&host, list).await["total"], 0, "{list}");
     }

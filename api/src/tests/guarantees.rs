@@ -45,9 +45,7 @@ async fn every_list_takes_as_of_and_every_write_a_tag_and_a_key() {
             let answer = client.send(route.method.clone(), &asked, "{}").await;
             // Rights and the object's existence are checked first.
             let is_early = answer.status == 403 || (answer.status == 404 && asked.contains('{'));
-            wrong.extend(
-                (answer.status != 412 && !is_early).then(|| format!("{method} {path}: {}", answer.body)),
-            );
+            if answer.status != 412 && !is_early { wrong.push(format!("{method} {path}: {}", answer.body)); }
         }
     }
     assert!(wrong.is_empty(), "{wrong:#?}");

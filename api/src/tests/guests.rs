@@ -1,4 +1,4 @@
-//! The ways into a virtual server, and images: who may use them, and what the audit log says.
+//! The ways into a server, and images: who may use them, and what the audit log says.
 
 use engine_protocol::session::Frame;
 use futures_util::{SinkExt, StreamExt};

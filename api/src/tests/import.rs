@@ -214,7 +214,9 @@ async fn adding_an_entry_or_a_feed_again_erases_nothing() {
     client.post("/api/v1/feeds", &first).await.ok();
     client.post("/api/v1/feeds", &json!({ "name": "drop", "url": url })).await.ok();
     let other = json!({ "name": "drop", "url": "https://example.net/b.txt" });
-    assert!(client.post("/api/v1/feeds", &other).await.body.contains("has another URL"));
+    let refused = client.post("/api/v1/feeds", &other).await;
+    assert_eq!(refused.code(), "invalid_field");
+    assert_eq!(refused.json()["field"], "name");
     let feed = &client.get("/api/v1/feeds").await.ok()["items"][0];
     assert_eq!(feed["url"], "https://example.net/***");
     for member in ["mode", "lasts_seconds"] {

@@ -84,7 +84,7 @@ fn incidents_are_events_that_require_attention() {
     ];
     let cluster = World::new().cluster();
     let entry = envelope(events);
-    let incident_at = |ordinal| incidents::of_event((LogIndex::new(7), ordinal), &entry, &cluster);
+    let incident_at = |ordinal| incidents::of_event(LogIndex::new(7), ordinal, &entry, &cluster);
     let found = Vec::from_iter((0..entry.events.len()).filter_map(incident_at));
     let short: Vec<_> = found
         .iter()

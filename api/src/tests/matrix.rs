@@ -1,4 +1,4 @@
-//! Every route with every role, inside and outside the partition, by session and by token.
+//! Every route with every role, inside and outside the customer, by session and by token.
 
 use http::Method;
 use serde_json::json;
@@ -19,7 +19,7 @@ const ALL: &str = "AOPpUVn";
 const VIEW: &str = "AOPpUV";
 const OPERATE: &str = "AOPp";
 
-/// The roles that may call a route, and whether its object is in the partition `system`. This is
+/// The roles that may call a route, and whether its object is in the customer `system`. This is
 /// written apart from the route table on purpose: a new resource must be named in both.
 fn expected(route: &Route) -> (&'static str, bool) {
     let is_read = route.method == Method::GET;
@@ -132,11 +132,11 @@ fn refusal(route: &Route, role: char, customer: &str, via: Via) -> Option<u16> {
     let needs_writing = route.method != Method::GET || !(roles.contains('U') || path.starts_with("/calls"));
     let is_barred =
         (via != Via::Session && makes_credentials) || (via == Via::ReadOnlyToken && needs_writing);
-    // An administrator is in every partition; only a token can be narrowed to one.
+    // An administrator is in every customer; only a token can be narrowed to one.
     let is_outside = customer != "system" && (role != 'A' || via != Via::Session);
     let revokes_wider_tokens =
         role == 'A' && via != Via::Session && route.method == Method::DELETE && path == "/me/tokens";
-    // These reach the servers of all partitions, and each token here has only one.
+    // These reach the servers of all customers, and each token here has only one.
     let is_about_all = path.contains("/holdings")
         || path.starts_with("/removed-partitions/")
         || (route.method == Method::PUT && ["/acme", "/partitions/{partition}/tolls"].contains(&path))

@@ -58,9 +58,9 @@ fn forget(value: &mut Value) {
                 _ => is_host && !OF_HOST.contains(&name),
             };
             members.retain(|name, _| !is_soft(name));
-            members.values_mut().for_each(forget);
+            for value in members.values_mut() { forget(value); }
         }
-        Value::Array(items) => items.iter_mut().for_each(forget),
+        Value::Array(items) => { for value in items.iter_mut() { forget(value); } }
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
     }
 }

@@ -1,4 +1,4 @@
-//! A host with partitions, and clients that are users.
+//! A host with customers, and clients that are users.
 
 use std::pin::Pin;
 use std::sync::Mutex;
@@ -44,7 +44,7 @@ impl Answer {
 }
 
 impl Host {
-    /// A host of the newest level with the partitions `bank` and `shop`.
+    /// A host of the newest level with the customers `bank` and `shop`.
     pub(super) async fn with_customers() -> Self {
         Self::start().add_customers().await
     }

@@ -95,7 +95,7 @@ fn every_text_of_an_event_has_a_mark() {
 }
 
 impl Planted {
-    /// Stores each sample twice: once it keeps its customer, so that he gets to see it.
+    /// Stores each sample twice: once it keeps its customer, so that the customer gets to see it.
     fn in_log_of(host: &Host) -> Self {
         let mut all = BTreeMap::new();
         let mut shapes = BTreeSet::new();

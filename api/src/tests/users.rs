@@ -1,4 +1,4 @@
-//! Users, roles and partitions, and that no caller gains a right through them.
+//! Users, roles and customers, and that no caller gains a right through them.
 
 use log_format::event::{Profile, UserCreated};
 use log_format::ids::UserId;

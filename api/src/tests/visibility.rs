@@ -1,4 +1,4 @@
-//! The people and servers of a partition stay hidden from the readers of other partitions.
+//! The people and servers of a customer stay hidden from the readers of other customers.
 
 use log_format::event::{Event, Kind, NetworkPolicy, NetworkPolicySet, PacketsFiltered, QuotasSet};
 use serde_json::json;
@@ -42,6 +42,7 @@ async fn no_route_shows_a_reader_of_system_the_people_or_servers_of_a_customer()
         assert!(viewer.get(&path).await.body.contains(candidate), "{path}");
         assert!(host.local().get(&path).await.body.contains("bank"), "{path}");
     }
+    // Both answers have the code `not_found`, so only their texts tell them apart.
     assert!(viewer.get("/api/v1/outbox/1").await.body.contains("the outbox has no mail"));
     assert!(host.local().get("/api/v1/outbox/1").await.body.contains("offline"));
 }

@@ -416,11 +416,9 @@ impl Reads for World {
             IndexOrTime::Time(wanted) => envelope.accepted_at <= wanted,
         };
         let mut views = ReadModels::default();
-        state.log.iter().take_while(|(index, envelope)| is_by(*index, envelope)).for_each(
-            |(index, envelope)| {
+        for (index, envelope) in state.log.iter().take_while(|(index, envelope)| is_by(*index, envelope)) {
                 views.evolve(*index, envelope);
-            },
-        );
+            }
         let now = if let IndexOrTime::Time(time) = at { time } else { views.last_accepted_at() };
         let past = Past { index: views.applied(), now, views: Arc::new(views) };
         let is_ahead = matches!(at, IndexOrTime::Index(wanted) if last < wanted) || state.now < now;
@@ -471,7 +469,7 @@ impl Reads for World {
         };
         let mut times = Vec::new();
         for (index, envelope) in state.log.iter().filter(is_wanted) {
-            tests.iter_mut().for_each(|test| test.fold(*index, envelope));
+            for test in tests.iter_mut() { test.fold(*index, envelope); }
             times.push(envelope.accepted_at);
         }
         let since = times.first().copied();

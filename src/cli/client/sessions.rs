@@ -54,7 +54,7 @@ impl Client {
     /// lost.
     pub async fn upload(
         &self,
-        (method, path): (&str, &str),
+        method: &str, path: &str,
         mut parts: mpsc::Receiver<io::Result<Vec<u8>>>,
     ) -> Result<Answer, ClientError> {
         let agreed = Arc::new(Notify::new());

@@ -1,4 +1,4 @@
-//! `palisade server address`: the addresses of a virtual server.
+//! `palisade server address`: the addresses of a server.
 
 use std::net::IpAddr;
 

@@ -114,14 +114,14 @@ pub(super) fn run(arguments: &Adopt) -> Result<(), Failure> {
     };
     let mut failures = Vec::from_iter(started.iter().filter_map(|held| settle(held).err()));
     if !left_out.is_empty() {
-        missing_networks(&left_out).iter().for_each(|command| println!("{command}"));
+        for command in &missing_networks(&left_out) { println!("{command}"); }
         let count = counted(left_out.len() as u64, "server is", "servers are");
         failures.push(Failure::Refused(format!(
             "{count} left out; nothing is lost, and this command can be repeated"
         )));
     }
     let last = failures.pop();
-    failures.iter().for_each(Failure::print);
+    for failure in failures.iter() { failure.print(); }
     last.map_or(Ok(()), Err)
 }
 

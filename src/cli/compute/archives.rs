@@ -304,13 +304,13 @@ fn import(arguments: &Import) -> Result<(), Failure> {
     let first = match (&arguments.from_ssh, arguments.update) {
         (Some(old), true) => return update_over_ssh(arguments, name, old),
         (None, true) => {
-            let moved: MovedIn = send_file(host, ("PUT", &passes::url_of_passes(name)), file)?;
+            let moved: MovedIn = send_file(host, "PUT", &passes::url_of_passes(name), file)?;
             passes::print_changes(&moved);
             return passes::start(arguments, name);
         }
         (Some(old), false) => passes::first_over_ssh(arguments, old)?,
         (None, false) => {
-            let started = send_file(host, ("POST", &arguments.url(&OldMachineDefaults::default())), file)?;
+            let started = send_file(host, "POST", &arguments.url(&OldMachineDefaults::default()), file)?;
             Some(FirstPass { started, serves_sip: false })
         }
     };
@@ -337,7 +337,7 @@ fn update_over_ssh(arguments: &Import, name: &str, old: &OldMachine) -> Result<(
     }
 }
 
-fn send_file<T: DeserializeOwned>(host: &Host, request: (&str, &str), file: &str) -> Result<T, Failure> {
+fn send_file<T: DeserializeOwned>(host: &Host, method: &str, url: &str, file: &str) -> Result<T, Failure> {
     let opened = if file == STANDARD_STREAM {
         io::stdin().as_fd().try_clone_to_owned().map(File::from)
     } else {
@@ -351,7 +351,7 @@ fn send_file<T: DeserializeOwned>(host: &Host, request: (&str, &str), file: &str
     let copy = move |inner: &mut dyn Write| {
         io::copy(&mut input, &mut ProgressWriter::new(inner, "importing", total)).map(drop)
     };
-    let answer = block_on(send_stream(host, request, file, copy));
+    let answer = block_on(send_stream(host, method, url, file, copy));
     clear_status_line();
     answer
 }

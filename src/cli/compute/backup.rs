@@ -185,7 +185,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 .map_or(Ok(()), |task| display::wait_and_print_location(&backup.host, &task))?;
         }
         Command::Check { backup, wait } => {
-            backup.check(*wait)?.iter().for_each(switch::print_test_boot_result)
+            if let Some(task) = &backup.check(*wait)? { switch::print_test_boot_result(task); }
         }
         Command::Export { backup, out } => {
             // Standard output may be the export.

@@ -222,7 +222,7 @@ pub(super) fn list(scope: Scope<'_>, options: &ListOptions) -> Result<(), Failur
             // The heading waits for the first page, so that a refusal prints nothing.
             let mut text = CallRecord::CSV_HEADING.to_owned();
             each_page(scope, options, |calls| {
-                calls.iter().for_each(|call| call.push_csv(&mut text));
+                for call in calls.iter() { call.push_csv(&mut text); }
                 crate::print::end_if_failed(crate::print::Output.write_all(text.as_bytes()));
                 text.clear();
             })?
@@ -414,9 +414,7 @@ pub(super) fn toll_rows(server: &Server) -> Vec<(&'static str, String)> {
         rows.push(("stopped", format!("calls to {}{others}", toll_fraud.stopped.join(", "))));
     }
     let unreadable = counted(toll_fraud.unreadable_calls.into(), "number", "numbers");
-    rows.extend(
-        (0 < toll_fraud.unreadable_calls).then(|| ("unreadable", format!("at least {unreadable} in a day"))),
-    );
+    if 0 < toll_fraud.unreadable_calls { rows.push(("unreadable", format!("at least {unreadable} in a day"))); }
     rows.into_iter().map(|(name, text)| (name, plain(&text))).collect()
 }
 
@@ -430,5 +428,5 @@ fn mos_cell(mos: Option<f64>) -> String {
 }
 
 fn print_gaps(gaps: &[CallGap]) {
-    gaps.iter().for_each(|gap| eprintln!("{}", plain(&gap.detail)));
+    for gap in gaps.iter() { eprintln!("{}", plain(&gap.detail)); }
 }

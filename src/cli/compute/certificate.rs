@@ -1,4 +1,4 @@
-//! `palisade certificate`: certificates by ACME, for the console and for virtual servers.
+//! `palisade certificate`: certificates by ACME, for the console and for servers.
 
 #![expect(clippy::disallowed_methods, reason = "the command line is a shell: it waits for an order")]
 

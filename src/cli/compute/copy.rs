@@ -160,7 +160,7 @@ fn upload(host: &Host, source: &str, target: &ServerPath<'_>) -> Result<(), Fail
         .and_then(|found| found.metadata().ok())
         .filter(fs::Metadata::is_file)
         .map(|file| file.len());
-    let sending = send_stream(host, ("PUT", &url), source, move |out| match &found {
+    let sending = send_stream(host, "PUT", &url, source, move |out| match &found {
         Some(found) => pack(found, &typed, ProgressWriter::new(out, "copying", total)),
         None => io::copy(&mut io::stdin(), out).map(drop),
     });
@@ -169,7 +169,7 @@ fn upload(host: &Host, source: &str, target: &ServerPath<'_>) -> Result<(), Fail
     let uploaded: Option<Uploaded> =
         if source == STANDARD_STREAM { block_on(sending) } else { until_signal(sending)? }?;
     let Uploaded { replaced, replaced_count } = uploaded.unwrap_or_default();
-    replaced.iter().for_each(|path| eprintln!("replaced {}", plain(path)));
+    for path in replaced.iter() { eprintln!("replaced {}", plain(path)); }
     if replaced.len() < replaced_count {
         eprintln!("replaced {replaced_count} files in all");
     }
@@ -179,7 +179,7 @@ fn upload(host: &Host, source: &str, target: &ServerPath<'_>) -> Result<(), Fail
 /// Sends what `write` reads from `source` as the body of a request, and returns the answer.
 pub(super) async fn send_stream<T: DeserializeOwned>(
     host: &Host,
-    request: (&str, &str),
+    method: &str, url: &str,
     source: &str,
     write: impl FnOnce(&mut dyn Write) -> io::Result<()> + Send + 'static,
 ) -> Result<T, Failure> {
@@ -193,7 +193,7 @@ pub(super) async fn send_stream<T: DeserializeOwned>(
             drop(sender.blocking_send(Err(io::ErrorKind::ConnectionAborted.into())));
         }
     });
-    let answer = client.upload(request, parts).await.map_err(|error| match read_error.try_recv() {
+    let answer = client.upload(method, url, parts).await.map_err(|error| match read_error.try_recv() {
         Ok(cause) if cause.kind() != io::ErrorKind::BrokenPipe => unreadable(source, &cause),
         Ok(_) | Err(_) => interrupted(error, INTERRUPTED),
     });

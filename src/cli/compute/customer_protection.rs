@@ -132,7 +132,7 @@ impl CustomerClient<'_> {
                 send(self.host, "POST", &self.path("blocks/remove"), &form)?
             }
         };
-        addresses.iter().for_each(|address| self.say_what_applies(*address));
+        for address in addresses.iter() { self.say_what_applies(*address); }
         Ok(())
     }
 
@@ -174,9 +174,7 @@ impl CustomerClient<'_> {
         let path = self.path(&format!("lists/{}/remove", list.name()));
         let form = PostCustomerRemoval { networks: texts(networks) };
         send::<Written>(self.host, "POST", &path, &form)?;
-        networks
-            .iter()
-            .for_each(|network| println!("removed {network} from the {}list of {}", list.name(), self.name));
+        for network in networks.iter() { println!("removed {network} from the {}list of {}", list.name(), self.name); }
         Ok(())
     }
 

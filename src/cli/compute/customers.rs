@@ -135,7 +135,7 @@ fn print_added(added: &CustomerAdded, host: &Host) -> Result<(), Failure> {
     if !added.jobs.is_empty() {
         println!("its server is covered by {}", plain(&added.jobs.join(" and ")));
     }
-    added.notes.iter().for_each(|note| println!("{}", plain(note)));
+    for note in &added.notes { println!("{}", plain(note)); }
     if let Some(server) = &added.server {
         println!("making its server");
         server::print_accounts(server);
@@ -210,7 +210,7 @@ pub fn remove(host: &Host, name: &str, is_sure: bool, is_purged: bool) -> Result
     let is_agreed = is_sure || std::io::stdin().is_terminal();
     if is_contents {
         eprintln!("With {stored} all this goes{}:", if is_purged { ", for good" } else { "" });
-        lines.iter().for_each(|line| eprintln!("  {line}"));
+        for line in lines.iter() { eprintln!("  {line}"); }
     }
     if is_contents && !is_agreed {
         eprintln!("To remove it without a question, add --yes.");

@@ -386,7 +386,7 @@ fn list(host: &Host, format: Format) -> Result<(), Failure> {
         return Ok(());
     }
     REPOSITORY_TABLE.print(&all, format);
-    all.iter().for_each(|dataset| print_problem(dataset));
+    for dataset in all.iter() { print_problem(dataset); }
     Ok(())
 }
 

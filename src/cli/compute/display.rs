@@ -1,4 +1,4 @@
-//! Formats virtual servers as text, and waits for them to reach the requested state.
+//! Formats servers as text, and waits for them to reach the requested state.
 
 use std::cell::OnceCell;
 use std::time::{Duration, Instant};
@@ -281,7 +281,7 @@ pub(super) fn print_server_details(
     );
     if let Some(load) = load.as_ref().filter(|load| !load.processes.is_empty()) {
         println!("");
-        load.stale_since.iter().for_each(|since| println!("stale since {}:", format_time(since)));
+        if let Some(since) = &load.stale_since { println!("stale since {}:", format_time(since)); }
         PROCESS_TABLE.print_text(&load.processes);
     }
 }
@@ -348,7 +348,7 @@ pub(super) fn wait_until_changes_applied(host: &Host, name: &str) -> Result<(Ser
 pub(super) fn wait_and_print_location(host: &Host, task: &Task) -> Result<(), Failure> {
     let server = wait_until_settled(host, task.server.as_ref().map_or("-", |server| &server.id))?;
     println!("{}", format_location(&server));
-    server.unreachable.iter().for_each(|unreachable| println!("{}", plain(&unreachable.detail)));
+    if let Some(unreachable) = &server.unreachable { println!("{}", plain(&unreachable.detail)); }
     if task.kind == TaskKind::Restore && server.network.is_some() {
         match [&server.replication_jobs[..], &server.backup_jobs].concat().join(",") {
             none if none.is_empty() => {

@@ -40,7 +40,7 @@ pub fn drain(arguments: &Arguments) -> Result<(), Failure> {
     let Some(ended) = run(arguments, "drain", Duration::ZERO)? else { return Ok(()) };
     let name = plain(&ended.name);
     if !ended.dependents.is_empty() {
-        ended.dependents.iter().for_each(|dependent| println!("{}; {}", plain(&dependent.detail), plain(&dependent.remedy)));
+        for dependent in &ended.dependents { println!("{}; {}", plain(&dependent.detail), plain(&dependent.remedy)); }
         let count = servers(ended.dependents.len());
         return Err(anyhow!(
             "{name} has no servers, but is not drained: phones need it to reach {count}; keep it on until \
@@ -124,9 +124,7 @@ fn follow(
         let is_over = |server: &&DrainedServer| is_done(server) && !server.awaits_phones;
         for server in now.drain.iter().filter(is_over).filter(|server| reported.insert(server.server.clone())) {
             clear_status_line();
-            server.phones_back
-                .iter()
-                .for_each(|count| println!("{}: {}", plain(&server.name), plain(&count.detail)));
+            if let Some(count) = &server.phones_back { println!("{}: {}", plain(&server.name), plain(&count.detail)); }
         }
         for (server, deadline) in waiting(now).filter_map(|server| Some((server, now.deadline.as_ref()?))) {
             notes.print_once(&server.server, &format_wait(&format_calls(&plain(&server.name), server.calls), deadline));

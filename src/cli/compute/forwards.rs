@@ -1,4 +1,4 @@
-//! `palisade server forward`: ports of an outside address that lead to a virtual server.
+//! `palisade server forward`: ports of an outside address that lead to a server.
 
 use api_types::compute::{LostReachability, PostForwardsMove, PostServerForward, ServerForward};
 use clap::{Args, Subcommand};
@@ -133,13 +133,13 @@ fn print_applied(host: &Host, name: &str) -> Result<(), Failure> {
             "{ports} is closed at {name}; to open: palisade server ports {name} --open {ports} --from NETWORK"
         );
     }
-    after.unreachable.iter().for_each(|unreachable| println!("{}", plain(&unreachable.detail)));
+    if let Some(unreachable) = &after.unreachable { println!("{}", plain(&unreachable.detail)); }
     Ok(())
 }
 
 /// Prints the forwards and names that a server lost when it came here.
 pub(super) fn print_lost(lost: Option<&LostReachability>) {
-    lost.into_iter().flat_map(|reachability| &reachability.details).for_each(|detail| println!("{}", plain(detail)));
+    for detail in lost.into_iter().flat_map(|reachability| &reachability.details) { println!("{}", plain(detail)); }
 }
 
 /// The forwards of one server, such as `udp 5070 to 5060, udp 10000-10199 at 203.0.113.7`.

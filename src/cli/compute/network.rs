@@ -1,4 +1,4 @@
-//! `palisade network`: the ranges from which virtual servers get their addresses.
+//! `palisade network`: the ranges from which servers get their addresses.
 
 use api_types::compute::{
     Encrypt, Fence, Follows, PatchTunnels, PatchServerNetwork, PostServerNetwork, Tunnel, Tunnels, ServerNetwork,
@@ -215,7 +215,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             let networks = all_pages(host, "/networks", "")?;
             TABLE.print(&networks, *format);
             if *format == Format::Text {
-                networks.iter().for_each(|network| print_troubles(network));
+                for network in networks.iter() { print_troubles(network); }
             }
         }
         Command::Show(NameArguments { name, host }) => {
@@ -245,13 +245,13 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             submit(host, "PATCH", &resource_path("networks", name), &form)?;
             println!("changed the network {name}");
             if span.is_some() || policy.on_move.is_some() {
-                listed(host, name).iter().for_each(print_following);
+                if let Some(network) = &listed(host, name) { print_following(network); }
             }
             if form.reaches.is_some() {
-                listed(host, name).iter().for_each(print_reach);
+                if let Some(network) = &listed(host, name) { print_reach(network); }
             }
             if fence.is_some() {
-                listed(host, name).iter().for_each(print_fence);
+                if let Some(network) = &listed(host, name) { print_fence(network); }
             }
         }
         Command::Decoys { network: NameArguments { name, host }, state } => {
@@ -439,12 +439,12 @@ fn print_fence(network: &ServerNetwork) {
 }
 
 fn print_troubles(network: &ServerNetwork) {
-    network.hook_errors.iter().for_each(|error| println!("{}", plain(error)));
+    for error in &network.hook_errors { println!("{}", plain(error)); }
     let reason = network.on_move.as_ref().map_or("a BGP session".to_owned(), |hook| format!("the hook {hook}"));
     for host in &network.not_routing {
         println!("{}", plain(&format!("host {} lacks {reason} for the network {}", host.name, network.name)));
     }
-    network.bridge_missing.iter().for_each(|missing| println!("{}", plain(&missing.detail)));
+    for missing in &network.bridge_missing { println!("{}", plain(&missing.detail)); }
     let name = &network.name;
     let cable = format!("check the cable at its bridge {}", network.bridge);
     for host in &network.without_uplink {

@@ -1,4 +1,4 @@
-//! `palisade server ports`: who may reach which port of a virtual server, and who has done so.
+//! `palisade server ports`: who may reach which port of a server, and who has done so.
 
 use api_types::compute::{
     OtherPorts, PatchServerPorts, PortVisitors, VisitedPort, Server, ServerPortRule, ServerPortVisits, ServerPorts,

@@ -105,7 +105,7 @@ fn print_answer(answer: &Readiness) {
     }
     for left in &answer.left_to_majority {
         println!("  {}: {}", named(&left.servers), plain(&left.detail));
-        left.command.iter().for_each(|command| println!("    {}", plain(command)));
+        if let Some(command) = &left.command { println!("    {}", plain(command)); }
     }
     if !answer.long_registrations.is_empty() {
         println!(

@@ -1,4 +1,4 @@
-//! `palisade replication`: second copies of virtual servers on other hosts, or at a site.
+//! `palisade replication`: second copies of servers on other hosts, or at a site.
 
 use api_types::compute::{LinkMeasured, PostLinkMeasure, PostSchedule, ScheduleKind};
 use clap::{Args, Subcommand};

@@ -202,7 +202,7 @@ pub(super) fn run(command: &Command, kind: &ScheduleKind) -> Result<(), Failure>
                 false => BACKUP_JOB_TABLE.print(&jobs, *format),
             }
             if *format == Format::Text {
-                jobs.iter().for_each(|job| print_overlapping_jobs(job));
+                for job in jobs.iter() { print_overlapping_jobs(job); }
             }
             Ok(())
         }
@@ -251,7 +251,7 @@ pub(super) fn print_next_run(
         format_target(&job),
         format_next_run(&job)
     );
-    failover::describe(&job).iter().for_each(|words| println!("failover: {words}"));
+    if let Some(words) = &failover::describe(&job) { println!("failover: {words}"); }
     print_overlapping_jobs(&job);
     Ok(())
 }

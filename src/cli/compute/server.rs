@@ -1,4 +1,4 @@
-//! `palisade server`: creates, shows, changes, starts, stops, clones and deletes virtual servers.
+//! `palisade server`: creates, shows, changes, starts, stops, clones and deletes servers.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! The service of a virtual server: the options for its check, its rows in `server show`, and
+//! The service of a server: the options for its check, its rows in `server show`, and
 //! `server phones`.
 
 use api_types::compute::{
@@ -127,10 +127,7 @@ pub(super) fn rows(server: &Server) -> Vec<(&'static str, String)> {
     rows.extend(server.service.pbx.as_ref().map(|name| ("PBX", plain(name))));
     rows.extend(server.unreachable.as_ref().map(|unreachable| ("unreachable", plain(&unreachable.detail))));
     if !server.forwards.is_empty() { rows.push(("forwards", super::forwards::describe(&server.forwards))); }
-    rows.extend(
-        (!server.certificate_names.is_empty())
-            .then(|| ("certificate", plain(&server.certificate_names.join(", ")))),
-    );
+    if !server.certificate_names.is_empty() { rows.push(("certificate", plain(&server.certificate_names.join(", ")))); }
     rows.extend(server.lost.iter().flat_map(|reachability| &reachability.details).map(|detail| ("lacks", plain(detail))));
     let name = plain(&server.name);
     let failing = server.service.failing_accounts;

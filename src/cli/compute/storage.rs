@@ -1,4 +1,4 @@
-//! `palisade storage` and `palisade template`: what a host needs before its first virtual server.
+//! `palisade storage` and `palisade template`: what a host needs before its first server.
 
 #![expect(clippy::disallowed_methods, reason = "the command line is a shell: it starts the engine service")]
 
@@ -209,7 +209,7 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             });
             POOL_TABLE.print(&Vec::from_iter(pools), *format);
             if *format == Format::Text {
-                hosts.iter().for_each(|row| print_host_warnings(&row.rest));
+                for row in hosts.iter() { print_host_warnings(&row.rest); }
             }
             Ok(())
         }
@@ -239,7 +239,7 @@ fn list_templates(List { format, host }: &List) -> Result<(), Failure> {
 /// Waits for a task on a pool, and prints what it has `done` on which host.
 fn wait_and_print(wait: &Wait, host: &Host, started: &StartedTask, done: &str) -> Result<(), Failure> {
     let task = wait.wait_for_task(host, started)?;
-    task.iter().for_each(|task| println!("{done} on {}", plain(&task.host.name)));
+    if let Some(task) = &task { println!("{done} on {}", plain(&task.host.name)); }
     Ok(())
 }
 
@@ -283,7 +283,7 @@ fn init(Init { loop_bytes, path, kind, name, ceph, on, host }: &Init) -> Result<
         );
     }
     if form.kind == Some(PoolKind::Qcow2) {
-        row.virtualization_warning.iter().for_each(|line| println!("{line}"));
+        if let Some(line) = &row.virtualization_warning { println!("{line}"); }
     } else if let Some(missing) = &row.missing {
         println!("before its first virtual server: {}", format_missing_prerequisite(missing));
     }

@@ -168,10 +168,7 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             take_over(host, name.as_deref().unwrap_or_default(), &form, *wait)
         }
         Command::Drill { target, on } => {
-            target
-                .start_task("drill", &PostServerTarget { to: on.clone() })?
-                .iter()
-                .for_each(print_test_boot_result);
+            if let Some(task) = &target.start_task("drill", &PostServerTarget { to: on.clone() })? { print_test_boot_result(task); }
             Ok(())
         }
     }
@@ -205,13 +202,13 @@ fn take_over(host: &Host, name: &str, form: &PostServerTakeover, wait: Wait) -> 
     let Some(task) = wait.wait_for_task(host, &started)? else {
         let id = started.task.unwrap_or_default();
         let task = get(host, &resource_path("vps-tasks", &id)).ok();
-        task.as_ref().and_then(tasks::format_long_wait).iter().for_each(|wait| eprintln!("{wait}"));
+        if let Some(wait) = &task.as_ref().and_then(tasks::format_long_wait) { eprintln!("{wait}"); }
         return Ok(());
     };
     display::wait_and_print_location(host, &task)?;
     if task.keeps_volume {
         println!("it has every write, since its pool is shared");
-        task.fenced.iter().for_each(|client| println!("fenced in Ceph: {}", plain(client)));
+        for client in &task.fenced { println!("fenced in Ceph: {}", plain(client)); }
         return Ok(());
     }
     match text_or_empty(task.mac_held_by.as_ref()) {

@@ -104,7 +104,7 @@ pub fn run(Arguments { command, servers, limit, list }: &Arguments) -> Result<()
             let ended = output::aside(|| wait_until_task_ends(host, id));
             // A script also gets a task that has failed.
             if ended.is_err() && output::is_json() {
-                get(host, &resource_path("vps-tasks", id)).iter().for_each(show);
+                if let Ok(task) = &get(host, &resource_path("vps-tasks", id)) { show(task); }
             }
             show(&ended?);
         }
@@ -279,7 +279,7 @@ pub(super) fn poll<T: DeserializeOwned>(
 pub(crate) fn wait_until_task_ends(host: &Host, id: &str) -> Result<Task, Failure> {
     let mut notes = PrintedWaits::default();
     let waiting = |task: &Task| {
-        format_long_wait(task).iter().for_each(|wait| notes.print_once(&task.id, wait));
+        if let Some(wait) = &format_long_wait(task) { notes.print_once(&task.id, wait); }
         (task.state == TaskState::Running).then(|| Status::of(&format!("task {}", short_id(&task.id)), task))
     };
     let task = poll(host, &resource_path("vps-tasks", id), waiting)?;

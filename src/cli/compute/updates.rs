@@ -152,7 +152,7 @@ pub(super) fn show(Show { id, output: name, cancel, list }: &Show) -> Result<(),
     if let Some(name) = name {
         let printed = output_of(&list.host, id, name)?;
         match list.format == Format::Text {
-            true => printed.lines.iter().for_each(|line| println!("{}", plain(line))),
+            true => { for line in &printed.lines { println!("{}", plain(line)); } }
             false => output::document(&printed),
         }
         return Ok(());
@@ -183,10 +183,7 @@ fn follow(host: &Host, id: &str) -> Result<(), Failure> {
             let has_ended =
                 |row: &&BatchRow| matches!(row.state, BatchRowState::Done | BatchRowState::Failed);
             let rows = rows_of(batch);
-            rows.iter()
-                .filter(has_ended)
-                .filter(|row| told.insert(row.server.id.clone()))
-                .for_each(|row| print_item(host, id, row));
+            for row in rows.iter().filter(has_ended).filter(|row| told.insert(row.server.id.clone())) { print_item(host, id, row); }
         }
         (batch.state == TaskState::Running).then(|| Status::from(progress_of(batch)))
     })?;
@@ -224,8 +221,5 @@ fn print_item(host: &Host, batch: &str, row: &BatchRow) {
         .filter(|update| update.has_output)
         .and_then(|_| output_of(host, batch, &row.server.id).ok());
     let lines = printed.map(|output| output.lines).unwrap_or_default();
-    lines
-        .iter()
-        .skip(lines.len().saturating_sub(FAILURE_LINES))
-        .for_each(|line| eprintln!("  | {}", plain(line)));
+    for line in lines.iter().skip(lines.len().saturating_sub(FAILURE_LINES)) { eprintln!("  | {}", plain(line)); }
 }

@@ -1,4 +1,7 @@
 //! Puts the host's interface into a bridge for its servers, with the host's own network tool.
+//!
+//! Each supported network tool has a submodule that plans a `Change`. `trial` applies it with a
+//! timer that undoes it, so that a mistake cannot lock the administrator out.
 
 mod ifupdown;
 mod links;

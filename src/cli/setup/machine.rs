@@ -16,7 +16,7 @@ const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 const LOCK: &str = "/run/palisade-setup.lock";
 pub(super) const UNITS: &str = "/etc/systemd/system";
 /// How long a host that has just started may take to get ready.
-pub(super) const PATIENCE: Duration = Duration::from_secs(120);
+pub(super) const READY_TIMEOUT: Duration = Duration::from_secs(120);
 const PAUSE: Duration = Duration::from_millis(300);
 
 pub(super) fn output(program: &str, words: &[&str]) -> anyhow::Result<Output> {

@@ -51,7 +51,7 @@ pub(super) fn choose(given: &SetupOptions, prompter: Prompter) -> Result<Disks, 
             true => eprintln!("No whole disk is unused. An empty partition or logical volume does too."),
             false => eprintln!("These disks are unused. Two make a mirror."),
         }
-        unused.iter().for_each(|disk| eprintln!("  {}", plain(disk.description().trim_end())));
+        for disk in unused.iter() { eprintln!("  {}", plain(disk.description().trim_end())); }
     }
     let read = |answer: &str| read(answer, &ours).map_err(|error| format!("{error:#}"));
     let question = "Disks to ERASE for the servers (type their names)";
@@ -150,12 +150,12 @@ pub(super) fn make(
 fn wait_until_heard(host: &Host) -> Result<(), Failure> {
     ensure_engine_service_runs(&host.load()?)?;
     let unheard = "the cluster does not hear this host, or it is sensor-only";
-    machine::retry(machine::PATIENCE, || Ok(storage(host)?.active.then_some(()).context(unheard)?))
+    machine::retry(machine::READY_TIMEOUT, || Ok(storage(host)?.active.then_some(()).context(unheard)?))
 }
 
 fn wait_until_listed(host: &Host) -> Result<(), Failure> {
     let unlisted = "the cluster does not list the pool; see `palisade storage list`";
-    machine::retry(machine::PATIENCE, || Ok(of(host)?.map(drop).context(unlisted)?))
+    machine::retry(machine::READY_TIMEOUT, || Ok(of(host)?.map(drop).context(unlisted)?))
 }
 
 /// The first pool of the host on this machine.

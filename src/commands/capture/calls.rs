@@ -19,7 +19,7 @@ pub(super) fn list(path: &Path, format: Format) -> Result<(), Failure> {
     let mut unjudged = SkippedPackets::default();
     let mut rows = Vec::new();
     let mut report = |calls: Vec<CallRecord>| match format {
-        Format::Json => calls.iter().for_each(output::item),
+        Format::Json => { for call in calls.iter() { output::item(call); } }
         Format::Text => rows.extend(calls.into_iter().map(|call| CallRecord { legs: Vec::new(), ..call })),
     };
     let mut play = || -> anyhow::Result<()> {

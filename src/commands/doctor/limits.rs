@@ -1,4 +1,4 @@
-//! The kernel's limits that many virtual servers on one host need.
+//! The kernel's limits that many servers on one host need.
 
 use cli::finding::{Finding, Health};
 

@@ -46,7 +46,7 @@ fn list_commands(command: &Command, text: &mut String) {
         let link = name.replace(' ', "-");
         text.push_str(&format!("| [`{name}`](#{link}) | {} |\n", command.get_about().unwrap()));
     }
-    subcommands(command).for_each(|below| list_commands(below, text));
+    for below in subcommands(command) { list_commands(below, text); }
 }
 
 /// A section for each command that does something itself: its help, its usage, a table of its
@@ -71,10 +71,7 @@ fn write_sections(command: &mut Command, text: &mut String) {
         let examples = help::examples(command, name.trim_start_matches("palisade ")).join("\n");
         text.push_str(&format!("\nFor example:\n\n```\n{examples}\n```\n"));
     }
-    command
-        .get_subcommands_mut()
-        .filter(|below| is_listed(below))
-        .for_each(|below| write_sections(below, text));
+    for below in command.get_subcommands_mut().filter(|below| is_listed(below)) { write_sections(below, text); }
 }
 
 /// An argument with its help, its values and its default.

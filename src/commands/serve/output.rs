@@ -132,7 +132,7 @@ mod tests {
         let lines: Vec<String> = (0..LINES).map(|number| format!("line {number}\n")).collect();
         std::thread::scope(|threads| {
             threads.spawn(|| {
-                lines.iter().for_each(|line| output.make_writer().write_all(line.as_bytes()).unwrap())
+                for line in lines.iter() { output.make_writer().write_all(line.as_bytes()).unwrap(); }
             });
             for number in 0..ROTATIONS {
                 fs::rename(name(ROTATIONS), name(number)).unwrap();

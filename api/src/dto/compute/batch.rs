@@ -19,7 +19,7 @@ fn state_of(batch: &decide::Batch, subject: &Subject) -> BatchRowState {
     }
 }
 
-fn row(batch: &decide::Batch, (state, subject): (BatchRowState, &Subject)) -> BatchRow {
+fn row(batch: &decide::Batch, state: BatchRowState, subject: &Subject) -> BatchRow {
     let mut row = BatchRow { server: ServerName::new(subject.id, &subject.name), state, ..BatchRow::default() };
     let Some(item) = batch.items.get(&subject.id) else { return row };
     row.task = item.task.map(|task| task.to_string());
@@ -56,7 +56,7 @@ impl ComputeView<'_> {
         let count = |wanted| all.iter().filter(|(state, _)| *state == wanted).count();
         let failed = count(BatchRowState::Failed);
         let cancelled = count(BatchRowState::Cancelled);
-        let rows = pages.page(self.views, self.now, (all.clone(), page), |(_, subject)| subject.id);
+        let rows = pages.page(self.views, self.now, all.clone(), page, |(_, subject)| subject.id);
         Batch {
             id: batch.order.batch.to_string(),
             action: batch.order.work.action.name().into(),
@@ -78,7 +78,7 @@ impl ComputeView<'_> {
             failed,
             cancelled,
             as_of: rows.as_of,
-            rows: rows.map(|entry| BatchRow { update: self.update_of(batch, entry.1), ..row(batch, entry) }).items,
+            rows: rows.map(|(state, subject)| BatchRow { update: self.update_of(batch, subject), ..row(batch, state, subject) }).items,
         }
     }
 }

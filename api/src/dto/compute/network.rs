@@ -1,4 +1,4 @@
-//! API responses about the IP networks of virtual servers.
+//! API responses about the IP networks of servers.
 
 use api_types::compute::{
     Fence, MissingBridge, MoveWarning, NetworkPath, Tunnel, TunnelKey, Tunnels, Unreachable, ServerForward,

@@ -70,7 +70,7 @@ impl ComputeView<'_> {
 
     pub(crate) fn host_usage(
         self,
-        (host, load, spaces): (HostId, HostLoad, Vec<Space>),
+        host: HostId, load: HostLoad, spaces: Vec<Space>,
         cluster: &ClusterView,
         rights: &Rights,
     ) -> HostUsage {

@@ -1,4 +1,4 @@
-//! API responses about the quotas of a partition and the capacity of the hosts.
+//! API responses about the quotas of a customer and the capacity of the hosts.
 
 use api_types::compute::{
     Amounts, ClusterCapacity, HostCapacity, CustomerLimits, CustomerQuotas, CustomerState,
@@ -48,7 +48,7 @@ impl ComputeView<'_> {
                 .suspension(customer)
                 .map(|suspension| suspension.since.into()),
             display_name: self.display_name(customer),
-            contact: self.text_about(customer, |customer_described| &customer_described.contact),
+            contact: self.text_about(customer, |described| &described.contact),
             ..CustomerQuotas::default()
         }
     }
@@ -73,7 +73,7 @@ impl ComputeView<'_> {
     }
 
     pub(crate) fn display_name(self, customer: &str) -> Option<String> {
-        self.text_about(customer, |customer_described| &customer_described.display_name)
+        self.text_about(customer, |described| &described.display_name)
     }
 
     /// What a customer is sorted by: the name that lists show.
@@ -83,7 +83,7 @@ impl ComputeView<'_> {
 
     pub(crate) fn finds_customer(self, search: &NameSearch, customer: &str) -> bool {
         search.finds(customer)
-            || self.compute.description_of(customer).is_some_and(|customer_described| search.finds(&customer_described.display_name))
+            || self.compute.description_of(customer).is_some_and(|described| search.finds(&described.display_name))
     }
 
     pub(crate) fn customer_state(self, customer: &str) -> CustomerState {

@@ -37,10 +37,7 @@ impl ComputeView<'_> {
         let mut all = Vec::new();
         for (kind, one, many) in COPIES {
             let mut counts: BTreeMap<&String, usize> = BTreeMap::new();
-            copies
-                .iter()
-                .filter(|(tie_kind, _)| *tie_kind == kind)
-                .for_each(|(_, name)| *counts.entry(name).or_default() += 1);
+            for (_, name) in copies.iter().filter(|(tie_kind, _)| *tie_kind == kind) { *counts.entry(name).or_default() += 1; }
             all.extend(counts.into_iter().map(|(name, count)| {
                 let detail = format!("{count} {} of {name}", if count == 1 { one } else { many });
                 HostTie { kind: kind.clone(), name: name.clone(), count, detail }

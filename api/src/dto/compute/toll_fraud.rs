@@ -43,7 +43,7 @@ impl ComputeView<'_> {
                 by_gap.entry(gap).or_default().push(server.profile.name.clone());
             }
         }
-        by_gap.values_mut().for_each(|servers| servers.sort());
+        for servers in by_gap.values_mut() { servers.sort(); }
         let shown = |(gap, servers): (TollGap, _)| OpenToFraud {
             reason: gap.name().into(),
             servers,

@@ -1,4 +1,4 @@
-//! Routes that add, change and remove the IP addresses of a virtual server.
+//! Routes that add, change and remove the IP addresses of a server.
 
 use std::net::IpAddr;
 

@@ -146,7 +146,7 @@ impl<'a> AdoptionCandidate<'a> {
         self.compute.server(self.held.server).is_some()
     }
 
-    /// Whether the pool has a volume that the cluster is neither removing nor test-booting.
+    /// Whether the pool has a volume that the cluster is neither removing nor testing.
     fn has_volume(self) -> bool {
         let mut left =
             self.compute.leftovers().map(|(left, _)| left).filter(|left| left.server == self.held.server);

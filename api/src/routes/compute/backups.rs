@@ -163,7 +163,7 @@ async fn list_backups(mut call: Call) -> Result<Response, ApiError> {
         all.retain(|point| server.as_ref().is_none_or(|typed| is_meant(point, typed)));
         all.sort_by_cached_key(|point| Reverse((views.compute.facts(point).map(|facts| facts.order), point.taken_at)));
         let shown = ComputeView::new(views, now);
-        Ok(paginate(&call.pages, shown, (all, page), |point| (point.server, point.id, point.place.host, point.place.pool.clone())).map(|point| shown.point(point)))
+        Ok(paginate(&call.pages, shown, all, page, |point| (point.server, point.id, point.place.host, point.place.pool.clone())).map(|point| shown.point(point)))
     })?)
 }
 
@@ -193,7 +193,7 @@ async fn restore_point(mut call: Call) -> Result<Response, ApiError> {
     let app = call.app.clone();
     let customer = customer.as_deref().map(plain_name);
     let given =
-        app.ports.reads.views().compute.points().find(|recovery_point| recovery_point.id == point).map(|recovery_point| recovery_point.profile.clone());
+        app.ports.reads.views().compute.points().find(|candidate| candidate.id == point).map(|candidate| candidate.profile.clone());
     let command = match (keep_settings, NewRestore { point, name, nic, with_trunks, customer }) {
         (true, new) => ComputeCommand::Remote(RemoteCommand::KeepSettings(Trusted::Restore(new))),
         (false, NewRestore { customer: None, name, nic, .. }) => {

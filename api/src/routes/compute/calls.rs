@@ -1,4 +1,7 @@
 //! Routes for calls, their messages and their quality.
+//!
+//! Call records are not in the log, but in a store on each host. A handler therefore asks the hosts
+//! (`fan_out`), and reports what they lack as *gaps*.
 
 mod fan_out;
 mod pcap;
@@ -127,7 +130,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let answer = ask(&mut call, Scope { server, system }, CallQuestion::List(filter)).await?;
     if is_csv {
         let mut text = CallRecord::CSV_HEADING.to_owned();
-        answer.calls.iter().for_each(|(_, call)| call.push_csv(&mut text));
+        for (_, call) in &answer.calls { call.push_csv(&mut text); }
         return Ok(named(respond::text_of("text/csv; charset=utf-8", text), "calls.csv"));
     }
     let items = answer.calls.into_iter().map(|(_, call)| call).collect();
@@ -206,7 +209,7 @@ async fn quality(mut call: Call) -> Result<Response, ApiError> {
     let mut peers = BTreeMap::<_, BTreeMap<_, QualityPoint>>::new();
     for QualitySeries { side, address, points } in answer.series {
         let sums = peers.entry((side, address)).or_default();
-        points.iter().for_each(|point| sums.entry(point.at.0.clone()).or_default().add(point));
+        for point in points.iter() { sums.entry(point.at.0.clone()).or_default().add(point); }
     }
     let shown = |(at, sum): (_, QualityPoint)| QualityPoint {
         at: api_types::Time(at),

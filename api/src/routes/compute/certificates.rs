@@ -100,7 +100,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
             certificate.names.iter().chain(&certificate.server).chain([&certificate.customer]).any(|name| name.contains(&part))
         });
         rows.sort_by_cached_key(|certificate| (certificate.problem.is_none(), certificate.server.clone()));
-        paginate(&call.pages, ComputeView::new(views, now), (rows, page), |certificate| certificate.server.clone())
+        paginate(&call.pages, ComputeView::new(views, now), rows, page, |certificate| certificate.server.clone())
     }))
 }
 

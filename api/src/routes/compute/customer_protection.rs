@@ -104,7 +104,7 @@ async fn list_blocks(mut call: Call) -> Result<Response, ApiError> {
         let show = |block: projections::read::CustomerBlock<'_>| {
             customer_block(&block, context.country_of(block.row.address))
         };
-        paginate(&call.pages, ComputeView::new(views, now), (blocks, page), |block| block.row.address)
+        paginate(&call.pages, ComputeView::new(views, now), blocks, page, |block| block.row.address)
             .map(show)
     }))
 }
@@ -116,7 +116,7 @@ async fn list_forgotten_lines(mut call: Call) -> Result<Response, ApiError> {
     context.json(&context.view(|views| {
         paginate(
             &call.pages, ComputeView::new(views, now),
-            (views.stale_devices(&customer, now), page),
+            views.stale_devices(&customer, now), page,
             |line| (line.account.as_bytes().to_vec(), line.source, line.system),
         )
         .map(forgotten_line)
@@ -162,7 +162,7 @@ async fn show_list(mut call: Call) -> Result<Response, ApiError> {
         let entries = views.compute.lists_of(&customer).entries(now).filter(|(_, entry)| entry.list == list);
         paginate(
             &call.pages, ComputeView::new(views, now),
-            (Vec::from_iter(entries), page),
+            Vec::from_iter(entries), page,
             |(network, _)| network.to_string(),
         )
         .map(customer_list_entry)

@@ -71,7 +71,7 @@ async fn list_servers(mut call: Call) -> Result<Response, ApiError> {
         let shown = ComputeView::new(views, now);
         all.sort_by_key(|kept| Reverse(kept.deleted_at));
         Ok::<_, ApiError>(
-            paginate(&call.pages, shown, (all, page), |kept| kept.server.id)
+            paginate(&call.pages, shown, all, page, |kept| kept.server.id)
                 .map(|kept| shown.deleted_server(kept)),
         )
     })?)
@@ -117,7 +117,7 @@ async fn list_customers(mut call: Call) -> Result<Response, ApiError> {
         let all = if rights.reaches_all() { removed_customers(views).collect() } else { Vec::new() };
         let shown = ComputeView::new(views, now);
         Ok::<_, ApiError>(
-            paginate(&call.pages, shown, (all, page), |customer: &&KeptCustomer| customer.removed_at.nanos())
+            paginate(&call.pages, shown, all, page, |customer: &&KeptCustomer| customer.removed_at.nanos())
                 .map(|customer| shown.removed_customer(customer)),
         )
     })?)

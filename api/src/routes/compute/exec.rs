@@ -1,4 +1,4 @@
-//! A command or a shell in a virtual server, over a WebSocket.
+//! A command or a shell in a server, over a WebSocket.
 //!
 //! The client's first message is an [`Exec`] in JSON. Every later message, in both directions, is
 //! a [`Frame`]: its kind in one byte, and then its body.

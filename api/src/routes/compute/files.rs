@@ -1,4 +1,4 @@
-//! Routes that copy files into and out of a virtual server, and that read its output. They pass
+//! Routes that copy files into and out of a server, and that read its output. They pass
 //! the data on in parts, so a file of any size takes the same memory.
 
 #![expect(clippy::disallowed_methods, reason = "this shell starts one task for each download")]

@@ -1,4 +1,4 @@
-//! Routes that add, move and remove the forwards of a virtual server.
+//! Routes that add, move and remove the forwards of a server.
 
 use api_types::compute::{PostForwardsMove, PostServerForward};
 use http::StatusCode;

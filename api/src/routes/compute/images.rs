@@ -49,7 +49,7 @@ async fn list_images(mut call: Call) -> Result<Response, ApiError> {
     context.json(&context.view(|views| {
         let visible = views.compute.images().filter(|added| is_visible(added, rights));
         let shown = ComputeView::new(views, now);
-        paginate(&call.pages, shown, (Vec::from_iter(visible), page), |added| added.image.id)
+        paginate(&call.pages, shown, Vec::from_iter(visible), page, |added| added.image.id)
             .map(|added| shown.image(added, rights))
     }))
 }

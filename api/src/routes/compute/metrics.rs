@@ -1,4 +1,4 @@
-//! Routes that show the history of a virtual server and the load and history of a host.
+//! Routes that show the history of a server and the load and history of a host.
 
 use api_types::compute::ServerHistory;
 use log_format::event::Privilege;

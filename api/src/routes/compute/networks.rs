@@ -1,4 +1,4 @@
-//! Routes that list, add, change and remove the IP networks of virtual servers.
+//! Routes that list, add, change and remove the IP networks of servers.
 
 use std::net::IpAddr;
 
@@ -52,7 +52,7 @@ async fn list_networks(mut call: Call) -> Result<Response, ApiError> {
             .networks()
             .filter(|network| rights.reaches(&network.customer) || is_offered(network));
         let shown = ComputeView::new(views, now);
-        paginate(&call.pages, shown, (Vec::from_iter(visible), page), |network| network.name.clone()).map(
+        paginate(&call.pages, shown, Vec::from_iter(visible), page, |network| network.name.clone()).map(
             |network| match rights.reaches(&network.customer) {
                 true if rights.reaches(SYSTEM) => api_types::compute::ServerNetwork {
                     hook_errors: shown.hook_errors(network),

@@ -96,7 +96,7 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
     let index = super::probes::submit(&steps.app, &steps.write, CommandBody::together(parts)).await?;
     if index <= applied_before {
         // The request is repeated, and its server has the passwords of the first one.
-        accounts.iter_mut().for_each(Vec::clear);
+        for accounts in accounts.iter_mut() { accounts.clear(); }
     }
     let mut added = CustomerAdded {
         log_index: index.get(),

@@ -1,4 +1,4 @@
-//! Reads the options of a virtual server from the members of a request.
+//! Reads the options of a server from the members of a request.
 
 use api_types::compute::{self as dto, Firmware};
 use log_format::event::{

@@ -72,7 +72,7 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
                 && planned.is_none_or(|planned| planned == record.outage.cause.is_planned())
         });
         all.sort_by_key(|record| std::cmp::Reverse(record.outage.from));
-        let list = paginate(&call.pages, shown, (all, page), |record| {
+        let list = paginate(&call.pages, shown, all, page, |record| {
             (record.outage.subject.id, record.outage.from.nanos())
         });
         Ok::<_, ApiError>(list.map(|record| row(shown, record)))

@@ -52,7 +52,7 @@ async fn list_hosts(mut call: Call) -> Result<Response, ApiError> {
     let (seen, measured) = join(seen, join_all(hosts.into_iter().map(measure))).await;
     context.json(&seen.view(&context, |shown| {
         let mut rows =
-            Vec::from_iter(measured.into_iter().map(|entry| shown.host_usage(entry, &cluster, rights)));
+            Vec::from_iter(measured.into_iter().map(|(host, load, spaces)| shown.host_usage(host, load, spaces, &cluster, rights)));
         rows.sort_by(|one, other| one.host.name.cmp(&other.host.name));
         List::whole(rows, shown.views.applied(), shown.now)
     }))

@@ -1,4 +1,4 @@
-//! Routes that show and change who may reach which port of a virtual server.
+//! Routes that show and change who may reach which port of a server.
 
 use api_types::compute::{OtherPorts, PatchServerPorts};
 use engine_protocol::PortVisits;

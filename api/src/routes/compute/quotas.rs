@@ -1,4 +1,4 @@
-//! Routes that show and set the texts and quotas of a partition, and the capacity of the hosts.
+//! Routes that show and set the texts and quotas of a customer, and the capacity of the hosts.
 
 use api_types::compute::{CustomerQuotas, PatchCustomer, PutCapacity};
 use http::StatusCode;

@@ -108,7 +108,7 @@ async fn list_schedules(call: Call) -> Result<Response, ApiError> {
             kind.is_none_or(|kind| plan.is_replication() == (kind == "replication"))
                 && (search.finds(&plan.schedule.name) || of_servers.contains(&plan.schedule.name))
         });
-        Ok(paginate(&call.pages, shown, (Vec::from_iter(plans), page::parse_or_all(page, per)?), |plan| {
+        Ok(paginate(&call.pages, shown, Vec::from_iter(plans), page::parse_or_all(page, per)?, |plan| {
             plan.schedule.name.clone()
         })
         .map(|plan| shown.schedule(plan, rights)))
@@ -126,7 +126,7 @@ async fn show_schedule(call: Call) -> Result<Response, ApiError> {
 async fn list_runs(call: Call) -> Result<Response, ApiError> {
     respond_with_progress(call, |shown, call| {
         let runs = Vec::from_iter(find_schedule(shown.views, call)?.runs.iter().rev());
-        Ok(paginate(&call.pages, shown, (runs, requested_page(call)?), |run| run.id)
+        Ok(paginate(&call.pages, shown, runs, requested_page(call)?, |run| run.id)
             .map(|run| shown.run(run)))
     })
     .await
@@ -411,7 +411,7 @@ async fn measure_to_host(
     to: HostId,
 ) -> Result<(HostId, Rate), ApiError> {
     let mut counts = BTreeMap::<HostId, usize>::new();
-    servers.iter().for_each(|(host, _)| *counts.entry(*host).or_default() += 1);
+    for (host, _) in servers.iter() { *counts.entry(*host).or_default() += 1; }
     let from = counts
         .into_iter()
         .max_by_key(|(_, count)| *count)

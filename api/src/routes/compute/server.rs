@@ -1,4 +1,4 @@
-//! Routes that create, show, change, start, stop, clone and delete a virtual server.
+//! Routes that create, show, change, start, stop, clone and delete a server.
 
 use api_types::compute::{
     self as dto, PatchServer, PostServer, PostServerClone, PostServerStop, PostWhenIdle, PutServerMac, ServerProtection,

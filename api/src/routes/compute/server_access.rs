@@ -1,4 +1,4 @@
-//! What the routes into a virtual server share: the record in the audit log before each session,
+//! What the routes into a server share: the record in the audit log before each session,
 //! and the end of a session when its caller's rights end.
 
 use std::sync::Arc;
@@ -26,7 +26,7 @@ const RIGHTS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// learn that a token was revoked.
 const MAX_TIME_WITHOUT_LEADER: Duration = Duration::from_secs(60);
 
-/// One access of a caller to a virtual server: a command, a copy, or reading its output. It counts
+/// One access of a caller to a server: a command, a copy, or reading its output. It counts
 /// towards the caller's limit of open streams.
 pub(super) struct ServerAccess {
     pub(super) app: Arc<App>,

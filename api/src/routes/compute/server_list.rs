@@ -125,7 +125,7 @@ async fn list<T: Serialize>(
         let [trouble, down, no_copy, no_backup, stopped] =
             FILTERS.map(|(_, keeps)| rows.iter().filter(|row| keeps(row)).count());
         let counts = ServerCounts { all: rows.len(), trouble, down, no_copy, no_backup, stopped };
-        FILTERS.iter().filter(|(name, _)| only == Some(*name)).for_each(|(_, keeps)| rows.retain(keeps));
+        for (_, keeps) in FILTERS.iter().filter(|(name, _)| only == Some(*name)) { rows.retain(keeps); }
         rows.sort_by_key(|row| &row.server.profile.name);
         sort(shown, &mut rows, order);
         answer(MatchingServers { shown, rows, counts, page, pages: &call.pages }, rights)
@@ -165,7 +165,7 @@ fn with_alert(context: &ReadContext, rights: &Rights, kind: &str) -> Result<BTre
 
 fn page_of_servers(MatchingServers { shown, rows, counts, page, pages }: MatchingServers<'_>, rights: &Rights) -> ServerList {
     let List { items, total, as_of, .. } =
-        paginate(pages, shown, (rows, page), |row| row.server.id).map(|ServerRow { server, .. }| dto::Server {
+        paginate(pages, shown, rows, page, |row| row.server.id).map(|ServerRow { server, .. }| dto::Server {
             check: check_for(rights, server),
             safety: shown.safety(server, rights.reaches_all()),
             ..shown.server(server)

@@ -1,5 +1,7 @@
 //! Routes that pair this cluster with another one, and list what the two keep of each other. A site
-//! concerns all partitions, so other callers see none.
+//! concerns all customers, so other callers see none.
+//!
+//! Of two paired clusters, the *source* sends replicas of its servers, and the *site* keeps them.
 
 pub(in crate::routes) mod servers;
 
@@ -84,19 +86,19 @@ async fn list_points(mut call: Call) -> Result<Response, ApiError> {
     let app = call.app.clone();
     let rights = call.rights()?.clone();
     let name = call.path_value("site").to_owned();
-    let own = context.view(|views| {
+    let of_source = context.view(|views| {
         let policy = find_site(views, &rights, &name)?.site.policy();
         Ok::<_, ApiError>(policy.map(|policy| ComputeView::new(views, now).points_of_source(&name, policy)))
     })?;
-    let mut points = match own {
+    let mut points = match of_source {
         Some(points) => points,
         None => {
             let inventory = app.ports.engines.inventory(name.clone()).await.map_err(site_error)?;
             context.view(|views| ComputeView::new(views, now).points_at_target(&name, inventory))
         }
     };
-    let rows = (std::mem::take(&mut points.items), page);
-    let list = context.view(|views| call.pages.page(views, now, rows, |point| point.id.clone()));
+    let rows = std::mem::take(&mut points.items);
+    let list = context.view(|views| call.pages.page(views, now, rows, page, |point| point.id.clone()));
     points.items = list.items;
     points.total = list.total;
     points.as_of = list.as_of;

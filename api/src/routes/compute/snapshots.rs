@@ -1,4 +1,4 @@
-//! Routes that take and remove the snapshots of a virtual server, and roll the server back.
+//! Routes that take and remove the snapshots of a server, and roll the server back.
 
 use api_types::compute::{PostServerRollback, PostServerSnapshot};
 use http::StatusCode;

@@ -1,4 +1,4 @@
-//! Routes that list a server's recovery points, test-boot one, and move the server to another host.
+//! Routes that list a server's recovery points, test one, and move the server to another host.
 
 use api_types::compute::{PostServerMove, PostServerTakeover, PostServerTarget, PostWhenIdle};
 use log_format::event::{RecoveryPoint, PoolRef, Privilege, SnapshotPurpose};
@@ -47,7 +47,7 @@ async fn list_points(mut call: Call) -> Result<Response, ApiError> {
             .chain(views.compute.points().filter(is_inherited))
             .collect();
         Ok::<_, ApiError>(
-            paginate(&call.pages, shown, (points, page), |point: &&log_format::event::RecoveryPoint| {
+            paginate(&call.pages, shown, points, page, |point: &&log_format::event::RecoveryPoint| {
                 (point.server, point.id, point.place.host, point.place.pool.clone())
             })
             .map(|point| shown.point(point)),

@@ -1,4 +1,4 @@
-//! Routes for the tasks that create, copy and move virtual servers. The separate route `/tasks`
+//! Routes for the tasks that create, copy and move servers. The separate route `/tasks`
 //! lists the background tasks of the host process.
 
 use api_types::compute::TaskState;
@@ -78,7 +78,7 @@ async fn list_tasks(mut call: Call) -> Result<Response, ApiError> {
             .compute
             .tasks()
             .filter(|task| is_asked(task) && viewer.sees_task(task) && has_state(task) && is_found(task));
-        paginate(&call.pages, shown, (Vec::from_iter(tasks), page), |task| task.id).map(|task| shown.task(task))
+        paginate(&call.pages, shown, Vec::from_iter(tasks), page, |task| task.id).map(|task| shown.task(task))
     }))
 }
 

@@ -1,4 +1,4 @@
-//! The handshake of the WebSockets that lead into a virtual server.
+//! The handshake of the WebSockets that lead into a server.
 
 #![expect(clippy::disallowed_methods, reason = "this shell starts one task for each WebSocket")]
 

@@ -102,14 +102,14 @@ impl<'a> Source<'a> {
             start.push(0);
         }
         let url = format!("{}?changes=true", url_of_passes(name));
-        Ok((self.send(host, ("PUT", &url), start, pass)?, summary))
+        Ok((self.send(host, "PUT", &url, start, pass)?, summary))
     }
 
     /// Sends `start`, and then an archive of the pass.
     fn send<T: DeserializeOwned>(
         &self,
         host: &Host,
-        request: (&str, &str),
+        method: &str, url: &str,
         start: Vec<u8>,
         pass: Pass,
     ) -> Result<T, Failure> {
@@ -122,7 +122,7 @@ impl<'a> Source<'a> {
             let total = pass.bytes.saturating_add(ENTRY_BYTES * pass.sent.len() as u64);
             old.pack(&pass.sent, &mut ProgressWriter::new(out, "importing", Some(total)))
         };
-        let answer = block_on(send_stream(host, request, &self.old.name(), copy));
+        let answer = block_on(send_stream(host, method, url, &self.old.name(), copy));
         clear_status_line();
         answer
     }
@@ -166,7 +166,7 @@ pub(super) fn first_over_ssh(arguments: &Import, old: &OldMachine) -> Result<Opt
         return Ok(None);
     }
     let files = counted(pass.files, "file", "files");
-    let started = source.send(&arguments.host, ("POST", &url), Vec::new(), pass)?;
+    let started = source.send(&arguments.host, "POST", &url, Vec::new(), pass)?;
     println!("brought {files} from {}: {}", old.name(), format_bytes(bytes));
     Ok(Some(FirstPass { started, serves_sip: facts.sip.is_some() }))
 }
@@ -214,8 +214,8 @@ pub(super) fn print_changes(moved: &MovedIn) {
     if !moved.changes.is_empty() {
         println!("changed for a container; the originals are in its /var/lib/palisade/set-aside:");
     }
-    moved.changes.iter().for_each(|change| println!("  {}", plain(change)));
-    moved.notes.iter().for_each(|note| println!("attention: {}", plain(note)));
+    for change in &moved.changes { println!("  {}", plain(change)); }
+    for note in &moved.notes { println!("attention: {}", plain(note)); }
 }
 
 pub(super) fn url_of_passes(name: &str) -> String {

@@ -70,7 +70,7 @@ pub(super) fn refusals(
 /// Why the leader would refuse the import at this URL: for rights, a quota, memory or the name.
 pub(super) fn refusal_of_leader(host: &Host, url: &str) -> Result<Option<String>, Failure> {
     let (_, no_body) = mpsc::channel(1);
-    let answer = block_on(host.client()?.upload(("POST", &format!("{url}&dry_run=true")), no_body))?;
+    let answer = block_on(host.client()?.upload("POST", &format!("{url}&dry_run=true"), no_body))?;
     // During an upgrade the leader may not know the question. It still judges the import itself.
     if answer.body.get("code").is_some_and(|code| code == "older_host") {
         return Ok(None);

@@ -179,7 +179,7 @@ impl Survey {
     /// Prints the survey, and fails with all causes if the migration is refused.
     pub(super) fn present(&self) -> Result<(), Failure> {
         output::set("survey", self);
-        self.lines().iter().for_each(|line| println!("{}", plain(line)));
+        for line in &self.lines() { println!("{}", plain(line)); }
         if self.refusals.is_empty() {
             return Ok(());
         }
@@ -212,9 +212,7 @@ impl Survey {
         parts.sort_by_key(|part| std::cmp::Reverse(part.bytes));
         let part_line = |part: &&Part| format!("  {}: {}", part.folder, amount(part.files, part.bytes));
         lines.extend(parts.iter().take(MAX_PARTS).map(part_line));
-        lines.extend(
-            (MAX_PARTS < parts.len()).then(|| format!("  and {} smaller ones", parts.len() - MAX_PARTS)),
-        );
+        if MAX_PARTS < parts.len() { lines.push(format!("  and {} smaller ones", parts.len() - MAX_PARTS)); }
         lines.push("will not come:".to_owned());
         lines.push(format!("  {}: they are the kernel's", KERNEL_FOLDERS.join(", ")));
         let mut by_reason = BTreeMap::<_, Vec<_>>::new();

@@ -255,7 +255,7 @@ mod tests {
             text.extend(process.map(|id| format!("\nprocess /proc/{id}/cgroup:0::/system.slice/{name}")));
         }
         let mut units = Units::default();
-        text.lines().for_each(|line| units.read(&Vec::from_iter(line.split_whitespace())));
+        for line in text.lines() { units.read(&Vec::from_iter(line.split_whitespace())); }
         units
     }
 }

@@ -111,7 +111,7 @@ pub(in crate::compute) fn trace((host, system): Scope<'_>, options: &TraceOption
             eprintln!("earlier messages are left out");
         }
         if is_text {
-            new.iter().for_each(|message| ladder.print(message, &trace, options.full));
+            for message in new.iter() { ladder.print(message, &trace, options.full); }
         } else {
             output::list(&new);
         }
@@ -221,5 +221,5 @@ fn print_call(call: &CallRecord) {
         (call.joined_by_guess, "The legs are joined by a guess, from their times and numbers."),
         (lacks_delay, "The MOS is the listening quality, since no round trip is known."),
     ];
-    notes.iter().filter(|(applies, _)| *applies).for_each(|(_, note)| println!("{}", plain(note)));
+    for (_, note) in notes.iter().filter(|(applies, _)| *applies) { println!("{}", plain(note)); }
 }

@@ -82,7 +82,7 @@ pub(super) fn print_sites(host: &Host, format: Format) -> Result<(), Failure> {
     let sites = get_items(host, "/sites")?;
     SITE_TABLE.print(&sites, format);
     if format == Format::Text {
-        sites.iter().for_each(|site| print_attention(site));
+        for site in sites.iter() { print_attention(site); }
     }
     Ok(())
 }

@@ -114,7 +114,7 @@ fn take_over(chosen: &Chosen, point: Option<&str>) -> Result<(), Failure> {
     let followed = chosen.follow("takeover", &started, |task| {
         let server = display::wait_until_settled(&chosen.site.host, task.server.as_ref().map_or("-", |server| &server.id))?;
         println!("{}", display::format_location(&server));
-        started.changes.iter().filter(|change| change.server.id == server.id).for_each(print_change);
+        for change in started.changes.iter().filter(|change| change.server.id == server.id) { print_change(change); }
         crate::compute::forwards::print_lost(server.lost.as_ref());
         runs_any = true;
         Ok(())

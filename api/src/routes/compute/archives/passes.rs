@@ -28,7 +28,7 @@ use crate::write::IdempotentWrite;
 const USUAL_MEMORY_BYTES: u64 = 2 << 30;
 /// A database needs longer to shut down than a template does.
 const GRACE_SECONDS: u32 = 90;
-/// The label of the snapshot that is taken after the first pass, and test-booted.
+/// The label of the snapshot that is taken after the first pass, and gets a restore test.
 const FIRST_LABEL: &str = "moved-in";
 /// How long a request waits for one of its own tasks, none of which copies data.
 const TASK_WAIT: Duration = Duration::from_secs(120);
@@ -87,7 +87,7 @@ impl CommandSequence<'_> {
     /// Starts a restore test, and returns its task.
     async fn start_test_boot(&self) -> Result<Option<String>, ApiError> {
         self.snapshot(FIRST_LABEL).await?;
-        let point = self.app.ports.reads.views().compute.labelled(self.server, FIRST_LABEL).map(|recovery_point| recovery_point.id);
+        let point = self.app.ports.reads.views().compute.labelled(self.server, FIRST_LABEL).map(|point| point.id);
         let point = point.ok_or_else(|| Refused::NotFound("snapshot", FIRST_LABEL.to_owned()))?;
         Ok(start_task(self.app, &self.write.part_named(b"test boot"), ComputeCommand::RestoreTest(point))
             .await?
@@ -127,8 +127,8 @@ fn shown(arrival: &ImportResult) -> MovedIn {
     }
 }
 
-/// Gives a new server the settings that its files name, and begins its test boot. The server exists
-/// by now, so each refusal becomes a note.
+/// Gives a new server the settings that its files name, and begins its restore test. The server
+/// exists by now, so each refusal becomes a note.
 pub(super) async fn settle(
     app: &App, write: IdempotentWrite,
     started: StartedTask,

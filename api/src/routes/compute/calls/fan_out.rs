@@ -44,7 +44,6 @@ type Systems = Vec<(RecordedSystem, String)>;
 impl Scope {
     fn systems(&self, views: &ReadModels, rights: &Rights, is_list: bool) -> Result<Systems, ApiError> {
         let named: Vec<_> = if rights.reaches(SYSTEM) { views.endpoints.iter().map(|(network, _)| network).collect() } else { Vec::new() };
-        let named = named.into_iter();
         let servers = views.compute.servers().filter(|server| rights.reaches(&server.profile.customer));
         let of_network = |network| (RecordedSystem::Named(network), SYSTEM.to_owned());
         let of_server =
@@ -72,14 +71,14 @@ impl Scope {
                 let server =
                     { servers }.find(|server| server.profile.addresses().any(|address| wanted == address.address.into()));
                 let narrowest =
-                    named.filter(|network| network.contains(&wanted)).max_by_key(ipnet::IpNet::prefix_len);
+                    named.into_iter().filter(|network| network.contains(&wanted)).max_by_key(ipnet::IpNet::prefix_len);
                 let found = server.map(of_server).or(narrowest.map(of_network));
                 Ok(vec![found.ok_or_else(|| Refused::NotFound("named telephone system", typed.clone()))?])
             }
             (None, None) if is_list => Ok(servers
                 .map(of_server)
                 .chain(former().map(of_former))
-                .chain(named.map(of_network))
+                .chain(named.into_iter().map(of_network))
                 .collect()),
             _ => Err(ApiError::invalid_parameter(
                 "vps",
@@ -136,7 +135,7 @@ pub(super) async fn ask(
     all.more |= limit.is_some_and(|limit| limit < all.calls.len());
     all.calls.truncate(limit.unwrap_or(1));
     all.gaps.extend(switched_off(&app.ports.reads.views(), &systems, has_messages));
-    all.gaps.iter_mut().for_each(|gap| gap.detail = describe(gap));
+    for gap in all.gaps.iter_mut() { gap.detail = describe(gap); }
     let read = match scope {
         _ if all.gaps.iter().any(|gap| gap.code == CallGapCode::Off)
             && all.calls.is_empty()

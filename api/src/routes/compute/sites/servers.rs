@@ -76,7 +76,7 @@ fn choose_of_source(form: &PostSiteServers, call: &Call, verb: &str) -> Result<S
 }
 
 async fn start_for_each(
-    (app, write): (Arc<App>, IdempotentWrite),
+    app: Arc<App>, write: IdempotentWrite,
     chosen: &SelectedServers,
     next: impl Fn(&Compute, ServerId) -> Result<ServerAction, ApiError>,
 ) -> Result<SiteTasksStarted, ApiError> {
@@ -108,8 +108,8 @@ async fn drill(mut call: Call) -> Result<Response, ApiError> {
     }
     call.catch_up_with_log().await;
     let chosen = choose_of_source(&form, &call, "drill")?;
-    let sender = (call.app.clone(), call.write()?);
-    let started = start_for_each(sender, &chosen, |compute, id| {
+    let write = call.write()?;
+    let started = start_for_each(call.app.clone(), write, &chosen, |compute, id| {
         let newest = compute.points_from_site(id).next_back();
         let newest = newest.ok_or_else(|| Refused::NotFound("recovery point", id.to_string()))?;
         Ok(ServerAction::Submit(Box::new(ComputeCommand::RestoreTest(newest.id))))
@@ -135,7 +135,7 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
     let app = call.app.clone();
     let write = call.write()?;
     let site = call.path_value("site").to_owned();
-    let mut answer = start_for_each((Arc::clone(&app), write.clone()), &chosen, |compute, id| {
+    let mut answer = start_for_each(Arc::clone(&app), write.clone(), &chosen, |compute, id| {
         if all && compute.server(id).is_none() && let Some(state) = compute.reason_to_leave_out(id) {
             return Ok(ServerAction::LeftOut(format!(
                 "it is {} at {site}; name it to start it all the same",
@@ -228,7 +228,7 @@ async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
             &format!("is no server that {site} has taken over; see `palisade site list`"),
         )?
     };
-    let started = start_for_each((app, write), &chosen, |compute, id| {
+    let started = start_for_each(app, write, &chosen, |compute, id| {
         let command = to.map_or(RemoteCommand::FailBack(id), |to| RemoteCommand::FailBackTo { server: id, host: to });
         // A failback whose host has fallen silent gives way to another one.
         let is_stuck = compute
