@@ -18,8 +18,8 @@ use crate::problem::{IoContext, failed};
 const CGROUP_NAME: &str = "palisade.background";
 /// Added to the service's nice value, this leaves about a tenth of its weight.
 const NICE_INCREMENT: i32 = 10;
-/// A tenth of a server's weights: the controller in version 1, and each file with its value. A
-/// kernel has only some of the files.
+/// A tenth of a server's weights, as (controller in cgroup v1, file, value). A kernel has only some
+/// of these files.
 pub(crate) const WEIGHTS: [(&str, &str, &str); 5] = [
     ("cpu", "cpu.weight", "10"),
     ("cpu", "cpu.shares", "102"),
@@ -32,7 +32,7 @@ thread_local! {
     static IS_BACKGROUND: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Does work at a priority. It must start no process and no thread that outlives it.
+/// Runs `work` at the given priority. The work must start no process or thread that outlives it.
 pub(crate) fn run<T: Send>(
     priority: Priority,
     work: impl FnOnce() -> Result<T, Problem> + Send,
@@ -40,7 +40,8 @@ pub(crate) fn run<T: Send>(
     if priority == Priority::Usual || IS_BACKGROUND.get() {
         return work();
     }
-    // A thread cannot get its priority back in every place where the service may run.
+    // The work gets a thread of its own, since a thread is not always allowed to raise its priority
+    // again.
     thread::scope(|scope| {
         let lowered = || {
             IS_BACKGROUND.set(true);
@@ -58,7 +59,7 @@ pub(crate) fn lower_thread(id: Pid) {
     let _ended = setpriority_process(Some(id), usual + NICE_INCREMENT);
 }
 
-/// The words to put before a program, so that a background thread's program joins the cgroup.
+/// The command prefix that makes a background thread's program join the cgroup.
 pub(crate) fn prefix() -> Vec<String> {
     if !IS_BACKGROUND.get() {
         return Vec::new();
@@ -66,7 +67,8 @@ pub(crate) fn prefix() -> Vec<String> {
     // Work that gets no cgroup still has its nice value.
     let cgroup = Cgroup::provide(CGROUP_NAME);
     lower_weights(&cgroup);
-    // Beyond such a bound one large job stalls all others, and a cgroup keeps one until the next boot.
+    // Lift any old memory limit, which would last until the next boot. Above that limit one large
+    // task stalls all others.
     cgroup.set("memory.high", "max");
     cgroup.prefix().into()
 }

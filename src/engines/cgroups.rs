@@ -10,7 +10,7 @@ pub(crate) const JOIN_SCRIPT: &str =
 /// The controllers, by their names in versions 1 and 2.
 const CONTROLLERS: [(&str, &str); 4] =
     [("cpu", "+cpu"), ("blkio", "+io"), ("memory", "+memory"), ("pids", "+pids")];
-/// The highest weight for the processor in version 2: that of a hundred servers.
+/// The highest CPU weight in cgroup v2, which equals that of a hundred servers.
 const HIGHEST_WEIGHT: &str = "10000";
 
 /// A cgroup: one folder in version 2, and one for each controller in version 1.
@@ -25,18 +25,21 @@ impl Cgroup {
             return Self(vec![mount.join(name)]);
         }
         let membership = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
-        let own =
+        let own_cgroups =
             CONTROLLERS.into_iter().filter_map(|(controller, _)| find_controller(&membership, controller));
         Self(
-            own.map(|(hierarchy, path)| mount.join(hierarchy).join(path.trim_start_matches('/')).join(name))
+            own_cgroups.map(|(hierarchy, path)| mount.join(hierarchy).join(path.trim_start_matches('/')).join(name))
                 .collect(),
         )
     }
 
-    /// Makes the cgroup as far as the service sees cgroups. Under `ip netns exec` it sees none.
+    /// Creates the cgroup in the hierarchies that the service can see. Under `ip netns exec` it
+    /// sees none.
     pub(crate) fn provide(name: &str) -> Self {
-        for (_, controller) in CONTROLLERS.into_iter().filter(|_| is_unified()) {
-            let _not_in_this_kernel = fs::write(Path::new(MOUNT).join("cgroup.subtree_control"), controller);
+        if is_unified() {
+        for (_, controller) in CONTROLLERS {
+        let _not_in_this_kernel = fs::write(Path::new(MOUNT).join("cgroup.subtree_control"), controller);
+        }
         }
         let Self(mut folders) = Self::named(name);
         folders.retain(|folder| fs::create_dir(folder).is_ok() || folder.exists());
@@ -53,7 +56,7 @@ impl Cgroup {
         self.0.iter().map(|folder| folder.join(name)).find(|file| file.exists())
     }
 
-    /// The words to put before a program, so that it runs in the cgroup.
+    /// The command prefix that runs a program in the cgroup.
     pub(crate) fn prefix(&self) -> [String; 4] {
         let lines = Vec::from_iter(self.0.iter().filter_map(|folder| folder.to_str())).join("\n");
         ["sh", "-c", JOIN_SCRIPT, &lines].map(str::to_owned)
@@ -65,8 +68,8 @@ impl Cgroup {
     }
 }
 
-/// Moves this process into a cgroup that comes before all servers. In version 2 its nice value
-/// counts only beside the other processes of its unit.
+/// Moves this process into a cgroup that has priority over all servers. A nice value is not enough:
+/// in cgroup v2 it counts only among the processes of one unit.
 pub(crate) fn precede_servers(name: &str) {
     if is_unified() {
         let cgroup = Cgroup::provide(name);

@@ -65,7 +65,7 @@ impl Client {
         self.execute_with_progress(engine_request, |_| {}).await
     }
 
-    /// Like [`Self::order`], but passes the request's progress to `report`.
+    /// Like [`Self::execute`], but passes the request's progress to `report`.
     pub async fn execute_with_progress(
         &self,
         engine_request: EngineRequest,

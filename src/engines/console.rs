@@ -19,7 +19,7 @@ pub(crate) const FILE_BYTES: u64 = 1 << 20;
 const START_MARK: &str = "--- the server starts at ";
 /// How many bytes from the end of a server's output are searched for its last lines.
 pub(crate) const TAIL_BYTES: usize = 4_096;
-/// The same for what it says of its boot.
+/// How many bytes from the end of the output are searched for messages about the boot.
 const BOOT_TAIL_BYTES: usize = 32 << 10;
 const MAX_LAST_LINES: usize = 5;
 const MAX_LINE_CHARACTERS: usize = 200;
@@ -57,7 +57,7 @@ pub(crate) fn append(folder: &Path, bytes: &[u8]) -> io::Result<()> {
     File::options().append(true).create(true).open(folder.join(FILE))?.write_all(bytes)
 }
 
-/// Renames a file that has no room for so many bytes. LXC stops writing to one that is too large.
+/// Rotates the log if `bytes` more would not fit. LXC stops writing to a file that is too large.
 fn rotate(folder: &Path, bytes: usize) -> io::Result<()> {
     let is_full = fs::metadata(folder.join(FILE)).is_ok_and(|found| FILE_BYTES <= found.len() + bytes as u64);
     if is_full { fs::rename(folder.join(FILE), folder.join(OLDER_FILE)) } else { Ok(()) }
@@ -81,13 +81,14 @@ pub(crate) fn last_lines_of(output: &str) -> Vec<String> {
     lines
 }
 
-/// The length of the newer file, which tells whether a server has printed more.
+/// The length of the newer file. It changes when the server prints more.
 pub(crate) fn length(folder: &Path) -> u64 {
     fs::metadata(folder.join(FILE)).map_or(0, |found| found.len())
 }
 
-/// Whether the last that a server has printed of its boot is systemd's emergency mode; `None`: the
-/// end of its output does not tell. The mode's shell is no sign, since it ends without a terminal.
+/// Whether the server's last boot message says that systemd is in emergency mode; `None` if the end
+/// of the output has no such message. The emergency shell's process is no indicator, since it exits
+/// without a terminal.
 pub(crate) fn is_in_emergency(folder: &Path) -> Option<bool> {
     emergency_in(&records::last_bytes(&folder.join(FILE), BOOT_TAIL_BYTES))
 }
@@ -125,7 +126,10 @@ impl ConsoleReader {
         let last_inode = self.file.as_ref().and_then(inode);
         let is_unchanged = last_inode.is_some() && newer.as_ref().and_then(inode) == last_inode;
         self.copy_rest(out)?;
-        for file in [older, newer].into_iter().flatten().filter(|_| !is_unchanged) {
+        if is_unchanged {
+        return Ok(());
+        }
+        for file in [older, newer].into_iter().flatten() {
             if inode(&file) != self.file.as_ref().and_then(inode) {
                 self.file = Some(file);
                 self.copy_rest(out)?;

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use engine_protocol::Progress;
 use log_format::event::{Problem, ProblemCode};
 
-/// The error text of a cancelled call. Other hosts recognise it by its words.
+/// The error text of a cancelled call. Other hosts match this text, so it must not change.
 pub(crate) const CANCELLED: &str = "the order was cancelled";
 
 /// Carries progress out of a blocking call, and cancellation into it. Clones share both.

@@ -75,7 +75,7 @@ pub(crate) struct MainProcess {
 }
 
 impl MainProcess {
-    /// `None` if the process has ended.
+    /// Returns `None` if the process has ended.
     pub(crate) fn of(engine: EngineKind, process: &Process, freezer_files: Vec<PathBuf>) -> Option<Self> {
         Some(Self {
             engine,
@@ -173,11 +173,11 @@ pub(crate) trait Guest: Send + Sync {
 
     fn has_ended(&self) -> bool;
 
-    /// Prepares a server that is on no bridge for questions. Returns the network namespace that has
-    /// its port.
+    /// Prepares a server that is on no bridge for health checks. Returns the network namespace that
+    /// holds its port.
     fn open_isolated_network(&self, nic: &NicConfig) -> Result<OwnedFd, Problem>;
 
-    /// Gives a container's cards the addresses and default routes that they were given and lack now.
+    /// Restores the configured addresses and default routes that a container's NICs have lost.
     fn restore_network(&self) -> Result<(), Problem>;
 
     /// The CPU time that the server has used since its start.
@@ -186,10 +186,10 @@ pub(crate) trait Guest: Send + Sync {
     /// The memory that the server uses now.
     fn memory_bytes(&self) -> Option<u64>;
 
-    /// What has held the server up so far.
+    /// How long the server has had to wait for resources so far.
     fn pressure(&self) -> Option<engine_protocol::audio::ResourcePressure>;
 
-    /// Lets the other servers go first, for the rest of this run.
+    /// Lowers the server's priority below that of the other servers, for the rest of this run.
     fn lower_priority(&self);
 
     /// Samples the server's memory use and processes. On a busy host that can take long.

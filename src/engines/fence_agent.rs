@@ -1,9 +1,13 @@
 //! The fence agent: a small process that keeps servers on the network while their gateway answers,
-//! and claims those of a dead host. It outlives the engine service, is locked in memory, and needs
-//! no disk. [`engine_protocol::fencing::agent`] has its rules. See docs/internals/fencing.md.
+//! and claims the servers of a dead host. It outlives the engine service, is locked in memory, and
+//! needs no disk.
+//!
+//! The agent sends and receives through a *probe port*, an interface of its own on each network.
+//! Its *orders* come from the engine service and name the networks and servers. The decisions are
+//! made by [`engine_protocol::fencing::agent`]; see docs/internals/fencing.md.
 //!
 //! ```text
-//! orders thread:  socket <──> State <── upkeep thread: probe ports, the host's interfaces, traffic
+//! orders thread:  socket <──> State <── maintenance thread: probe ports, interfaces, traffic
 //! main thread:    frames <──> State ──> the classifier's maps
 //! ```
 
@@ -44,16 +48,16 @@ const SOCKET: &str = "fence-agent.sock";
 const LOCK: &str = "fence-agent.lock";
 /// How long one side waits for the other's line.
 const LINE_TIMEOUT: Duration = Duration::from_secs(2);
-/// How often the agent looks at the host's interfaces.
+/// How often the agent reads the host's interfaces.
 const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(1);
-/// After so long without orders, an agent that keeps no server on the network ends.
+/// An agent that keeps no server on the network exits after this long without orders.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
 /// The most probe ports that are read after one wait.
 const MAX_EVENTS: usize = 64;
-/// The agent runs before the guests, and takes next to no time from them.
+/// The agent has priority over the guests. It uses next to no CPU time.
 const NICENESS: i32 = -10;
 
-/// What the engine service sends.
+/// The message from the engine service to the agent.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Instruction {
     pub(crate) orders: Orders,
@@ -61,14 +65,15 @@ pub(crate) struct Instruction {
     pub(crate) classifier: Option<KernelIds>,
 }
 
-/// What the agent answers.
+/// The agent's reply to an [`Instruction`].
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Answer {
     pub(crate) findings: Findings,
     pub(crate) program: ProgramFile,
 }
 
-/// Tells the running program from the one that an upgrade has installed.
+/// Identifies a program file, to distinguish the running program from one that an upgrade has
+/// installed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ProgramFile(u64, i64);
 
@@ -94,7 +99,7 @@ fn read_line<T: DeserializeOwned>(stream: &UnixStream) -> io::Result<T> {
     Ok(serde_json::from_slice(&line)?)
 }
 
-/// Hands the agent of this folder its orders.
+/// Sends orders to the agent that runs in this folder.
 pub(crate) fn instruct(directory: &Path, instruction: &Instruction) -> io::Result<Answer> {
     let stream = UnixStream::connect(ShortPath::to(&directory.join(SOCKET))?)?;
     write_line(&stream, instruction).and_then(|()| read_line(&stream))
@@ -128,8 +133,8 @@ pub fn run_fence_agent(directory: &Path) -> Result<(), Problem> {
     let frames = Arc::new(epoll::create(epoll::CreateFlags::CLOEXEC).failed_to("wait for frames")?);
     let state = Arc::new(Mutex::new(State::new(Arc::clone(&frames), since_boot())));
     let shared = Arc::clone(&state);
-    let own = Arc::clone(&state);
-    let maintenance = thread::Builder::new().spawn(move || maintain_probe_ports(&own, &probes)).failed_to("start a thread")?;
+    let maintenance_state = Arc::clone(&state);
+    let maintenance = thread::Builder::new().spawn(move || maintain_probe_ports(&maintenance_state, &probes)).failed_to("start a thread")?;
     let waker = maintenance.thread().clone();
     let take_orders = move || {
         for stream in listener.incoming().flatten() {
@@ -148,24 +153,26 @@ pub fn run_fence_agent(directory: &Path) -> Result<(), Problem> {
     Ok(())
 }
 
-/// Returns whether the orders name other networks than before.
+/// Answers one instruction. Returns whether its orders name other networks than the last ones.
 fn answer(stream: &UnixStream, state: &Mutex<State>, program: ProgramFile) -> io::Result<bool> {
     let Instruction { orders, classifier } = read_line(stream)?;
     let is_new = held(state).classifier_ids() != classifier.as_ref();
-    let found = classifier.as_ref().filter(|_| is_new).and_then(Classifier::find);
+    let found = if is_new { classifier.as_ref().and_then(Classifier::find) } else { None };
     let (has_changes, findings) = held(state).order(orders, found, since_boot());
     write_line(stream, &Answer { findings, program }).map(|()| has_changes)
 }
 
-/// Makes and removes probe ports. That starts programs, which a hung disk holds up, so the lock is
-/// not held meanwhile.
+/// Creates and removes probe ports. This runs programs, which a hung disk can block, so the state
+/// is not locked meanwhile.
 fn maintain_probe_ports(state: &Mutex<State>, probes: &Probes) {
     let mut last_problem = None;
     let mut taps = Taps::default();
     while !held(state).is_idle(IDLE_TIMEOUT, since_boot()) {
         if let Ok(interfaces) = Interfaces::read() {
             let (surplus, missing) = held(state).follow(&interfaces, since_boot());
-            surplus.into_iter().for_each(probe::remove);
+            for port in surplus {
+            probe::remove(port);
+            }
             for (network, mac) in missing {
                 match Port::open(probes, &interfaces, &network, mac) {
                     Ok(port) => held(state).add_port(port),

@@ -144,7 +144,6 @@ pub(crate) const fn from_unix_seconds(seconds: u64) -> Timestamp {
     Timestamp::from_nanos(seconds.saturating_mul(1_000_000_000))
 }
 
-/// Sixteen random bytes.
 pub(crate) fn random() -> Result<[u8; 16], Problem> {
     let mut bytes = [0; 16];
     getrandom::fill(&mut bytes).map_err(|error| Problem::new(ProblemCode::EngineFailed, error))?;

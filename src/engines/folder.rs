@@ -74,7 +74,7 @@ pub(crate) fn take_over(directory: &Path) -> Result<File, Problem> {
     take_lock(&directory.join("service.lock"), SIGTERM_TIMEOUT)
 }
 
-/// Ends the process that holds a lock, which may take so long before it is killed.
+/// Ends the process that holds a lock, and takes the lock. The process is killed after `timeout`.
 pub(crate) fn take_lock(path: &Path, timeout: Duration) -> Result<File, Problem> {
     umask(Mode::RWXG | Mode::RWXO);
     let lock = File::create(path).failed_to("open the service's lock")?;

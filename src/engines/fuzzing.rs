@@ -1,4 +1,5 @@
-//! What must hold for any bytes of a guest or a customer. The fuzzer and the tests call it.
+//! Properties that must hold for any input from a guest or a customer. The fuzzer and the tests
+//! call these functions.
 
 use std::io::Cursor;
 use std::path::Component;

@@ -73,7 +73,7 @@ fn set_up_from_image(draft: &Path, files: &ConfigFiles) -> Result<(), Problem> {
     if launch.command == before.command { Ok(()) } else { records::write(&draft.join(launch::FILE), &launch) }
 }
 
-/// The cards of the machine that a container once was.
+/// The NICs of the machine from which this container was imported.
 pub(crate) fn former_nics(volume: &Path) -> Vec<FormerNic> {
     let text = ConfigFiles::open(volume).map(|files| files.read_text(nic_names::GUEST_FILE));
     FormerNic::parse_all(&text.unwrap_or_default())

@@ -168,8 +168,9 @@ impl ServerEngine for Lxc {
         store.snapshot_paused(server_dir.server, point, pause, context)
     }
 
-    /// LXC removes only the cards that it has made. One that was added later would answer for its
-    /// addresses until the kernel frees the container's network, while the server starts elsewhere.
+    /// Removes the NICs that were added after the start, since LXC removes only those that it has
+    /// made. Such a NIC would answer for its addresses until the kernel frees the container's
+    /// network, while the server starts elsewhere.
     fn clean_up(&self, server_dir: &ServerDir) {
         let links = netlink::links().unwrap_or_default();
         for port in filter::PortFiles(&server_dir.folder).ports(&links) {
@@ -199,8 +200,8 @@ pub(crate) fn update_files(server_dir: &ServerDir, volume: &Path, definition: &R
     crate::guest::update(volume, &RunConfig { name, ..definition.clone() }, &NicNames::read(&server_dir.folder));
 }
 
-/// Leaves the monitor of a running container a fiftieth of a processor, which writes about a
-/// megabyte of output a second, or lifts that limit.
+/// Limits the monitor of a running container to a fiftieth of a CPU, or lifts that limit. With the
+/// limit it writes about a megabyte of output a second.
 pub(crate) fn slow_down_monitor(server_dir: &ServerDir, is_slow: bool) {
     if let Some(Err(error)) = Container::find(server_dir)
         .and_then(|found| cgroup::limit_monitor(&found.monitor, is_slow.then_some(Cpus(2))))

@@ -1,5 +1,8 @@
-//! Bridges of the host, and the network cards of a container. Everything here acts on the network
-//! namespace of the calling thread.
+//! The networking of servers on this host: bridges, NAT, routed networks, filters and leases.
+//! Everything here acts on the network namespace of the calling thread.
+//!
+//! A *NIC* is an interface as the guest sees it, and its *port* is the host's end, a veth or a tap.
+//! A *classifier* is an eBPF program that `tc` runs on a port.
 
 pub(crate) mod announcements;
 pub(crate) mod audio;

@@ -1,5 +1,5 @@
-//! The names that a container's cards have inside. A machine that has moved in keeps its old ones,
-//! which its firewall and its services may use.
+//! The names that a container's NICs have inside. An imported machine keeps its old names, which
+//! its firewall and its services may use.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -49,7 +49,7 @@ const PHYSICAL: [&str; 4] = ["en", "em", "eth", "bond"];
 /// What is added to a card's number if another card has taken its usual name.
 const SPARE_OFFSET: u16 = 100;
 
-/// A card of the machine that a container once was.
+/// A NIC of the machine from which a container was imported.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct FormerNic {
     pub(crate) name: String,

@@ -1,4 +1,4 @@
-//! Reads the kernel's counters of what holds a server up.
+//! Reads the kernel's counters of how long a server has waited for resources.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -22,11 +22,11 @@ pub(crate) fn of_container(folder: impl Fn(&str) -> Option<PathBuf>, snmp: &Path
     }
 }
 
-/// A machine without a cgroup of version 2 gets the figures of the whole host.
+/// A machine without a cgroup of version 2 gets the counters of the whole host.
 pub(crate) fn of_machine(cgroup: &Cgroup) -> ResourcePressure {
     let pressure = |name| {
-        let own = cgroup.file(&format!("{name}.pressure"));
-        number_after(&own.unwrap_or_else(|| Path::new("/proc/pressure").join(name)), "total=").unwrap_or(0)
+        let cgroup_file = cgroup.file(&format!("{name}.pressure"));
+        number_after(&cgroup_file.unwrap_or_else(|| Path::new("/proc/pressure").join(name)), "total=").unwrap_or(0)
     };
     ResourcePressure {
         cpu_pressure: pressure("cpu"),
@@ -40,7 +40,7 @@ fn number_after(file: &Path, name: &str) -> Option<u64> {
     fs::read_to_string(file).ok()?.split_once(name)?.1.split_whitespace().next()?.parse().ok()
 }
 
-/// The mean of the processors.
+/// The steal time, as the mean of all processors.
 fn steal() -> Option<u64> {
     let ticks = plumbing::proc::processor_ticks()?;
     (ticks.stolen * TICK_MILLIS * 1_000).checked_div(ticks.processors as u64)

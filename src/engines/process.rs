@@ -20,7 +20,7 @@ use crate::{program, records};
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// The milliseconds in one clock tick of /proc, on every supported architecture.
 pub(crate) const TICK_MILLIS: u64 = 10;
-/// The most processes of a server that one look at its threads visits.
+/// The maximum number of a server's processes that one check of its threads visits.
 const MAX_DESCENDANTS: usize = 1_024;
 /// The flag `PF_FORKNOEXEC` in `/proc/PID/stat`.
 const FORKED_WITHOUT_EXEC: u32 = 0x40;
@@ -97,7 +97,8 @@ impl Process {
     /// A descriptor that becomes readable when the process ends; `None` if it has ended.
     pub(crate) fn pidfd(&self) -> Option<OwnedFd> {
         let pidfd = pidfd_open(Pid::from_raw(self.id.try_into().ok()?)?, PidfdFlags::empty()).ok()?;
-        // Otherwise the PID may have belonged to a later process.
+        // Check after opening the pidfd: if the process had ended, the PID may have belonged to a
+        // later one.
         (!self.has_ended()).then_some(pidfd)
     }
 
@@ -117,8 +118,14 @@ impl Process {
             return listed.split_whitespace().filter_map(open).filter(is_child).collect();
         }
         // Not every kernel has the `children` file, so fall back to scanning all processes.
-        let all = fs::read_dir("/proc").into_iter().flatten().flatten().take_while(|_| !self.has_ended());
-        all.filter_map(|entry| open(entry.file_name().to_str()?)).filter(is_child).collect()
+        let mut children = Vec::new();
+        for entry in fs::read_dir("/proc").into_iter().flatten().flatten() {
+        if self.has_ended() {
+        break;
+        }
+        children.extend(entry.file_name().to_str().and_then(open).filter(is_child));
+        }
+        children
     }
 
     /// Whether a thread of the process or of a descendant runs, or waits for a processor or a disk.
@@ -126,7 +133,10 @@ impl Process {
         let mut waiting = self.children();
         let mut is_active = self.has_active_thread();
         for _ in 0..MAX_DESCENDANTS {
-            let Some(process) = waiting.pop().filter(|_| !is_active) else { break };
+            if is_active {
+            break;
+            }
+            let Some(process) = waiting.pop() else { break };
             is_active = process.has_active_thread();
             waiting.extend(process.children());
         }

@@ -23,13 +23,13 @@ use crate::{background, cgroups, supervisor};
 const MAX_OUTPUT: u64 = 16 << 20;
 /// The capacity of a pipe that carries a stream. A large one saves context switches.
 const PIPE_BYTES: usize = 1 << 20;
-/// A stream is passed on in pieces of this size, which stay in the processor's cache.
+/// A stream is passed on in chunks of this size, which stay in the processor's cache.
 const CHUNK_BYTES: usize = 256 << 10;
 /// How long a partly filled buffer of a stream may wait before it is passed on.
 const MAX_BUFFER_DELAY: Duration = Duration::from_millis(100);
 /// The arguments that make `setpriv` kill the program when its parent dies.
 const SETPRIV_ARGUMENTS: [&str; 3] = ["--pdeathsig", "KILL", "--"];
-/// The words that run a program with the usual chance to be ended when memory runs out.
+/// The command prefix that gives a program the usual OOM score.
 const USUAL_OOM_SCORE: [&str; 4] = ["choom", "-n", "0", "--"];
 
 /// The folders in which programs are searched, as a value for `PATH`.
@@ -67,8 +67,8 @@ pub(crate) fn first_missing_program(programs: &[(&str, &str)]) -> Option<Missing
     })
 }
 
-/// The words to put before a program, so that it does not inherit the service's protection from the
-/// OOM killer. With it, a guest that runs out of memory would cost other processes their lives.
+/// The command prefix that keeps a program from inheriting the service's protection from the OOM
+/// killer. With that protection, a guest that runs out of memory would get other processes killed.
 pub(crate) fn without_oom_protection() -> &'static [&'static str] {
     static IS_PROTECTED: LazyLock<bool> = LazyLock::new(|| {
         std::fs::read_to_string("/proc/self/oom_score_adj").is_ok_and(|score| score.starts_with('-'))

@@ -138,7 +138,9 @@ impl ServerEngine for Qemu {
     fn clean_up(&self, server_dir: &ServerDir) {
         if std::fs::remove_file(server_dir.folder.join("tap")).is_ok() {
             let links = netlink::links().unwrap_or_default();
-            ports_among(server_dir, &links).into_iter().for_each(|port| drop(ports::remove(port)));
+            for port in ports_among(server_dir, &links) {
+            let _best_effort = ports::remove(port);
+            }
         }
         jail::cgroup(server_dir).remove();
     }
@@ -192,7 +194,9 @@ pub(crate) fn launch(
         .args(uefi::arguments(volume, definition)?)
         .args(cloud_init::arguments(server_dir, volume, definition, &identity)?);
     command.args(iso::arguments(volume, definition)?).args(screen::arguments()).args(agent::arguments());
-    command.args(screen::TABLET.iter().filter(|_| build.devices.has_tablet));
+    if build.devices.has_tablet {
+    command.args(screen::TABLET);
+    }
     agent::forget(server_dir);
     hardware::record(server_dir, definition, &build)?;
     crate::console::mark_start(&server_dir.folder);
@@ -211,7 +215,7 @@ pub(crate) fn launch(
     Qemu.find(server_dir).ok_or_else(|| failed("QEMU ended at once"))
 }
 
-/// Runs QEMU. On Ceph the guest begins only once another host could fence it.
+/// Runs QEMU. On Ceph the guest starts only once another host would be able to fence it.
 fn run(command: &mut Command, server_dir: &ServerDir, volume: &Path, is_arriving: bool) -> Result<(), Problem> {
     let start = |command| program::run(command, &CallContext::default()).map(drop);
     let Some(disk) = CephDisk::of(volume)? else { return start(command) };
@@ -454,8 +458,8 @@ impl Guest for Machine {
     }
 
     fn announce(&self) -> Result<(), Problem> {
-        // QEMU sends RARP and asks the guest's driver for gratuitous ARP. It insists on the times,
-        // which one round does not use.
+        // QEMU sends RARP and asks the guest's driver for gratuitous ARP. It requires the timing
+        // parameters, although a single round does not use them.
         self.ask("announce-self", json!({"initial": 50, "step": 100, "max": 550, "rounds": 1})).map(drop)
     }
 

@@ -37,7 +37,7 @@ pub(crate) fn write(path: &Path, value: &impl Serialize) -> Result<(), Problem> 
     replace(path, value, Draft::commit)
 }
 
-/// The same for any bytes.
+/// Like [`write()`], for any bytes.
 pub(crate) fn write_bytes(path: &Path, bytes: &[u8]) -> Result<(), Problem> {
     replace_bytes(path, bytes, Draft::commit)
 }
@@ -54,7 +54,7 @@ pub(crate) fn provide(path: &Path, bytes: &[u8]) -> Result<(), Problem> {
     if has(path, bytes) { Ok(()) } else { replace_bytes(path, bytes, Draft::commit_without_sync) }
 }
 
-/// The same with a sync.
+/// Like [`provide`], with a sync.
 pub(crate) fn provide_synced(path: &Path, bytes: &[u8]) -> Result<(), Problem> {
     if has(path, bytes) { Ok(()) } else { write_bytes(path, bytes) }
 }

@@ -36,7 +36,7 @@ use crate::problem::{IoContext, failed, invalid, missing, quoted};
 use crate::program;
 use crate::stores::folder_flaw;
 
-/// The subfolder of the service's folder that has the two below.
+/// The subfolder of the service's folder that holds restic's own files.
 const HOME_FOLDER: &str = "restic";
 /// restic's copies of indexes and trees, which are encrypted.
 const CACHE_FOLDER: &str = "cache";
@@ -54,8 +54,9 @@ pub(crate) struct Repository<'a> {
 }
 
 impl<'a> Repository<'a> {
-    /// Checks the address, and that this host can use it. `service` is the service's folder. With
-    /// `pools`, the places of the host's pools, a missing folder is made outside of them.
+    /// Checks the address, and that this host can use it. `service` is the service's folder. If
+    /// `pools` gives the paths of the host's pools, a missing folder is created, unless it lies in
+    /// one of them.
     pub(crate) fn open(
         access: &RepositoryAccess,
         service: &Path,
@@ -89,7 +90,7 @@ impl<'a> Repository<'a> {
         })
     }
 
-    /// restic's help for a command, which tells what this version can do.
+    /// restic's help for a command, which shows what this version can do.
     fn help(&self, command: &str) -> Result<String, Problem> {
         program::run(program::command(&self.program).args(command.split(' ')).arg("--help"), self.context)
     }

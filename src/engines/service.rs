@@ -1,7 +1,12 @@
 //! The engine service's main loop: it accepts connections, starts threads, and shuts down.
 //!
+//! `Service` holds the shared state, and the submodules add its handlers. A request that changes a
+//! server carries an *epoch token*, and is refused if the service has seen a later epoch. A *run*
+//! lasts from a server's start to its end, a *draft* is a volume that is still being filled, and a
+//! *session* is a request after which the connection carries frames.
+//!
 //! ```text
-//! socket ─> connection ─> checks ─> fences ─> locks ─> requests ─> engines, stores
+//! socket ─> connection ─> checks ─> epochs ─> locks ─> requests ─> engines, stores
 //!           one thread each                   leases ─> deadlines, watchdog
 //! ```
 
@@ -108,7 +113,7 @@ use crate::stores::Pools;
 use crate::supervisor::WatchdogFeeder;
 use crate::user::User;
 
-/// The most open connections. A host needs a few, and one long-lived connection for each job.
+/// The maximum number of open connections. A host needs a few, and a long-lived one for each task.
 const MAX_CONNECTIONS: usize = 256;
 /// The time without a request after which the service is idle. A running host polls every 2 s.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(15);
@@ -394,8 +399,8 @@ impl ServerDirs {
         dhcp::follow(&self.directory, || self.all().iter().filter_map(qemu::hardware::started_with).collect())
     }
 
-    /// Call it when a server has started or ended. Most machines know their address without DHCP,
-    /// so a failure keeps none from running.
+    /// Updates DHCP after a server has started or ended. Most machines know their address without
+    /// DHCP, so a failure keeps none from running.
     fn update_dhcp(&self, server_dir: &ServerDir) {
         if qemu::hardware::is_recorded(server_dir)
             && let Err(problem) = self.serve_dhcp()

@@ -1,12 +1,13 @@
-//! Stores keep the bytes of virtual servers. They know nothing of engines, epochs or the log.
+//! Stores keep the bytes of servers. They know nothing of engines, epochs or the log. Each kind
+//! implements [`VolumeStore`] for one pool.
 //!
-//! A pool holds for each virtual server at most one volume and any number of snapshots. A volume is
-//! a folder. It begins as a draft and counts only once it is finished. No volume depends on a
-//! snapshot, and no snapshot on another one: each can be removed at any time.
+//! A pool holds for each server at most one volume and any number of snapshots. A volume is a
+//! folder. It begins as a *draft* and counts only once it is finished. No volume depends on a
+//! snapshot, and no snapshot on another one: each can be removed at any time. A *stream* carries a
+//! snapshot to another pool, in full or as the changes since a *base*.
 //!
 //! Every call blocks, can be repeated, and may run beside any other. The caller makes sure that
-//! only one call at a time changes the volume of one virtual server. The tests are in
-//! `tests/stores`.
+//! only one call at a time changes the volume of one server. The tests are in `tests/stores`.
 
 mod btrfs;
 mod contents;
@@ -67,13 +68,13 @@ pub type CopyDisk<'a> = &'a mut dyn FnMut(&DiskCopyRequest<'_>) -> Result<Copied
 
 /// What a [`CopyDisk`] is asked for.
 pub struct DiskCopyRequest<'a> {
-    /// The sparse raw file that it makes, with the length of the disk.
+    /// The sparse raw file to create, with the length of the disk.
     pub target: &'a Path,
     /// The guid of the new snapshot.
     pub guid: Guid,
     /// The guids of the server's snapshots in the pool, the newest first.
     pub earlier: &'a [Guid],
-    /// Fails unless the pool has room for so many bytes, or without a number for the whole disk.
+    /// Fails unless the pool has space for this many bytes; `None` stands for the whole disk.
     pub admit: &'a dyn Fn(Option<u64>) -> Result<(), Problem>,
 }
 
@@ -94,7 +95,7 @@ pub type ReadFolder<'a> = &'a dyn Fn(&Path) -> Result<(), Problem>;
 /// The disk space that a volume uses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct VolumeSize {
-    /// The size to which the volume can grow, in bytes.
+    /// The size to which the volume can grow.
     pub provisioned_bytes: u64,
     /// The bytes of data in the volume; `None` if they are not counted yet.
     pub referenced_bytes: Option<u64>,
@@ -102,12 +103,9 @@ pub struct VolumeSize {
     pub exclusive_bytes: Option<u64>,
 }
 
-/// The size of a pool.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Capacity {
-    /// The pool's total size, in bytes.
     pub total_bytes: u64,
-    /// The pool's free space, in bytes.
     pub free_bytes: u64,
 }
 
@@ -119,16 +117,13 @@ pub type Guid = [u8; 16];
 pub struct Snapshot {
     /// The id under which the log knows the snapshot.
     pub point: RecoveryPointId,
-    /// The identity of the snapshot's contents, which is equal on all copies.
     pub guid: Guid,
 }
 
 /// Describes a stream: the snapshot that it carries, and the base that it builds on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StreamHeader {
-    /// The virtual server that the snapshot belongs to.
     pub server: ServerId,
-    /// The snapshot that the stream carries.
     pub snapshot: Snapshot,
     /// The snapshot on which an incremental stream builds; `None`: the stream is a full one.
     pub base: Option<Snapshot>,
@@ -142,7 +137,6 @@ pub trait Incoming: BufRead {
 
 /// The operations on one pool, which each kind of store implements.
 pub trait VolumeStore: Send + Sync {
-    /// The kind of store.
     fn kind(&self) -> StoreKind;
 
     /// The pool's top folder, in which it keeps its manifests.
@@ -154,7 +148,6 @@ pub trait VolumeStore: Send + Sync {
     /// When a snapshot was taken in this pool, or arrived in it.
     fn made_at(&self, server: ServerId, point: RecoveryPointId) -> Result<Timestamp, Problem>;
 
-    /// The pool's total and free space.
     fn capacity(&self) -> Result<Capacity, Problem>;
 
     /// The disks, as `major:minor`, on which a cgroup can limit the I/O of the pool's containers.
@@ -233,7 +226,7 @@ pub trait VolumeStore: Send + Sync {
     }
 
     /// Whether a volume still has the data of one of its snapshots; `false` if the store cannot
-    /// tell. Writes since the first question of the same `round` may be missed.
+    /// tell. Writes since the first call of the same `round` may be missed.
     fn is_unchanged(&self, _server: ServerId, _point: RecoveryPointId, _round: Timestamp) -> Result<bool, Problem> {
         Ok(false)
     }
@@ -264,8 +257,8 @@ pub trait VolumeStore: Send + Sync {
     /// Estimates the size of a stream, in bytes.
     fn estimate(&self, header: &StreamHeader, context: &CallContext) -> Result<u64, Problem>;
 
-    /// The same where only the room at a target depends on it, so that it may spare a pass over all
-    /// files.
+    /// Like [`Self::estimate`], for checking the free space at a target. A rough number is enough
+    /// there, which may save a pass over all files.
     fn rough_estimate(&self, header: &StreamHeader, context: &CallContext) -> Result<u64, Problem> {
         self.estimate(header, context)
     }

@@ -1,4 +1,4 @@
-//! Speaks to systemd (sd_notify(3)), for the engine service and for a host. Without a supervisor it
+//! Notifies systemd (sd_notify(3)), for the engine service and for a host. Without a supervisor it
 //! does nothing.
 
 use std::io;
@@ -10,24 +10,31 @@ use std::sync::{Arc, Weak};
 use std::thread;
 use std::time::Duration;
 
-/// What systemd tells a unit's main process. No child may inherit these.
+/// The variables that systemd sets for a unit's main process. No child may inherit them.
 pub const VARIABLES: [&str; 3] = ["NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID"];
-/// How many signs of life are sent within the unit's `WatchdogSec`.
+/// How many keep-alive pings are sent within the unit's `WatchdogSec`.
 const PINGS_PER_LIMIT: u32 = 4;
 
 /// The process starts or stops, which may take long.
 const DISARMED: u8 = 0;
-/// The main loop has turned since the last sign of life.
+/// The main loop has completed an iteration since the last ping.
 const PROGRESSED: u8 = 1;
 const STALLED: u8 = 2;
 
-/// Feeds systemd's watchdog while the main loop turns, and before its first turn. A thread does
-/// that, so that a supervisor which is slow to read never holds up the loop.
+/// Feeds systemd's watchdog while the main loop makes progress, and before its first iteration. A
+/// thread does that, so that a supervisor which is slow to read never holds up the loop.
+///
+/// ```text
+/// DISARMED ──beat──> PROGRESSED ──ping──> STALLED (no further ping)
+///    ^                   ^───────beat────────┘
+///    └──disarm── any state
+/// ```
 #[derive(Debug, Default)]
 pub struct WatchdogFeeder(Arc<AtomicU8>);
 
 impl WatchdogFeeder {
-    /// Starts the thread, if systemd watches this process. It ends when the pulse is dropped.
+    /// Starts the thread, if systemd watches this process. The thread ends when the feeder is
+    /// dropped.
     pub fn start() -> io::Result<Self> {
         let watchdog_feeder = Self::default();
         let [limit, pid] = ["WATCHDOG_USEC", "WATCHDOG_PID"].map(|name| std::env::var(name).ok());
@@ -38,12 +45,13 @@ impl WatchdogFeeder {
         Ok(watchdog_feeder)
     }
 
-    /// The main loop has turned. From now on it has to keep doing so.
+    /// Records an iteration of the main loop. From now on the loop has to keep making progress.
     pub fn beat(&self) {
         self.0.store(PROGRESSED, Ordering::Relaxed);
     }
 
-    /// The main loop has ended in order. The unit's `TimeoutStopSec` limits what follows.
+    /// Records that the main loop has ended normally. The unit's `TimeoutStopSec` limits what
+    /// follows.
     pub fn disarm(&self) {
         self.0.store(DISARMED, Ordering::Relaxed);
     }
@@ -62,10 +70,10 @@ fn take_progress(state: &AtomicU8) -> bool {
     state.compare_exchange(PROGRESSED, STALLED, Ordering::Relaxed, Ordering::Relaxed) != Err(STALLED)
 }
 
-/// The time between two signs of life; `None` if this process is not the watched one.
-fn pause(limit: Option<&str>, watched: Option<&str>, own: u32) -> Option<Duration> {
+/// The time between two pings; `None` if this process is not the watched one.
+fn pause(limit: Option<&str>, watched: Option<&str>, own_pid: u32) -> Option<Duration> {
     let limit = limit?.parse().ok().filter(|micros| 0 < *micros).map(Duration::from_micros)?;
-    watched.is_none_or(|watched| watched.parse() == Ok(own)).then(|| limit / PINGS_PER_LIMIT)
+    watched.is_none_or(|watched| watched.parse() == Ok(own_pid)).then(|| limit / PINGS_PER_LIMIT)
 }
 
 /// Sends lines of `NAME=VALUE` to systemd.

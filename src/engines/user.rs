@@ -26,7 +26,6 @@ pub struct User {
 }
 
 impl User {
-    /// The user root.
     pub const ROOT: Self = Self { uid: 0, gid: 0 };
 
     /// Finds a user by name or number.

@@ -56,7 +56,8 @@ pub(crate) enum Request {
     Stream(Side, TransferRequest),
     /// After a result without a problem, the connection carries the frames of a session.
     Session(SessionRequest),
-    /// The same as `Order` and `Stream`, for work that comes after the servers.
+    /// Like the requests to execute and to stream, for work that has a lower priority than the
+    /// servers.
     #[serde(rename = "BackgroundOrder")]
     BackgroundExecute(EngineRequest),
     BackgroundStream(Side, TransferRequest),

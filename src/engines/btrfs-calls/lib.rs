@@ -33,12 +33,12 @@ const MAX_NAME: usize = 255;
 const ROOT_TREE: u64 = 1;
 const ROOT_REF: u32 = 156;
 
-/// The argument of a call.
+/// The argument of an ioctl.
 #[repr(C, align(8))]
 struct Argument<const BYTES: usize>([u8; BYTES]);
 
 impl<const BYTES: usize> Argument<BYTES> {
-    /// Zeros, with these fields at their offsets.
+    /// Builds a zeroed argument with these fields at their offsets.
     fn with(fields: &[(usize, &[u8])]) -> Self {
         let mut bytes = [0; BYTES];
         for (offset, field) in fields {
@@ -68,30 +68,27 @@ impl<const BYTES: usize> Argument<BYTES> {
 /// What the kernel knows of a subvolume.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Subvolume {
-    /// Its number. A later subvolume has a higher one.
+    /// A later subvolume has a higher id.
     pub id: u64,
-    /// Its own UUID.
     pub uuid: [u8; 16],
     /// The UUID of the subvolume of which it is a snapshot.
     pub parent_uuid: Option<[u8; 16]>,
-    /// The UUID of the snapshot whose stream has made it.
+    /// The UUID of the snapshot from whose stream this subvolume was received.
     pub received_uuid: Option<[u8; 16]>,
     /// The last transaction that changed a file. A write counts once it has left the page cache.
     pub changed_in: u64,
-    /// When it was made, in seconds since 1970.
+    /// In seconds since 1970.
     pub made_at: u64,
-    /// Whether it is read-only.
     pub is_read_only: bool,
 }
 
 /// A subvolume that lies in another one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Child {
-    /// Its number.
     pub id: u64,
-    /// The inode of its folder in the parent.
+    /// The inode of the folder that holds this subvolume in its parent.
     pub folder: u64,
-    /// Its name in that folder.
+    /// The subvolume's name in that folder.
     pub name: PathBuf,
 }
 
@@ -110,7 +107,7 @@ pub fn describe(file: &File) -> io::Result<Subvolume> {
     })
 }
 
-/// The open folder of a path, and the name in it.
+/// Opens the parent folder of a path, and returns it with the file name.
 fn split(path: &Path) -> io::Result<(File, &[u8])> {
     let name = path.file_name().map(OsStr::as_bytes).filter(|name| name.len() <= MAX_NAME);
     let (folder, name) = path.parent().zip(name).ok_or(ErrorKind::InvalidFilename)?;
@@ -138,10 +135,10 @@ pub fn delete(path: &Path) -> io::Result<()> {
     Argument::<PAGE>::with(&[(8, name)]).call::<SNAP_DESTROY>(&folder).map(drop)
 }
 
-/// The subvolumes directly in the one with this id, `most` at most. `pool` is any file of the file
+/// Lists up to `most` subvolumes that lie directly in `parent`. `pool` is any file of the file
 /// system.
 pub fn children(pool: &File, parent: u64, most: usize) -> io::Result<Vec<Child>> {
-    /// The bytes of the search's key, and of the head of an item that it finds.
+    /// The sizes of the search key and of the header of each found item, in bytes.
     const KEY: usize = 104;
     const HEAD: usize = 32;
     let mut found = Vec::<Child>::new();
@@ -157,7 +154,7 @@ pub fn children(pool: &File, parent: u64, most: usize) -> io::Result<Vec<Child>>
             break;
         }
         for _ in 0..count {
-            // An item is as it lies on the disk: the folder, an index, the length of the name.
+            // An item has its on-disk layout: the folder's inode, an index, the length of the name.
             let item = head + HEAD;
             let length = u32::from_ne_bytes(answer.bytes(head + 28)) as usize;
             let name = answer.0.get(item + 18..item + length).ok_or(ErrorKind::InvalidData)?;

@@ -25,15 +25,15 @@ const IPV4_TYPE: [u8; 2] = [0x08, 0x00];
 const NOTICE_TYPE: [u8; 2] = [0x88, 0xb5];
 const MAGIC: [u8; 4] = *b"PLSD";
 const KINDS: [NoticeKind; 5] = [NoticeKind::Beacon, NoticeKind::Ask, NoticeKind::Here, NoticeKind::Claim, NoticeKind::Replaced];
-/// The kinds after those. An agent of 0.3.0 ignores them.
+/// This kind and the following ones are newer. An agent of 0.3.0 ignores them.
 const DOUBT: u8 = 5;
 const REPLY: u8 = 6;
 const REPLY_WITH_GATEWAY: u8 = 7;
-/// The most servers in one notice, which then has 798 bytes.
+/// The maximum number of servers in one notice, which then has 798 bytes.
 const MAX_ENTRIES: usize = 24;
 const ENTRY_BYTES: usize = 32;
 const UDP: u8 = 17;
-/// A firewall that lets calls through passes one of these ports of RTP.
+/// Two RTP ports. A firewall that lets calls through passes at least one of them.
 const LOOP_PORTS: [u16; 2] = [10_500, 19_000];
 const DISCARD_PORT: u16 = 9;
 
@@ -53,9 +53,9 @@ pub(super) fn probe_mac(key: FenceKey, host: HostId, network: &str) -> Mac {
     Mac([0x02, a, b, c, d, e])
 }
 
-/// The frames that the kernel hands to the agent.
-pub(super) fn capture_filter(own: Mac) -> String {
-    format!("(ether proto 0x88b5 and not ether src {own}) or ether dst {own}")
+/// The pcap filter for the frames that the agent receives.
+pub(super) fn capture_filter(probe_mac: Mac) -> String {
+    format!("(ether proto 0x88b5 and not ether src {probe_mac}) or ether dst {probe_mac}")
 }
 
 impl Wire<'_> {
@@ -102,8 +102,8 @@ impl Wire<'_> {
         }
     }
 
-    /// A question from 0.0.0.0 would lay claim to the address (RFC 5227). So a host without an
-    /// address asks from a link-local one (RFC 3927).
+    /// Builds the frames that ask who has `address`. An ARP request from 0.0.0.0 would claim the
+    /// address (RFC 5227), so a host without an address sends from a link-local one (RFC 3927).
     fn question(&self, address: IpAddr, to: Option<Mac>, mark: [u8; 4]) -> Vec<Vec<u8>> {
         let [.., high, low] = self.mac.0;
         let from = self.address.unwrap_or(Ipv4Addr::new(169, 254, high.clamp(1, 254), low));
@@ -121,7 +121,8 @@ impl Wire<'_> {
         self.ethernet(BROADCAST, NOTICE_TYPE, &payload)
     }
 
-    /// A packet as from the gateway to a guest. It is sent to this port, so it reaches neither.
+    /// Builds a packet that looks like one from the gateway to a guest. It is addressed to this
+    /// port, so it reaches neither.
     fn loop_packet(&self, port: u16) -> Option<Vec<u8>> {
         let link = PacketBuilder::ethernet2(self.mac.0, self.mac.0);
         let mut frame = Vec::new();
@@ -133,7 +134,8 @@ impl Wire<'_> {
         packet.udp(DISCARD_PORT, port).write(&mut frame, &[]).ok().map(|()| frame)
     }
 
-    /// What a frame says, and the MAC address from which it came; `None`: nothing for the agent.
+    /// Decodes a frame, and returns it with its source MAC address; `None` if it is not for the
+    /// agent.
     pub(crate) fn decode(&self, bytes: &[u8]) -> Option<(Frame, Mac)> {
         let (source, rest) = bytes.get(6..)?.split_first_chunk::<6>()?;
         let (kind, payload) = rest.split_first_chunk::<2>()?;
@@ -250,8 +252,8 @@ mod tests {
             let frame = Wire { address, ..wire(&lan, 1, 2) }.encode(&question).remove(0);
             Ipv4Addr::from(<[u8; 4]>::try_from(&frame[28..32]).unwrap())
         };
-        let own = Ipv4Addr::new(192, 0, 2, 5);
-        assert_eq!(sender(Some(own)), own);
+        let host_address = Ipv4Addr::new(192, 0, 2, 5);
+        assert_eq!(sender(Some(host_address)), host_address);
         assert!(sender(None).is_link_local());
     }
 

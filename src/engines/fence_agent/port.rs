@@ -1,4 +1,4 @@
-//! The interfaces through which the agent speaks on one network.
+//! The interfaces through which the agent sends and receives on one network.
 
 use std::io;
 use std::os::fd::OwnedFd;
@@ -13,7 +13,7 @@ use super::frames::{Wire, capture_filter};
 use crate::network::host_interface::HostInterface;
 use crate::network::probe::{Interfaces, OwnAddresses, Probes};
 
-/// The most frames that are read from one interface before the others get their turn.
+/// The maximum number of frames that are read from one interface before the next one is served.
 const MAX_FRAMES: usize = 256;
 
 /// A probe port, and the host's own interface if that can send in its place.
@@ -22,9 +22,10 @@ pub(super) struct Port {
     pub(super) number: u32,
     pub(super) network: ProbedNetwork,
     pub(super) mac: Mac,
-    pub(super) own: OwnAddresses,
+    pub(super) own_addresses: OwnAddresses,
     capture: Capture<Active>,
-    /// Questions and notices leave the same way, so the gateway's answer shows that claims get out.
+    /// Probes and notices leave through the same interface, so the gateway's answer shows that
+    /// claims get out.
     host_interface: Option<(HostInterface, Capture<Active>)>,
     is_broken: bool,
 }
@@ -41,17 +42,17 @@ impl Port {
             None => None,
         };
         let (number, capture) = probes.add(network, mac, &capture_filter(mac))?;
-        let own = interfaces.own_addresses(network);
-        Ok(Self { number, network: network.clone(), mac, own, capture, host_interface, is_broken: false })
+        let own_addresses = interfaces.own_addresses(network);
+        Ok(Self { number, network: network.clone(), mac, own_addresses, capture, host_interface, is_broken: false })
     }
 
-    /// Whether it works, and sends from the interface that would be chosen now.
+    /// Whether the port works, and sends from the interface that would be chosen now.
     pub(super) fn is_current(&self, interfaces: &Interfaces) -> bool {
         let used = self.host_interface.as_ref().map(|(host_interface, _)| host_interface);
         !self.is_broken && interfaces.host_interface(&self.network).as_ref() == used
     }
 
-    /// Lets its frames end the waits of `poller`, under the port's number.
+    /// Registers the port with `poller`, under its interface index.
     pub(super) fn register(&self, poller: &OwnedFd) -> io::Result<()> {
         let data = epoll::EventData::new_u64(self.number.into());
         for capture in self.host_interface.iter().map(|(_, capture)| capture).chain([&self.capture]) {
@@ -60,7 +61,7 @@ impl Port {
         Ok(())
     }
 
-    /// The frames that have come, each with the MAC address of its sender.
+    /// Reads the waiting frames, each with the MAC address of its sender.
     pub(super) fn receive(&mut self, key: FenceKey, poller: &OwnedFd) -> Vec<(Frame, Mac)> {
         let wire = Wire { key, mac: self.mac, address: None, network: &self.network };
         let mut frames = Vec::new();
@@ -69,7 +70,8 @@ impl Port {
                 match capture.next_packet().map(|packet| wire.decode(packet.data)) {
                     Ok(heard) => frames.extend(heard),
                     Err(pcap::Error::TimeoutExpired) => break,
-                    // The interface has gone, and would end every wait until the next upkeep.
+                    // The interface has gone. It would wake the poller again and again until the
+                    // next maintenance.
                     Err(_) => {
                         let _was_removed_before = epoll::delete(poller, &*capture);
                         self.is_broken = true;
@@ -84,7 +86,7 @@ impl Port {
     pub(super) fn send(&mut self, key: FenceKey, frame: &Frame) {
         let mut wire = Wire { key, mac: self.mac, address: None, network: &self.network };
         let mut capture = &mut self.capture;
-        if let Some((host_interface, other_capture)) = self.host_interface.as_mut().filter(|_| *frame != Frame::Loop) {
+        if *frame != Frame::Loop && let Some((host_interface, other_capture)) = self.host_interface.as_mut() {
             wire.mac = host_interface.mac;
             wire.address = host_interface.address;
             capture = other_capture;

@@ -65,7 +65,8 @@ impl State {
         self.servers.is_empty() && self.ordered_at + timeout <= now
     }
 
-    /// Returns whether ports have to be looked at, and what the agent knows under these orders.
+    /// Applies new orders. Returns whether the probe ports need maintenance, and the agent's
+    /// findings.
     pub(super) fn order(
         &mut self,
         orders: Orders,
@@ -85,9 +86,9 @@ impl State {
         let mut findings = self.agent.findings(now);
         for (name, path) in &mut findings.paths {
             let port = self.ports.values().find(|port| port.network.name == *name);
-            let own = port.map(|port| port.own).unwrap_or_default();
-            path.has_address = own.has_address;
-            path.is_gateway = own.is_gateway;
+            let own_addresses = port.map(|port| port.own_addresses).unwrap_or_default();
+            path.has_address = own_addresses.has_address;
+            path.is_gateway = own_addresses.is_gateway;
         }
         (has_changes, findings)
     }
@@ -111,7 +112,7 @@ impl State {
     ) -> (Vec<u32>, Vec<(ProbedNetwork, Mac)>) {
         let Orders { host, key, networks, .. } = &self.orders;
         let is_surplus = |number: &u32, port: &mut Port| {
-            port.own = interfaces.own_addresses(&port.network);
+            port.own_addresses = interfaces.own_addresses(&port.network);
             !networks.iter().any(|network| has_same_port(&port.network, network))
                 || !interfaces.is_plugged(*number, Some(&port.network.bridge))
                 || !port.is_current(interfaces)
@@ -156,12 +157,14 @@ impl State {
         self.agent.hear_traffic(network, now);
     }
 
-    /// Reads the frames of these ports, does what is due, and returns when to call it again.
+    /// Reads the frames of the ready ports and does what is due. Returns the time of the next step.
     pub(super) fn step(&mut self, ready: impl Iterator<Item = u64>, now: Duration) -> Duration {
         if self.next_poll <= now {
             self.next_poll = now + POLL_INTERVAL;
             self.poll();
-            self.questions.take_answered(now).into_iter().for_each(|server| self.agent.hear_sip(server, now));
+            for server in self.questions.take_answered(now) {
+            self.agent.hear_sip(server, now);
+            }
         }
         let mut acts = Vec::new();
         for number in ready.filter_map(|number| u32::try_from(number).ok()) {
@@ -170,7 +173,9 @@ impl State {
         if self.next_tick <= now {
             self.next_tick = self.agent.tick(&self.held, now, &mut acts);
         }
-        acts.into_iter().for_each(|act| self.execute(act, now));
+        for act in acts {
+        self.execute(act, now);
+        }
         self.next_tick
     }
 
@@ -179,9 +184,9 @@ impl State {
             self.orders.networks.iter().map(|network| (network_number(&network.name), &network.name)),
         );
         let held = |port: &u32| {
-            let own = self.classifier.as_ref()?.fenced_port(*port)?;
-            let network = names.get(&own.network)?.to_string();
-            Some(LocalServer { server: own.server, network, address: own.address, gate: own.gate })
+            let fenced = self.classifier.as_ref()?.fenced_port(*port)?;
+            let network = names.get(&fenced.network)?.to_string();
+            Some(LocalServer { server: fenced.server, network, address: fenced.address, gate: fenced.gate })
         };
         self.held = self.servers.values().filter_map(held).collect();
     }
@@ -192,7 +197,7 @@ impl State {
         for (frame, source) in port.receive(key, &self.frames) {
             let network = &port.network;
             let is_gateway = matches!(frame, Frame::Has(address, _) if address == network.gateway);
-            let classifier = self.classifier.as_mut().filter(|_| is_gateway);
+            let classifier = if is_gateway { self.classifier.as_mut() } else { None };
             // Without the key in the kernel no claim could end a lease, so the answer renews none.
             if classifier
                 .is_none_or(|classifier| classifier.set_gateway(network_number(&network.name), key, source).is_ok())
@@ -219,13 +224,15 @@ impl State {
         }
     }
 
-    /// A claim that has come since the last look outweighs what was decided without it.
+    /// Keeps a server on the network. Its lease is not renewed if a claim has arrived since the
+    /// last poll, because the decision was made without that claim.
     fn keep(&mut self, server: ServerId, renewed_at: Option<Duration>, epoch: Epoch) -> Option<()> {
         let classifier = self.classifier.as_mut()?;
         let port = *self.servers.get(&server)?;
         let known = self.held.iter_mut().find(|rules| rules.server == server)?;
         let is_current = classifier.fenced_port(port)?.gate.claimed_at == known.gate.claimed_at;
-        classifier.keep(server, renewed_at.filter(|_| is_current), epoch).ok()?;
+        let renewed_at = if is_current { renewed_at } else { None };
+        classifier.keep(server, renewed_at, epoch).ok()?;
         known.gate = classifier.fenced_port(port)?.gate;
         Some(())
     }

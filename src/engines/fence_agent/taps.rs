@@ -1,5 +1,5 @@
-//! Looks for traffic through a gateway that misses its probes. A tap costs the kernel work for
-//! each frame of the bridge, so it exists only meanwhile.
+//! Detects traffic through a gateway that does not answer its probes. A tap is a packet capture on
+//! a bridge. It costs the kernel work for each frame, so it exists only while probes go unanswered.
 
 use std::collections::BTreeMap;
 
@@ -7,12 +7,12 @@ use engine_protocol::fencing::ProbedNetwork;
 use log_format::event::Mac;
 use pcap::{Active, Capture, Direction};
 
-/// The most taps at once. The other networks have only the word of the other hosts.
+/// The maximum number of taps. Further networks rely on the reports of other hosts.
 const MAX_TAPS: usize = 64;
 /// One packet a second is enough, and its contents do not matter.
 const FRAME_BYTES: i32 = 64;
 const BUFFER_BYTES: i32 = 16 << 10;
-/// More frames than that buffer holds.
+/// More frames than a tap's buffer holds.
 const MAX_FRAMES: usize = 1_024;
 
 /// The taps, by their bridge and their filter.
@@ -28,7 +28,10 @@ impl Taps {
         for (network, probe_mac) in networks.iter().take(MAX_TAPS) {
             let key = (network.bridge.clone(), filter(network, *probe_mac));
             let Some(mut tap) = before.remove(&key).or_else(|| open(&key.0, &key.1).ok()) else { continue };
-            let frames = (0..MAX_FRAMES).take_while(|_| tap.next_packet().is_ok()).count();
+            let mut frames = 0;
+            while frames < MAX_FRAMES && tap.next_packet().is_ok() {
+            frames += 1;
+            }
             if 0 < frames {
                 names.push(network.name.clone());
             }
@@ -38,8 +41,8 @@ impl Taps {
     }
 }
 
-/// Packets for one machine of the network, from the gateway or from beyond it. A broadcast would
-/// also arrive over a link that works in one direction only.
+/// The pcap filter for unicast packets from the gateway or beyond it. Broadcasts do not count,
+/// since they also arrive over a link that works in one direction only.
 fn filter(network: &ProbedNetwork, probe_mac: Mac) -> String {
     let range = network.guest.trunc();
     let routed = format!("dst net {range} and (src host {} or not src net {range})", network.gateway);

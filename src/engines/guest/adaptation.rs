@@ -1,5 +1,7 @@
-//! Sets aside what the root of a machine has and a container cannot have, and lists each change.
-//! It can be repeated. docs/internals/transfers.md has the reasons.
+//! Adapts the root file system of a machine to a container, and lists each change. Running it twice
+//! does no harm. docs/internals/transfers.md has the reasons.
+//!
+//! To *set aside* a file or a line is to disable it and keep its original in the guest.
 
 mod adapted;
 mod nics;
@@ -24,9 +26,9 @@ use crate::problem::IoContext;
 const ORIGINALS: &str = "var/lib/palisade/set-aside";
 /// The list of the changes, in that folder.
 const CHANGES_FILE: &str = "changes.txt";
-/// What is put before a line that no longer counts.
+/// The prefix of a line that is set aside.
 const COMMENT: &str = "# Set aside by Palisade: ";
-/// The most changes that are listed, and the most characters of each.
+/// The maximum number of listed changes, and the maximum length of each.
 const MAX_CHANGES: usize = 100;
 const MAX_CHANGE_CHARACTERS: usize = 300;
 /// The settings of a container, in an archive of `vzdump`.
@@ -43,14 +45,14 @@ struct Adaptation<'a> {
     unlisted: usize,
 }
 
-/// Fits the files of a new server from an image.
+/// Adapts the files of a new server from an image.
 pub(super) fn adapt_image(files: &ConfigFiles) -> io::Result<()> {
     let mut adaptation = Adaptation { files, changes: Vec::new(), unlisted: 0 };
     adaptation.adapt()?;
     adaptation.finish().map(drop)
 }
 
-/// Fits the files of a machine that moves in. It keeps its identity, time zone and name servers.
+/// Adapts the files of an imported machine. It keeps its identity, time zone and name servers.
 pub(crate) fn adapt_machine(volume: &Path) -> Result<ImportResult, Problem> {
     const ACTION: &str = "adapt the machine's files to a container";
     let mut managed = ManagedFiles::open(volume)?;
@@ -61,7 +63,7 @@ pub(crate) fn adapt_machine(volume: &Path) -> Result<ImportResult, Problem> {
         adaptation.files.write(CLOUD_INIT_SWITCH, &Entry::text(String::new()), 0o644).failed_to(ACTION)?;
         adaptation.note(CLOUD_INIT_SWITCH, "added, so that cloud-init makes no new identity");
     }
-    // Such a link leads to a file that a program wrote from the settings of the cards.
+    // A link here leads to a file that a program generated from the settings of the NICs.
     let is_link = matches!(adaptation.files.entry(name_servers::FILE), Entry::Link(_));
     let lacks_servers = is_link && adaptation.files.read(name_servers::FILE).is_none();
     let is_kept = lacks_servers && !found.name_servers.is_empty();
@@ -84,7 +86,8 @@ pub(crate) fn adapt_machine(volume: &Path) -> Result<ImportResult, Problem> {
     managed.save().map(|()| arrival)
 }
 
-/// Adds the address, MAC address and memory of a container of Proxmox. Sections are snapshots.
+/// Adds the address, MAC address and memory of a Proxmox container. The sections of its settings
+/// describe snapshots, and are skipped.
 fn with_proxmox_settings(arrival: ImportResult, settings: &str) -> ImportResult {
     let lines = settings.lines().take_while(|line| !line.starts_with('['));
     let value = |key: &str| lines.clone().find_map(|line| line.strip_prefix(key)).map(str::trim);
@@ -121,8 +124,8 @@ impl Adaptation<'_> {
         Ok(found)
     }
 
-    /// Lists a step that has failed at an odd file, such as a link to nothing in a folder's place.
-    /// The test boot then shows whether that matters.
+    /// Runs a step. If it fails at an odd file, such as a dangling link in place of a folder, the
+    /// failure is only listed. The test boot then shows whether it matters.
     fn attempt<T: Default>(
         &mut self,
         subject: &str,
@@ -146,7 +149,8 @@ impl Adaptation<'_> {
         self.changes.push(line.chars().take(MAX_CHANGE_CHARACTERS).collect());
     }
 
-    /// Only root may read an original, since the settings of a network may hold passwords.
+    /// Saves the original of a file. Only root may read it, since network settings may hold
+    /// passwords.
     fn keep_original(&self, path: &str) -> io::Result<()> {
         match self.files.entry(path) {
             Entry::Missing | Entry::Other => Ok(()),
@@ -176,7 +180,9 @@ impl Adaptation<'_> {
     }
 
     fn finish(mut self) -> io::Result<Vec<String>> {
-        self.changes.extend((self.unlisted != 0).then(|| format!("and {} more", self.unlisted)));
+        if self.unlisted != 0 {
+        self.changes.push(format!("and {} more", self.unlisted));
+        }
         self.changes.extend(adapted::summary(self.files));
         if !self.changes.is_empty() {
             let text = Entry::text(self.changes.join("\n") + "\n");

@@ -21,7 +21,7 @@ use crate::volume::files::GuestFiles;
 
 /// The name of a new file until it is complete. The next write removes one that a crash left.
 const DRAFT_NAME: &str = ".palisade-new";
-/// The most entries of a folder that are looked at.
+/// The maximum number of entries that are read from one folder.
 const MAX_FOLDER_ENTRIES: usize = 4_096;
 /// The most entries below a folder that are searched, and the largest file that is found.
 const MAX_SEARCHED_ENTRIES: usize = 50_000;

@@ -1,4 +1,4 @@
-//! Has a new server run its image's first-boot script, until that has succeeded once.
+//! Makes a new server run its image's first-boot script at each start, until it has succeeded once.
 
 use std::io;
 

@@ -1,4 +1,5 @@
-//! Tells a container its forwards, and keeps its own programs from changing its cards.
+//! Writes a container's port forwards into a file, and keeps its own programs from changing its
+//! NICs.
 
 use std::io;
 
@@ -16,7 +17,7 @@ const NETWORK_MANAGER_HEADING: &str = "# Palisade sets the addresses and routes 
 const DHCPCD_FILE: &str = "etc/dhcpcd.conf";
 /// systemd-networkd takes the first file that matches a card, so this one wins over the image's.
 pub(crate) const NETWORKD_FILE: &str = "etc/systemd/network/00-palisade.network";
-/// What matches all cards but those with a former name.
+/// The pattern that matches all NICs except those that keep a former name.
 const USUAL_NAMES: &str = "eth*";
 const IFUPDOWN_SETTINGS: &str = "etc/network/interfaces";
 const IFUPDOWN_HOOK: &str = "etc/network/if-pre-up.d/000palisade";
@@ -30,7 +31,8 @@ exec 2>/dev/null
 case $IFACE in
 ";
 
-/// A server without forwards has no such file, also if it is the copy of one that has.
+/// Writes the file of forwards. It is removed from a server without forwards, which may be a clone
+/// of one that has some.
 pub(super) fn update_forwards(files: &ConfigFiles, definition: &RunConfig) -> io::Result<()> {
     let inside = definition.addresses().find(|config| config.gateway.is_ipv4());
     let Some((outside, inside)) = definition.outside.as_ref().zip(inside) else {

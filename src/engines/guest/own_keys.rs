@@ -28,7 +28,8 @@ const DATA_FOLDERS: [&str; 7] = ["usr/local", "opt", "srv", "root", "home", "var
 /// Only files with one of these words in their names are read there.
 const NAME_PARTS: [&str; 5] = ["pem", "key", "crt", "cer", "tls"];
 
-/// Gives the copy in `volume` other TLS keys and SSH host keys than its original has got.
+/// Replaces the TLS keys and SSH host keys of the copy in `volume`, so that it shares none with its
+/// original.
 pub(crate) fn withhold_keys(volume: &Path) -> Result<(), Problem> {
     let files = ConfigFiles::open(volume)?;
     withhold_tls_keys(&files)?;
@@ -66,8 +67,8 @@ fn reset_template(files: &ConfigFiles, folder: &str) -> io::Result<()> {
     Ok(())
 }
 
-/// Puts a self-signed pair in the place of the issued one, in every file that has either part. So
-/// a combined file stays whole, and no certificate lies beside another one's key.
+/// Replaces the issued key and certificate by a self-signed pair, in every file that holds either.
+/// A combined file thus stays complete, and no certificate lies beside the wrong key.
 fn replace_issued_key(files: &ConfigFiles) -> io::Result<()> {
     let key_file = files.read_text(KEY);
     let Some(key) = first_block(&key_file, "PRIVATE KEY") else { return Ok(()) };

@@ -7,7 +7,8 @@ use super::config_files::{ConfigFiles, Entry};
 
 /// systemd reads the overrides of a unit in the order of their names, wherever they lie.
 pub(super) const FILE: &str = "etc/systemd/system/service.d/zz-palisade.conf";
-/// `Nice` stays, so that background jobs still give way. systemd limits a negative one by itself.
+/// `Nice` is not overridden, so that background work keeps its low priority. systemd limits a
+/// negative value by itself.
 const SETTINGS: &str = "\
 # A container gets no real-time scheduling, and a service that asks for it would not start.
 # Palisade writes this file only if it is missing.

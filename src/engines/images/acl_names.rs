@@ -14,7 +14,7 @@ const FIXED_GROUPS: &str = "root:0 daemon:1 bin:2 sys:3 adm:4 tty:5 disk:6 lp:7 
                             audio:29 dip:30 www-data:33 backup:34 operator:37 list:38 irc:39 src:40 shadow:42 \
                             utmp:43 video:44 sasl:45 plugdev:46 staff:50 games:60 users:100 nogroup:65534";
 
-/// The machine whose names an archive has.
+/// The machine whose user and group names an archive uses.
 pub(super) enum AclNames {
     Own(Accounts),
     ProxmoxHost,

@@ -20,7 +20,7 @@ const MACHINE_FILES: [&str; 8] =
     [IDENTITY, KERNEL, INITRD, CLOUD_INIT_RECORD, UEFI_VARIABLES, ISO, RAW_DISK, DISK];
 const BUFFER_BYTES: usize = 256 << 10;
 
-/// Makes a problem from the functions of images name what they were given here.
+/// Rewords a problem from the code for images, so that it names `subject` instead of an image.
 fn reworded(problem: Problem, subject: &str) -> Problem {
     Problem::new(problem.code, problem.detail.replace("the image", subject))
 }

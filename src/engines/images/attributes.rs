@@ -88,7 +88,8 @@ pub(super) fn read(path: &Path, first_id: u32) -> io::Result<Vec<(String, Vec<u8
     String::from_utf8_lossy(&names).split('\0').filter(|name| is_kept(name)).map(read_one).collect()
 }
 
-/// A capability as the container sees it. One of the container's own root names no root there.
+/// Converts a capability to the container's view. There, a capability of the container's own root
+/// carries no root id.
 fn capability_as_inside(value: Vec<u8>, first_id: u32) -> Vec<u8> {
     let (&[flags, _, _, CAPABILITY_REVISION, ref sets @ .., a, b, c, d], 24) =
         (value.as_slice(), value.len())
@@ -160,7 +161,7 @@ pub(super) fn acls_as_text(attributes: &[(String, Vec<u8>)]) -> Vec<(&'static st
     [ACCESS_ACL, DEFAULT_ACL].into_iter().filter_map(text).collect()
 }
 
-/// The value of an ACL's attribute, and the rules that it lacks since they fit nobody.
+/// The value of an ACL's attribute, and the rules that were dropped because they match no account.
 pub(super) struct AdaptedAcl {
     pub(super) value: Vec<u8>,
     /// Each as a clause, such as `its ACL has the rule 'user:70000:r--', which fits no account`.
@@ -168,7 +169,7 @@ pub(super) struct AdaptedAcl {
 }
 
 impl AdaptedAcl {
-    /// Takes an ACL such as `user::rwx,group:adm:r-x,…`.
+    /// Parses an ACL such as `user::rwx,group:adm:r-x,…`.
     pub(super) fn of_text(text: &str, names: &AclNames) -> Self {
         let mut rules = Vec::new();
         let mut lost_rules = Vec::new();
@@ -187,7 +188,7 @@ impl AdaptedAcl {
         Self { value: acl_of(rules), lost_rules }
     }
 
-    /// Takes the value of an attribute. A damaged one stays as it is, and is refused when it is set.
+    /// Adapts the value of an attribute. A damaged value is kept, and refused later when it is set.
     pub(super) fn of_value(value: Vec<u8>, names: &AclNames) -> Self {
         let attribute = [(ACCESS_ACL.to_owned(), value)];
         let text = acls_as_text(&attribute).pop().map(|(_, text)| text).unwrap_or_default();
@@ -255,9 +256,9 @@ mod tests {
     fn a_name_of_the_proxmox_host_gives_no_right_to_its_namesake_in_the_container() {
         let table =
             |path: &str| if path == "etc/passwd" { "anna:x:1001:1::/:" } else { "adm:x:9:" }.to_owned();
-        let own = AdaptedAcl::of_text(RULES, &AclNames::Own(Accounts::read(table)));
-        assert_eq!(named_rules(&own), "user:33:r--,user:1001:r--,group:9:r--");
-        assert_eq!(own.lost_rules, ["its ACL has the rule 'user:70000:rw-', whose id no container has"]);
+        let adapted = AdaptedAcl::of_text(RULES, &AclNames::Own(Accounts::read(table)));
+        assert_eq!(named_rules(&adapted), "user:33:r--,user:1001:r--,group:9:r--");
+        assert_eq!(adapted.lost_rules, ["its ACL has the rule 'user:70000:rw-', whose id no container has"]);
 
         let dumped = AdaptedAcl::of_text(RULES, &AclNames::ProxmoxHost);
         assert_eq!(named_rules(&dumped), "user:33:r--,group:4:r--");

@@ -28,7 +28,8 @@ const COMPRESSION_LEVEL: i32 = 1;
 
 #[derive(Serialize, Deserialize)]
 struct Preamble {
-    /// The bytes of the image's files. The importer uses the number only to make room in advance.
+    /// The bytes of the image's files. The importer uses the number only to reserve space in
+    /// advance.
     bytes: u64,
     launch: Launch,
 }

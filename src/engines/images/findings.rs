@@ -1,4 +1,5 @@
-//! Gathers what an archive's entries could not keep in a container, and what refuses the archive.
+//! Collects the changes that an archive's entries needed to fit a container, and the causes for
+//! refusing the archive.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -16,7 +17,7 @@ const MAX_NAMED_ENTRIES: usize = 3;
 
 #[derive(Default)]
 pub(super) struct Findings {
-    /// Each change by its path and its words, and whether entries below that path have it too.
+    /// Each change by its path and description, and whether entries below that path have it too.
     changes: BTreeMap<(PathBuf, String), bool>,
     unlisted_changes: u64,
     causes: BTreeMap<String, Entries>,
@@ -29,7 +30,7 @@ struct Entries {
 }
 
 impl Findings {
-    /// A folder stands for all entries in it that were changed in the same way.
+    /// Records a change. A folder stands for all entries in it that were changed in the same way.
     pub(super) fn note_change(&mut self, path: &Path, change: String) {
         let path: PathBuf = Path::new("/").join(path).components().collect();
         let mut key = (PathBuf::new(), change);
@@ -65,8 +66,8 @@ impl Findings {
         }
         let other = other.err();
         let sentence = |named| {
-            let own = self.causes.iter().map(|(cause, entries)| entries.refusal(cause, named));
-            Vec::from_iter(other.iter().map(|problem| problem.detail.clone()).chain(own)).join("; ")
+            let refusals = self.causes.iter().map(|(cause, entries)| entries.refusal(cause, named));
+            Vec::from_iter(other.iter().map(|problem| problem.detail.clone()).chain(refusals)).join("; ")
         };
         let whole = sentence(MAX_NAMED_ENTRIES);
         let detail = if whole.chars().count() <= Problem::MAX_DETAIL { whole } else { sentence(1) };

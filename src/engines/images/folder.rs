@@ -191,17 +191,17 @@ fn walk(folder: &OwnedFd, path: &Path, context: &CallContext, visit: Visit<'_>) 
     if path.components().count() > MAX_DEPTH {
         return Err(unreadable(path, bad_data("its path is too deep")));
     }
-    let own = records::path_of(folder);
-    for entry in fs::read_dir(&own).map_err(|error| unreadable(path, error))? {
+    let folder_path = records::path_of(folder);
+    for entry in fs::read_dir(&folder_path).map_err(|error| unreadable(path, error))? {
         context.check()?;
         let name = entry.map_err(|error| unreadable(path, error))?.file_name();
         let path = path.join(&name);
-        let place = own.join(&name);
+        let place = folder_path.join(&name);
         let mut visit_and_open = || {
             let metadata = fs::symlink_metadata(&place)?;
             visit(&Found { path: &path, place: &place, metadata: &metadata })?;
             let is_kernel_folder = KERNEL_FOLDERS.iter().any(|name| path == Path::new(name))
-                && metadata.dev() != fs::metadata(&own)?.dev();
+                && metadata.dev() != fs::metadata(&folder_path)?.dev();
             (metadata.is_dir() && !is_kernel_folder).then(|| open(&place)).transpose()
         };
         if let Some(inner) = visit_and_open().map_err(|error| unreadable(&path, error))? {
@@ -229,11 +229,14 @@ pub(super) fn extents(file: &File, metadata: &Metadata) -> io::Result<Vec<Extent
         end = seek(file, SeekFrom::Hole(offset))?.clamp(offset, size);
         extents.push(Extent { offset, length: end - offset });
     }
-    extents.extend((end < size).then(|| Extent { offset: end, length: size - end }));
+    if end < size {
+    extents.push(Extent { offset: end, length: size - end });
+    }
     Ok(extents)
 }
 
-/// Takes blocks of zeros for holes, since zfs-fuse does not say where a file's holes are.
+/// Finds the extents by treating blocks of zeros as holes, since zfs-fuse does not report a file's
+/// holes.
 fn extents_by_reading(file: &File, size: u64) -> io::Result<Vec<Extent>> {
     let mut extents = Vec::<Extent>::new();
     let mut block = Vec::new();

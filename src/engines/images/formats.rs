@@ -140,8 +140,8 @@ fn unpack_archive(
     launch.map_or_else(|| prepare_system(&root), |launch| launch_as_image(launch, &root))
 }
 
-/// How the servers start whose image is made from a server. They ask for the socket of SIP reports
-/// as any image does, if their original had it from its template.
+/// The launch settings for an image that is made from a server. If that server had the socket for
+/// SIP reports from its template, the image asks for the socket as any other image would.
 pub(super) fn launch_as_image(launch: Launch, root: &Root) -> Result<Launch, Problem> {
     if launch.reports_sip {
         root.write_text(REPORTS_MARKER.trim_start_matches('/'), Access::root(0o644), "")?;
@@ -235,7 +235,10 @@ pub(super) fn copy_files(
 /// level higher.
 fn recognise(top: &Path) -> Result<ImageFormat, Problem> {
     let names: Vec<_> = fs::read_dir(top).failed_to("examine the image")?.flatten().take(2).collect();
-    let only_name = names.first().filter(|_| names.len() == 1).map(|entry| PathBuf::from(entry.file_name()));
+    let only_name = match names.as_slice() {
+    [entry] => Some(PathBuf::from(entry.file_name())),
+    _ => None,
+    };
     for inner in [PathBuf::new()].into_iter().chain(only_name.filter(|name| is_folder(&top.join(name)))) {
         let folder = top.join(&inner);
         let has = |name: &str| fs::symlink_metadata(folder.join(name)).is_ok();

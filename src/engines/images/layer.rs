@@ -32,7 +32,7 @@ use crate::volume::root::{Access, Root};
 const MAX_BYTES_IN_MEMORY: usize = 128 << 20;
 /// The most components that a path in an image may have.
 pub(super) const MAX_DEPTH: usize = 128;
-/// A file is written in pieces of this size.
+/// A file is written in chunks of this size.
 const CHUNK_BYTES: usize = 256 << 10;
 /// The set-user-id and set-group-id bits of a mode.
 const SET_ID_BITS: u32 = 0o6000;
@@ -50,7 +50,7 @@ pub(super) enum Role {
     Whole,
     /// An exported server.
     Server,
-    /// A machine that moves in.
+    /// A machine that is being imported.
     Machine,
 }
 
@@ -62,7 +62,7 @@ impl Role {
     }
 
     /// Whether an entry that no container can have is changed or left out. Layers and exports were
-    /// made for containers, so such an entry refuses them.
+    /// made for containers, so one with such an entry is refused instead.
     const fn adapts(self) -> bool {
         matches!(self, Self::Whole | Self::Machine)
     }
@@ -76,7 +76,7 @@ pub(super) struct Unpacker<'a> {
     context: &'a CallContext,
     chunk: Vec<u8>,
     /// The paths that this layer has made, with their parents. Whiteouts hide only lower layers.
-    own: BTreeSet<PathBuf>,
+    layer_paths: BTreeSet<PathBuf>,
     /// The ACLs, which are set last: they may name accounts that come later in the archive, and
     /// files would inherit the default ACL of their folder.
     acls: Vec<(PathBuf, String, Acl)>,
@@ -90,7 +90,7 @@ pub(super) struct Unpacker<'a> {
     lost_attributes: u64,
 }
 
-/// An entry that exists by now, but lacks its contents and its attributes.
+/// An entry that has been created, but still lacks its contents and its attributes.
 struct Created {
     path: PathBuf,
     /// Open if it is a plain file.
@@ -116,7 +116,7 @@ impl<'a> Unpacker<'a> {
             space_guard,
             context,
             chunk: vec![0; CHUNK_BYTES],
-            own: BTreeSet::new(),
+            layer_paths: BTreeSet::new(),
             acls: Vec::new(),
             times: Vec::new(),
             remembered_bytes: 0,
@@ -211,7 +211,7 @@ impl<'a> Unpacker<'a> {
         self.add_attributes(&path, entry)
     }
 
-    /// `None`: nothing more is to be done for the entry.
+    /// Creates an entry. Returns `None` if nothing more is to be done for it.
     fn create(&mut self, entry: &Entry) -> io::Result<Option<Created>> {
         let path = safe_relative_path(&entry.path)?;
         if self.role.is_whole_server()
@@ -269,7 +269,8 @@ impl<'a> Unpacker<'a> {
         fs::hard_link(&original.path, &self.root.resolve_and_remove(path)?.path)
     }
 
-    /// Gives an entry to `nobody` if no container has its owner. It must not run as that user then.
+    /// Gives an entry to `nobody` if its owner is outside a container's ids. A program must then
+    /// not run as that user.
     fn access_in_container(&mut self, path: &Path, entry: &Entry) -> Access {
         let Access { uid, gid, mode } = entry.access;
         if uid.max(gid) < IDS {
@@ -304,7 +305,8 @@ impl<'a> Unpacker<'a> {
         Ok(())
     }
 
-    /// Notes what no container can have, and what became of it unless that refuses the archive.
+    /// Records an entry that no container can have: as a change with its remedy, or as a cause for
+    /// refusing the archive.
     fn note(&mut self, path: &Path, cause: String, remedy: &str) {
         if self.role.adapts() {
             self.findings.note_change(path, format!("{cause}; {remedy}"));
@@ -313,7 +315,7 @@ impl<'a> Unpacker<'a> {
         }
     }
 
-    /// Fills an empty file, and counts its bytes against the pool's room.
+    /// Fills an empty file, and counts its bytes against the pool's free space.
     pub(super) fn write_contents(
         &mut self,
         file: &File,
@@ -397,8 +399,8 @@ impl<'a> Unpacker<'a> {
         if self.set_attribute(path, name, &acl.value)? || name != ACCESS_ACL || !self.role.adapts() {
             return Ok(());
         }
-        // With an ACL, the group's bits of a mode are only an upper limit. Without it they would
-        // give the file's group the rights of all who are named.
+        // With an ACL, the group's bits of a mode are only an upper limit. Without the ACL they
+        // would give the file's group the rights of every account that the ACL names.
         let Ok(found) = self.root.find(path, OFlags::NOFOLLOW) else { return Ok(()) };
         let found = File::from(found);
         let state = found.metadata()?;
@@ -420,7 +422,7 @@ impl<'a> Unpacker<'a> {
 
     fn record_own_path(&mut self, path: &Path) -> io::Result<()> {
         for part in path.ancestors() {
-            if !self.own.insert(part.to_owned()) {
+            if !self.layer_paths.insert(part.to_owned()) {
                 break;
             }
             self.remember(part.as_os_str().len())?;
@@ -442,7 +444,7 @@ impl<'a> Unpacker<'a> {
             return Ok(());
         }
         let spot = self.root.resolve(path)?;
-        if !self.own.contains(path) {
+        if !self.layer_paths.contains(path) {
             records::remove(&spot.path)
         } else if is_folder(&spot.path) {
             self.hide_all_in(path)

@@ -1,6 +1,7 @@
-//! The passes in which a machine's root moves into a volume; see docs/internals/transfers.md.
+//! The passes in which a machine's root is imported into a volume; see docs/internals/transfers.md.
+//! The first pass brings all files, and later ones bring only changes.
 //!
-//! A later pass is unpacked beside the root folder, and renamed into it only once it is whole.
+//! A later pass is unpacked beside the root folder, and renamed into it only once it is complete.
 
 use std::ffi::OsStr;
 use std::fs::{self, File, Metadata};
@@ -36,7 +37,7 @@ pub(crate) struct Staged {
     stage: PathBuf,
     /// The old machine's root: the stage, or a folder in it.
     top: PathBuf,
-    /// `None`: the pass has the whole root.
+    /// The paths that the pass removes; `None` if the pass has the whole root.
     removed: Option<Vec<PathBuf>>,
     /// A line for each file that was changed or left out, since no container could have it.
     adapted: Vec<String>,
@@ -47,14 +48,15 @@ pub(crate) struct Incoming<R> {
     pub(crate) input: R,
     /// Whether the input has only changes, after the paths that are to be removed.
     pub(crate) has_changes: bool,
-    /// The most that the files may need.
+    /// The maximum size of the files.
     pub(crate) disk_bytes: Option<u64>,
-    /// The user who decompresses it.
+    /// The user who decompresses the input.
     pub(crate) reader: User,
 }
 
 impl<R: Read + Send> Incoming<R> {
-    /// Succeeds only after the input has ended. It changes none of the server's files.
+    /// Unpacks the pass beside the server's files, which stay unchanged. It succeeds only after the
+    /// input has ended.
     pub(crate) fn stage(self, volume: &Path, context: &CallContext) -> Result<Staged, Problem> {
         self.unpack(volume, context)
             .map_err(|problem| Problem::new(problem.code, problem.detail.replace("the image", "the archive")))
@@ -89,7 +91,7 @@ impl<R: Read + Send> Incoming<R> {
 }
 
 impl Staged {
-    /// Refuses the files of another machine than the one that has moved into the volume.
+    /// Refuses the files if they come from another machine than the volume's earlier passes.
     pub(crate) fn check_identity(&self, volume: &Path) -> Result<(), Problem> {
         let id_in = |top: PathBuf| {
             let (text, _) = Root::open(&top).ok()?.read_text(MACHINE_ID_FILE).ok()??;
@@ -105,7 +107,7 @@ impl Staged {
         }
     }
 
-    /// Makes the files those of the volume, in which no container may run.
+    /// Moves the staged files into the volume's root. No container may run on the volume.
     pub(crate) fn apply(self, volume: &Path) -> Result<ImportResult, Problem> {
         let rootfs = volume.join(ROOTFS);
         // A pass of changes brings only some of the listed files again.

@@ -1,5 +1,5 @@
 //! Stops an unpacking before the pool is full, so that the pool's running servers can still write,
-//! and before it has passed the disk of its server.
+//! and before it exceeds the disk size of its server.
 
 use std::fs::File;
 use std::io;
@@ -16,9 +16,10 @@ use crate::volume::root::Root;
 const BYTES_BETWEEN_MEASUREMENTS: u64 = 4 << 20;
 /// A file system allocates data in blocks of this size.
 const DISK_BLOCK_BYTES: usize = 4 << 10;
-/// The room that is counted for the name and the inode of an entry.
+/// The space that is counted for the name and the inode of an entry.
 const METADATA_BYTES: u64 = 1 << 10;
-/// The count may pass a disk by this fraction, so that the export of a full disk fits into it.
+/// The count may exceed a disk's size by this fraction, so that the export of a full disk fits into
+/// it.
 const DISK_TOLERANCE_DIVISOR: u64 = 16;
 
 /// Counts the bytes that are written into a pool. A file system reports its free space only for
@@ -41,12 +42,12 @@ impl SpaceGuard {
         Ok(Self { folder, at_start, written: 0, written_at_last_sync: 0, next_measurement: 0, disk: None })
     }
 
-    /// The same, for a server with a disk of this size.
+    /// Also limits the bytes to the size of a server's disk.
     pub(super) fn within(self, disk_bytes: Option<u64>) -> Self {
         Self { disk: disk_bytes.map(|bytes| (bytes, 0)), ..self }
     }
 
-    /// Counts the data of a file, or a piece of it. A file system keeps small files beside their
+    /// Counts the data of a file, or a chunk of it. A file system keeps small files beside their
     /// names, so the server's quota has counted less for them than a whole block.
     pub(super) fn take_data(&mut self, bytes: usize) -> io::Result<()> {
         let blocks = bytes.next_multiple_of(DISK_BLOCK_BYTES) as u64;

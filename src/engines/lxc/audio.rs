@@ -1,7 +1,7 @@
-//! Tells whether a container carries audio at this moment, so that a freeze would be heard.
+//! Detects whether a container carries audio at this moment, so that a freeze would be audible.
 //!
-//! The kernel's counters know that without a word from the guest or the sensors, whatever the ports
-//! and the signalling. A guest that misleads them only spares itself a freeze.
+//! It reads the kernel's counters of datagrams, so it needs neither the guest nor the sensors, and
+//! works with any ports and signalling. A guest that fakes traffic only avoids its own freeze.
 
 use std::cell::Cell;
 use std::thread;
@@ -12,10 +12,10 @@ use crate::process::Process;
 /// Longer than the time between two RTP packets of any usual codec.
 const SAMPLE_TIME: Duration = Duration::from_millis(70);
 
-/// Listens to one container, as often as its caller needs to know.
+/// Detects the traffic of one container. It can be asked repeatedly.
 #[derive(Default)]
 pub(super) struct AudioDetector {
-    /// The count of datagrams that has stood still for a whole sample.
+    /// The count of datagrams, if it has stayed the same for a whole sample.
     silent_at: Cell<Option<u64>>,
 }
 
@@ -34,7 +34,7 @@ impl AudioDetector {
         }
         wait();
         let is_silent = count() == before;
-        self.silent_at.set(before.filter(|_| is_silent));
+        self.silent_at.set(if is_silent { before } else { None });
         !is_silent
     }
 }
@@ -60,7 +60,8 @@ mod tests {
     fn only_an_unbroken_silence_spares_the_wait() {
         let listener = AudioDetector::default();
         let count = Cell::new(7);
-        // Whether it hears, and whether it has waited, if so many datagrams pass during a wait.
+        // Returns whether traffic is detected and whether the detector waited, if `passing`
+        // datagrams pass during a wait.
         let listen = |passing: u64| {
             let mut has_waited = false;
             let wait = || {

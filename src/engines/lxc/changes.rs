@@ -21,8 +21,9 @@ use crate::problem::{IoContext, failed, quoted};
 use crate::records;
 use crate::volume::ROOTFS;
 
-/// What a rollback need not undo. apt and dpkg write their part of it before they change a package.
-const PASSING: [&str; 12] = [
+/// The paths whose changes a rollback need not undo. apt and dpkg write to theirs before they
+/// change a package.
+const TRANSIENT_PATHS: [&str; 12] = [
     "run",
     "tmp",
     "var/cache",
@@ -43,7 +44,7 @@ const MAX_DEPTH: usize = 128;
 
 pub(crate) struct Watch {
     server_dir: ServerDir,
-    /// Since 1970.
+    /// The time since 1970.
     began_at: Duration,
     services: BTreeSet<u32>,
 }
@@ -55,7 +56,7 @@ impl Watch {
         Ok(Self { server_dir, began_at: now.saturating_sub(CLOCK_TICK), services })
     }
 
-    /// Says what has changed since the watch began; `None`: nothing.
+    /// Describes the first change since the watch began; `None` if nothing has changed.
     pub(crate) fn first_change(
         &self,
         volume: &Path,
@@ -71,7 +72,7 @@ impl Watch {
     }
 }
 
-/// The ids of a container's first process and of its children, which all daemons are.
+/// The PIDs of a container's first process and of its children, which include all daemons.
 fn services_of(server_dir: &ServerDir) -> Option<BTreeSet<u32>> {
     let init = Container::find(server_dir)?.init()?;
     let children = init.children().into_iter().filter(|child| !child.has_ended());
@@ -79,14 +80,14 @@ fn services_of(server_dir: &ServerDir) -> Option<BTreeSet<u32>> {
 }
 
 /// The first file at or below `place` whose inode has changed since a time. No program can set that
-/// time back, and a removal changes its folder. `path` is the place's name in the container.
+/// time back, and a removal changes its folder. `path` is the name of `place` in the container.
 fn changed_file(
     server_dir: &Path,
     path: &Path,
     since: Duration,
     context: &CallContext,
 ) -> io::Result<Option<PathBuf>> {
-    if PASSING.iter().any(|passing| path == Path::new(passing)) {
+    if TRANSIENT_PATHS.iter().any(|passing| path == Path::new(passing)) {
         return Ok(None);
     }
     context.check().map_err(io::Error::other)?;

@@ -1,4 +1,4 @@
-//! Works out how a command starts in a container: its user, its variables and its words.
+//! Works out how a command starts in a container: its user, its variables and its arguments.
 
 use std::path::Path;
 
@@ -11,7 +11,7 @@ use crate::volume::accounts::{Account, Accounts, uid_of};
 use crate::volume::files::GuestFiles;
 use crate::volume::launch::{Launch, MAX_GROUPS};
 
-/// The most bytes of a command's words and variables together.
+/// The maximum size of a command's arguments and variables together.
 const MAX_BYTES: usize = 100 << 10;
 const FALLBACK_SHELL: &str = "/bin/sh";
 /// Starts the shell `$0` as a login shell in the user's home folder.

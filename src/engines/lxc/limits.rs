@@ -1,7 +1,7 @@
 //! Limits a container's memory, swap, processes and disk I/O, with cgroup v1 or v2.
 //!
-//! The limits stand in the container's topmost cgroup. Its files belong to the host's root, so the
-//! guest can only make cgroups below it, which share the limits.
+//! The limits are set in the container's topmost cgroup. Its files belong to the host's root, so
+//! the guest can only make cgroups below it, which share the limits.
 
 use std::collections::BTreeSet;
 use std::fs::{self, Permissions};
@@ -25,8 +25,9 @@ const MAX_SEARCHED_ENTRIES: usize = 256;
 const PROCESS_FILE: &str = "pids.max";
 const MEMORY_FILE_V1: &str = "memory.limit_in_bytes";
 const MEMORY_FILE_V2: &str = "memory.max";
-/// The kernel reclaims other memory first, such as the page cache of a backup, while a guest uses
-/// less than its limit divided by this. Hosts overcommit, so all of it could not be promised.
+/// While a guest uses less than its limit divided by this number, the kernel reclaims other memory
+/// first, such as the page cache of a backup. The whole limit cannot be protected, since hosts
+/// overcommit.
 const PROTECTED_MEMORY_DIVISOR: u64 = 4;
 /// Version 1 limits the sum of memory and swap.
 const SWAP_FILE_V1: &str = "memory.memsw.limit_in_bytes";
@@ -34,8 +35,8 @@ const SWAP_FILE_V2: &str = "memory.swap.max";
 const IO_FILES_V1: [&str; 2] = ["blkio.throttle.read_bps_device", "blkio.throttle.write_bps_device"];
 const IO_FILE_V2: &str = "io.max";
 
-/// Those of the files above that were written in a container's cgroup, so the kernel has them.
-/// Under `ip netns exec` the service sees no other cgroups.
+/// The files that the service has written in some container's cgroup, which shows that the kernel
+/// has them. Under `ip netns exec` the service sees no other cgroups.
 static WRITTEN_FILES: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
 
 /// A file of a cgroup, and a line to write into it.
@@ -117,7 +118,7 @@ pub(crate) fn apply(server_dir: &ServerDir) -> Result<(), Problem> {
 }
 
 impl Cgroup {
-    /// `controller` is the name in version 1.
+    /// Finds the cgroup for a controller, which is given by its name in cgroup v1.
     fn of(cgroups: &Cgroups<'_>, controller: &str) -> Result<Self, Problem> {
         let v1 = cgroups.folder(controller).map(|folder| Self { folder, is_v1: true });
         let found = v1.or_else(|| Some(Self { folder: cgroups.folder("")?, is_v1: false }));
@@ -163,8 +164,9 @@ impl Cgroup {
         (used.unwrap_or(0).saturating_sub(cache), swap.unwrap_or(0))
     }
 
-    /// Sets the limits for memory and swap. They wait for the next boot if the guest would have
-    /// less than a quarter more than it uses, since the kernel would soon kill its processes.
+    /// Sets the limits for memory and swap. If they would leave the guest less than a quarter more
+    /// than it uses, they are deferred to the next boot, since the kernel would soon kill its
+    /// processes.
     fn limit_memory(&self, server_dir: &ServerDir, limits: &Limits) -> Result<(), Problem> {
         let is_tight = |limit: u64, used: u64| limit < used.saturating_add(used / 4);
         let (used, swapped) = self.memory_and_swap_use();

@@ -62,7 +62,10 @@ impl Container {
 
     fn current_settings(&self) -> Option<LiveSettings> {
         let at_start = || Some(LiveSettings::of(&fs::read_to_string(self.server_dir.folder.join("config")).ok()?));
-        self.last_change().filter(|_| !self.is_outdated()).map(|changed| changed.given).or_else(at_start)
+        match self.last_change() {
+        Some(change) if !self.is_outdated() => Some(change.given),
+        _ => at_start(),
+        }
     }
 
     /// Applies `definition` to the running container. Safe to repeat after a failure at any point.
@@ -97,7 +100,8 @@ impl Container {
         note(&wanted, true)
     }
 
-    /// Adds what the cards lack of their settings. A default route of the guest's own stays.
+    /// Adds the addresses and default routes that the NICs have lost. A default route that the
+    /// guest has set stays.
     pub(super) fn restore_addresses_and_routes(&self) -> Result<(), Problem> {
         let init = self.init().ok_or_else(|| failed("the container has ended"))?;
         let nics = self.current_settings().unwrap_or_default().nics;
@@ -132,8 +136,8 @@ impl Container {
         let before = links()?;
         let found = self.ports(&before)?;
         let files = PortFiles(&self.server_dir.folder);
-        // The guest can move a card into another namespace. Its port would lose its filter to the
-        // card's new port.
+        // The guest can move a NIC into another namespace. The old port would then lose its filter
+        // to the port of the new NIC.
         let mut moved = files.ports(&before);
         moved.retain(|port| found.iter().all(|link| link.number != port.number));
         for port in moved {
@@ -204,7 +208,7 @@ fn add_address(nic_name: &str, address: IpNet) -> Result<(), Problem> {
     ip(&format!("address replace {address} {more} dev {nic_name}")).map(drop).map_err(refused)
 }
 
-/// `verb` is that of `ip route`.
+/// Sets a default route. `verb` is the subcommand of `ip route`.
 fn set_default_route(verb: &str, nic: &LxcNic, gateway: IpAddr) -> Result<(), Problem> {
     let on_link = if nic.addresses.iter().any(|network| network.contains(&gateway)) { "" } else { " onlink" };
     ip(&format!("route {verb} default via {gateway} dev {}{on_link}", nic.name)).map(drop)

@@ -44,7 +44,7 @@ fn first_process_in(log: &str) -> Option<u32> {
 
 /// How the first process with this PID has ended. The monitor must have ended too.
 pub(crate) fn cause_of_end(folder: &Path, id: u32) -> ExitCause {
-    // A monitor that ends in order removes its PID file.
+    // A monitor that exits normally removes its PID file.
     cause_in(&read(folder), id, !folder.join("pid").exists())
 }
 

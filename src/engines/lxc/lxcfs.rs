@@ -1,4 +1,4 @@
-//! Shows a container its own figures in /proc, through the host's lxcfs.
+//! Shows a container its own resource usage in /proc, through the host's lxcfs.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc;

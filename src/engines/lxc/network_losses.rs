@@ -12,12 +12,12 @@ use ipnet::IpNet;
 use crate::nic_names::NicNames;
 use crate::engine::{Guest, ServerDir};
 
-/// The most that is read of a container's routes. With more, its losses are unknown.
+/// The maximum size of a container's routing table. With a larger one, its losses are unknown.
 const MAX_TABLE_BYTES: u64 = 256 << 10;
-/// A loss is mended at the second look that finds it. At the first, a script of the guest may be
-/// about to do that itself, and would fail.
+/// A loss is repaired at the second poll that finds it. At the first, a script of the guest may be
+/// about to restore it, and would then fail.
 const FIRST_ATTEMPT_AT_POLL: u32 = 2;
-/// The looks between two attempts at the same loss: a minute.
+/// The polls between two attempts to repair the same loss: a minute.
 const POLLS_BETWEEN_ATTEMPTS: u32 = 20;
 
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -36,8 +36,8 @@ struct Tables {
 }
 
 impl Losses {
-    /// What the container with this first process lacks. Each family of the `given` addresses has
-    /// come with a default route.
+    /// Finds what the container with this first process has lost. Each address family in `given`
+    /// came with a default route.
     pub(crate) fn of(init: u32, given: &[IpNet], names: &NicNames) -> Option<Self> {
         let read = |name| read_table(init, name);
         let has_v6 = given.iter().any(|network| network.addr().is_ipv6());
@@ -76,14 +76,14 @@ impl Losses {
 #[derive(Default)]
 pub(crate) struct NetworkRepairer {
     losses: Losses,
-    /// The looks in a row that have found them.
+    /// The number of consecutive polls that have found the same losses.
     polls: u32,
 }
 
 impl NetworkRepairer {
     pub(crate) const POLL_INTERVAL: Duration = Duration::from_secs(3);
 
-    /// Takes what a look has found. Returns whether to put that back now.
+    /// Records the losses that a poll has found. Returns whether to repair them now.
     pub(crate) fn is_due(&mut self, losses: Losses) -> bool {
         if losses != self.losses || losses == Losses::default() {
             *self = Self { losses, polls: 0 };
@@ -121,7 +121,8 @@ fn local_addresses(routes: &str, v6: &str) -> BTreeSet<IpAddr> {
     for line in routes.lines().map(str::trim) {
         match line.strip_prefix("|-- ") {
             Some(address) => leaf = address.parse::<IpAddr>().ok(),
-            None => found.extend(leaf.filter(|_| line == "/32 host LOCAL")),
+            None if line == "/32 host LOCAL" => found.extend(leaf),
+            None => {}
         }
     }
     let usable = v6.lines().filter(|line| !is_duplicate(line));
@@ -130,8 +131,8 @@ fn local_addresses(routes: &str, v6: &str) -> BTreeSet<IpAddr> {
     found
 }
 
-/// Whether the kernel has given an address up for good, since a neighbour answered for it at the
-/// start. A router's proxy does that after a move. The fifth column of `if_inet6` has the flags.
+/// Whether duplicate address detection has failed, so that the kernel has given the address up for
+/// good. A router's proxy causes that after a move. The fifth column of `if_inet6` has the flags.
 fn is_duplicate(line: &str) -> bool {
     const IFA_F_DADFAILED: u32 = 0x08;
     let flags = line.split_whitespace().nth(4).and_then(|flags| u32::from_str_radix(flags, 16).ok());
@@ -143,10 +144,10 @@ fn is_default_v4(line: &str) -> bool {
     line.split_whitespace().nth(7) == Some("00000000")
 }
 
-/// The second column of `ipv6_route` is the prefix's length. The kernel's own last resort has the
-/// highest metric.
+/// The second column of `ipv6_route` is the prefix's length. The kernel's own fallback route, which
+/// does not count, has the highest metric.
 fn is_default_v6(line: &str) -> bool {
-    let column = |server_dir| line.split_whitespace().nth(server_dir);
+    let column = |index| line.split_whitespace().nth(index);
     column(1) == Some("00") && column(5) != Some("ffffffff")
 }
 

@@ -22,7 +22,7 @@ const BUFFER_BYTES: usize = 1 << 20;
 
 /// An open socket keeps the container's network namespace alive, so drop it when `init` has ended.
 pub(crate) struct ReportSocket {
-    /// The socket, which does not block.
+    /// Non-blocking.
     pub(crate) socket: UdpSocket,
     /// A pidfd of the container's first process. It becomes readable when that process ends.
     pub(crate) init: OwnedFd,
@@ -43,7 +43,8 @@ impl ReportSocket {
     }
 }
 
-/// Whether a container is one of a template, or asks for the socket. Others may use its port.
+/// Whether a container comes from a template, or asks for the socket. Other containers may use that
+/// port themselves.
 pub(crate) fn wants_reports(server_dir: &ServerDir) -> bool {
     let asks = || Some(RunningContainer::find(server_dir).ok()??.files().ok()?.exists(REPORTS_MARKER));
     Launch::read(&server_dir.folder).is_ok_and(|launch| launch.reports_sip) || asks() == Some(true)

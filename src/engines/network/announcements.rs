@@ -1,5 +1,5 @@
-//! Tells a network where a container is. Everything here acts on the network namespace of the
-//! calling thread.
+//! Announces a container's location to its network. Everything here acts on the network namespace
+//! of the calling thread.
 //!
 //! A server keeps its MAC address when it changes hosts, so only the switches have to learn
 //! something at once. Any frame teaches them, and RARP counts against no limit for ARP.
@@ -17,14 +17,14 @@ use super::{nics, ip, netlink};
 use crate::nic_names::NicNames;
 use crate::problem::{IoContext, failed};
 
-/// How many times a location is shown, since a single frame can be lost.
+/// How many times an announcement is sent, since a single frame can be lost.
 const ROUNDS: usize = 3;
 const ROUND_INTERVAL: Duration = Duration::from_millis(50);
 const RARP_TYPE: [u8; 2] = [0x80, 0x35];
 const RARP_REQUEST: u8 = 3;
 /// The most addresses of a container that are announced. Its root can add any number.
 const MAX_ADDRESSES: usize = 16;
-/// The smallest capture, since it only sends.
+/// The capture only sends, so it gets the smallest snapshot length.
 const FRAME_BYTES: i32 = 64;
 const BUFFER_BYTES: i32 = 4 << 10;
 
@@ -36,7 +36,7 @@ pub(crate) fn announce_macs(nics: &[(String, Mac)]) -> Result<(), Problem> {
         fs::write(format!("/proc/sys/net/ipv4/conf/{name}/arp_notify"), "0")
             .failed_to("turn off gratuitous ARP")?;
         let _without_ipv6 = fs::write(format!("/proc/sys/net/ipv6/conf/{name}/ndisc_notify"), "1");
-        // A card that its guest keeps down cannot be opened, and has nothing to show.
+        // A NIC that its guest keeps down cannot be opened, and needs no announcement.
         senders.push((name, mac, open(name).ok()));
     }
     for round in 0..ROUNDS {
@@ -72,7 +72,7 @@ pub(crate) fn announce_addresses(names: &NicNames) -> Result<(), Problem> {
             await_budget();
         }
         let mut sender = open(&name).map_err(|error| failed(format!("cannot send on {name}: {error}")))?;
-        // The port drops it while the server has no lease.
+        // The port drops the frame while the server has no lease.
         let _counts_as_lost = sender.sendpacket(frame);
     }
     Ok(())
@@ -82,7 +82,7 @@ fn open(nic: &str) -> Result<Capture<Active>, pcap::Error> {
     Capture::from_device(nic)?.immediate_mode(true).snaplen(FRAME_BYTES).buffer_size(BUFFER_BYTES).open()
 }
 
-/// The frame with which QEMU announces a machine, too.
+/// Builds a RARP request, the frame with which QEMU also announces a machine.
 fn reverse_request(Mac(mac): Mac) -> Vec<u8> {
     let header = [&BROADCAST[..], &mac, &RARP_TYPE, &ARP_START, &[RARP_REQUEST]].concat();
     let mut frame = [&header[..], &mac, &[0; 4], &mac].concat();

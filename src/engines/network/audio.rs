@@ -16,7 +16,8 @@ use crate::problem::{failed, missing};
 
 /// `palisade_audio.c`, compiled; empty if the build had no clang.
 const OBJECT: &[u8] = include_bytes_aligned!(concat!(env!("OUT_DIR"), "/palisade_audio.o"));
-/// It comes after the lease, and after the filters that take the host's own packets aside.
+/// This classifier runs after the one for leases, and after the filters that divert the host's own
+/// packets.
 const SLOT: Slot = Slot { name: "palisade_audio", priority: 4 };
 /// The most entries of the map `streams`. A bridged call has eight: four of RTP, and four of RTCP.
 const MAX_ENTRIES: u32 = 131_072;
@@ -25,15 +26,15 @@ const MAX_OF_A_PORT: u32 = 32_768;
 /// A stream is reported for so long after its last packet, and then forgotten.
 const IDLE_MICROS: u64 = 20_000_000;
 
-/// The structs `key` and `stream`.
+/// A map from the C struct `key` to the C struct `stream`.
 type Streams = HashMap<MapData, [u8; 48], [u8; 160]>;
 
 /// The loaded classifier with its maps.
 pub(crate) struct AudioCounters {
     programs: [ProgramFd; 2],
-    /// `streams` and `strays`.
+    /// The maps `streams` and `strays`.
     maps: [Streams; 2],
-    /// The struct `budget`.
+    /// The values are the C struct `budget`.
     budgets: HashMap<MapData, u32, [u32; 2]>,
     clock_offset: i128,
 }
@@ -64,7 +65,8 @@ impl AudioCounters {
         })
     }
 
-    /// The port counts once [`Self::read`] has given it a budget.
+    /// Attaches the classifier to a port. It counts once [`Self::read`] has given the port a
+    /// budget.
     pub(crate) fn attach(&self, port: u32) -> io::Result<()> {
         SLOT.attach(port, self.programs.each_ref(), Existing::Replace)
     }
@@ -80,13 +82,14 @@ impl AudioCounters {
         let mut held = BTreeMap::<u32, u32>::new();
         for (map, is_budgeted) in self.maps.iter_mut().zip([true, false]) {
             let mut idle = Vec::new();
-            // The walk begins again whenever a flood evicts the entry at which it stands.
+            // The steps are limited, since the iteration restarts whenever a flood evicts its
+            // current entry.
             let steps = if is_budgeted { MAX_ENTRIES } else { MAX_OF_A_PORT };
             for (key, value) in BTreeMap::from_iter(map.iter().take(steps as usize).map_while(Result::ok)) {
                 let port = word(&key, 0);
                 let last = long(&value, 8);
                 match ports.get(&port).and_then(|position| servers.get_mut(*position)) {
-                    // The kernel is just counting its first packet.
+                    // The kernel is counting the stream's first packet at this moment.
                     Some(_) if last == 0 => {}
                     Some(server) if now < last + IDLE_MICROS => {
                         *held.entry(port).or_default() += u32::from(is_budgeted);
@@ -103,7 +106,8 @@ impl AudioCounters {
         for (port, position) in ports {
             let Some(server) = servers.get_mut(*position) else { continue };
             let is_whole = matches!(self.budgets.get(port, 0), Ok([_, 0]));
-            // Half a port's entries at a time, so that a few ports cannot fill the map unseen.
+            // Grant only half of a port's entries at a time, so that a few ports cannot fill the
+            // map between two reads.
             let room = limit.saturating_sub(held.get(port).copied().unwrap_or(0)).min(MAX_OF_A_PORT / 2);
             server.is_partial |= self.budgets.insert(port, [room, 0], 0).is_err() || !is_whole;
             server.now = now;

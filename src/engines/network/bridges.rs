@@ -28,13 +28,11 @@ const VPN_DEFAULT_ROUTE_PREFIX_LEN: u8 = 1;
 /// The kind of interface that a host has under the name of a network's bridge.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Interface {
-    /// No interface has that name.
     Missing,
     /// A bridge that Palisade made, and that has no ports but its tunnel and those of servers.
     OwnBridge,
     /// A bridge that the administrator manages.
     OtherBridge,
-    /// An interface that is not a bridge.
     NotABridge,
 }
 
@@ -46,7 +44,7 @@ pub struct BridgeView {
     /// Whether the host has an address in the range, or a route that overlaps it. Default routes
     /// and Palisade's own bridges do not count.
     pub is_range_reached: bool,
-    /// Whether the bridge leads to the network's gateway; `None`: it is not there.
+    /// Whether the bridge leads to the network's gateway; `None` if the bridge does not exist.
     pub uplink: Option<Uplink>,
 }
 
@@ -55,9 +53,9 @@ pub struct BridgeView {
 pub enum Uplink {
     /// A port that is no server's has a carrier, or the host is the gateway itself.
     Up,
-    /// None of those ports has a carrier.
+    /// No port other than those of servers has a carrier.
     Down,
-    /// It has no such port, which may be on purpose.
+    /// The bridge has only ports of servers, which may be on purpose.
     NoPort,
 }
 

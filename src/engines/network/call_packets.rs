@@ -1,5 +1,6 @@
-//! How nftables knows the datagrams of a call, by their first bytes. The filter of a port and the
-//! guard of the hosts share this, so that neither drops what the other takes for a call.
+//! The nftables tests that recognise the datagrams of a call by their first bytes. The filter of a
+//! port and the guard of the hosts share them, so that neither drops what the other treats as a
+//! call.
 
 use data_encoding::HEXLOWER;
 

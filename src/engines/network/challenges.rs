@@ -1,5 +1,5 @@
-//! Answers ACME's proofs by HTTP (RFC 8555, 8.3) on the wire, for the seconds of one order.
-//! docs/internals/networks.md gives the reasons.
+//! Answers ACME's HTTP challenges (RFC 8555, 8.3) with raw frames, for the seconds that one ACME
+//! order takes. docs/internals/networks.md gives the reasons.
 
 mod segments;
 
@@ -17,12 +17,13 @@ use crate::problem::{IoContext, failed, missing};
 
 /// The most devices that are listened on. Those that lead outside come first.
 const MAX_DEVICES: usize = 64;
-/// Room for a request in one frame, and for those of a tick.
+/// Buffer sizes: for a request in one frame, and for all requests of one tick.
 const FRAME_BYTES: i32 = 2_048;
 const BUFFER_BYTES: i32 = 1 << 20;
 /// The most frames of a device that one tick reads.
 const MAX_FRAMES: usize = 4_096;
-/// So many bytes of a token tell its request from all others. nftables compares no more at once.
+/// This many bytes of a token distinguish its request from all others. nftables compares no more at
+/// once.
 const COMPARED_BYTES: usize = 16;
 /// The lengths that a TCP header can have, in words of 32 bits.
 const HEADER_WORDS: std::ops::RangeInclusive<usize> = 5..=15;
@@ -36,7 +37,7 @@ pub(crate) struct Responder {
 impl Responder {
     /// How often to call [`Self::answer`].
     pub(crate) const TICK: Duration = Duration::from_millis(50);
-    /// How long the rules hide anything, if no service is left to remove them.
+    /// The timeout of the rules, which ends them if no service is left to remove them.
     pub(crate) const LONGEST: Duration = Duration::from_secs(1_800);
 
     /// Begins to answer at these addresses, and replaces `table` by the rules for that. `bridges`
@@ -68,7 +69,7 @@ impl Responder {
         Ok(Self { captures, answers, began: Instant::now() })
     }
 
-    /// Answers the frames that have come, and waits for none.
+    /// Answers the frames that have arrived, without blocking.
     pub(crate) fn answer(&mut self) {
         for capture in &mut self.captures {
             let has_ethernet = capture.get_datalink() == Linktype::ETHERNET;
@@ -82,13 +83,12 @@ impl Responder {
     }
 }
 
-/// The addresses of the host itself.
 pub(crate) fn own_addresses() -> Result<Vec<IpAddr>, Problem> {
     let all = netlink::addresses().failed_to("list the host's addresses")?;
     Ok(all.into_iter().map(|prefix| prefix.net.addr()).filter(|address| !address.is_loopback()).collect())
 }
 
-/// Removes the rules of an order.
+/// Removes the rules of an ACME order.
 pub(crate) fn end(table: &str) -> Result<(), Problem> {
     nftables::run(&removal(table))
 }
@@ -105,7 +105,8 @@ fn removal(table: &str) -> String {
         .concat()
 }
 
-/// Keeps the request for a token from any web server, and hides that port 80 is closed.
+/// Builds the rules that keep the request for a token from any web server, and hide that port 80 is
+/// closed.
 fn script(table: &str, addresses: &[IpNet], answers: &[String]) -> String {
     let mut requests = String::new();
     for token in answers.iter().filter_map(|answer| answer.split('.').next()).filter(|answer| !answer.is_empty()) {
@@ -117,9 +118,9 @@ fn script(table: &str, addresses: &[IpNet], answers: &[String]) -> String {
         }));
     }
     let sets = [4, 6].map(|version| {
-        let own = IpNet::aggregate(&addresses.to_vec()).into_iter().filter(|network| network.addr().is_ipv4() == (version == 4));
-        let own = Vec::from_iter(own.map(|network| network.to_string())).join(", ");
-        let elements = if own.is_empty() { own } else { format!("elements = {{ {own} }};") };
+        let networks = IpNet::aggregate(&addresses.to_vec()).into_iter().filter(|network| network.addr().is_ipv4() == (version == 4));
+        let networks = Vec::from_iter(networks.map(|network| network.to_string())).join(", ");
+        let elements = if networks.is_empty() { networks } else { format!("elements = {{ {networks} }};") };
         let seconds = Responder::LONGEST.as_secs();
         format!("set at{version} {{ type ipv{version}_addr; flags interval, timeout; timeout {seconds}s; {elements} }}\n")
     });

@@ -43,7 +43,7 @@ pub(crate) enum Existing {
     Keep,
 }
 
-/// A place among the filters of a port.
+/// A classifier's position among the filters of a port.
 #[derive(Clone, Copy)]
 pub(super) struct Slot {
     pub(super) name: &'static str,
@@ -113,7 +113,8 @@ fn is(error: &io::Error, code: Errno) -> bool {
 fn provide_clsact(port: u32) -> io::Result<()> {
     let qdisc = |kind| message(port, [CLSACT_HANDLE, CLSACT_PARENT, 0], kind);
     let provide = || change(RTM_NEWQDISC, NLM_F_CREATE, &qdisc("clsact"));
-    // An earlier version's questions have left the qdisc `ingress`, which has no egress side.
+    // The health checks of an earlier version have left the qdisc `ingress`, which has no egress
+    // side.
     provide().or_else(|_| {
         let _has_none = change(RTM_DELQDISC, 0, &qdisc("ingress"));
         provide()

@@ -28,7 +28,7 @@ const PROGRAMS: [&str; 2] = ["palisade_lease", "palisade_probe"];
 const MAPS: [&str; 5] = ["deadlines", "fences", "gateways", "kept", "seen"];
 /// The interface index of `lo` in every network namespace.
 const LOOPBACK: u32 = 1;
-/// The classifier comes before the filters for a machine's questions.
+/// The classifier runs before the filters for a machine's health checks.
 const SLOT: Slot = Slot { name: PROGRAMS[0], priority: 1 };
 const PROBE_SLOT: Slot = Slot { name: PROGRAMS[1], priority: 1 };
 /// The flag of linux/bpf.h with which an entry that exists stays as it is.
@@ -37,9 +37,9 @@ const BPF_NOEXIST: u64 = 1;
 /// When the kernel unplugs a server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Deadline {
-    /// The end of its lease, by the boot clock.
+    /// The end of the server's lease, by the boot clock.
     pub(crate) end: Duration,
-    /// If its gateway fences it, this applies instead.
+    /// Set if the server is fenced through its gateway. It then applies instead of `end`.
     pub(crate) fenced_server: Option<FencedServer>,
 }
 
@@ -80,7 +80,9 @@ impl Classifier {
         }
         let loaded = classifier::with_locked_memory(|| {
             let mut loader = EbpfLoader::new();
-            MAPS.into_iter().for_each(|name| _ = loader.map_max_entries(name, max_ports));
+            for name in MAPS {
+            loader.map_max_entries(name, max_ports);
+            }
             let mut loaded = loader.load(OBJECT)?;
             let [lease, probe] = PROGRAMS.map(|name| classifier::load_program(&mut loaded, name));
             let mut ids = KernelIds { object: object_hash(), programs: [0; 2], maps: [0; 5] };
@@ -100,7 +102,10 @@ impl Classifier {
     pub(crate) fn find(ids: &KernelIds) -> Option<Self> {
         let program = |id| loaded_programs().flatten().find(|info| info.id() == id)?.fd().ok();
         let [lease, probe] = ids.programs.map(program);
-        let lease = lease.filter(|_| ids.object == object_hash())?;
+        if ids.object != object_hash() {
+        return None;
+        }
+        let lease = lease?;
         // Only a probe port keeps the second program in the kernel.
         let probe = probe.or_else(|| Self::load(1).ok()?.programs.into_iter().next_back())?;
         Self::with(ids.clone(), [lease, probe]).ok()
@@ -141,7 +146,7 @@ impl Classifier {
 
     /// Sets a port's deadline. After a failure the port passes nothing.
     pub(crate) fn set(&mut self, port: u32, deadline: &Deadline) -> io::Result<()> {
-        // The end comes first, since it applies as soon as the fence has gone.
+        // Write the end first, since it applies as soon as the entry for fencing is removed.
         let outcome =
             self.deadlines.insert(port, self.kernel_time(deadline.end), 0).map_err(io::Error::other);
         let outcome = outcome.and_then(|()| match &deadline.fenced_server {
@@ -152,7 +157,8 @@ impl Classifier {
         outcome.inspect_err(|_| self.forget(port))
     }
 
-    /// The same for a process beside the service. What the service has set is newer, and stays.
+    /// Like [`Self::set`], for a process other than the service. A deadline that the service has
+    /// set is newer, and stays.
     pub(crate) fn set_first(&mut self, port: u32, deadline: &Deadline) -> io::Result<()> {
         match (self.deadlines.insert(port, self.kernel_time(deadline.end), BPF_NOEXIST), &deadline.fenced_server) {
             (Err(error), _) => self.deadlines.get(&port, 0).map(drop).map_err(|_| io::Error::other(error)),
@@ -175,7 +181,7 @@ impl Classifier {
         SLOT.attach(port, [&self.programs[0]; 2], existing)
     }
 
-    /// Keeps the frames that guests have forged from a probe port.
+    /// Keeps frames that guests have forged away from a probe port.
     pub(crate) fn guard_probe(&self, port: u32) -> io::Result<()> {
         PROBE_SLOT.attach(port, [&self.programs[1]; 2], Existing::Replace)
     }

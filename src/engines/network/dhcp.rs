@@ -1,8 +1,8 @@
-//! Tells virtual machines their IPv4 addresses on Palisade's own bridges: one dnsmasq for each
-//! bridge, which answers only their MAC addresses. Any other bridge leads to a network that may
-//! have a DHCP server of its own.
+//! Gives virtual machines their IPv4 addresses by DHCP on Palisade's own bridges: one dnsmasq for
+//! each bridge, which answers only their MAC addresses. Any other bridge leads to a network that
+//! may have a DHCP server of its own.
 //!
-//! Leases never end, so a machine keeps its address whatever happens to dnsmasq.
+//! DHCP leases never end, so a machine keeps its address whatever happens to dnsmasq.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -37,8 +37,8 @@ fn served(definition: &RunConfig) -> impl Iterator<Item = (&str, &NicConfig)> {
     let first = |nic: &NicConfig| {
         definition.addresses().find(|config| config.number == nic.number && config.gateway.is_ipv4())
     };
-    let own = definition.nics().filter_map(first).filter(|nic| !nic.awaits_bridge && nic.vlan.is_none());
-    own.filter_map(|config| Some((config.bridge.as_deref()?, config))).filter(|(bridge, config)| {
+    let candidates = definition.nics().filter_map(first).filter(|nic| !nic.awaits_bridge && nic.vlan.is_none());
+    candidates.filter_map(|config| Some((config.bridge.as_deref()?, config))).filter(|(bridge, config)| {
         let view = bridges::inspect_bridge(bridge, config.address, config.gateway);
         view.is_ok_and(|view| {
             matches!(view.interface, bridges::Interface::OwnBridge | bridges::Interface::Missing)
@@ -79,15 +79,15 @@ pub(crate) fn follow(directory: &Path, running: impl FnOnce() -> Vec<RunConfig>)
 }
 
 /// The lines for one card. An option without a value keeps dnsmasq from naming itself there.
-fn settings_of(definition: &RunConfig, own: &NicConfig) -> String {
-    let mac = own.mac;
-    let tag = own.mac.to_string().replace(':', "");
-    let is_default = definition.default_routes().any(|route| route == own);
-    let router = if is_default { format!(",{}", own.gateway) } else { String::new() };
+fn settings_of(definition: &RunConfig, nic: &NicConfig) -> String {
+    let mac = nic.mac;
+    let tag = nic.mac.to_string().replace(':', "");
+    let is_default = definition.default_routes().any(|route| route == nic);
+    let router = if is_default { format!(",{}", nic.gateway) } else { String::new() };
     let servers =
         name_servers::of_guest(&definition.name_servers).into_iter().filter(|server| server.is_ipv4());
     let servers: String = servers.map(|server| format!(",{server}")).collect();
-    let address = own.address;
+    let address = nic.address;
     let name = &definition.name;
     format!(
         "dhcp-range={},static,{}\ndhcp-host={mac},id:*,set:{tag},{},infinite\ndhcp-option=tag:{tag},12,\"{name}\"\n\
@@ -99,13 +99,13 @@ fn settings_of(definition: &RunConfig, own: &NicConfig) -> String {
 }
 
 /// The lines for a card behind a tunnel, and for an address in no subnet of its bridge.
-fn link_settings(bridge: &str, own: &NicConfig) -> String {
-    let tag = own.mac.to_string().replace(':', "");
+fn link_settings(bridge: &str, nic: &NicConfig) -> String {
+    let tag = nic.mac.to_string().replace(':', "");
     let mut lines = tunnels::mtu_of(bridge)
         .map(|mtu| format!("dhcp-option-force=tag:{tag},option:mtu,{mtu}\n"))
         .unwrap_or_default();
-    if own.has_distant_gateway() {
-        lines += &format!("shared-network={bridge},{}\n", own.address.addr());
+    if nic.has_distant_gateway() {
+        lines += &format!("shared-network={bridge},{}\n", nic.address.addr());
     }
     lines
 }

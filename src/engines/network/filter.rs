@@ -76,7 +76,7 @@ impl PortFiles<'_> {
         self.0.join(FOLDER).join(name)
     }
 
-    /// `None` for a server that does not run.
+    /// Reads the settings; `None` for a server that does not run.
     pub(crate) fn settings(self) -> Option<Settings> {
         records::read(&self.path(SETTINGS)).ok()?
     }
@@ -193,10 +193,11 @@ fn script(rules: &PortRules) -> String {
         lines.push(format!("bridge vlan add dev $port vid {vlan} pvid untagged"));
     }
     lines.extend(bandwidth::commands(rules, "$port"));
-    // A deletion makes `nft` wait for the kernel, so a card's first port goes without one.
+    // A deletion makes `nft` wait for the kernel, so it is skipped for a NIC's first port.
     lines.push(format!("detach=; [ ! -e ports/$card.port ] || detach='{}'", rules.detach()));
     let or_go_on = if rules.is_needed { "" } else { " 2>/dev/null || true" };
-    // Inbound rules that fail must not keep the server from its phones. The service notices it.
+    // A failure of the inbound rules must not cut the server off from its phones. The service
+    // notices the failure later.
     let load = rules.load("$port");
     lines.push(format!("nft --file - <<END 2>/dev/null && return\n$detach\n{load}END"));
     let load = rules.without_inbound().load("$port");

@@ -1,4 +1,5 @@
-//! Keeps guests from the hosts, and from private networks under their host's address.
+//! The guard: nftables tables that keep guests away from the hosts, and from the private networks
+//! that they could reach under their host's address. An *opening* is an exception to that.
 //! docs/internals/networks.md gives the reasons.
 
 mod rules;
@@ -43,12 +44,12 @@ struct State {
     guard: Guard,
     /// The commands that this process has last run.
     loaded: String,
-    /// Whether the kernel still remembers conversations from before a change of the openings.
+    /// Whether the kernel still remembers flows from before a change of the openings.
     must_forget: bool,
 }
 
 impl GuardTables {
-    /// `tag` tells this service's tables from those of other services on the machine.
+    /// `tag` distinguishes this service's tables from those of other services on the machine.
     pub(crate) fn open(directory: &Path, tag: &str) -> Self {
         let record = directory.join(RECORD_FILE);
         let guard = records::read(&record).inspect_err(|problem| {

@@ -13,10 +13,10 @@ use super::netlink::{Link, Prefix};
 use super::ports;
 use crate::problem::{IoContext, failed};
 
-/// Room for a neighbour advertisement.
+/// Enough for a neighbour advertisement.
 const FRAME_BYTES: u16 = 128;
 const BUFFER_BYTES: i32 = 64 << 10;
-/// More frames than that buffer holds.
+/// More frames than the capture's buffer holds.
 const MAX_BUFFERED_FRAMES: usize = 4_096;
 
 // Operations of classic BPF, and the offsets of a frame's properties (linux/filter.h).
@@ -60,7 +60,8 @@ pub(crate) struct HostInterface {
 }
 
 impl HostInterface {
-    /// `None`: the host is not known to be in the network's VLAN.
+    /// Chooses the interface for a network; `None` if the host is not known to be in the network's
+    /// VLAN.
     pub(super) fn choose(links: &[Link], addresses: &[Prefix], network: &ProbedNetwork) -> Option<Self> {
         let bridge = ports::named(links, &network.bridge)?;
         let on = |link: &Link| {
@@ -85,7 +86,7 @@ impl HostInterface {
         Some(Self { name: link.name.clone(), mac: link.mac?, address })
     }
 
-    /// Opens it for sending, and for the answers to questions.
+    /// Opens the interface for sending, and for receiving the answers to probes.
     pub(crate) fn listen(&self) -> Result<Capture<Active>, Problem> {
         let open = || {
             let wanted = Capture::from_device(self.name.as_str())?.immediate_mode(true);
@@ -94,7 +95,12 @@ impl HostInterface {
         let mut capture =
             open().map_err(|error| failed(format!("cannot listen on {}: {error}", self.name)))?;
         SockRef::from(&capture).attach_filter(&ANSWERS).failed_to("filter the answers to probes")?;
-        let _unfiltered = (0..MAX_BUFFERED_FRAMES).take_while(|_| capture.next_packet().is_ok()).count();
+        // Discard the frames that arrived before the filter was attached.
+        for _ in 0..MAX_BUFFERED_FRAMES {
+        if capture.next_packet().is_err() {
+        break;
+        }
+        }
         Ok(capture)
     }
 }

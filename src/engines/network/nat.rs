@@ -60,7 +60,7 @@ pub(crate) fn check(definition: &RunConfig) -> Result<(), Problem> {
 }
 
 impl Nat {
-    /// `tag` tells this service's table from those of other services on the machine.
+    /// `tag` distinguishes this service's table from those of other services on the machine.
     pub(crate) fn new(directory: &Path, tag: &str) -> Self {
         let table = format!("inet palisade_nat_{tag}");
         Self { directory: directory.to_owned(), table, applied: Mutex::default() }
@@ -129,7 +129,9 @@ impl Nat {
     fn write_table(&self, networks: &[Network], applied: &mut Option<Applied>) -> Result<(), Problem> {
         let mut ranges = Vec::new();
         for network in networks {
-            ranges.extend(network.is_on_own_bridge()?.then_some(network.range));
+            if network.is_on_own_bridge()? {
+            ranges.push(network.range);
+            }
         }
         let script = script(&self.table, &ranges);
         let path = self.directory.join(SCRIPT_FILE);
@@ -159,9 +161,12 @@ pub(super) fn turn_on_forwarding(ranges: &[IpNet]) -> Result<(), Problem> {
 
 impl Network {
     /// The network of an address, if the address asks for NAT on a bridge that Palisade may make.
-    fn of(own: &NicConfig) -> Option<Self> {
-        let bridge = own.bridge.clone().filter(|_| own.has_nat && !own.awaits_bridge)?;
-        Some(Self { bridge, range: own.address.trunc(), gateway: own.gateway })
+    fn of(nic: &NicConfig) -> Option<Self> {
+    if !nic.has_nat || nic.awaits_bridge {
+    return None;
+    }
+    let bridge = nic.bridge.clone()?;
+    Some(Self { bridge, range: nic.address.trunc(), gateway: nic.gateway })
     }
 
     fn is_on_own_bridge(&self) -> Result<bool, Problem> {

@@ -31,11 +31,11 @@ pub(super) const ARP_START: [u8; 7] = [0, 1, 8, 0, 6, 4, 0];
 const SOLICITATION: u8 = 135;
 const ADVERTISEMENT: u8 = 136;
 const ICMPV6: u8 = 58;
-/// A question without an answer is sent twice, since a frame can be lost.
+/// An unanswered request is sent a second time, since a frame can be lost.
 const ROUNDS: usize = 2;
 /// A machine on a switch answers within a millisecond or two, and a new server waits for this.
 const ANSWER_WAIT: Duration = Duration::from_millis(30);
-/// Room for a neighbour advertisement with a VLAN tag.
+/// Enough for a neighbour advertisement with a VLAN tag.
 const FRAME_BYTES: i32 = 128;
 const BUFFER_BYTES: i32 = 256 << 10;
 /// The most frames that are read in one round, however busy the network is.
@@ -43,8 +43,8 @@ const MAX_FRAMES: usize = 4_096;
 
 /// The engine service's share of the host's budget for ARP.
 static BUDGET: Mutex<ArpBudget> = Mutex::new(ArpBudget::new());
-/// The results of the latest probes. It is locked during a probe, so that those of servers which
-/// are added at the same time ask for no address twice.
+/// The results of the latest probes. The lock is held during a probe, so that servers which are
+/// added at the same time do not probe one address twice.
 static RESULTS: Mutex<BTreeMap<Asked, Outcome>> = Mutex::new(BTreeMap::new());
 
 /// A bridge, a VLAN and an address.
@@ -58,12 +58,13 @@ struct Outcome {
 /// An ARP request or a neighbour solicitation.
 pub(crate) struct Question {
     pub(crate) sender: Mac,
-    /// The sender's address for ARP. With 0.0.0.0 the question lays claim to `address` (RFC 5227).
+    /// The sender's address for ARP. With 0.0.0.0 the request claims `address` (RFC 5227).
     pub(crate) from: Ipv4Addr,
     pub(crate) address: IpAddr,
-    /// The only machine that is asked; `None`: all are.
+    /// The recipient of a unicast request; `None` means all machines.
     pub(crate) to: Option<Mac>,
-    /// Goes where receivers ignore it: into the target's MAC address, or the reserved field.
+    /// A marker that goes into a field which receivers ignore: the target's MAC address, or the
+    /// reserved field.
     pub(crate) mark: [u8; 4],
 }
 
@@ -142,7 +143,8 @@ fn listen(device: &Link, vlan: Option<u16>) -> Result<Capture<Active>, pcap::Err
     Ok(capture)
 }
 
-/// The bridge itself is usually no member of a VLAN, so a VLAN is asked at the bridge's uplinks.
+/// The devices on which to probe. The bridge itself is usually no member of a VLAN, so a VLAN is
+/// probed at the bridge's uplinks.
 fn devices_for<'a>(links: &'a [Link], bridge: &'a Link, vlan: Option<u16>) -> Vec<&'a Link> {
     if vlan.is_none() {
         return vec![bridge];
@@ -152,7 +154,8 @@ fn devices_for<'a>(links: &'a [Link], bridge: &'a Link, vlan: Option<u16>) -> Ve
     links.iter().filter(is_uplink).collect()
 }
 
-/// Those addresses of a probe that a machine has, with its MAC address. This host counts too.
+/// Returns those addresses of a probe that a machine has, each with its MAC address. This host
+/// counts too.
 pub(crate) fn ask(probe: &AddressProbe) -> Result<Vec<(IpAddr, Mac)>, Problem> {
     let arrived_at = since_boot();
     let key = |address: &IpAddr| (probe.bridge.clone(), probe.vlan, *address);
@@ -183,19 +186,19 @@ fn ask_network(probe: &AddressProbe) -> Result<BTreeSet<(IpAddr, Mac)>, Problem>
     for device in devices_for(&links, bridge, probe.vlan) {
         captures.push(listen(device, probe.vlan).map_err(unable)?);
     }
-    let mut own = netlink::addresses().failed_to("list the host's addresses")?;
-    own.retain(|prefix| prefix.link == Some(bridge.number));
+    let mut bridge_addresses = netlink::addresses().failed_to("list the host's addresses")?;
+    bridge_addresses.retain(|prefix| prefix.link == Some(bridge.number));
     let frame_for = |address: IpAddr| {
         // An ordinary request claims nothing, and passes the switches that drop probes.
-        let near = own.iter().find(|prefix| probe.vlan.is_none() && prefix.net.contains(&address));
+        let near = bridge_addresses.iter().find(|prefix| probe.vlan.is_none() && prefix.net.contains(&address));
         let from = match near.map(|prefix| prefix.net.addr()) {
             Some(IpAddr::V4(from)) => from,
             Some(IpAddr::V6(_)) | None => Ipv4Addr::UNSPECIFIED,
         };
         with_tag(Question { sender, from, address, to: None, mark: [0; 4] }.frame()?, probe.vlan)
     };
-    // A host does not hear its own questions.
-    let mut answers = BTreeSet::from_iter(own.iter().map(|prefix| (prefix.net.addr(), sender)));
+    // A host does not receive its own requests, so its addresses are added here.
+    let mut answers = BTreeSet::from_iter(bridge_addresses.iter().map(|prefix| (prefix.net.addr(), sender)));
     for _ in 0..ROUNDS {
         let is_open = |address: &IpAddr| answers.iter().all(|(answered, _)| answered != address);
         for frame in probe.addresses.iter().copied().filter(is_open).filter_map(frame_for) {

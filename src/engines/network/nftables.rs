@@ -43,7 +43,7 @@ pub(super) enum Family {
 }
 
 impl Family {
-    /// Its word in nftables, which is also that of its header.
+    /// The family's name in nftables, which is also the name of its header.
     pub(super) const fn name(self) -> &'static str {
         match self {
             Self::Ipv4 => "ip",
@@ -58,9 +58,9 @@ impl Family {
 
 #[derive(PartialEq, Eq)]
 pub(super) struct Chain {
-    /// The interface that the chain hangs on; empty if there is none.
+    /// The interface to which the chain is attached; empty if there is none.
     pub(super) device: String,
-    /// The number of its rules, and of the rules that lead to it.
+    /// The number of rules in the chain, plus the number of rules that lead to it.
     pub(super) rules: u32,
     notes: String,
 }

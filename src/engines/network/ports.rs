@@ -21,7 +21,7 @@ const HIGHEST_UNICAST_MAC_BYTE: u8 = 0xfe;
 /// The device group of the tunnels in bridges.
 pub(super) const TUNNEL_GROUP: u32 = NetworkRouting::DEVICE_GROUP + 1;
 
-/// The name of the tap interface for a virtual machine's card; `place` is the card's index.
+/// The name of the tap interface for the NIC of a virtual machine with this index.
 pub(crate) fn tap_name(machine: &str, index: usize) -> String {
     // The first card hashes the bare name, to match machines that an earlier version started.
     let nic = if index == 0 { machine.to_owned() } else { format!("{machine}/{index}") };

@@ -15,9 +15,9 @@ use super::wake::inside;
 use super::{batch, ip, ports};
 use crate::problem::{IoContext, failed, missing};
 
-/// Room for the largest notice.
+/// Enough for the largest notice.
 const FRAME_BYTES: i32 = 1_024;
-/// Room for the answers of about a hundred servers at once.
+/// Enough for the answers of about a hundred servers at once.
 const BUFFER_BYTES: i32 = 128 << 10;
 
 /// The namespace of all probe ports of one agent.
@@ -54,15 +54,17 @@ impl Interfaces {
     }
 
     pub(crate) fn host_interface(&self, network: &ProbedNetwork) -> Option<HostInterface> {
-        let is_of_use = !network.is_unshared && !self.own_addresses(network).is_gateway;
-        HostInterface::choose(&self.links, &self.addresses, network).filter(|_| is_of_use)
+        if network.is_unshared || self.own_addresses(network).is_gateway {
+        return None;
+        }
+        HostInterface::choose(&self.links, &self.addresses, network)
     }
 
     pub(crate) fn own_addresses(&self, network: &ProbedNetwork) -> OwnAddresses {
-        let own = || self.addresses.iter().map(|prefix| prefix.net.addr());
+        let host_addresses = || self.addresses.iter().map(|prefix| prefix.net.addr());
         OwnAddresses {
-            has_address: own().any(|address| network.guest.contains(&address)),
-            is_gateway: own().any(|address| address == network.gateway),
+            has_address: host_addresses().any(|address| network.guest.contains(&address)),
+            is_gateway: host_addresses().any(|address| address == network.gateway),
         }
     }
 }

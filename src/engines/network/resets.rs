@@ -1,4 +1,5 @@
-//! Drops the TCP resets of servers that stop or boot. The kernel ends that in time by itself.
+//! Drops the TCP resets of servers that stop or boot. The entries expire in the kernel by
+//! themselves.
 
 use engine_protocol::HiddenResets;
 use log_format::event::Problem;
@@ -21,7 +22,7 @@ fn nft(script: &str) -> Result<(), Problem> {
     program::run(program::command("nft").arg(script), &CallContext::default()).map(drop)
 }
 
-/// One transaction, which also makes the table if that is missing.
+/// Builds one transaction, which also creates the table if it is missing.
 fn script(HiddenResets { macs, closing_ports, seconds }: &HiddenResets) -> String {
     let set = |name, key| format!("add set {TABLE} {name} {{ type {key}; flags timeout; }}");
     let mut lines = vec![
@@ -36,7 +37,8 @@ fn script(HiddenResets { macs, closing_ports, seconds }: &HiddenResets) -> Strin
             "add rule {TABLE} ends tcp flags fin ether saddr @closing ether saddr . tcp sport @ports drop"
         ),
     ];
-    // An element that exists would keep its time, and only one that exists can be deleted.
+    // Adding an existing element would not renew its timeout, and only an existing one can be
+    // deleted.
     let mut replace = |set: &str, key: String, is_wanted: bool| {
         lines.extend(["add", "delete"].map(|verb| format!("{verb} element {TABLE} {set} {{ {key} }}")));
         if is_wanted && 0 < *seconds {

@@ -1,5 +1,9 @@
 //! Brings the kernel's tunnels, routes and forwards in line with a [`Routing`].
 //! docs/internals/networks.md gives the reasons.
+//!
+//! [`Kernel`] remembers what was applied. Tunnels are VXLAN devices between hosts, and may be
+//! encrypted by WireGuard. A host has two WireGuard devices, its *key slots*: one carries the
+//! traffic while the other gets a new key.
 
 pub(crate) mod announced;
 mod encryption;
@@ -34,7 +38,7 @@ const MAX_TAKEN_PORTS: usize = 256;
 /// What this service has given the kernel.
 pub(crate) struct Kernel {
     table: String,
-    /// The last state for which all has succeeded, and when.
+    /// The last inputs that were applied completely, and when.
     applied: Option<(KernelInputs, Instant)>,
     script: String,
     /// What `nft` listed just after that script.
@@ -45,7 +49,7 @@ pub(crate) struct Kernel {
     encryption: Option<HostEncryption>,
 }
 
-/// All on which the kernel's state depends.
+/// Everything on which the kernel's state depends.
 #[derive(PartialEq, Eq)]
 struct KernelInputs {
     routing: Routing,
@@ -55,8 +59,8 @@ struct KernelInputs {
 }
 
 impl Kernel {
-    /// `tag` tells this service's tables from those of other services on the machine. `keys` is the
-    /// file for the private keys of the tunnels.
+    /// `tag` distinguishes this service's tables from those of other services on the machine.
+    /// `keys` is the file for the private keys of the tunnels.
     pub(crate) fn new(tag: &str, keys: PathBuf) -> Self {
         let table = format!("palisade_routing_{tag}");
         Self {
@@ -70,17 +74,17 @@ impl Kernel {
         }
     }
 
-    /// What this host sees of its encryption; `None`: the kernel has not taken it yet.
+    /// The state of this host's encryption; `None` until the kernel has accepted it.
     pub(crate) fn encryption(&self) -> Option<HostEncryption> {
         self.encryption.clone()
     }
 
-    /// Why keys or lanes could not be renewed. The tunnels go on with the present ones.
+    /// Why keys or key slots could not be renewed. The tunnels go on with the present ones.
     pub(crate) fn problem_with_keys(&self) -> Option<Problem> {
         self.encryptor.problem.clone()
     }
 
-    /// It starts no program unless something has changed, or a repair is due.
+    /// Applies a routing. It starts no program unless something has changed, or a repair is due.
     pub(crate) fn follow(&mut self, routing: &Routing) -> Result<(), Problem> {
         let present = links()?;
         let underlay = Underlay::of(routing, &present)?;
@@ -153,8 +157,10 @@ pub(crate) fn links() -> Result<Vec<Link>, Problem> {
 pub(crate) fn taken_ports(routing: &Routing) -> Vec<(Protocol, u16)> {
     let at_host = routing.held().filter(|server| server.is_at_host);
     let forwards = Vec::from_iter(at_host.flat_map(|server| &server.outside.forwards));
-    let protocols = [Protocol::Udp, Protocol::Tcp].into_iter().filter(|_| !forwards.is_empty());
-    let all = protocols.flat_map(|protocol| {
+    if forwards.is_empty() {
+    return Vec::new();
+    }
+    let all = [Protocol::Udp, Protocol::Tcp].into_iter().flat_map(|protocol| {
         sockets::listening_ports(protocol).into_iter().map(move |port| (protocol, port))
     });
     all.filter(|(protocol, port)| {

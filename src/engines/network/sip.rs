@@ -1,4 +1,7 @@
 //! Checks whether a server answers SIP, by sending it an OPTIONS request.
+//!
+//! A *route* is the path on which a request reaches a server, and a *round* checks many servers at
+//! once. A *private link* connects the host to one port without crossing the bridge.
 
 pub(crate) mod private_link;
 pub(crate) mod round;

@@ -17,7 +17,8 @@ pub(crate) fn has_bgp_session() -> bool {
     connections().any(|socket| [socket.local.port(), socket.remote.port()].contains(&BGP_PORT))
 }
 
-/// The open connections of TCP to programs of this machine: who has begun each, and where it leads.
+/// The established TCP connections to programs of this machine, each with its source and its
+/// destination.
 pub(super) fn accepted_connections() -> Vec<(IpAddr, SocketAddr)> {
     let listening = listening_ports(Protocol::Tcp);
     let accepted = connections().filter(|socket| listening.contains(&socket.local.port()));

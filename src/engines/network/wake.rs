@@ -25,7 +25,7 @@ const BURST: usize = 20;
 const PAUSE: Duration = Duration::from_millis(20);
 /// How long a machine's stand-in waits for the MAC addresses of its neighbours.
 const LINGER: Duration = Duration::from_millis(300);
-/// As `wake.sh` names it.
+/// The name that `wake.sh` gives the stand-in's interface.
 pub(crate) const STAND_IN_NIC: &str = "wake";
 const HOP_LIMIT: u8 = 64;
 const WINDOW: u16 = 1_024;
@@ -39,19 +39,20 @@ pub(crate) fn from_container(process: &OwnedFd, packets: &[Packet]) -> Result<()
 }
 
 /// Sends in the name of a machine.
-pub(crate) fn from_port(port: &str, nic: (&NicConfig, Mac), packets: &[Packet]) -> Result<(), Problem> {
-    as_guest(port, nic, || {
+pub(crate) fn from_port(port: &str, nic: &NicConfig, mac: Mac, packets: &[Packet]) -> Result<(), Problem> {
+as_guest(port, nic, mac, || {
         let sent = send(packets);
         thread::sleep(LINGER);
         sent
     })
 }
 
-/// Works in a network namespace that stands in for a guest, with its address and MAC address. Its
-/// interface is [`STAND_IN_NIC`].
+/// Runs `work` in a network namespace that stands in for a guest, with its address and MAC address.
+/// Its interface is [`STAND_IN_NIC`].
 pub(crate) fn as_guest<T: Send>(
     port: &str,
-    (nic, mac): (&NicConfig, Mac),
+    nic: &NicConfig,
+    mac: Mac,
     work: impl FnOnce() -> Result<T, Problem> + Send,
 ) -> Result<T, Problem> {
     let link = format!("wake{:08x}", getrandom::u32().map_err(failed)?);
@@ -76,7 +77,7 @@ pub(crate) fn as_guest<T: Send>(
     })
 }
 
-/// Works on a thread of its own in a network namespace, or in that of a process.
+/// Runs `work` on a thread of its own in a network namespace, or in that of a process.
 pub(super) fn inside<T: Send>(
     network: &OwnedFd,
     work: impl FnOnce() -> Result<T, Problem> + Send,
@@ -111,9 +112,9 @@ fn send(packets: &[Packet]) -> Result<(), Problem> {
 }
 
 pub(crate) fn bare_ack(
-    DeadConnection { own, peer, sequence, acknowledged }: &DeadConnection,
+    DeadConnection { own: local, peer, sequence, acknowledged }: &DeadConnection,
 ) -> Option<Packet> {
-    let segment = header(own.ip(), peer.ip())?.tcp(own.port(), peer.port(), *sequence, WINDOW);
+    let segment = header(local.ip(), peer.ip())?.tcp(local.port(), peer.port(), *sequence, WINDOW);
     let mut packet = Vec::new();
     segment.ack(*acknowledged).write(&mut packet, &[]).ok()?;
     Some((packet, peer.ip()))

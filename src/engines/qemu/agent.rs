@@ -20,15 +20,15 @@ use crate::process::wait_for;
 const SOCKET: &str = "agent.sock";
 /// The file in a machine's folder that exists while its file systems may be frozen.
 const FROZEN_MARKER: &str = "frozen";
-/// The file that exists if the agent has not frozen them for the last snapshot.
+/// The file that exists if the agent did not freeze the file systems for the last snapshot.
 const NOT_FROZEN_MARKER: &str = "not-frozen";
 /// How long the agent may take for one answer.
 const TIMEOUT: Duration = Duration::from_secs(60);
-/// The same before a snapshot, which can do without the agent.
+/// How long the agent may take to freeze before a snapshot, which can do without the agent.
 const FREEZE_TIMEOUT: Duration = Duration::from_secs(20);
 /// The longest answer: 16 MiB of output and as much of errors, in base64.
 const MAX_ANSWER_BYTES: u64 = 48 << 20;
-/// No JSON has this byte. It ends a half-read command, and begins the answer to a sync.
+/// This byte never occurs in JSON. It ends a half-read command, and begins the answer to a sync.
 const DELIMITER: u8 = 0xff;
 
 pub(super) fn arguments() -> [String; 6] {
@@ -68,7 +68,7 @@ impl Agent {
         }
     }
 
-    /// Like [`Self::ask`], where a refusal is a problem.
+    /// Like [`Self::ask`], but turns a refusal into a problem.
     pub(crate) fn execute(&self, command: &str, arguments: Value) -> Result<Value, Problem> {
         self.ask(command, arguments)?.map_err(|why| refusal(&why))
     }
@@ -111,7 +111,7 @@ struct Line {
 }
 
 impl Line {
-    /// Connects, and skips what the agent still had to say to an earlier connection.
+    /// Connects, and skips the agent's leftover output for an earlier connection.
     fn open(machine: &Machine, timeout: Duration) -> io::Result<Self> {
         if machine.has_ended() {
             return Err(io::Error::other("the machine has ended"));
@@ -243,12 +243,12 @@ pub(super) fn thaw(machine: &Machine) -> Result<(), Problem> {
     crate::records::remove(&marker).failed_to("note that the machine is thawed")
 }
 
-/// The same for any server; only a running machine can be frozen.
+/// Like [`thaw`], for any server. Only a running machine can be frozen.
 pub(crate) fn thaw_at(server_dir: &ServerDir) -> Result<(), Problem> {
     Machine::find(server_dir).map_or(Ok(()), |machine| thaw(&machine))
 }
 
-/// What the last freeze has left, or has not ended yet.
+/// What went wrong with the last freeze: it did not happen, or has not ended yet.
 pub(crate) fn trouble(server_dir: &ServerDir) -> Option<SnapshotTrouble> {
     let markers =
         [(FROZEN_MARKER, SnapshotTrouble::StillFrozen), (NOT_FROZEN_MARKER, SnapshotTrouble::NotFrozen)];

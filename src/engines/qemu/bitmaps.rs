@@ -25,10 +25,12 @@ pub(super) fn choose(qmp: &mut Qmp, snapshots: &[Guid]) -> Result<Option<(Guid, 
     let all =
         jobs::node(qmp, DISK_NODE)?.and_then(|node| node.get("dirty-bitmaps").cloned()).unwrap_or_default();
     let written_since = |guid: &Guid| {
-        let own = items(&all).find(|bitmap| bitmap.get("name") == Some(&json!(bitmap_name(*guid))))?;
-        let is_valid =
-            own.get("recording") == Some(&json!(true)) && own.get("inconsistent") != Some(&json!(true));
-        Some((*guid, own.get("count")?.as_u64()?)).filter(|_| is_valid)
+        let bitmap = items(&all).find(|bitmap| bitmap.get("name") == Some(&json!(bitmap_name(*guid))))?;
+        let is_valid = bitmap.get("recording") == Some(&json!(true)) && bitmap.get("inconsistent") != Some(&json!(true));
+        if !is_valid {
+        return None;
+        }
+        Some((*guid, bitmap.get("count")?.as_u64()?))
     };
     let kept = Vec::from_iter(snapshots.iter().filter_map(written_since).take(MAX_KEPT));
     for name in items(&all).filter_map(|bitmap| bitmap.get("name")?.as_str()) {
@@ -45,7 +47,8 @@ pub(super) fn addition(guid: Guid, is_stored: bool) -> Value {
     json!({"type": "block-dirty-bitmap-add", "data": data})
 }
 
-/// Removes the bitmaps that a killed QEMU has left in a disk, with which it could not grow.
+/// Removes the invalid bitmaps that a killed QEMU has left in a disk. They would keep the disk from
+/// growing.
 pub(super) fn remove_invalid(disk: &Path) -> Result<(), Problem> {
     let run = |words: &[&str], name: Option<&str>| {
         let mut command = program::command("qemu-img");

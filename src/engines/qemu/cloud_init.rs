@@ -60,7 +60,7 @@ pub(super) fn arguments(
     DirBuilder::new().recursive(true).mode(0o700).create(&files).failed_to("make the disk for cloud-init")?;
     let meta_data = json!({ "instance-id": identity.id.to_string(), "local-hostname": definition.name, "public-keys": record.ssh_keys });
     let network = network_config(definition, &name_servers::of_guest(&definition.name_servers));
-    // JSON is YAML, and leaves no text a way out of its string.
+    // JSON is valid YAML, and its escaping keeps any text inside its string.
     for (name, text) in [
         ("meta-data", meta_data.to_string()),
         ("network-config", network.to_string()),
@@ -77,8 +77,8 @@ pub(super) fn arguments(
     Ok([raw_file_arguments(FOLDER, &folder.join(SEED), true)?, device].concat())
 }
 
-/// Adds a script to a clone's vendor data that renews its machine id; cloud-init does not.
-/// As `bootcmd`, the user's own list would replace it.
+/// Adds a script that renews the machine id to a clone's vendor data, since cloud-init does not
+/// renew it. It is no `bootcmd`, because the user's own list would replace that.
 fn with_machine_id(config: String, Identity { id, is_clone }: &Identity) -> String {
     let hook = format!(
         "#!/bin/sh\ncloud-init-per once machine-id-{id} sh -c 'for file in /etc/machine-id /var/lib/dbus/machine-id; \
@@ -98,7 +98,9 @@ fn vendor_data(record: &Record) -> Value {
         ("updates", json!({ "network": { "when": ["boot"] } })),
     ]);
     let users = Vec::from_iter(users);
-    data.extend((!users.is_empty()).then(|| ("chpasswd", json!({ "expire": false, "users": users }))));
+    if !users.is_empty() {
+    data.insert("chpasswd", json!({ "expire": false, "users": users }));
+    }
     json!(data)
 }
 
@@ -123,10 +125,11 @@ fn network_config(definition: &RunConfig, name_servers: &[IpAddr]) -> Value {
     json!({ "version": 2, "ethernets": BTreeMap::from_iter(definition.nics().map(of_nic)) })
 }
 
-fn default_route(own: &NicConfig) -> Value {
-    let to = if own.gateway.is_ipv4() { "0.0.0.0/0" } else { "::/0" };
-    match own.has_distant_gateway() {
-        true => json!({ "to": to, "via": own.gateway, "on-link": true }),
-        false => json!({ "to": to, "via": own.gateway }),
-    }
+fn default_route(nic: &NicConfig) -> Value {
+let to = if nic.gateway.is_ipv4() { "0.0.0.0/0" } else { "::/0" };
+if nic.has_distant_gateway() {
+json!({ "to": to, "via": nic.gateway, "on-link": true })
+} else {
+json!({ "to": to, "via": nic.gateway })
+}
 }

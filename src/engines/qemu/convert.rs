@@ -42,7 +42,7 @@ enum DiskFormat {
 const DESCRIPTOR: DiskFormat =
     DiskFormat::Refused("is only the descriptor of an OVF", "give the disk that lies beside it, or the whole OVA");
 
-/// Bytes at an offset, and what they mean. The first that fit decide.
+/// Signatures as (offset, bytes, meaning). The first match decides.
 const SIGNATURES: [(u64, &[u8], DiskFormat); 19] = [
     (0, b"QFI\xfb", DiskFormat::Disk("qcow2")),
     (0, b"KDMV", DiskFormat::Disk("vmdk")),
@@ -108,7 +108,7 @@ pub(super) fn disk(given: &File, draft: &Path, context: &CallContext) -> Result<
         }
         DiskFormat::Disk(_) | DiskFormat::Refused(..) => copy_with_holes(given, &copy, context).failed_to(what)?,
     }
-    // The user's file may have changed meanwhile, so only the copy counts.
+    // The user's file may have changed meanwhile, so check the format of the copy.
     let format = format_of(form_of(&copy))?;
     if format == "raw" {
         length::check_raw(&copy)?;
@@ -212,12 +212,8 @@ fn end_of_data(folder: &Path, format: &str, context: &CallContext) -> Result<Opt
             BufReader::new(pipe).lines().try_fold(None, |end, line| {
                 let range: Value =
                     serde_json::from_str(line?.trim_matches(['[', ']', ','])).unwrap_or_default();
-                let number = |name| {
-                    range
-                        .get(name)
-                        .and_then(Value::as_u64)
-                        .filter(|_| range.get("data") == Some(&json!(true)))
-                };
+                let has_data = range.get("data") == Some(&json!(true));
+                let number = |name| if has_data { range.get(name).and_then(Value::as_u64) } else { None };
                 Ok(end.max(
                     number("offset")
                         .zip(number("length"))
@@ -228,7 +224,7 @@ fn end_of_data(folder: &Path, format: &str, context: &CallContext) -> Result<Opt
     ended.map_err(|problem| unreadable(problem, context))
 }
 
-/// What `qemu-img` says about the disk.
+/// Runs `qemu-img` on the disk, and returns its JSON output.
 fn ask(folder: &Path, words: &[&str], context: &CallContext) -> Result<Value, Problem> {
     let mut command = confined(folder, &HEADER_LIMITS);
     let said = program::run(command.args(words).args(["--output=json", SOURCE]), context);
@@ -243,7 +239,8 @@ fn unreadable(problem: Problem, context: &CallContext) -> Problem {
     invalid(format!("the disk is damaged, or needs other files: {problem}"))
 }
 
-/// `qemu-img` behind these further programs. It enters the folder while it is still root.
+/// A confined `qemu-img`, run through the programs in `wrapper`. It enters the folder while it is
+/// still root.
 fn confined(folder: &Path, wrapper: &[&str]) -> Command {
     let mut command = program::command("unshare");
     command.current_dir(folder).args([

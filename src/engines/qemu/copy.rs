@@ -110,7 +110,9 @@ fn add_target(qmp: &mut Qmp, index: &File, data: &File) -> Result<(), Problem> {
     let mut options = qcow2_options(JOB, &qmp.pass_file(index)?);
     let data = json!({"driver": "file", "filename": qmp.pass_file(data)?});
     let more = [("data-file".to_owned(), data), ("detect-zeroes".to_owned(), json!("on"))];
-    options.as_object_mut().into_iter().for_each(|options| options.extend(more.clone()));
+    if let Some(options) = options.as_object_mut() {
+    options.extend(more);
+    }
     qmp.ask("blockdev-add", options).map(drop)
 }
 

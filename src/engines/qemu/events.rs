@@ -25,7 +25,7 @@ pub(crate) enum Event {
     State(Option<Pause>),
     /// What the guest has written to its serial console.
     Output(Vec<u8>),
-    /// The guest has rebooted. It follows the output from before the reboot.
+    /// The guest has rebooted. This event follows the output from before the reboot.
     Reset,
     /// The guest has powered itself off.
     PowerOff,
@@ -36,7 +36,7 @@ pub(crate) struct Events {
     stream: BufReader<UnixStream>,
     /// The part of a line that has arrived.
     line: Vec<u8>,
-    /// When the console is read next; `None` while QEMU owes the answer.
+    /// When the console is read next; `None` while QEMU's answer is pending.
     next_read: Option<Instant>,
     /// The events of the last line, which are at most two.
     ready: VecDeque<Event>,
@@ -52,7 +52,7 @@ impl Events {
         Ok(events)
     }
 
-    /// Sends a command, whose answer will have this id. If QEMU has gone, the next read tells.
+    /// Sends a command, whose answer will have this id. If QEMU has gone, the next read fails.
     fn send(&self, command: &str, id: &str, arguments: Value) {
         let line = format!("{}\n", json!({"execute": command, "id": id, "arguments": arguments}));
         let _ended = self.stream.get_ref().write_all(line.as_bytes());

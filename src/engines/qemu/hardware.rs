@@ -53,16 +53,17 @@ impl Build {
             identity::settle(server_dir, volume, chosen, accelerator)?;
         admit_model(cpu_model, accelerator)?;
         // Under KVM only the host's own model has these features.
-        let hidden = NESTING_FEATURES.iter().filter(|_| hides_nesting && cpu_model == CpuModel::Host);
+        let hidden: &[&str] = if hides_nesting && cpu_model == CpuModel::Host { &NESTING_FEATURES } else { &[] };
         Ok(Self {
             machine_type,
             devices: Devices { cpu_model, has_tablet: true, has_vhost: has_vhost(accelerator) },
-            hidden_features: hidden.map(ToString::to_string).collect(),
+            hidden_features: hidden.iter().map(ToString::to_string).collect(),
             address_bits: processor::first_address_bits(cpu_model, definition.memory_bytes, accelerator),
         })
     }
 
-    /// Exactly what a running machine has, so that it can also move back.
+    /// The build for a machine that arrives by a live move. It is exactly what the machine has, so
+    /// that it can also move back.
     pub(super) fn for_arrival(hardware: &Hardware, accelerator: Accelerator) -> Result<Self, Problem> {
         let mut hidden_features = Vec::new();
         if processor::resolved(hardware.devices.cpu_model, hardware.is_emulated) == CpuModel::Host {
@@ -91,7 +92,7 @@ impl Build {
     }
 }
 
-/// Under emulation the packets pass QEMU in any case.
+/// Whether NICs use vhost. Under emulation the packets pass through QEMU in any case.
 fn has_vhost(accelerator: Accelerator) -> bool {
     !accelerator.is_emulated()
         && std::fs::File::options().read(true).write(true).open("/dev/vhost-net").is_ok()
@@ -110,12 +111,12 @@ fn own_processor(accelerator: Accelerator) -> Result<Arc<Processor>, Problem> {
 
 /// The newest named model that this host can give a machine with KVM.
 pub(super) fn newest_model() -> Result<CpuModel, Problem> {
-    let own = own_processor(Accelerator::Kvm)?;
-    let offered = [CpuModel::V3, CpuModel::V2].into_iter().find(|model| own.lacking_for(*model).is_empty());
+    let host_processor = own_processor(Accelerator::Kvm)?;
+    let offered = [CpuModel::V3, CpuModel::V2].into_iter().find(|model| host_processor.lacking_for(*model).is_empty());
     Ok(offered.unwrap_or(CpuModel::Qemu64))
 }
 
-/// Refuses a named model that this host cannot give in whole.
+/// Refuses a named model that this host cannot provide completely.
 pub(super) fn admit_model(model: CpuModel, accelerator: Accelerator) -> Result<(), Problem> {
     if !matches!(model, CpuModel::V2 | CpuModel::V3) {
         return Ok(());
@@ -143,7 +144,9 @@ pub(crate) fn is_recorded(server_dir: &ServerDir) -> bool {
 
 /// The settings with which a running machine was started; `None` if an earlier version did that.
 pub(crate) fn started_with(server_dir: &ServerDir) -> Option<RunConfig> {
-    records::read(&server_dir.folder.join(FILE)).ok()?.filter(|_| Machine::find(server_dir).is_some())
+    let definition: RunConfig = records::read(&server_dir.folder.join(FILE)).ok()??;
+    Machine::find(server_dir)?;
+    Some(definition)
 }
 
 pub(crate) fn describe(server_dir: &ServerDir, volume: &Path) -> Result<Hardware, Problem> {
@@ -205,7 +208,7 @@ struct Capabilities {
     address_bits: Option<u8>,
 }
 
-/// Refuses a machine that could not go on here.
+/// Refuses a running machine that could not continue on this host.
 pub(crate) fn admit(hardware: &Hardware, context: &CallContext) -> Result<(), Problem> {
     incompatibility(hardware, &capabilities(Accelerator::of(&hardware.definition)?, context)?)
         .map_or(Ok(()), |why| Err(invalid(why)))
@@ -229,8 +232,8 @@ fn capabilities(accelerator: Accelerator, context: &CallContext) -> Result<Capab
     let said = program::run(command.args(["-accel", accelerator.name()]).stdin(input), context)?;
     let answers = Vec::from_iter(said.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok()));
     let answer = |name: &str| {
-        let own = answers.iter().find(|answer| answer.get("id") == Some(&json!(name)));
-        own.and_then(|candidate| candidate.get("return")).ok_or_else(|| failed(format!("QEMU does not answer {name}")))
+        let found = answers.iter().find(|answer| answer.get("id") == Some(&json!(name)));
+        found.and_then(|candidate| candidate.get("return")).ok_or_else(|| failed(format!("QEMU does not answer {name}")))
     };
     let name = |kind: &Value| Some(kind.get("name")?.as_str()?.to_owned());
     Ok(Capabilities {

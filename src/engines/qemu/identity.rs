@@ -21,7 +21,7 @@ use crate::{program, records};
 /// The type of new machines: the newest that both Debian 12 and Debian 13 have.
 const FIRST_MACHINE_TYPE: &str = "pc-q35-7.2";
 
-/// The file. What it lacks is settled at the first start.
+/// The contents of the identity file. Missing values are settled at the first start.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 struct Record {
@@ -44,7 +44,7 @@ pub(super) struct Settled {
 pub(super) struct Identity {
     /// The id of its instance for cloud-init, and the digits of its UUID.
     pub(super) id: ServerId,
-    /// Whether its disk has come with the `/etc/machine-id` of another machine.
+    /// Whether the disk has come with the `/etc/machine-id` of another machine.
     pub(super) is_clone: bool,
 }
 
@@ -74,10 +74,12 @@ impl Identity {
         Ok(Self { id: id.as_deref().and_then(ServerId::parse).unwrap_or(server_dir.server), is_clone })
     }
 
-    /// Software licences are bound to it.
+    /// The machine's UUID, to which software licences are bound.
     pub(super) fn uuid(&self) -> String {
         let mut digits = self.id.to_string();
-        [20, 16, 12, 8].into_iter().for_each(|at| digits.insert(at, '-'));
+        for index in [20, 16, 12, 8] {
+        digits.insert(index, '-');
+        }
         digits
     }
 }
@@ -92,9 +94,11 @@ pub(super) fn begin(draft: &Path) -> Result<(), Problem> {
     })
 }
 
-/// Gives a draft that has no id that of the server whose data it holds.
+/// Gives a draft without an id the id of the server whose data it holds.
 pub(crate) fn inherit(draft: &Path, original: ServerId) -> Result<(), Problem> {
-    Record::edit(draft, |record| _ = record.id.get_or_insert_with(|| original.to_string()))
+    Record::edit(draft, |record| {
+    record.id.get_or_insert_with(|| original.to_string());
+    })
 }
 
 /// Makes the draft of a clone another machine with the same hardware.
@@ -102,7 +106,7 @@ pub(super) fn renew(draft: &Path) -> Result<(), Problem> {
     Record::edit(draft, |record| (record.id, record.is_clone) = (None, true))
 }
 
-/// Writes down what a machine is now, if its volume does not say it.
+/// Records a machine's present identity, if its volume has no record yet.
 pub(crate) fn note(server_dir: &ServerDir, volume: &Path) -> Result<(), Problem> {
     Record::edit(volume, |record| {
         record.id.get_or_insert_with(|| server_dir.server.to_string());
@@ -139,9 +143,9 @@ pub(super) fn settle(
     if let Err(problem) = written {
         tracing::warn!("vps" = %server_dir.server, "cannot record a machine's identity yet: {problem}");
     }
-    let own = types.into_iter().find(|name| *name == wanted).unwrap_or_else(|| {
+    let machine_type = types.into_iter().find(|name| *name == wanted).unwrap_or_else(|| {
         tracing::warn!("vps" = %server_dir.server, ?wanted, "this QEMU lacks a machine's type, and gives it {newest}");
         newest
     });
-    Ok(Settled { machine_type: own.to_owned(), cpu_model: model, hides_nesting: record.hides_nesting })
+    Ok(Settled { machine_type: machine_type.to_owned(), cpu_model: model, hides_nesting: record.hides_nesting })
 }

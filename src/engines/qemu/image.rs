@@ -165,12 +165,15 @@ pub(super) fn check_snapshot(folder: &Path) -> Result<(), Problem> {
 /// Returns whether a folder has a kernel. Fails unless kernel and initrd are both regular files.
 fn check_kernel(volume: &Path) -> Result<bool, Problem> {
     let has_kernel = fs::symlink_metadata(volume.join(KERNEL)).is_ok();
-    for name in [KERNEL, INITRD].into_iter().filter(|_| has_kernel) {
-        records::open_regular_file(&volume.join(name))
-            .failed_to(format_args!("read the volume's {name}"))
-            .map_err(invalid)?;
+    if !has_kernel {
+    return Ok(false);
     }
-    Ok(has_kernel)
+    for name in [KERNEL, INITRD] {
+    records::open_regular_file(&volume.join(name))
+    .failed_to(format_args!("read the volume's {name}"))
+    .map_err(invalid)?;
+    }
+    Ok(true)
 }
 
 /// Whether a qcow2 disk has the version 3, which can store dirty bitmaps.

@@ -16,7 +16,8 @@ use crate::engine::{FIRST_ID, IDS, ServerDir};
 use crate::problem::{IoContext, failed, invalid};
 use crate::records::{self, held};
 
-/// The user that all machines shared until version 0.2.0. Those keep it until their next start.
+/// The user that all machines shared until version 0.2.0. Machines from then keep it until their
+/// next start.
 pub(super) const SHARED_USER: u32 = FIRST_ID + IDS;
 /// The first of the machines' own users, and their number. A group has the id of its user.
 const FIRST_USER: u32 = FIRST_ID + 2 * IDS;
@@ -37,7 +38,8 @@ pub(super) fn is_owner(user: u32) -> bool {
 pub(super) fn arguments(server_dir: &ServerDir, help: &str) -> Result<Vec<String>, Problem> {
     let root = server_dir.folder.join(ROOT_FOLDER);
     let user = user_of(&server_dir.folder, &server_dir.name)?;
-    // A library expects a missing file, and not always one that it may not look for.
+    // Let QEMU search its empty root: a library copes with a missing file, but not always with a
+    // denied lookup.
     let made = fs::create_dir_all(&root)
         .and_then(|()| fs::set_permissions(&root, fs::Permissions::from_mode(0o555)));
     made.failed_to("make the root folder of QEMU")?;
@@ -58,7 +60,7 @@ pub(super) fn arguments(server_dir: &ServerDir, help: &str) -> Result<Vec<String
 }
 
 /// The user of the machine with this folder. The search for a free one begins at a hash of the
-/// name, so that several services on one computer are unlikely to meet.
+/// name, so that several services on one computer are unlikely to collide.
 fn user_of(folder: &Path, name: &str) -> Result<u32, Problem> {
     static CHOOSING: Mutex<()> = Mutex::new(());
     let read = |folder: &Path| {

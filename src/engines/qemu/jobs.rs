@@ -21,7 +21,7 @@ impl Job {
         Ok(items(&all).find(|job| job.get("id") == Some(&json!(name))).cloned().map(Self))
     }
 
-    /// A job that must be there, and must not have failed.
+    /// Finds a job that must exist, and must not have failed.
     pub(super) fn require_healthy(qmp: &mut Qmp, name: &str) -> Result<Self, Problem> {
         let job = Self::find(qmp, name)?.ok_or_else(|| failed("QEMU has lost the copy of the disk"))?;
         match job.0.get("error") {
@@ -34,7 +34,7 @@ impl Job {
         self.0.get("status").is_some_and(|candidate| candidate == status)
     }
 
-    /// The bytes that are done, and all that it knows of.
+    /// The bytes that are done, and the total that QEMU knows so far.
     pub(super) fn progress(&self) -> (u64, u64) {
         let number_of = |name| self.0.get(name).and_then(Value::as_u64).unwrap_or(0);
         (number_of("current-progress"), number_of("total-progress"))

@@ -1,4 +1,4 @@
-//! Holds a raw disk or an ISO to the length that its own tables give it.
+//! Checks that a raw disk or an ISO is as long as its own tables say.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt;
@@ -23,7 +23,7 @@ pub(super) fn check_raw(file: &File) -> Result<(), Problem> {
 pub(super) fn check_iso(file: &File) -> Result<(), Problem> {
     let is_primary = number(file, ISO_DESCRIPTOR, 1) == Some(1);
     let end = || Some(number(file, ISO_DESCRIPTOR + 80, 4)? * number(file, ISO_DESCRIPTOR + 128, 2)?);
-    check(file, "ISO", end().filter(|_| is_primary))
+    check(file, "ISO", if is_primary { end() } else { None })
 }
 
 /// Refuses a file that ends before `end`.
@@ -40,7 +40,8 @@ fn number(file: &File, offset: u64, width: usize) -> Option<u64> {
     file.read_exact_at(bytes.get_mut(..width)?, offset).ok().map(|()| u64::from_le_bytes(bytes))
 }
 
-/// The second copy of the table does not count: people cut it off when they shrink an image.
+/// The end of the disk according to its GPT. The backup copy of the table does not count, since
+/// people cut it off when they shrink an image.
 fn end_by_gpt(file: &File) -> Option<u64> {
     let sector = [SECTOR_BYTES, 4_096]
         .into_iter()

@@ -24,8 +24,8 @@ const DISK_SOCKET: &str = "mirror.sock";
 const JOB: &str = "mirror";
 /// How long QEMU is left alone while it sends no event.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// The pause that QEMU aims at first, in milliseconds, and the longest that it may aim at. The aim
-/// doubles with every few passes over the memory that do not reach it.
+/// The downtime that QEMU aims at first, and the longest that it may aim at, in milliseconds. The
+/// aim doubles after every few passes over the memory that do not reach it.
 const PAUSE_MILLIS: (u64, u64) = (10, 2_000);
 const PASSES_PER_DOUBLING: u64 = 3;
 const MAX_PASSES: u64 = 40;
@@ -37,13 +37,18 @@ const MAX_DISK_COPIES: u64 = 3;
 const NO_LIMIT: u64 = 1 << 40;
 
 /// A file in a machine's folder that says how far a live move has come. It holds the move's epoch.
+///
+/// ```text
+/// source:  no mark ──> HandedOver
+/// target:  Arriving ──> Arrived
+/// ```
 #[derive(Clone, Copy)]
 pub(crate) enum Mark {
     /// At the source: the target may run the machine.
     HandedOver,
     /// At the target: the machine has not been seen to run here.
     Arriving,
-    /// At the target: it has run here.
+    /// At the target: the machine has run here.
     Arrived,
 }
 
@@ -66,11 +71,12 @@ pub(super) fn is_held(server_dir: &ServerDir) -> bool {
 pub(crate) struct Side {
     machine: Machine,
     qmp: Qmp,
-    /// A disk in a shared pool needs none.
+    /// False for a disk in a shared pool, which needs no mirror.
     has_mirror: bool,
 }
 
-/// Is called again and again while a side waits, and fails if the move is to be given up.
+/// A callback that is called repeatedly while a side waits, and fails if the move is to be given
+/// up.
 pub(crate) type Check<'a> = &'a dyn Fn() -> Result<(), Problem>;
 
 impl Side {
@@ -172,7 +178,7 @@ impl Side {
         let paused = Instant::now();
         let check = || check().and(check_pause(paused));
         if has_mirror {
-            // A mirror that is ready ends on this command with all writes at its target.
+            // Cancelling a mirror that is ready completes it, with all writes at its target.
             self.qmp.ask("block-job-cancel", json!({"device": JOB}))?;
             self.until(&check, |qmp| Ok(Job::require_healthy(qmp, JOB)?.is("concluded")))?;
         }

@@ -1,5 +1,5 @@
-//! Takes the disk out of an OVA, and holds the archive to its descriptor and its checksums. A name
-//! in either can only mean another member of the archive.
+//! Extracts the disk from an OVA, and checks the archive against its descriptor and its checksums.
+//! A name in either can only refer to another member of the archive.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read, Seek, SeekFrom};
@@ -33,7 +33,7 @@ struct Ova<'a, R> {
 /// Reads these ranges of an archive, the last one first, as one file.
 struct Joined<'a, R>(&'a mut R, Vec<Range>);
 
-/// Passes the one disk of an OVA to `write`, piece by piece.
+/// Passes the one disk of an OVA to `write`, chunk by chunk.
 pub(crate) fn unpack(
     mut archive: impl Read + Seek,
     write: impl FnMut(&[u8]) -> Result<(), Problem>,
@@ -89,7 +89,7 @@ fn members_of(archive: &mut (impl Read + Seek)) -> io::Result<BTreeMap<String, R
 }
 
 impl<R: Read + Seek> Ova<'_, R> {
-    /// A file, or its numbered pieces.
+    /// Opens a member, or its numbered pieces as one file.
     fn open(&mut self, name: &str) -> Result<Joined<'_, R>, Problem> {
         let prefix = format!("{name}.0");
         let chunks = self.members.range(prefix.clone()..).take_while(|(range, _)| range.starts_with(&prefix));

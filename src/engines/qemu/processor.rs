@@ -17,7 +17,8 @@ const V3_FEATURES: [&str; 9] = ["abm", "avx", "avx2", "bmi1", "bmi2", "f16c", "f
 /// The features with which a guest runs machines of its own. They expose more of the host's kernel.
 pub(super) const NESTING_FEATURES: [&str; 2] = ["svm", "vmx"];
 const EMULATED_ADDRESS_BITS: u8 = 40;
-/// The width of the narrowest processors in servers, and the most memory that fits into it.
+/// The narrowest physical address width of server processors, in bits, and the largest memory that
+/// fits into it.
 const COMMON_ADDRESS_BITS: (u8, u64) = (39, 256 << 30);
 
 /// QEMU's description of a processor.
@@ -53,7 +54,8 @@ impl Processor {
     }
 }
 
-/// What runs a guest's code. A start asks once, since the answer can change at any moment.
+/// What runs a guest's code. A start determines it only once, since the answer can change at any
+/// moment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Accelerator {
     Kvm,
@@ -87,7 +89,7 @@ impl Accelerator {
     }
 }
 
-/// A machine that names no model has that of version 0.1.0.
+/// A machine that names no model gets the model of version 0.1.0.
 pub(super) fn resolved(model: CpuModel, is_emulated: bool) -> CpuModel {
     match (model, is_emulated) {
         (CpuModel::Kept, true) => CpuModel::Qemu64,
@@ -129,7 +131,8 @@ pub(super) fn argument(
     words.join(",")
 }
 
-/// The widest physical addresses that a guest can have here; `None`: the kernel does not tell.
+/// The widest physical addresses that a guest can have here; `None` if the kernel does not report
+/// it.
 pub(super) fn address_bits(accelerator: Accelerator) -> Option<u8> {
     if accelerator.is_emulated() {
         return Some(EMULATED_ADDRESS_BITS);
@@ -138,11 +141,15 @@ pub(super) fn address_bits(accelerator: Accelerator) -> Option<u8> {
     text.split_once(" bits physical")?.0.rsplit(' ').next()?.parse().ok()
 }
 
-/// The width for a start; `None`: QEMU's choice. A named model is meant to fit every host.
+/// The physical address width for a start; `None` leaves the choice to QEMU. A named model gets a
+/// width that fits every host.
 pub(super) fn first_address_bits(model: CpuModel, memory_bytes: u64, accelerator: Accelerator) -> Option<u8> {
     let (common, max_memory) = COMMON_ADDRESS_BITS;
-    let own = address_bits(accelerator).filter(|_| model != CpuModel::Host && !accelerator.is_emulated())?;
-    Some(if memory_bytes <= max_memory { own.min(common) } else { own })
+    if model == CpuModel::Host || accelerator.is_emulated() {
+    return None;
+    }
+    let host_bits = address_bits(accelerator)?;
+    Some(if memory_bytes <= max_memory { host_bits.min(common) } else { host_bits })
 }
 
 #[cfg(test)]

@@ -36,7 +36,7 @@ pub(super) fn items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
 }
 
-/// Connects to a socket of QEMU. `patience` is the timeout of each read and write.
+/// Connects to a socket of QEMU. `timeout` applies to each read and write.
 pub(super) fn open(path: &Path, timeout: Duration) -> io::Result<UnixStream> {
     let socket = net::socket_with(AddressFamily::UNIX, SocketType::STREAM, SocketFlags::CLOEXEC, None)?;
     let stream = UnixStream::from(socket);
@@ -49,7 +49,7 @@ pub(super) fn open(path: &Path, timeout: Duration) -> io::Result<UnixStream> {
 }
 
 impl Qmp {
-    /// Connects to a machine's QMP socket. `patience` is the timeout of each read and write.
+    /// Connects to a machine's QMP socket. `timeout` applies to each read and write.
     pub(super) fn connect(folder: &Path, timeout: Duration) -> Result<Self, Problem> {
         Self::connect_to(&folder.join(SOCKET), timeout)
     }

@@ -1,5 +1,5 @@
-//! A QEMU without a guest, which opens the disk of a stopped machine for a snapshot. It gives way
-//! when the machine starts.
+//! The *reader*: a QEMU without a guest, which opens the disk of a stopped machine for a snapshot.
+//! It is ended when the machine starts.
 
 use std::fs::{self, File};
 use std::path::Path;
@@ -32,17 +32,17 @@ fn lock(server_dir: &ServerDir) -> Result<File, Problem> {
 /// The QEMU that has the disk: the machine, or else a new reader.
 pub(super) fn find_or_start(server_dir: &ServerDir, disk: &Path) -> Result<Machine, Problem> {
     let _lock = end(server_dir)?;
-    let own = server_dir_beside(server_dir);
+    let reader_dir = server_dir_beside(server_dir);
     if let Some(machine) = Machine::find(server_dir) {
         return Ok(machine);
     }
     image::disk_bytes(disk)?;
-    fs::create_dir_all(&own.folder).failed_to("make a folder for QEMU")?;
+    fs::create_dir_all(&reader_dir.folder).failed_to("make a folder for QEMU")?;
     let mut command = program::command(PROGRAM);
-    command.current_dir(&own.folder).args(basic_arguments(&own)).args(["-machine", "none"]);
+    command.current_dir(&reader_dir.folder).args(basic_arguments(&reader_dir)).args(["-machine", "none"]);
     command.args(jail::arguments(server_dir, &help()?)?);
     program::run(command.args(disk_arguments(disk)?), &CallContext::default())?;
-    Machine::find(&own).ok_or_else(|| failed("QEMU ended at once"))
+    Machine::find(&reader_dir).ok_or_else(|| failed("QEMU ended at once"))
 }
 
 /// Ends the reader if there is one. No other starts until the result is dropped.

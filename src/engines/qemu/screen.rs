@@ -12,7 +12,8 @@ const SOCKET: &str = "screen.sock";
 /// How long QEMU may take to accept a connection, or what a user types.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// VNC sends absolute positions, from which the pointer of a mouse drifts away.
+/// QEMU's arguments for a USB tablet. VNC sends absolute positions, from which the pointer of a
+/// mouse would drift away.
 pub(super) const TABLET: [&str; 4] = ["-device", "qemu-xhci,addr=0x1b", "-device", "usb-tablet"];
 
 pub(super) fn arguments() -> [String; 4] {

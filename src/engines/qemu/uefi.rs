@@ -12,7 +12,7 @@ use crate::problem::{IoContext, invalid, missing};
 use crate::records;
 use crate::volume::UEFI_VARIABLES;
 
-/// The variables fit only the build of this size, so no other is looked for.
+/// The firmware. The variables fit only the build of this size, so no other is tried.
 const CODE: &str = "/usr/share/OVMF/OVMF_CODE_4M.fd";
 const FIRST_VARIABLES: &str = "/usr/share/OVMF/OVMF_VARS_4M.fd";
 

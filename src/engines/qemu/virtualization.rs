@@ -49,7 +49,7 @@ impl Facts {
     pub fn judge(&self) -> Virtualization {
         let has_hardware_module = self.modules.iter().any(|name| HARDWARE_MODULES.contains(&name.as_str()));
         let other_module = self.modules.iter().find(|name| name.starts_with("kvm_"));
-        if let Some(module) = other_module.filter(|_| !has_hardware_module) {
+        if !has_hardware_module && let Some(module) = other_module {
             return Virtualization::SoftwareKvm(module.clone());
         }
         if !self.cpu_flags.split_whitespace().any(|flag| flag == "vmx" || flag == "svm") {
@@ -65,7 +65,8 @@ impl Facts {
     }
 
     fn probe(guest: impl FnOnce() -> Result<(), i32>) -> Self {
-        // The kernel may ask each processor whose lines are read.
+        // Read only as far as needed, since the kernel may query each processor whose lines are
+        // read.
         let lines = File::open("/proc/cpuinfo").map(|file| BufReader::new(file).lines());
         let mut lines = lines.into_iter().flatten().map_while(Result::ok);
         let names = fs::read_dir("/sys/module").into_iter().flatten().flatten();
@@ -98,8 +99,9 @@ pub(crate) fn current() -> Virtualization {
     .judge()
 }
 
-/// The same for the host's survey, with the processor models that it lacks. A test guest that has
-/// failed runs again in a thread: one that hangs must not make the service seem silent.
+/// Like [`current`], for the host's capabilities, and with the processor models that the host
+/// lacks. A test guest that has failed runs again in a thread, so that one that hangs does not make
+/// the service seem unresponsive.
 pub(crate) fn for_capabilities() -> Virtualization {
     static RETRY: Mutex<Option<JoinHandle<Virtualization>>> = Mutex::new(None);
     let failure = held(&LAST_GUEST).filter(Result::is_err);

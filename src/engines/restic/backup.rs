@@ -80,7 +80,8 @@ impl Repository<'_> {
 
     /// Makes sure that an incomplete snapshot never counts as a backup.
     fn void(&self, id: &str, point: RecoveryPointId) -> Result<(), Failure> {
-        // Removing needs the repository alone and the right to delete, and adding needs neither.
+        // An empty snapshot marks it as void. Removing it would need an exclusive lock and the
+        // right to delete, and adding needs neither.
         let tags = format!("--tag={TAG},{},{VOIDS}{id}", snapshots::point_tag(point));
         let call = Call::writing(&["backup", "--force", "--host=palisade-incomplete", &tags, "/etc/passwd"]);
         self.run_when_unlocked(&call, &mut |_| {})

@@ -20,8 +20,8 @@ use super::sandbox::{self, Mounts};
 use crate::problem::IoContext;
 use crate::process::{Process, wait_for};
 
-/// The longest line of output. A list of snapshots is one line, with about 2 KiB for each: room for
-/// the most servers of a cluster with the most backups of each.
+/// The longest line of output. A list of snapshots is one line, with about 2 KiB for each. This is
+/// enough for the maximum number of servers, each with the maximum number of backups.
 const MAX_LINE_BYTES: usize = 512 << 20;
 const POLL_INTERVAL: Timespec = Timespec { tv_sec: 0, tv_nsec: 100_000_000 };
 /// How often restic's progress is measured.
@@ -32,22 +32,24 @@ const GRACE_PERIOD: Duration = Duration::from_secs(3);
 const PROGRESS_BYTES: u64 = 128 << 10;
 /// The processor time that counts as progress, in ticks of 10 ms.
 const PROGRESS_TICKS: u64 = 300;
-/// A folder with less room counts as full: restic removes the files that it could not finish.
+/// A folder with less free space counts as full. Some is always left, since restic removes the
+/// files that it could not finish.
 const FULL_BELOW_BYTES: u64 = 128 << 20;
 
 /// One call of restic.
 #[derive(Default)]
 pub(super) struct Call<'a> {
     pub(super) arguments: Vec<String>,
-    /// Whether the call changes the repository. Any other takes no lock, so it works on a full one.
+    /// Whether the call changes the repository. Other calls take no lock, so they work on a full
+    /// repository.
     pub(super) writes: bool,
     /// The folder that restic sees as [`sandbox::SERVER`].
     pub(super) folder: Option<&'a Path>,
-    /// Gets restic's standard input once restic runs.
+    /// Receives restic's standard input once restic runs.
     pub(super) input: Option<Sender<ChildStdin>>,
-    /// Gets the bytes that restic has written so far. Its error ends the call.
+    /// Is called with the bytes that restic has written so far. An error ends the call.
     pub(super) watch: Option<&'a dyn Fn(u64) -> Result<(), Problem>>,
-    /// Gets each line of restic's errors.
+    /// Is called with each line of restic's error output.
     pub(super) errors: Option<&'a dyn Fn(&str)>,
     /// The host name of an `unlock`, which sees no other process.
     pub(super) unlocks_as: Option<&'a str>,
@@ -95,7 +97,7 @@ impl Repository<'_> {
         let mut is_released = false;
         loop {
             self.context.check()?;
-            // Asked before the last read, so that no output is lost.
+            // Check for the exit before the last read, so that no output is lost.
             let end = running.0.try_wait().failed_to("wait for restic")?;
             for line in output.take(end.is_some()).failed_to("read from restic")? {
                 if is_released {
@@ -133,7 +135,8 @@ impl Repository<'_> {
         }
     }
 
-    /// restic 0.14 can hang or crash without a word when its folder is full.
+    /// Whether the repository's folder is full. restic 0.14 can then hang or crash without a
+    /// message.
     fn is_folder_full(&self) -> bool {
         let Backend::Folder(folder) = &self.location.backend else { return false };
         rustix::fs::statvfs(folder)
@@ -189,10 +192,13 @@ impl Lines {
             if self.unfinished.len() >= MAX_LINE_BYTES {
                 return Err(io::Error::other("a line of its output is longer than 512 MiB"));
             }
-            lines.extend(chunk.ends_with(b"\n").then(|| std::mem::take(&mut self.unfinished)));
+            if chunk.ends_with(b"\n") {
+            lines.push(std::mem::take(&mut self.unfinished));
+            }
         }
-        lines
-            .extend((has_ended && !self.unfinished.is_empty()).then(|| std::mem::take(&mut self.unfinished)));
+        if has_ended && !self.unfinished.is_empty() {
+        lines.push(std::mem::take(&mut self.unfinished));
+        }
         Ok(lines)
     }
 }

@@ -1,7 +1,8 @@
-//! Checks a repository, and repairs it so far that the next backup is whole.
+//! Checks a repository, and repairs it enough for the next backup to be complete.
 //!
-//! restic stores nothing that its index lists. So a repair takes lost and changed packs out of the
-//! index. It rewrites no snapshot: an old backup is whole again once a new one has stored its data.
+//! restic does not store again what its index lists. So a repair takes lost and changed packs out
+//! of the index. It rewrites no snapshot: an old backup is complete again once a new one has stored
+//! its data.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -27,7 +28,7 @@ const MAX_REPAIRS: usize = 3;
 const MAX_CHANGED_FILES: usize = 64;
 /// The subfolder of a repository that gets the changed files which restic cannot remove.
 const DAMAGED_FOLDER: &str = "damaged";
-/// The words of a check about files that the index should no longer name.
+/// The messages of a check about files that the index should no longer name.
 const STALE_INDEX: [&str; 4] = ["does not exist", "unexpected file size", "error loading index", "Load(<"];
 
 /// A file whose contents do not match its name.
@@ -56,8 +57,9 @@ impl Damage {
         let snapshot = line.split_once("<snapshot/").filter(|(_, rest)| rest.contains("invalid data"));
         let changed =
             (pack.and_then(id).map(Changed::Pack)).or_else(|| id(snapshot?.1).map(Changed::Snapshot));
-        let has_room = self.changed.len() < MAX_CHANGED_FILES;
-        self.changed.extend(changed.filter(|_| has_room));
+        if self.changed.len() < MAX_CHANGED_FILES {
+        self.changed.extend(changed);
+        }
         // An indented line may hold the name of a guest's file.
         self.has_stale_index |=
             !line.starts_with(' ') && STALE_INDEX.iter().any(|words| line.contains(words));
@@ -70,7 +72,8 @@ impl Damage {
 }
 
 impl Repository<'_> {
-    /// After a repair, `listing` has the snapshots that are left.
+    /// Checks the repository and repairs it. After a repair, `listing` has the snapshots that are
+    /// left.
     pub(super) fn check(
         &self,
         mut share: Option<DataShare>,
@@ -91,7 +94,7 @@ impl Repository<'_> {
                 let detail = format!("{}; its repair has failed: {}", problem.detail, failure.problem.detail);
                 return Ok(Integrity::Damaged(Problem::new(problem.code, detail)));
             }
-            // Only reading the packs tells which of them has that tree.
+            // Only reading the packs shows which of them holds the unreadable tree.
             if damage.has_unreadable_tree && damage.changed.is_empty() {
                 share = Some(DataShare::WHOLE);
             }
@@ -142,7 +145,7 @@ impl Repository<'_> {
 }
 
 impl Changed {
-    /// Its folder in a repository, and how its name begins.
+    /// The file's folder in a repository, and the prefix of its name.
     fn place(&self) -> (String, &str) {
         match self {
             Self::Pack(id) => (format!("data/{id:.2}"), id),

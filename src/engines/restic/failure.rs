@@ -1,5 +1,5 @@
-//! Reads restic's error messages. Versions before 0.17 end nearly every failure with the exit code
-//! 1, so the words decide.
+//! Classifies restic's error messages. Versions before 0.17 end nearly every failure with the exit
+//! code 1, so the text decides.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -30,7 +30,7 @@ const SKIPPED_FILE: [&str; 2] = ["ignoring error for", r#""during":"restore""#];
 /// How a request for a file of the repository fails if that file is lost or cut.
 const LOST_FILE: [&str; 7] =
     ["no such file", "does not exist", "eof", "too short", "(404)", "(416)", "not satisfiable"];
-/// The commands that remove files, and the further words with which that is refused.
+/// The commands that remove files, and the additional messages with which a removal is refused.
 const REMOVERS: [&str; 2] = ["unlock", "forget"];
 const NO_REMOVAL: [&str; 6] = [
     "read-only file system",
@@ -169,9 +169,10 @@ impl<'a> Messages<'a> {
 
     /// Notes a line that came at this time. Returns whether waiting for restic is pointless now.
     pub(super) fn add(&mut self, line: &str, now: Duration) -> bool {
-        // A check quotes the names of a guest's files, such as "timeout".
+        // Cut out the name of a guest's file, which a check quotes. It could be a word such as
+        // "timeout".
         let around_name =
-            line.split_once(": file \"").zip(line.rsplit_once('"')).filter(|_| self.command == "check");
+            if self.command == "check" { line.split_once(": file \"").zip(line.rsplit_once('"')) } else { None };
         let line = &around_name.map_or_else(
             || line.to_owned(),
             |((before, _), (_, after))| format!("{}:{after}", before.trim()),
@@ -212,8 +213,8 @@ impl<'a> Messages<'a> {
         REMOVERS.contains(&self.command) && self.lines.iter().any(|(cause, _)| *cause == Some(Cause::Refused))
     }
 
-    /// The failure of a call that has ended with this exit code, or that was ended. `is_full`: it
-    /// has written into a folder without room.
+    /// The failure of a call that has exited with this code, or was killed. `is_full` says that it
+    /// wrote into a full folder.
     pub(super) fn failure(&self, exit_code: Option<i32>, is_full: bool) -> Failure {
         let line_of = |cause| self.lines.iter().rev().find(|(other_cause, _)| *other_cause == Some(cause));
         match SIGNS.iter().find_map(|(cause, _)| line_of(*cause)) {

@@ -14,7 +14,7 @@ use crate::volume::ROOTFS;
 
 /// A backup may read this many times the data of its volume, and [`SPARE_BYTES`] more.
 const FACTOR: u64 = 8;
-/// restic reads so much in about a minute.
+/// restic reads this much in about a minute.
 const SPARE_BYTES: u64 = 8 << 30;
 
 /// Checks the files of a container. `disk_bytes` is the size of its disk, if it has one.
@@ -26,14 +26,14 @@ pub(super) fn check(volume: &Path, disk_bytes: Option<u64>, context: &CallContex
     let mut largest = (0, PathBuf::new());
     while let Some(folder) = folders.pop() {
         context.check()?;
-        // restic reports what cannot be read.
+        // Errors are ignored here, since restic reports what cannot be read.
         for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
             match entry.metadata() {
                 Ok(found) if found.is_dir() => folders.push(entry.path()),
                 Ok(found) if found.is_file() => {
-                    let own = found.blocks().saturating_mul(512) / found.nlink().max(1);
+                    let allocated = found.blocks().saturating_mul(512) / found.nlink().max(1);
                     read = read.saturating_add(found.len());
-                    held = held.saturating_add(own);
+                    held = held.saturating_add(allocated);
                     if largest.0 < found.len() {
                         largest = (found.len(), entry.path());
                     }
@@ -42,7 +42,7 @@ pub(super) fn check(volume: &Path, disk_bytes: Option<u64>, context: &CallContex
             }
         }
     }
-    // Files that share their blocks each show all of them.
+    // The sum can exceed the disk, since files that share blocks each report all of them.
     let held = held.min(disk_bytes.unwrap_or(u64::MAX));
     if read <= held.saturating_mul(FACTOR).saturating_add(SPARE_BYTES) {
         return Ok(());

@@ -129,8 +129,10 @@ impl Location {
         let parts = rest.strip_prefix("//").map_or(rest.split_once(':'), |url| url.split_once('/'));
         let (account, path) = parts.ok_or_else(|| self.malformed())?;
         let (user, server) = account.split_once('@').ok_or_else(|| self.malformed())?;
-        let host = host_of(server).filter(|_| is_plain_name(user) && !path.is_empty());
-        self.backend = Backend::Ssh(host.ok_or_else(|| self.malformed())?);
+        if !is_plain_name(user) || path.is_empty() {
+        return Err(self.malformed());
+        }
+        self.backend = Backend::Ssh(host_of(server).ok_or_else(|| self.malformed())?);
         check_variables(variables, "SFTP", &[SFTP_KEY, SFTP_HOST_KEY])?;
         let [key, host_key] = require(variables, "SFTP", [SFTP_KEY, SFTP_HOST_KEY])?;
         self.files.extend([

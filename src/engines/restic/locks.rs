@@ -1,8 +1,9 @@
-//! Removes the locks that killed restics have left.
+//! Removes the locks that killed restic processes have left.
 //!
 //! restic tests a young lock with its own host name by sending SIGHUP to the lock's process id,
 //! which may be another program's by then. So `unlock` runs in a PID namespace, where every such
-//! lock looks stale. It gets the host name of this service's restics only while none of them runs.
+//! lock looks stale. It gets the host name of this service's restic processes only while none of
+//! them runs.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -20,7 +21,8 @@ use crate::{files, records};
 
 /// The pause before a repository that another restic has locked is tried again.
 const RETRY_DELAY: Duration = Duration::from_secs(2);
-/// The file with the host name of this service's restics. It is random, so no host shares it.
+/// The file with the host name that this service gives restic. The name is random, so no other host
+/// shares it.
 const NAME_FILE: &str = "host-name.json";
 /// A host name that no lock has, so that only its age makes a lock stale.
 const OTHER_NAME: &str = "palisade-unlock";
@@ -31,7 +33,7 @@ static OPEN: Mutex<BTreeMap<String, Arc<RwLock<()>>>> = Mutex::new(BTreeMap::new
 /// This service's part in the locks of one repository.
 pub(super) struct Locks {
     pub(super) host_name: String,
-    /// Each restic that may take a lock holds it for reading.
+    /// Each call of restic that may take a repository lock holds this lock for reading.
     writers: Arc<RwLock<()>>,
 }
 
@@ -76,7 +78,8 @@ impl Repository<'_> {
                     self.unlock()?;
                     wait_for(RETRY_DELAY, || self.context.check().is_err());
                 }
-                // That restic was cut off in its retries, and its lock would stop the other hosts.
+                // This restic was killed during its retries, and its leftover lock would block the
+                // other hosts.
                 Err(failure)
                     if matches!(failure.cause, Cause::Refused | Cause::Damaged | Cause::BadParent) =>
                 {

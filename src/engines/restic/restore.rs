@@ -94,7 +94,7 @@ impl Repository<'_> {
             fs::set_permissions(draft, Permissions::from_mode(0o700))
         };
         close().failed_to("close the volume")?;
-        let total = backup.stored.bytes.filter(|_| only.is_none());
+        let total = if only.is_none() { backup.stored.bytes } else { None };
         let watch = |written: u64| {
             self.context.report(written.min(total.unwrap_or(written)), total);
             Capacity::of(draft)?.admit("the backup", 0)
@@ -102,9 +102,12 @@ impl Repository<'_> {
         let arguments = ["restore", &backup.id, "--target", sandbox::SERVER];
         let mut call = Call { folder: Some(draft), watch: Some(&watch), ..Call::reading(&arguments) };
         call.arguments.extend(only.map(|path| format!("--include={}", pattern(path))));
-        call.arguments.extend(self.help("restore")?.contains("--sparse").then(|| "--sparse".to_owned()));
+        if self.help("restore")?.contains("--sparse") {
+        call.arguments.push("--sparse".to_owned());
+        }
         let fetched = self.run(&call, &mut |_| {});
-        // A link in the backup may have led restic to the draft's own folder.
+        // Close the draft again, since a link in the backup may have led restic to change the
+        // draft's own folder.
         close().failed_to("close the volume")?;
         match fetched {
             Err(Failure { cause: Cause::Full, .. }) => Err(Problem::new(

@@ -17,14 +17,15 @@ use crate::program;
 pub(super) const REPOSITORY: &str = "/repository";
 /// The path of the files that restic saves or restores.
 pub(super) const SERVER: &str = "/server";
-/// The authorities that restic trusts.
+/// The CA certificates that restic trusts.
 pub(super) const CERTIFICATES: &str = "/etc/ssl/certs/ca-certificates.crt";
 /// The line that the sandbox prints when it waits for [`release`].
 pub(super) const READY: &[u8] = b"ready";
 /// The files of the host that restic needs to reach a server.
 const NETWORK_FILES: [&str; 3] = ["/etc/resolv.conf", "/etc/hosts", CERTIFICATES];
 
-/// Detaching the old root matters too: its copies of the pools' mounts would keep ZFS busy.
+/// The script that builds the sandbox. It detaches the old root, whose copies of the pools' mounts
+/// would keep ZFS busy.
 const SCRIPT: &str = r#"set -e
 mount -n -t tmpfs -o mode=700,size=2g,nosuid restic "$1"
 cd "$1"

@@ -21,7 +21,7 @@ pub(super) struct Snapshot {
     id: String,
     tags: Option<Vec<String>>,
     excludes: Option<Vec<String>>,
-    /// restic records it from 0.17 on.
+    /// Only restic 0.17 and later record a summary.
     summary: Option<Summary>,
 }
 
@@ -87,11 +87,11 @@ pub(super) fn is_id(text: &str) -> bool {
 
 impl Listing {
     pub(super) fn of(snapshots: &[Snapshot]) -> Self {
-        let own = snapshots.iter().filter(|one| is_id(&one.id) && one.tags().any(|tag| tag == TAG));
-        let voided: Vec<_> = own.clone().filter_map(Snapshot::voided).collect();
+        let tagged = snapshots.iter().filter(|snapshot| is_id(&snapshot.id) && snapshot.tags().any(|tag| tag == TAG));
+        let voided: Vec<_> = tagged.clone().filter_map(Snapshot::voided).collect();
         let mut listing = Self::default();
         let mut seen = BTreeSet::new();
-        for snapshot in own {
+        for snapshot in tagged {
             let id = snapshot.id.clone();
             if voided.iter().any(|start| id.starts_with(start)) || snapshot.voided().is_some() {
                 listing.garbage.push(id);

@@ -1,4 +1,5 @@
-//! Saves the state of a cluster. It has the keys of all secrets, so it passes through no file.
+//! Saves the state of a cluster. The state has the keys of all secrets, so it is never written to a
+//! temporary file.
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::process::ChildStdin;
@@ -58,7 +59,8 @@ impl Repository<'_> {
             let _open_until_now = feeder.join();
             saved
         })?;
-        // A backup may have begun meanwhile, or the server may allow no removal.
+        // A failure is ignored: a backup may have begun meanwhile, or the server may allow no
+        // removal.
         let forget = Call::writing(&[&["forget", &host, &tags][..], &RETENTION].concat());
         if !keeps_all && let Err(Failure { problem, .. }) = self.run(&forget, &mut |_| {}) {
             tracing::info!("older states of the cluster stay in the repository for now: {problem}");

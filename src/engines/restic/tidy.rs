@@ -38,7 +38,8 @@ impl Repository<'_> {
         };
         let may_repair = !maintenance.keeps_all && !findings.refuses_removal;
         let checked = maintenance.is_checked.then(|| self.check(maintenance.share, may_repair, &mut listing)).transpose();
-        // Data that a damaged index has lost sight of would be pruned for good.
+        // Do not prune with a damaged index: data that it no longer lists would be deleted for
+        // good.
         let pruned = match (&removed, &checked) {
             (Ok(true), Ok(None | Some(Integrity::Whole))) => {
                 self.run_when_unlocked(&Call::writing(&["prune"]), &mut |_| {})

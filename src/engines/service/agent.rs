@@ -18,7 +18,7 @@ use crate::problem::{IoContext, failed, invalid};
 use crate::qemu::agent::{Agent, CommandExit, refusal};
 use crate::volume::password;
 
-/// The most input of a command. The agent keeps as much of its output.
+/// The maximum input of a command. The agent keeps the same amount of its output.
 const MAX_INPUT_BYTES: usize = 16 << 20;
 /// A command gets no input if none has come within this time.
 const INPUT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -86,11 +86,11 @@ fn read_input(session: &Session) -> Result<Vec<u8>, Problem> {
     }
 }
 
-/// Runs a program to its end. It is told to end if the session is cut.
+/// Runs a program to its end. The program is signalled to end if the session is cut.
 fn run(agent: &Agent, words: &[&str], input: &[u8], session: &Session) -> Result<CommandExit, Problem> {
     let (program, arguments) = words.split_first().ok_or_else(|| invalid("no program is named"))?;
     let mut command = json!({"path": program, "arg": arguments, "capture-output": true});
-    if let Some(members) = command.as_object_mut().filter(|_| !input.is_empty()) {
+    if !input.is_empty() && let Some(members) = command.as_object_mut() {
         members.insert("input-data".to_owned(), BASE64.encode(input).into());
     }
     let process = match agent.ask("guest-exec", command)? {

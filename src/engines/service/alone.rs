@@ -1,5 +1,7 @@
-//! Starts servers without the cluster: by itself those that no other host could have, and the
-//! others when a person says so.
+//! Starts servers without the cluster. Those that no other host could be running start
+//! automatically, and the others only on a person's command.
+//!
+//! A server is *borrowed* if it was started here from a recovery point without the log's knowledge.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -23,9 +25,9 @@ use crate::records::{self, held};
 const FILE: &str = "alone.json";
 /// How long a service that has started waits for its host, before it starts servers by itself.
 const HOST_WAIT: Duration = Duration::from_secs(20);
-/// The pause between two attempts at that. A pool or a bridge may come late.
+/// The pause between two attempts to start servers. A pool or a bridge may come late.
 const RETRY_DELAY: Duration = Duration::from_secs(15);
-/// For so long, the host's word counts that another host answers.
+/// How long the host's report that another host answers stays valid.
 const HEARD_WITHIN: Duration = Duration::from_secs(10);
 /// The most servers in the list: all of a cluster.
 const MAX_SERVERS: usize = 4_096;
@@ -41,9 +43,9 @@ struct Saved {
 
 pub(super) struct Alone {
     path: PathBuf,
-    /// It is as on disk, and is locked during a write.
+    /// Mirrors the file on disk. The lock is held during a write.
     saved: Mutex<Saved>,
-    /// When the host last showed that it is at work, and which other hosts it heard.
+    /// When the host last showed that it is running, and which other hosts answered it.
     host: Mutex<Option<(Duration, Vec<HostId>)>>,
 }
 
@@ -54,7 +56,8 @@ impl Alone {
         Self { path, saved: Mutex::new(saved.ok().flatten().unwrap_or_default()), host: Mutex::default() }
     }
 
-    /// A host of any version asks for a survey once it follows its log.
+    /// Records that the host is up. A host of any version asks for the capabilities once it follows
+    /// its log.
     pub(super) fn note_host(&self) {
         held(&self.host).get_or_insert_default();
     }
@@ -147,7 +150,8 @@ impl Service {
         let Startable { epoch_token, definition, exclusivity } = server.clone();
         let execute = |request| self.execute_request(request, &CallContext::default()).map(drop);
         if let Exclusivity::Standby(_, point) = exclusivity {
-            // A volume that is here already belongs to an earlier stay, and is not this one's to run.
+            // An existing volume is left from an earlier stay of the server here, and must not be
+            // started.
             if !self.alone.is_borrowed(epoch_token.server) && self.find_volume(epoch_token.server)?.is_some() {
                 return Err(invalid("this host still has an earlier volume of it"));
             }

@@ -34,7 +34,8 @@ pub(super) struct Announcer {
 }
 
 impl Announcer {
-    /// Shows the switches at once where a server is, and lets its addresses follow.
+    /// Announces a server's MAC addresses to the switches at once, and schedules the announcement
+    /// of its IP addresses.
     pub(super) fn begin(&self, server: ServerId, guest: &dyn Guest) {
         self.enqueue(server);
         if let Err(problem) = guest.announce_macs() {

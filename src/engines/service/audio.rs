@@ -21,9 +21,9 @@ pub(super) struct Audio(Mutex<State>);
 struct State {
     /// Loaded for the first server that runs.
     counters: Option<Result<AudioCounters, Problem>>,
-    /// The ports that count, each with the position of its server.
+    /// The ports that have the classifier, each with the position of its server.
     attached: BTreeMap<u32, usize>,
-    /// The servers and all ports of servers, when those were last matched.
+    /// The servers and all their ports, as of the last time that they were matched.
     matched: (Vec<ServerId>, Vec<u32>),
 }
 
@@ -46,9 +46,9 @@ impl Service {
             let mut found = BTreeMap::new();
             let mut is_whole = true;
             for (position, server_id) in present.0.iter().enumerate() {
-                let own = guest(&self.server_dirs.of(*server_id)).and_then(|guest| guest.ports(&links).ok());
-                is_whole &= own.is_some();
-                found.extend(own.into_iter().flatten().map(|port| (port.number, position)));
+                let server_ports = guest(&self.server_dirs.of(*server_id)).and_then(|guest| guest.ports(&links).ok());
+                is_whole &= server_ports.is_some();
+                found.extend(server_ports.into_iter().flatten().map(|port| (port.number, position)));
             }
             for port in found.keys().filter(|port| !attached.contains_key(port)) {
                 let outcome = counters

@@ -1,5 +1,5 @@
-//! Finds the busiest processes of the whole machine, and only when it is asked. A scan that misses
-//! its deadline runs on, and the answer has the last list.
+//! Finds the busiest processes of the whole machine, on request only. A scan that misses its
+//! deadline runs on, and the answer has the last list.
 
 use std::cmp::Reverse;
 use std::fs;
@@ -22,7 +22,7 @@ const MAX_PROCESSES: usize = 131_072;
 /// The time over which the use of the processor is measured.
 const CPU_SAMPLE_TIME: Duration = Duration::from_millis(500);
 const SCAN_TIMEOUT: Duration = Duration::from_millis(1_500);
-/// A list this young is given again, so that many callers cost no more than one.
+/// A list younger than this is reused, so that many callers cost no more than one.
 const LIST_IS_FRESH: Duration = Duration::from_secs(2);
 /// How the topmost cgroup of a container begins; the container's name follows.
 const CONTAINER_CGROUP: &str = "/lxc.payload.";
@@ -57,7 +57,7 @@ impl Service {
         drop(last);
         let is_in_time = wait_for(SCAN_TIMEOUT, || !held(&self.busiest.0).is_running);
         let last = held(&self.busiest.0);
-        let stale_millis = last.finished.filter(|_| !is_in_time).map(|at| millis(at.elapsed()));
+        let stale_millis = if is_in_time { None } else { last.finished.map(|at| millis(at.elapsed())) };
         Ok(BusiestProcesses { processes: last.processes.clone(), stale_millis })
     }
 }

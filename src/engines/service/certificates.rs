@@ -1,4 +1,4 @@
-//! The parts of an order for a certificate that need root, or another program.
+//! The parts of an ACME order that need root, or another program.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -20,14 +20,14 @@ use crate::problem::{IoContext, failed, invalid, missing};
 use crate::program;
 use crate::records::held;
 
-/// A hook waits until the name servers have its record.
+/// Long enough for a hook to wait until the name servers have its record.
 const HOOK_TIMEOUT: Duration = Duration::from_secs(300);
-/// How long a proof stays up for a host that never ends its session.
+/// How long a challenge is answered if the host never ends its session.
 const MAX_CHALLENGE_TIME: Duration = Responder::LONGEST;
 const MAX_ANSWERS: usize = Reachability::MAX_NAMES;
 const MAX_ANSWER_BYTES: usize = 512;
 
-/// When the order began to which each of the two tables belongs.
+/// For each of the two nftables tables, the start time of the ACME order that owns it.
 static ORDERS: Mutex<BTreeMap<String, Instant>> = Mutex::new(BTreeMap::new());
 
 impl Service {
@@ -69,16 +69,18 @@ impl Service {
         }
         // A frame with a guest's MAC address must leave no host but the guest's.
         let is_running = || server.is_none_or(|server| self.runs.is_live(server));
-        let server_dir = match server {
+        let (addresses, bridges) = match server {
             Some(server) => {
-                let settings = PortFiles(&self.server_dirs.of(server).folder).settings().filter(|_| is_running());
-                let nics = settings.ok_or_else(|| missing("the server does not run"))?.nics;
+                let nics = match PortFiles(&self.server_dirs.of(server).folder).settings() {
+                Some(settings) if is_running() => settings.nics,
+                _ => return Err(missing("the server does not run")),
+                };
                 let addresses = nics.iter().flat_map(|nic| &nic.addresses).map(|network| network.addr().into());
                 (addresses.collect(), Vec::from_iter(nics.iter().map(|nic| nic.bridge.clone())))
             }
             None => {
-                let own = challenges::own_addresses()?.into_iter().map(IpNet::from);
-                (own.chain(self.router.passed_addresses()).collect(), Vec::new())
+                let host_addresses = challenges::own_addresses()?.into_iter().map(IpNet::from);
+                (host_addresses.chain(self.router.passed_addresses()).collect(), Vec::new())
             }
         };
         // A new order takes the table over from one whose leader has died.
@@ -87,7 +89,7 @@ impl Service {
         let mut responder = {
             let mut orders = held(&ORDERS);
             orders.insert(table.clone(), began);
-            Responder::begin(&table, server_dir.0, &server_dir.1, answers)?
+            Responder::begin(&table, addresses, &bridges, answers)?
         };
         let outcome = session.accept();
         while outcome.is_ok()
@@ -109,7 +111,11 @@ impl Service {
         command.args([verb, &format!("_acme-challenge.{name}."), value]);
         let context = CallContext::default();
         let began = Instant::now();
-        let watch = || _ = (HOOK_TIMEOUT < began.elapsed()).then(|| context.cancel());
+        let watch = || {
+        if HOOK_TIMEOUT < began.elapsed() {
+        context.cancel();
+        }
+        };
         program::run_watched(&mut command, &context, watch).map(drop).map_err(|problem| {
             match context.check() {
                 Ok(()) => failed(problem.detail.replacen("unshare", hook, 1)),
@@ -123,7 +129,8 @@ fn is_plain(word: &str) -> bool {
     word.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte))
 }
 
-/// Many desk phones accept only RSA, for which `ring` makes no keys.
+/// Generates and sends an RSA key. Many desk phones accept only RSA, for which `ring` makes no
+/// keys.
 fn send_key(session: &Session) -> Result<(), Problem> {
     if !program::is_installed("openssl") {
         return Err(missing("a host lacks openssl; run `apt-get install openssl` on each"));

@@ -1,4 +1,4 @@
-//! The session `Changes`: tells whether a container has changed while the session was open.
+//! The session `Changes`: reports whether a container has changed while the session was open.
 
 use std::io;
 

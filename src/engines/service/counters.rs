@@ -17,10 +17,10 @@ use crate::network::traffic::{self, Traffic};
 
 /// A volume is not counted more often than this.
 const RECOUNT_AFTER: Duration = Duration::from_secs(15 * 60);
-/// One request leads to counts for about this long at most.
+/// One request starts no further count after this time.
 const LONGEST_ROUND: Duration = Duration::from_secs(5);
 
-/// It is locked while volumes are counted.
+/// The lock that is held while volumes are counted.
 #[derive(Default)]
 pub(super) struct DiskCounts(Mutex<()>);
 
@@ -43,13 +43,18 @@ impl Service {
 
     /// Counts the volumes that are due, the oldest count first.
     fn count_disks(&self, servers: &[ServerId]) {
-        let (Ok(_counting), began) = (self.disk_counts.0.try_lock(), Instant::now()) else { return };
+        let Ok(_counting) = self.disk_counts.0.try_lock() else { return };
+        let began = Instant::now();
         let mut due =
             Vec::from_iter(servers.iter().map(|server| (self.meters.last_size(*server).map(|(at, _)| at), *server)));
         due.retain(|(counted, _)| counted.is_none_or(|at| RECOUNT_AFTER <= at.elapsed()));
         due.sort();
-        let in_time = due.into_iter().take_while(|_| began.elapsed() < LONGEST_ROUND);
-        in_time.for_each(|(_, server)| self.count_size(server));
+        for (_, server) in due {
+        if began.elapsed() >= LONGEST_ROUND {
+        break;
+        }
+        self.count_size(server);
+        }
     }
 
     fn of_guest(
@@ -59,7 +64,7 @@ impl Service {
         links: &[Link],
         traffic: &BTreeMap<u32, Traffic>,
     ) -> Counters {
-        let ports = guest.ports(links).ok().filter(|_| !links.is_empty());
+        let ports = if links.is_empty() { None } else { guest.ports(links).ok() };
         let count = |(at, port): (usize, &&Link)| match at {
             0 => self.check_traffic.subtract_from(server_dir, port, links, traffic),
             _ => traffic.get(&port.number).copied(),

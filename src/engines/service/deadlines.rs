@@ -86,7 +86,10 @@ pub fn set_port_deadline(directory: &Path, server: &str, port: &str) -> Result<(
 
 fn saved_classifier(directory: &Path) -> Option<Classifier> {
     let (boot, ids): (String, KernelIds) = records::read(&directory.join(CLASSIFIER_FILE)).ok()??;
-    Classifier::find(&Some(ids).filter(|_| leases::boot_id() == Ok(boot))?)
+    if leases::boot_id() != Ok(boot) {
+    return None;
+    }
+    Classifier::find(&ids)
 }
 
 impl Deadlines {
@@ -109,7 +112,8 @@ impl Deadlines {
         })
     }
 
-    /// What this host can promise for the end of a lease. It only ever changes to `Unplug`.
+    /// What this host can guarantee at the end of a lease. The answer only ever changes to
+    /// `Unplug`.
     pub(super) fn expiry(&self) -> Expiry {
         let mut state = held(&self.state);
         state.without_script.retain(runs_without_script);
@@ -128,17 +132,20 @@ impl Deadlines {
         held(&self.state).classifier.as_ref().is_some_and(|classifier| !classifier.fenced_ports().is_empty())
     }
 
-    /// Whether its gateway keeps a server on the network.
+    /// Whether a server's gateway keeps it on the network.
     pub(super) fn is_kept_by_gateway(&self, server: ServerId) -> bool {
         let state = held(&self.state);
-        state.classifier.as_ref().filter(|_| self.leases.is_fenced(server)).is_some_and(|classifier| {
-            // A new service attaches nothing before the first grant.
-            let known = state.attached.iter().find(|(_, server_id)| **server_id == server).map(|(port, _)| vec![*port]);
-            let ports = known.unwrap_or_else(|| classifier.fenced_ports()).into_iter();
-            ports
-                .filter_map(|port| classifier.fenced_port(port))
-                .any(|port| port.server == server && port.gate.is_open(since_boot()))
-        })
+        let Some(classifier) = &state.classifier else { return false };
+        if !self.leases.is_fenced(server) {
+        return false;
+        }
+        // A new service attaches nothing before the first grant.
+        let known = state.attached.iter().find(|(_, server_id)| **server_id == server).map(|(port, _)| vec![*port]);
+        let ports = known.unwrap_or_else(|| classifier.fenced_ports());
+        ports
+        .into_iter()
+        .filter_map(|port| classifier.fenced_port(port))
+        .any(|port| port.server == server && port.gate.is_open(since_boot()))
     }
 
     /// Makes the kernel follow the leases. It writes no file.
@@ -154,7 +161,8 @@ impl Deadlines {
         };
         // The known ports go first, since the list of interfaces waits for a busy kernel.
         attached.retain(|port, server| wanted.get(server).is_none_or(|end| classifier.set(*port, end).is_ok()));
-        // A port that `port-up` adds after this is not taken for one that has gone.
+        // Read the known ports first, so that one which `port-up` adds meanwhile is not mistaken
+        // for one that has gone.
         let known = classifier.ports();
         let links = netlink::links().failed_to("list the host's interfaces")?;
         let present: BTreeSet<_> = links.iter().map(|link| link.number).collect();
@@ -183,7 +191,8 @@ impl Deadlines {
         outcome
     }
 
-    /// Stands in for a classifier that an earlier service could load, and this one cannot.
+    /// Sets down the ports whose lease has expired. This replaces a classifier that an earlier
+    /// service could load, and this one cannot.
     fn set_expired_ports_down(&self, wanted: &BTreeMap<ServerId, Deadline>) -> Result<(), Problem> {
         let links = netlink::links().failed_to("list the host's interfaces")?;
         let expired = wanted.iter().filter(|(_, deadline)| deadline.end <= since_boot());

@@ -1,6 +1,6 @@
 //! Keeps the highest epoch of each server on disk, and refuses requests of a lower one.
 //!
-//! A server's epoch rises whenever it changes hosts. Without this fence, a late request, or one
+//! A server's epoch rises whenever it changes hosts. Without this check, a late request, or one
 //! from a host that restarted with an old state, could start a server that now runs elsewhere, or
 //! wipe one that has come back.
 
@@ -21,8 +21,8 @@ pub(super) struct Epochs {
     locks: ServerLocks,
 }
 
-/// The fence of one server. It is kept after a wipe, so that a late request cannot bring the server
-/// back.
+/// The epoch record of one server. It is kept after a wipe, so that a late request cannot bring the
+/// server back.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Record {
     epoch: Epoch,
@@ -112,7 +112,7 @@ impl Epochs {
         self.change(epoch_token, note).map(drop)
     }
 
-    /// Records a volume of an unknown epoch, which no job must take for one that it has made.
+    /// Records a volume of an unknown epoch, which no task may mistake for one that it has made.
     pub(super) fn record_found(&self, epoch_token: EpochToken, pool: String) -> Result<(), Problem> {
         let note = |record: &mut Record| {
             record.volume.get_or_insert((pool, Epoch::default()));
@@ -137,7 +137,7 @@ impl Epochs {
         self.change(self.after(epoch_token)?, note).map(drop)
     }
 
-    /// The fence of a server once the job with this one has ended.
+    /// The epoch token of a server once the task with this token has ended.
     fn after(&self, epoch_token: EpochToken) -> Result<EpochToken, Problem> {
         Ok(EpochToken { epoch: self.epoch(epoch_token.server)?.max(epoch_token.epoch.next()), ..epoch_token })
     }

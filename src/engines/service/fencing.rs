@@ -20,7 +20,7 @@ use crate::records::{self, held};
 
 /// The file in the service's folder with the boot's id and the last orders.
 const FILE: &str = "fence-orders.json";
-/// How often the service looks after the agent while the host sends no orders.
+/// How often the service checks the agent while the host sends no orders.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// After so long without orders, the service repeats the last ones.
 const REPEAT_AFTER: Duration = Duration::from_secs(3);
@@ -34,7 +34,8 @@ pub(super) struct FenceAgent {
     program: (PathBuf, ProgramFile),
     /// The last orders, and when they came.
     orders: Mutex<Option<(Orders, Duration)>>,
-    /// How many orders in a row have timed out. It is locked while the agent is asked.
+    /// How many orders in a row have timed out. The lock is held during each exchange with the
+    /// agent.
     timeouts: Mutex<u8>,
 }
 
@@ -49,7 +50,7 @@ impl FenceAgent {
         })
     }
 
-    /// The new agent ends the one before it.
+    /// Starts an agent, which ends the one before it.
     fn start(&self, directory: &Path) -> Result<(), Problem> {
         let mut command = Command::new(&self.program.0);
         command.args(["engines", "--fence-agent", "--directory"]).arg(directory).current_dir("/");
@@ -96,7 +97,8 @@ impl Service {
             .map_err(|error| failed(format!("the fence agent does not answer: {error}")))
     }
 
-    /// Servers need the agent most while their host is down, so the service restarts it by itself.
+    /// Keeps the agent running. Servers need it most while their host is down, so the service
+    /// restarts it by itself.
     pub(super) fn keep_fence_agent(self: &Arc<Self>) {
         loop {
             thread::sleep(POLL_INTERVAL);

@@ -88,7 +88,8 @@ impl Service {
         download::send(&GuestFiles::of_volume(draft.path())?, file, session)
     }
 
-    /// Returns what it has replaced; `None` for a machine, whose own programs do the work.
+    /// Receives an upload, and returns what it has replaced; `None` for a machine, whose own
+    /// programs do the work.
     pub(super) fn upload(&self, file: &GuestPath, session: &Session) -> Result<Option<Replaced>, Problem> {
         checked_path(&file.path)?;
         if self.is_machine(file.server)? {
@@ -137,9 +138,9 @@ impl Service {
 
     /// The files of a running container as it sees them, or else the files of its volume.
     fn guest_files(&self, server_dir: &ServerDir) -> Result<GuestFiles, Problem> {
-        match RunningContainer::find(server_dir)?.filter(|_| !is_test_boot(server_dir)) {
-            Some(container) => container.files(),
-            None => GuestFiles::of_volume(&self.container_volume(server_dir.server)?.1),
+        match RunningContainer::find(server_dir)? {
+        Some(container) if !is_test_boot(server_dir) => container.files(),
+        _ => GuestFiles::of_volume(&self.container_volume(server_dir.server)?.1),
         }
     }
 }

@@ -26,7 +26,7 @@ use crate::records::{self, held};
 
 /// The file in the service's folder with the last isolation.
 const ISOLATION_FILE: &str = "isolation.json";
-/// How often the service looks whether chains or interfaces have changed.
+/// How often the service checks whether chains or interfaces have changed.
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 /// How often all filters are checked without such a change, which also retries a failed repair.
 const REPAIR_INTERVAL: Duration = Duration::from_secs(30);
@@ -69,7 +69,7 @@ impl Filters {
         Self { server_dirs: server_dirs.clone(), table: kernel::table(&server_dirs.tag), state: Mutex::new(state) }
     }
 
-    /// Writes what the ports of a server get as soon as its engine makes them.
+    /// Prepares the rules that a server's ports get as soon as its engine creates them.
     pub(super) fn prepare(
         &self,
         server_dir: &ServerDir,
@@ -90,10 +90,11 @@ impl Filters {
         let old = files.settings().unwrap_or_else(|| Settings::of(definition));
         let new = old.following(definition);
         let links = netlink::links().failed_to("list the host's interfaces")?;
-        // A port gets its VLAN when it is attached, which follows for every port without a bridge.
+        // Unplug each port whose VLAN has changed. The caller then attaches every port that has no
+        // bridge, which gives it the new VLAN.
         for nic in &new.nics {
             let has_moved = old.nics.iter().any(|old| old.number == nic.number && old.vlan != nic.vlan);
-            if let Some(port) = files.port(nic.number, &links).filter(|_| has_moved) {
+            if has_moved && let Some(port) = files.port(nic.number, &links) {
                 ports::unplug(port)?;
             }
         }
@@ -110,16 +111,20 @@ impl Filters {
         changed.and(applied)
     }
 
-    /// Lets a server that may call only at home send INVITEs to these URIs for a minute.
+    /// Lets a server to which some destinations are closed send INVITEs to these URIs for a minute.
     pub(super) fn spare(&self, server_dir: &ServerDir, uris: &[String]) -> Result<(), Problem> {
-        let nics = PortFiles(&server_dir.folder).settings().filter(|_| !uris.is_empty()).map(|settings| settings.nics);
-        nics.iter().flatten().try_for_each(|nic| {
-            let script = rules::sparing(&self.table, &NicId::of(&server_dir.folder, nic.number), uris);
-            program::run(program::command("nft").arg(script), &CallContext::default()).map(drop)
-        })
+        if uris.is_empty() {
+        return Ok(());
+        }
+        let Some(settings) = PortFiles(&server_dir.folder).settings() else { return Ok(()) };
+        for nic in &settings.nics {
+        let script = rules::sparing(&self.table, &NicId::of(&server_dir.folder, nic.number), uris);
+        program::run(program::command("nft").arg(script), &CallContext::default())?;
+        }
+        Ok(())
     }
 
-    /// Stores and applies an isolation, and returns what the filters have met.
+    /// Stores and applies an isolation, and returns the packets that the filters have caught.
     pub(super) fn isolate(&self, isolation: &Isolation) -> Result<Vec<FilterReport>, Problem> {
         let mut state = held(&self.state);
         if state.isolation != *isolation {
@@ -148,7 +153,8 @@ impl Filters {
         Ok(reports)
     }
 
-    /// Who has reached the ports of a server; `None` if it does not run, or its filter notes none.
+    /// The clients that have reached a server's ports; `None` if it does not run, or its filter
+    /// records none.
     pub(super) fn visits(&self, server: ServerId) -> Result<Option<PortVisits>, Problem> {
         let server_dir = self.server_dirs.of(server);
         let files = PortFiles(&server_dir.folder);
@@ -182,9 +188,10 @@ impl Filters {
 
     /// Removes the table and the queues, once no server runs.
     pub(super) fn remove(&self) -> Result<(), Problem> {
-        // A kernel whose chains cannot be listed has no nftables.
-        // It drops nothing for long, and a host without `nft` has none.
+        // A failure is ignored: the table's entries expire soon, and a host without `nft` has no
+        // such table.
         let _stays = resets::remove();
+        // A kernel whose chains cannot be listed has no nftables, and so nothing to remove.
         Kernel::read(&self.table).map_or(Ok(()), |kernel| kernel.remove_all())
     }
 
@@ -200,12 +207,13 @@ impl Filters {
                 continue;
             }
             wanted.extend(settings.nics.iter().map(|nic| NicId::of(&server_dir.folder, nic.number)));
-            // A full disk must not keep the rules from the kernel.
-            let server = self.server(&state.isolation, &server_dir, settings);
+            // The rules are loaded even if saving them fails, for example on a full disk.
+            let server = self.build_rules(&state.isolation, &server_dir, settings);
             outcome = outcome.and(server.save());
             servers.push(server);
         }
-        // One transaction is much faster, but a port that goes meanwhile makes all of it fail.
+        // One transaction is much faster, but a port that vanishes meanwhile makes all of it fail.
+        // Each server is then loaded by itself.
         if self.load(&state.isolation, &servers).is_err() {
             for server in servers.chunks(1) {
                 outcome = outcome.and(self.load(&state.isolation, server));
@@ -220,10 +228,12 @@ impl Filters {
             .and(outcome)
     }
 
-    /// Saves and loads the filter of one server. An observed server goes on without its rules.
+    /// Saves and loads the filter of one server. If the server may run without its rules, as when
+    /// it is only observed, a failure to load them is only logged.
     fn apply(&self, isolation: &Isolation, server_dir: &ServerDir, settings: Settings) -> Result<(), Problem> {
         let needs_rules = settings.needs_rules();
-        match self.load(isolation, &[self.saved(isolation, server_dir, settings)?]) {
+        let server = self.build_and_save_rules(isolation, server_dir, settings)?;
+        match self.load(isolation, &[server]) {
             Err(problem) if !needs_rules => {
                 tracing::warn!("vps" = %server_dir.server, "a server runs without its filter: {problem}");
                 Ok(())
@@ -232,7 +242,7 @@ impl Filters {
         }
     }
 
-    fn server(&self, isolation: &Isolation, server_dir: &ServerDir, settings: Settings) -> FilteredServer {
+    fn build_rules(&self, isolation: &Isolation, server_dir: &ServerDir, settings: Settings) -> FilteredServer {
         let access = Access::of(isolation, server_dir.server, &settings);
         let nics = settings.nics.iter().map(|nic| {
             PortRules::new(&self.table, NicId::of(&server_dir.folder, nic.number), nic, &settings, &access)
@@ -241,25 +251,27 @@ impl Filters {
         FilteredServer { server_dir: server_dir.clone(), settings, nics }
     }
 
-    fn saved(
+    fn build_and_save_rules(
         &self,
         isolation: &Isolation,
         server_dir: &ServerDir,
         settings: Settings,
     ) -> Result<FilteredServer, Problem> {
-        let server = self.server(isolation, server_dir, settings);
-        server.save().map(|()| server)
+        let server = self.build_rules(isolation, server_dir, settings);
+        server.save()?;
+        Ok(server)
     }
 
-    /// Loads the rules for the ports that these servers have now. If those of a single server fail,
-    /// it gets them without its inbound rules, so that these keep no phone from it.
+    /// Loads the rules for the ports that these servers have now. If that fails for a single
+    /// server, its rules are loaded again without the inbound ones, so that a failure there cuts
+    /// off no phone.
     fn load(&self, isolation: &Isolation, servers: &[FilteredServer]) -> Result<(), Problem> {
-        let mut outcome = self.provide(isolation, servers, |rules| rules);
+        let mut outcome = self.install_in_kernel(isolation, servers, |rules| rules);
         let has_inbound = outcome.is_ok() && self.table.has_egress;
         if let Err(problem) = &outcome {
             let [server] = servers else { return outcome };
             tracing::warn!("vps" = %server.server_dir.server, "cannot load a server's inbound rules: {problem}");
-            outcome = self.provide(isolation, servers, PortRules::without_inbound);
+            outcome = self.install_in_kernel(isolation, servers, PortRules::without_inbound);
         }
         for server in servers {
             server.files().note_failure(outcome.is_err() && server.settings.needs_rules());
@@ -268,7 +280,8 @@ impl Filters {
         outcome
     }
 
-    fn provide(
+    /// Installs the variant of each NIC's rules that `choose` selects, in one transaction.
+    fn install_in_kernel(
         &self,
         isolation: &Isolation,
         servers: &[FilteredServer],

@@ -31,9 +31,10 @@ struct Reading {
     /// The process of the run that was measured.
     run: u32,
     gauges: Gauges,
-    /// The last finding. A fault is shown once it is found twice, since changes take a moment.
+    /// The last finding. A fault is reported only once it is found twice, since changes take a
+    /// moment.
     found: Option<Connection>,
-    /// The length of its output when that was last read.
+    /// The length of the server's output when that was last read.
     printed: u64,
 }
 
@@ -86,7 +87,8 @@ impl Service {
     }
 }
 
-/// Whether a server is on the network. A container gets back what its cards have lost.
+/// Whether a server is on the network. It also restores the addresses and routes that a container
+/// has lost.
 fn connection(
     service: &Service,
     server_dir: &ServerDir,

@@ -1,5 +1,5 @@
 //! Finds and repairs impaired servers: those that run, but have lost a bridge, lack their filter,
-//! are paused, or have former settings.
+//! are paused, or have outdated settings.
 
 use std::{fs, thread};
 
@@ -78,7 +78,13 @@ impl Service {
     /// The state of all running servers. Machines are queried in parallel, so those that hang delay
     /// the list by one timeout at most.
     pub(super) fn observe(&self) -> Vec<Running> {
-        let found = |server_dir: ServerDir| Some((guest(&server_dir).filter(|_| !is_test_boot(&server_dir))?, server_dir));
+        let found = |server_dir: ServerDir| {
+        let guest = guest(&server_dir)?;
+        if is_test_boot(&server_dir) {
+        return None;
+        }
+        Some((guest, server_dir))
+        };
         let guests: Vec<_> = self.server_dirs.all().into_iter().filter_map(found).collect();
         let links = if guests.is_empty() { None } else { netlink::links().ok() };
         let running_state = |(guest, server_dir): &(Box<dyn Guest>, ServerDir)| {
@@ -172,7 +178,8 @@ impl Service {
     }
 }
 
-/// A reboot brings back the MAC address of the start, which the filter may no longer pass.
+/// Gives a container its MAC address again. A reboot brings back the one from the start, which the
+/// filter may no longer pass.
 fn restore_mac(server_dir: &ServerDir, guest: &dyn Guest) -> Result<(), Problem> {
     let state = guest.state();
     let settings = PortFiles(&server_dir.folder).settings();

@@ -1,4 +1,4 @@
-//! The request `Ask`: checks servers side by side, by SIP or by a command.
+//! Runs the health checks of many servers concurrently, by SIP or by a command.
 
 mod links;
 mod traffic;
@@ -37,9 +37,9 @@ use crate::volume::launch::Launch;
 
 /// The time after which the request is answered. A reply that is missing then is unknown.
 const REQUEST_TIMEOUT: Duration = Duration::from_millis(3_900);
-/// How long a question waits for a new link. Without it, a container is asked from nearby.
+/// How long a check waits for a new private link. Without one, a container is checked from nearby.
 const LINK_TIMEOUT: Duration = Duration::from_millis(600);
-/// A gateway gets the time of three requests of ARP.
+/// How long a gateway has to answer: the time of three ARP requests.
 const GATEWAY_TIMEOUT: Duration = Duration::from_millis(2_500);
 /// How long a command may take.
 const COMMAND_TIMEOUT: Timespec = Timespec { tv_sec: 3, tv_nsec: 0 };
@@ -50,7 +50,7 @@ const MAX_COMMANDS: usize = 128;
 #[derive(Default)]
 pub(super) struct RunningChecks(Mutex<BTreeSet<ServerId>>);
 
-/// Takes a reply with the number of its question.
+/// The channel for replies, each with the number of its health check.
 type Replies = Sender<(usize, Answer)>;
 
 impl Service {
@@ -63,22 +63,22 @@ impl Service {
         let mut nics = BTreeMap::new();
         for (number, HealthCheck { server, probe }) in health_checks.into_iter().enumerate() {
             let Some(run) = runs.get(&server) else { continue };
-            let slot = (number, sender.clone());
+            let sender = sender.clone();
             match (run.engine, probe) {
                 (_, HealthProbe::Sip { port: 0, .. }) => {}
-                // No question passes the port of a machine that the kernel has unplugged.
+                // No request passes the port of a machine that the kernel has unplugged.
                 (EngineKind::Qemu, _) if self.require_lease(server).is_err() => {}
                 (_, HealthProbe::Sip { nic: Some(nic), port }) if nic.bridge.is_some() => {
                     nics.insert(number, nic.clone());
-                    let target = self.target_or_ask_later(server, run, nic, port, slot);
+                    let target = self.target_or_ask_later(server, run, nic, port, number, sender);
                     by_sip.extend(target.map(|target| (number, target)));
                 }
                 (EngineKind::Lxc, HealthProbe::Sip { nic, port }) => {
                     by_sip.push((number, target_without_port(&run.pidfd, nic.as_ref(), port)));
                 }
-                (EngineKind::Lxc, HealthProbe::Command(line)) => self.ask_by_command(server, run, line, slot),
-                (EngineKind::Lxc, HealthProbe::Gateway(nic)) => self.ask_gateway(server, run, nic, slot),
-                (EngineKind::Qemu, HealthProbe::Gateway(nic)) => self.ask_gateway_of_machine(server, nic, slot),
+                (EngineKind::Lxc, HealthProbe::Command(line)) => self.ask_by_command(server, run, line, number, sender),
+                (EngineKind::Lxc, HealthProbe::Gateway(nic)) => self.ask_gateway(server, run, nic, number, sender),
+                (EngineKind::Qemu, HealthProbe::Gateway(nic)) => self.ask_gateway_of_machine(server, nic, number, sender),
                 (EngineKind::Qemu, HealthProbe::Sip { .. } | HealthProbe::Command(_)) => {}
             }
         }
@@ -88,7 +88,7 @@ impl Service {
         {
             if let Some((server, result)) = replies.get_mut(number) {
                 *result = reply;
-                if let Some(run) = runs.get(server).filter(|_| reply.is_alive()) {
+                if reply.is_alive() && let Some(run) = runs.get(server) {
                     self.runs.set_pbx(*server, run.id, software);
                 }
             }
@@ -107,13 +107,13 @@ impl Service {
         replies
     }
 
-    /// The target of a server that has its link. Another server is asked by a thread of its own,
-    /// which waits for the link first.
+    /// Returns the target of a server whose private link is ready. Any other server is checked by a
+    /// thread of its own, which waits for the link first.
     fn target_or_ask_later(
         self: &Arc<Self>,
         server: ServerId, run: &LiveRun,
         nic: NicConfig, port: u16,
-        (number, replies): (usize, Replies),
+        number: usize, replies: Replies,
     ) -> Option<Target> {
         let link = self.private_links.of(server, run.engine, run.id, &nic);
         if link.is_settled() {
@@ -140,7 +140,7 @@ impl Service {
         server: ServerId,
         run: &LiveRun,
         nic: NicConfig,
-        (number, replies): (usize, Replies),
+        number: usize, replies: Replies,
     ) {
         let route = route_inside(&run.pidfd, Some(&nic));
         let _stays_unknown = spawn_background(self, move |service| {
@@ -150,12 +150,13 @@ impl Service {
         });
     }
 
-    /// A machine remembers its gateway through a live move, so a stand-in asks in its name.
+    /// Checks a machine's gateway. The machine's ARP cache survives a live move, so a stand-in
+    /// sends the request in its name.
     fn ask_gateway_of_machine(
         self: &Arc<Self>,
         server: ServerId,
         nic: NicConfig,
-        (number, replies): (usize, Replies),
+        number: usize, replies: Replies,
     ) {
         let _stays_unknown = spawn_background(self, move |service| {
             let server_dir = service.server_dirs.of(server);
@@ -163,12 +164,13 @@ impl Service {
             let mac = guest(&server_dir).and_then(|guest| guest.state().mac).unwrap_or(nic.mac);
             let port = ports::tap_name(&server_dir.name, 0);
             let reply =
-                wake::as_guest(&port, (&nic, mac), || Ok(resolve_gateway(&nic, wake::STAND_IN_NIC)));
+                wake::as_guest(&port, &nic, mac, || Ok(resolve_gateway(&nic, wake::STAND_IN_NIC)));
             let _too_late = replies.send((number, reply.unwrap_or(HealthCheckResult::Unknown).into()));
         });
     }
 
-    /// Puts a question to a server in a test boot. Fails if the host cannot make the way to it.
+    /// Runs a health check on a server in a test boot. Fails if the host cannot set up the route to
+    /// it.
     pub(super) fn ask_isolated(
         &self,
         server_dir: &ServerDir,
@@ -180,7 +182,7 @@ impl Service {
         let target = match (main.engine, probe) {
             (_, HealthProbe::Sip { nic: Some(nic), port }) => {
                 match self.route_to(server_dir.server, nic) {
-                    // It has begun to reboot, or has ended.
+                    // The server has begun to reboot, or has ended.
                     Err(_) if guest.main_process().is_none_or(|now| now.identity != main.identity) => None,
                     Err(problem) => return Err(problem),
                     Ok(_) => self
@@ -209,10 +211,11 @@ impl Service {
         self: &Arc<Self>,
         server: ServerId, run: &LiveRun,
         line: String,
-        (number, replies): (usize, Replies),
+        number: usize, replies: Replies,
     ) {
         let mut running = held(&self.checks.0);
-        // A command would be frozen with its container, or the last one has outlived its kill.
+        // Start no command if it would be frozen with its container, or if the last one has
+        // outlived its kill.
         if run.pause.is_some() || running.contains(&server) {
             let _too_late = replies.send((number, HealthCheckResult::Silent.into()));
             return;
@@ -239,14 +242,15 @@ impl Service {
     }
 }
 
-/// Asks the targets, each of which has the number of its question. It uses up the calling thread.
+/// Checks the targets, each of which has the number of its health check. The calling thread ends up
+/// in another network namespace, and must do nothing else.
 fn ask_by_sip(targets: Vec<(usize, Target)>, replies: &Replies) {
     let (numbers, targets): (Vec<_>, Vec<_>) = targets.into_iter().unzip();
     let found = round::ask_all(&targets, getrandom::u64().unwrap_or_default());
     let _too_late = numbers.into_iter().zip(found).try_for_each(|reply| replies.send(reply));
 }
 
-/// A container that is on no network has only the way inside.
+/// The target for a container that is on no network, which can be reached only from inside.
 fn target_without_port(process: &Arc<OwnedFd>, nic: Option<&NicConfig>, port: u16) -> Target {
     Target {
         outside: Some(Leg { route: route_inside(process, nic), from_port: 0, to_port: port }),
@@ -254,7 +258,8 @@ fn target_without_port(process: &Arc<OwnedFd>, nic: Option<&NicConfig>, port: u1
     }
 }
 
-/// The way from a container to its own address, which passes neither its routes nor its port.
+/// The route from a container to its own address, which passes neither its routing table nor its
+/// port.
 pub(super) fn route_inside(process: &Arc<OwnedFd>, nic: Option<&NicConfig>) -> SipRoute {
     let address = nic.map_or(Ipv4Addr::LOCALHOST.into(), |nic| nic.address.addr());
     SipRoute { network: Arc::clone(process), from: address, to: address }
@@ -276,7 +281,7 @@ fn resolve_gateway(nic: &NicConfig, interface: &str) -> HealthCheckResult {
     if wait_for(GATEWAY_TIMEOUT, is_known) { HealthCheckResult::Answered } else { HealthCheckResult::Silent }
 }
 
-/// Starts a line as the container's root, without input or output.
+/// Starts a command line as the container's root, without input or output.
 fn start_command(server_dir: &ServerDir, line: String) -> Result<Attached, Problem> {
     let container = RunningContainer::find(server_dir)?.ok_or_else(|| missing("the server has ended"))?;
     let exec = Exec { command: vec!["/bin/sh".to_owned(), "-c".to_owned(), line], ..Exec::default() };
@@ -287,18 +292,18 @@ fn start_command(server_dir: &ServerDir, line: String) -> Result<Attached, Probl
     container.attach(&invocation, Streams::Pipes([null()?, null()?, null()?]))
 }
 
-/// Returns the reply, and the command if it still runs. Dropping that kills it.
+/// Returns the reply, and the command if it still runs. Dropping the command kills it.
 fn await_command(command: Attached) -> (HealthCheckResult, Option<Attached>) {
     let mut end = [PollFd::from_borrowed_fd(command.exit_descriptor(), PollFlags::IN)];
     if retry_on_intr(|| poll(&mut end, Some(&COMMAND_TIMEOUT))) != Ok(1) {
-        // A busy host may not even have started it.
+        // A busy host may not even have started the command.
         let has_started = command.command_exit_descriptor().is_some();
         return (if has_started { HealthCheckResult::Silent } else { HealthCheckResult::Unknown }, Some(command));
     }
     match command.finish() {
         Ok(exit) if exit.code == 0 => (HealthCheckResult::Answered, None),
         Ok(exit) if exit.error_message.is_none() => (HealthCheckResult::Silent, None),
-        // LXC cannot enter the container, or that has no shell.
+        // LXC cannot enter the container, or the container has no shell.
         Ok(_) | Err(_) => (HealthCheckResult::Unknown, None),
     }
 }

@@ -1,4 +1,5 @@
-//! Runs the hooks of containers. That for snapshots gets `before`, and then `after`.
+//! Runs the hooks of containers. The snapshot hook runs twice: with the argument `before`, and then
+//! with `after`.
 
 use std::fs::{self, File};
 use std::io::Read;
@@ -111,7 +112,9 @@ impl Service {
         let mut is_open = true;
         loop {
             let mut entries = vec![PollFd::from_borrowed_fd(hook.exit_descriptor(), PollFlags::IN)];
-            entries.extend(is_open.then(|| PollFd::new(&output.pipe, PollFlags::IN)));
+            if is_open {
+            entries.push(PollFd::new(&output.pipe, PollFlags::IN));
+            }
             let _ready_or_late = poll(&mut entries, Some(&CHECK_INTERVAL));
             let has_ended = entries.first().is_some_and(|entry| !entry.revents().is_empty());
             is_open = output.read();
@@ -167,8 +170,8 @@ impl HookOutput {
         !matches!(result, Ok(0))
     }
 
-    /// Adds the hook's output to that of its server, and returns the end of an error that says so.
-    /// It may hold passwords, so only who may enter the server reads it.
+    /// Adds the hook's output to its server's output, and returns the end of an error message that
+    /// says so. The output may hold passwords, so only users who may enter the server can read it.
     fn keep(&self, server_dir: &ServerDir, called: &str) -> &'static str {
         let text = String::from_utf8_lossy(&self.tail);
         let lines = format!("\n--- `{called}` has failed, and printed: ---\n{}\n", text.trim_end());

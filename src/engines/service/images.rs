@@ -32,7 +32,8 @@ pub(super) struct Draft {
 }
 
 impl Service {
-    /// The answer once a volume is made. It tells if the image file was the export of a server.
+    /// The response once a volume is made. It says whether the image file was the export of a
+    /// server.
     pub(super) fn describe_new_volume(
         &self,
         server: ServerId,

@@ -62,7 +62,7 @@ pub(super) struct Change<'a> {
 #[derive(Clone, Default)]
 struct Table {
     leases: BTreeMap<ServerId, Lease>,
-    /// It has only servers with a lease whose end the kernel keeps.
+    /// Only servers whose lease is enforced by the kernel are listed here.
     fenced: BTreeMap<ServerId, FencedServer>,
     /// The highest sequence that was applied in this boot.
     sequence: Duration,
@@ -99,7 +99,10 @@ pub(super) fn saved_deadline(directory: &Path, server: ServerId) -> Result<Optio
     let times = ExpiryTimes::read(directory, &boot_id()?)?;
     let end = times.ends.iter().find_map(|(leased, end)| (*leased == server).then_some(*end));
     let fenced_server = times.fenced.into_iter().find(|other_server| other_server.server == server);
-    Ok(end.filter(|_| times.unplugs.contains(&server)).map(|end| Deadline { end, fenced_server }))
+    if !times.unplugs.contains(&server) {
+    return Ok(None);
+    }
+    Ok(end.map(|end| Deadline { end, fenced_server }))
 }
 
 impl ExpiryTimes {
@@ -113,10 +116,14 @@ impl Table {
     fn fenced_after(&self, change: &Change<'_>) -> BTreeMap<ServerId, FencedServer> {
         let mut fenced = self.fenced.clone();
         let renewed = BTreeSet::from_iter(change.renewed.iter().map(|entry| entry.0));
-        change.released.iter().chain(&renewed).for_each(|server| _ = fenced.remove(server));
+        for server in change.released.iter().chain(&renewed) {
+        fenced.remove(server);
+        }
         let is_kept = |server: &&FencedServer| change.expiry == Expiry::Unplug && renewed.contains(&server.server);
         fenced.extend(change.fenced.iter().filter(is_kept).map(|server| (server.server, server.clone())));
-        change.revoked.iter().for_each(|server| _ = fenced.remove(server));
+        for server in change.revoked {
+        fenced.remove(server);
+        }
         fenced
     }
 
@@ -130,7 +137,9 @@ impl Table {
         let mut leases = self.leases.clone();
         let end = change.end;
         let expiry = change.expiry;
-        change.released.iter().for_each(|server| _ = leases.remove(server));
+        for server in change.released {
+        leases.remove(server);
+        }
         for (server, seconds) in change.renewed {
             leases.insert(*server, Lease { end, grace: Duration::from_secs((*seconds).into()), expiry });
         }
@@ -272,7 +281,7 @@ impl Leases {
             .collect()
     }
 
-    /// Whether its gateway renews a server's lease, too.
+    /// Whether a server's gateway also renews its lease.
     pub(super) fn is_fenced(&self, server: ServerId) -> bool {
         held(&self.current).fenced.contains_key(&server)
     }

@@ -16,13 +16,14 @@ use crate::lxc;
 use crate::process::wait_for;
 use crate::records::held;
 
-/// How often containers are checked for a freeze, paused machines for room, and pools for faults.
+/// How often containers are checked for a freeze, paused machines for free space, and pools for
+/// faults.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
-/// The same for a pool of ZFS or Ceph, whose check starts a program.
+/// How often a pool of ZFS or Ceph is checked, since that starts a program.
 const SLOW_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// How often the disks of a pool are checked.
 const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(30);
-/// How soon a server is looked at again while it changes, or while a request holds its lock.
+/// How soon a server is checked again while it changes, or while a request holds its lock.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 /// How often the service looks for servers that run without being in its table.
 const SEARCH_INTERVAL: Duration = Duration::from_secs(30);
@@ -72,7 +73,9 @@ impl Service {
         let mut next_check = Instant::now();
         let mut next_search = Instant::now() + SEARCH_INTERVAL;
         loop {
-            self.runs.due().into_iter().for_each(|server| self.record_run(server));
+            for server in self.runs.due() {
+            self.record_run(server);
+            }
             let now = Instant::now();
             if next_check <= now {
                 let runs = self.runs.live();
@@ -140,7 +143,7 @@ impl Service {
         }
     }
 
-    /// Has the disks of a pool checked at once, after work on them.
+    /// Schedules an immediate check of a pool's disks, after work on them.
     pub(super) fn check_disks_soon(&self, pool: &str) {
         if let Some(check) = held(&self.pool_checks.0).get_mut(pool) {
             check.next = None;
@@ -164,14 +167,14 @@ impl Service {
             check.fault = found.unwrap_or(check.fault);
             check.is_running = false;
         }
-        if let Some(maintenance_work) = maintenance_work.filter(|_| self.shutdown.allow_start().is_ok())
+        if let Some(maintenance_work) = maintenance_work && self.shutdown.allow_start().is_ok()
             && self.pools.do_maintenance(pool, maintenance_work)
         {
             self.check_disks_soon(pool);
         }
     }
 
-    /// Continues the machines that this pool has paused, if it has room again.
+    /// Resumes the machines that this pool has paused, if it has free space again.
     fn resume_machines(&self, pool: &str) {
         let paused = self.runs.live().into_iter().filter(|(_, run)| run.pause == Some(PauseReason::PoolFull));
         for (server, _) in paused.filter(|(server, _)| self.epochs.pool_of(*server).as_deref() == Some(pool)) {

@@ -44,7 +44,8 @@ impl Service {
             check_memory(definition.memory_bytes)?;
         }
         point.map_or(Ok(()), |point| self.check_point((*server, point), &definition.pool, free, context))?;
-        // This comes last, so that it tells the cluster that all else is well.
+        // This check comes last, so that its error shows the cluster that all other checks have
+        // passed.
         let is_in_the_way = |pool: &String| *pool == definition.pool || self.epochs.pool_of(*server).is_none();
         self.local_pool_with(*server).filter(is_in_the_way).map_or(Ok(()), |_| Err(invalid(VOLUME_IN_THE_WAY)))
     }
@@ -73,7 +74,7 @@ impl Service {
         self.free_bytes(pool).map(|_| found)
     }
 
-    /// Fails unless a pool has this snapshot, and room for a volume that is made from it.
+    /// Fails unless a pool has this snapshot, and space for a volume that is made from it.
     pub(super) fn check_point(
         &self,
         key: (ServerId, RecoveryPointId),

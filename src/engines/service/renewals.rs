@@ -17,7 +17,8 @@ use crate::process::{millis, since_boot};
 use crate::records::held;
 
 const MAX_AHEAD: Duration = Duration::from_secs(25 * 3_600);
-/// How long the extension of leases waits for the disk. An old end on disk is only too early.
+/// How long the extension of leases waits for the disk. A stale end on disk is safe, since it is
+/// earlier than the real one.
 const SAVE_TIMEOUT: Duration = Duration::from_millis(250);
 /// The most saves in the background: one that writes, and one that will write the newest ends.
 const MAX_SAVES: usize = 2;
@@ -123,7 +124,10 @@ impl Service {
             service.renewals.saves.fetch_sub(1, Ordering::SeqCst);
             let _too_late = done.send(saved);
         });
-        started.inspect_err(|_| _ = saves.fetch_sub(1, Ordering::SeqCst))?;
+        if started.is_err() {
+        saves.fetch_sub(1, Ordering::SeqCst);
+        }
+        started?;
         outcome.recv_timeout(SAVE_TIMEOUT).unwrap_or(Ok(()))
     }
 
@@ -140,7 +144,9 @@ impl Service {
     fn announce_all(self: &Arc<Self>, servers: &[ServerId]) {
         for share in servers.chunks(servers.len().div_ceil(MAX_ANNOUNCERS).max(1)).map(<[_]>::to_vec) {
             let _found_by_arp_later = spawn_background(self, move |service| {
-                share.into_iter().for_each(|server| service.announce(server))
+                for server in share {
+                service.announce(server);
+                }
             });
         }
     }

@@ -161,12 +161,12 @@ impl Service {
         context: &CallContext,
     ) -> Result<(), Problem> {
         let server = epoch_token.server;
-        // An unknown pool is refused before the fence records anything.
+        // An unknown pool is refused before the epoch is recorded.
         let store = self.pools.get(pool)?;
         let is_second = source.setup.is_second_volume;
         let _lock = self.lock(epoch_token, LockKind::Volume, context)?;
         let present = self.find_pool(server)?;
-        let elsewhere = present.as_ref().filter(|_| !is_second).map(|(_, (_, folder))| folder.clone());
+        let elsewhere = if is_second { None } else { present.as_ref().map(|(_, (_, folder))| folder.clone()) };
         if let Some(folder) = store.volume(server)?.or(elsewhere) {
             if self.epochs.admit(epoch_token)?.volume == Some((pool.to_owned(), epoch_token.epoch)) {
                 return Ok(());
@@ -248,8 +248,10 @@ impl Service {
     ) -> Result<Running, Problem> {
         let _lock = self.lock(epoch_token, LockKind::Power, context)?;
         let server_dir = self.server_dirs.of(epoch_token.server);
-        let guest = guest(&server_dir).filter(|_| !is_test_boot(&server_dir));
-        let guest = guest.ok_or_else(|| missing(format!("{} does not run here", epoch_token.server)))?;
+        let guest = match guest(&server_dir) {
+        Some(guest) if !is_test_boot(&server_dir) => guest,
+        _ => return Err(missing(format!("{} does not run here", epoch_token.server))),
+        };
         migration::take_back(&server_dir, epoch_token)?;
         let limited = self.change_limits(&server_dir, definition);
         self.repair(&server_dir, guest.as_ref(), definition).and(limited)?;
@@ -267,8 +269,8 @@ impl Service {
         let pool = quoted(&definition.pool);
         let no_volume = || missing(format!("{} has no volume in the pool {pool}", server_dir.server));
         let volume = store.volume(server_dir.server)?.ok_or_else(no_volume)?;
-        // Record the volume again if root deleted the fence file: a wipe removes only a recorded
-        // one.
+        // Record the volume again in case root has deleted the epoch's file: a wipe removes only a
+        // recorded volume.
         self.epochs.record_use(epoch_token, &definition.pool)?;
         self.boot_with(epoch_token, definition, || engine(definition.engine).start(&server_dir, definition, &volume))
     }
@@ -310,11 +312,12 @@ impl Service {
     fn stop(&self, epoch_token: EpochToken, grace: Duration) -> Result<EngineResponse, Problem> {
         let server_dir = self.server_dirs.of(epoch_token.server);
         self.epochs.admit(epoch_token)?;
-        // An earlier stop with more grace has signalled the server, and holds the lock.
-        let stopping = guest(&server_dir).filter(|_| self.runs.is_stopping(epoch_token.server));
-        let hastened = stopping
-            .map(|guest| guest.kill_after(grace, &|| wait_for(grace, || guest.has_ended())))
-            .transpose()?;
+        // An earlier stop with a longer grace period may have signalled the server, and hold the
+        // lock.
+        let hastened = match guest(&server_dir) {
+        Some(guest) if self.runs.is_stopping(epoch_token.server) => Some(guest.kill_after(grace, &|| wait_for(grace, || guest.has_ended()))?),
+        _ => None,
+        };
         let _lock = self.lock(epoch_token, LockKind::Power, &CallContext::default())?;
         migration::take_back(&server_dir, epoch_token)?;
         if guest(&server_dir).is_none() {
@@ -345,7 +348,8 @@ impl Service {
         Ok(health::running_state(&server_dir, guest.as_ref()))
     }
 
-    /// A server with a hook may have data in its memory, which only the hook writes.
+    /// Whether a volume is unchanged since a snapshot. A server with a hook may have data in its
+    /// memory, which only the hook writes.
     fn is_unchanged(
         &self,
         epoch_token: EpochToken,

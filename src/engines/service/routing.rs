@@ -23,11 +23,11 @@ use crate::records::{self, held};
 
 /// The file in the service's folder with the last routing.
 const FILE: &str = "routing.json";
-/// The file there with the private keys of the tunnels.
+/// The file in the service's folder with the private keys of the tunnels.
 const KEY_FILE: &str = "tunnel-keys.json";
-/// How often the service looks whether interfaces or rules have changed.
+/// How often the service checks whether interfaces or rules have changed.
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
-/// How often it looks whether a server has started or ended, or its lease.
+/// How often the service checks whether a server or its lease has started or ended.
 const CLAIM_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(super) struct Router {
@@ -44,7 +44,7 @@ impl Router {
     pub(super) fn open(server_dirs: &ServerDirs) -> Self {
         let path = server_dirs.directory.join(FILE);
         Self {
-            // The host sends it again, if a power cut has damaged the record.
+            // If a power cut has damaged the record, the host sends the routing again.
             wanted: Mutex::new(records::read(&path).ok().flatten().map(Arc::new)),
             path,
             kernel: Mutex::new(Kernel::new(&server_dirs.tag, server_dirs.directory.join(KEY_FILE))),
@@ -96,7 +96,8 @@ impl Router {
         })
     }
 
-    /// Call it after a bridge was made. A failure shows in the answer to the next `Route`.
+    /// Applies the routing again after a bridge was made. A failure shows in the answer to the next
+    /// `Route`.
     pub(super) fn follow(&self) -> Result<(), Problem> {
         let mut kernel = held(&self.kernel);
         self.wanted().map_or(Ok(()), |routing| kernel.follow(&routing))
@@ -132,7 +133,8 @@ impl Service {
         })
     }
 
-    /// It has a thread of its own, so that no slow rule delays the end of an announcement.
+    /// Follows the claims in a thread of its own, so that no slow rule delays the end of an
+    /// announcement.
     pub(super) fn watch_claims(self: &Arc<Self>) {
         let mut announced = Announced::default();
         loop {

@@ -1,5 +1,6 @@
-//! A table of each server's present run and of the ends that were not asked for. The kernel reports
-//! when a run's process ends, so quiet servers cost nothing, and `Liveness` only copies the table.
+//! A table of each server's present run and of its *endings*, the exits that nobody asked for. The
+//! kernel reports when a run's process ends, so quiet servers cost nothing, and `Liveness` only
+//! copies the table.
 //!
 //! The table's lock is never held during IO. A run is recorded under its server's lock `Power`.
 
@@ -40,7 +41,7 @@ const LAST_EVENTS_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(super) struct Runs {
     boot: String,
-    /// It has at most one entry for each server's folder.
+    /// At most one entry for each server's folder.
     table: Mutex<BTreeMap<ServerId, Entry>>,
     /// An epoll instance with the descriptor of each run's process.
     ends: OwnedFd,
@@ -59,7 +60,7 @@ struct Entry {
     is_stopping: bool,
     /// Whether something has happened that [`Runs::record`] has yet to record.
     is_due: bool,
-    /// How the PBX has last named itself, with the PID of that run.
+    /// The software name in the PBX's last answer, with the PID of that run.
     pbx: Option<(u32, String)>,
 }
 
@@ -174,9 +175,12 @@ impl Runs {
         remove_record(server_dir);
     }
 
-    /// Compares a server with the table, and records the end of a run and the begin of another.
+    /// Compares a server with the table, and records the end of a run and the start of another.
     pub(super) fn record(self: &Arc<Self>, server_dir: &ServerDir) {
-        let guest = guest(server_dir).filter(|_| !is_test_boot(server_dir));
+        let mut guest = guest(server_dir);
+        if guest.is_some() && is_test_boot(server_dir) {
+        guest = None;
+        }
         let main = guest.as_ref().map(|guest| guest.main_process());
         // LXC is starting, rebooting or clearing away the container.
         let is_changing = matches!(main, Some(None));

@@ -25,8 +25,8 @@ pub(super) const CUT_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// The connection of one session. One thread may read while others send.
 pub(crate) struct Session {
     socket: UnixStream,
-    /// Whether the client was told that its request is accepted. It is locked while a frame is
-    /// sent, so that the frames of two threads do not mix.
+    /// Whether the acceptance has been sent to the client. The lock is held while a frame is sent,
+    /// so that the frames of two threads do not mix.
     is_accepted: Mutex<bool>,
 }
 

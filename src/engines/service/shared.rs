@@ -1,4 +1,5 @@
-//! Serves the requests about shared pools, and looks after the images that this host has.
+//! Serves the requests about shared pools, and maintains the Ceph images that this host has
+//! attached.
 
 mod orphans;
 mod naming;
@@ -24,7 +25,8 @@ use crate::{files, records};
 const WATCH_INTERVAL: Duration = Duration::from_secs(2);
 /// How long a killed server gets to end, before its writes to a full Ceph are given up.
 const ENDS_WITHIN: Duration = Duration::from_secs(5);
-/// Beyond so many, the waiting manifests are dropped. The host repeats those that it still has.
+/// Above this number, the waiting manifests are dropped. The host sends those that it still has
+/// again.
 const MAX_WAITING_MANIFESTS: usize = 16_384;
 
 /// The manifests for images, by the names of their pools. An image may not be attached yet.
@@ -76,7 +78,8 @@ impl Service {
             self.epochs.record_use(wanted.epoch_token, &image_pool(&wanted.pool, server))?;
         }
         // A server that is new in the pool may run from another one.
-        let end = guest(&self.server_dirs.of(server)).filter(|_| !wanted.is_new).map(|guest| move || guest.kill());
+        let running = if wanted.is_new { None } else { guest(&self.server_dirs.of(server)) };
+        let end = running.map(|guest| move || guest.kill());
         pool.attach(wanted, end.as_ref().map(|end| end as EndGuest<'_>))?;
         self.keep_uefi_variables(&pool, server)
     }
@@ -157,7 +160,7 @@ impl Service {
         shared.remove_if_empty(server, false)
     }
 
-    /// It has a thread of its own, since it may wait for Ceph without end.
+    /// Watches the images in a thread of its own, since it may wait for Ceph without end.
     pub(super) fn watch_images(self: &Arc<Self>) {
         loop {
             for (name, pool) in self.pools.all_shared() {
@@ -175,8 +178,10 @@ impl Service {
         let Some(lock) = self.locks.try_take(server, LockKind::Power) else { return Ok(()) };
         pool.drop_if_dead(server, &|| {
             tracing::warn!("vps" = %server, "a server's image takes no more writes: it was fenced, or its client has failed");
-            let own = guest(&self.server_dirs.of(server)).filter(|_| self.epochs.pool_of(server).as_deref() == Some(name));
-            own.map_or(Ok(()), |guest| guest.kill())
+            match guest(&self.server_dirs.of(server)) {
+            Some(guest) if self.epochs.pool_of(server).as_deref() == Some(name) => guest.kill(),
+            _ => Ok(()),
+            }
         })?;
         if !pool.is_mounted(server) {
             return Ok(());

@@ -28,11 +28,11 @@ const QUIET_ZFS_INTERVAL: Duration = Duration::from_secs(5);
 #[derive(Default)]
 pub(super) struct Shares(Mutex<BTreeMap<String, Arc<Mutex<Round>>>>);
 
-/// The last time that a pool's room was shared.
+/// The last time that a pool's free space was divided among its servers.
 #[derive(Default)]
 struct Round {
     next: Option<Instant>,
-    /// Whether it failed, so that a lasting failure is logged only once.
+    /// Whether the round failed, so that a lasting failure is logged only once.
     has_failed: bool,
     /// The last result of [`shares::promised_bytes`].
     promised_bytes: u64,
@@ -104,7 +104,8 @@ impl Service {
         results.into_iter().collect::<Result<(), _>>().map(|()| !changes.is_empty())
     }
 
-    /// The free bytes of a local pool that its servers may still write, and a spare copy may not.
+    /// The free bytes of a local pool that are promised to its servers, and that a spare copy must
+    /// not use.
     pub(super) fn promised_bytes(&self, pool: &str) -> u64 {
         let Ok(store) = self.pools.get(pool) else { return 0 };
         if store.kind() != StoreKind::Qcow2 {

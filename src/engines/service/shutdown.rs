@@ -58,7 +58,7 @@ fn is_system_stopping() -> bool {
 }
 
 impl Service {
-    /// This cannot be cancelled, like the stop of one server.
+    /// Stops all servers. Like the stop of one server, it cannot be cancelled.
     pub(super) fn shut_down(&self) -> Result<EngineResponse, Problem> {
         if self.shutdown.allow_start().is_ok() && !is_system_stopping() {
             return Ok(EngineResponse::ShutDown { has_stopped: false });

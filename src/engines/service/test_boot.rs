@@ -1,4 +1,4 @@
-//! Starts a copy of a server in isolation, and asks it what the server's check asks.
+//! Starts a copy of a server in isolation, and runs the server's health check on it.
 
 use std::fs;
 use std::thread;
@@ -68,8 +68,10 @@ impl Service {
         booted.iter().for_each(|guest| guest.lower_priority());
         drop(power);
         let reply = booted.and_then(|guest| self.wait_for_sip(&server_dir, guest.as_ref(), &definition, context));
-        let order = order.filter(|_| reply == Ok(HealthCheckResult::Answered));
-        let call = order.and_then(|order| self.call_copy(epoch_token.server, &definition, &order, context));
+        let call = match order {
+        Some(order) if reply == Ok(HealthCheckResult::Answered) => self.call_copy(epoch_token.server, &definition, &order, context),
+        _ => None,
+        };
         self.private_links.forget_isolated(epoch_token.server);
         let _power = self.locks.take(epoch_token.server, LockKind::Power, &CallContext::default())?;
         // If the marker is gone, a real start has replaced the test boot and must keep running.
@@ -90,7 +92,7 @@ impl Service {
         let start = Instant::now();
         let check = definition.test_health_check.clone().unwrap_or(HealthCheckSetting::Sip(DEFAULT_SIP_PORT));
         let can_be_asked = definition.engine == EngineKind::Lxc || definition.nic.is_some();
-        let ask = HealthProbe::of(check, definition.nic.clone()).filter(|_| can_be_asked);
+        let ask = if can_be_asked { HealthProbe::of(check, definition.nic.clone()) } else { None };
         let boot_limit = engine(definition.engine).boot_limit();
         let mut deadline = (definition.expects_sip && ask.is_some()).then(|| BootDeadline::new(boot_limit));
         let mut repairer = NetworkRepairer::default();
@@ -117,20 +119,19 @@ impl Service {
             if is_over {
                 return Ok(best);
             }
-            // In service the copy would get its address and route back, too.
-            if let Some(init) =
-                process.filter(|_| definition.engine == EngineKind::Lxc && next_poll <= waited)
+            // Restore a lost address or route, as the service would for the real server.
+            if definition.engine == EngineKind::Lxc && next_poll <= waited && let Some(init) = process
             {
                 next_poll = waited + NetworkRepairer::POLL_INTERVAL;
                 let given = Vec::from_iter(definition.addresses().map(|config| config.address));
                 let names = NicNames::read(&server_dir.folder);
                 if repairer.is_due(Losses::of(init.id(), &given, &names).unwrap_or_default()) {
                     network_losses::restore(server_dir, guest);
-                    // Only now can it answer from outside.
+                    // The copy can answer from outside only from now on, so restart that timer.
                     alive_at = None;
                 }
             }
-            if let Some(ask) = ask.as_ref().filter(|_| best != HealthCheckResult::Answered) {
+            if best != HealthCheckResult::Answered && let Some(ask) = &ask {
                 let reply = self.ask_isolated(server_dir, guest, ask)?;
                 if reply.is_alive() {
                     best = reply;
@@ -153,7 +154,8 @@ struct BootDeadline {
     starved_steps: u32,
     /// The guest's processor time at the end of the last step.
     used: Duration,
-    /// The looks at the guest in this step, and those that found it running or waiting for its turn.
+    /// The polls of the guest in this step, and those that found it running or waiting for a
+    /// processor.
     polls: u32,
     active_polls: u32,
 }

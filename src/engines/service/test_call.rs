@@ -1,4 +1,4 @@
-//! The request `TestCall`: calls a server's echo, by the way that its health check takes.
+//! The request `TestCall`: calls a server's echo, on the route that its health check takes.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -50,7 +50,7 @@ impl Service {
             None => call_by(&route).and_then(|first| {
                 // The guest may have looked for its gateway only now.
                 let is_unanswered = first.fault == Some(TestCallFault::RegistrationUnanswered);
-                let inside = self.route_without_gateway(server, nic).filter(|_| is_unanswered);
+                let inside = if is_unanswered { self.route_without_gateway(server, nic) } else { None };
                 inside.as_ref().map_or(Ok(first), call_by)
             }),
         };
@@ -58,8 +58,8 @@ impl Service {
         made
     }
 
-    /// The way from a container to its own address, if it asks for its gateway in vain. It can then
-    /// answer nothing outside its subnet, which is right where all phones are inside.
+    /// The route from a container to its own address, if its gateway does not answer ARP. Such a
+    /// container can answer nothing outside its subnet, which is fine if all its phones are inside.
     fn route_without_gateway(&self, server: ServerId, nic: &NicConfig) -> Option<SipRoute> {
         let main =
             guest(&self.server_dirs.of(server))?.main_process().filter(|main| main.engine == EngineKind::Lxc)?;
@@ -85,7 +85,8 @@ impl Service {
         self.test_call(server, nic, order.clone()).ok()
     }
 
-    /// The guest has written the password. It only goes into a digest, and back to that guest.
+    /// Reads a template's account for test calls. The guest has written the password, which only
+    /// goes into a digest and back to that guest.
     fn account_of_template(&self, server: ServerId) -> Result<EchoAccount, Problem> {
         let container = RunningContainer::find(&self.server_dirs.of(server))?;
         let files = container.ok_or_else(|| failed("the server does not run"))?.files()?;

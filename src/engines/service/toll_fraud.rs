@@ -1,4 +1,4 @@
-//! The request `Tolls`: ends the calls that a server may no longer make.
+//! Protection from toll fraud: ends the calls that a server may no longer make.
 
 use engine_protocol::{EndingRequest, HookedCall, RunConfig, TollOrders};
 use log_format::event::{EngineKind, Problem};
@@ -15,7 +15,7 @@ use crate::problem::{IoContext, invalid, missing};
 const HOOK: Hook = Hook { name: "trunk hook", path: "/etc/palisade/trunk-hook" };
 
 impl Service {
-    /// A part that fails does not keep the others from being done.
+    /// Ends the calls. A step that fails does not keep the others from running.
     pub(super) fn end_toll_calls(
         &self,
         server: ServerId,
@@ -56,21 +56,25 @@ impl Service {
     }
 }
 
-/// Sends from outside the guest, whose root could otherwise hold the packets back.
+/// Sends the requests to the carriers from outside the guest, whose root could otherwise hold the
+/// packets back.
 fn notify_carriers(
     server_dir: &ServerDir,
     definition: &RunConfig,
     requests: &[EndingRequest],
 ) -> Result<(), Problem> {
     let files = PortFiles(&server_dir.folder);
-    let Some(settings) = files.settings().filter(|_| !requests.is_empty()) else { return Ok(()) };
+    if requests.is_empty() {
+    return Ok(());
+    }
+    let Some(settings) = files.settings() else { return Ok(()) };
     let links = netlink::links().failed_to("list the host's interfaces")?;
     for address in definition.addresses() {
-        let own = requests.iter().filter(|request| request.own.ip() == address.address.addr());
-        let packets = Vec::from_iter(own.filter_map(|request| wake::datagram(request.own, request.peer, &request.text)));
+        let from_address = requests.iter().filter(|request| request.own.ip() == address.address.addr());
+        let packets = Vec::from_iter(from_address.filter_map(|request| wake::datagram(request.own, request.peer, &request.text)));
         let nic = settings.nics.iter().find(|nic| nic.number == address.number && !packets.is_empty());
         if let Some((nic, port)) = nic.zip(files.port(address.number, &links)) {
-            wake::from_port(&port.name, (address, nic.mac), &packets)?;
+            wake::from_port(&port.name, address, nic.mac, &packets)?;
         }
     }
     Ok(())

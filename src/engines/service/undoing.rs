@@ -1,5 +1,5 @@
-//! Undoes what a snapshot has done to a guest until that succeeds: a machine's freeze, and the work
-//! of a container's hook.
+//! Retries undoing what a snapshot has done to a guest until that succeeds: a machine's freeze, and
+//! the work of a container's hook.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -17,10 +17,10 @@ use crate::records::held;
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A shorter freeze is part of an ordinary snapshot.
 const USUAL_FREEZE: Duration = Duration::from_secs(10);
-/// The pause between two attempts is a tenth of the trouble's age, and at most this.
+/// The pause between two attempts is a tenth of the time since the first failure, and at most this.
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(60);
 
-/// The running servers that have a trouble.
+/// The running servers in which something is still to be undone.
 #[derive(Default)]
 pub(super) struct PendingUndos(Mutex<BTreeMap<ServerId, Entry>>);
 
@@ -69,7 +69,7 @@ impl Service {
 
     fn undo(&self, server: ServerId) {
         let server_dir = self.server_dirs.of(server);
-        // A snapshot that is at work holds this lock.
+        // A snapshot in progress holds this lock.
         if let Some(_lock) = self.locks.try_take(server, LockKind::Volume)
             && let Err(problem) = agent::thaw_at(&server_dir).and(self.run_due_hook(&server_dir))
         {

@@ -1,5 +1,5 @@
 //! Measures what a server uses, with a deadline. A measurement that misses it runs on, and the
-//! answer has the last figures.
+//! answer has the last values.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -19,14 +19,15 @@ use crate::records::held;
 use crate::stores::{DISK, VolumeSize};
 
 const MEASUREMENT_TIMEOUT: Duration = Duration::from_millis(1_500);
-/// The most servers whose figures are kept. Beyond it, those not being measured are forgotten.
+/// The maximum number of servers whose metrics are kept. Beyond it, those not being measured are
+/// forgotten.
 const MAX_METERS: usize = 4_096;
 
 #[derive(Default)]
 pub(super) struct Meters(Mutex<BTreeMap<ServerId, Arc<Meter>>>);
 
-/// The figures of one server. Load and size are measured apart, so that a busy disk does not delay
-/// the list of processes.
+/// The metrics of one server. Load and size are measured separately, so that a busy disk does not
+/// delay the list of processes.
 #[derive(Default)]
 struct Meter {
     load: Mutex<Measurement<Load>>,

@@ -23,7 +23,8 @@ impl Service {
         Ok(self.find_pool(server)?.map(|(_, volume)| volume))
     }
 
-    /// The volume after the name of its pool. The one that the server has last used comes first.
+    /// Finds a server's volume, and returns it with the name of its pool. The volume that the
+    /// server has last used is preferred.
     pub(super) fn find_pool(&self, server: ServerId) -> Result<Option<(String, Volume)>, Problem> {
         let recorded = self.epochs.record(server).pools().into_iter().map(|pool| (self.pools.get(&pool), pool));
         let recorded = recorded.filter(|(store, pool)| store.is_ok() || parts_of(pool).is_some());
@@ -80,14 +81,14 @@ impl Service {
     pub(super) fn drop_volume(&self, epoch_token: EpochToken, pool: &str, context: &CallContext) -> Result<(), Problem> {
         let server = epoch_token.server;
         let _lock = self.locks.take(epoch_token.server, LockKind::Volume, context)?;
-        let own = self.pools.name_for(pool, server);
+        let pool_name = self.pools.name_for(pool, server);
         let Some(record) = self.epochs.admit_drop(epoch_token)? else { return Ok(()) };
-        if record.pools().len() == 2 && record.pools().contains(&own) {
-            self.wipe_in(&own, server)?;
+        if record.pools().len() == 2 && record.pools().contains(&pool_name) {
+            self.wipe_in(&pool_name, server)?;
         }
         self.pools.shared(pool).map_or(Ok(()), |shared| shared.remove_if_empty(server, true))?;
         self.meters.forget(server);
-        self.epochs.record_drop(epoch_token, &own)
+        self.epochs.record_drop(epoch_token, &pool_name)
     }
 
     /// Kills a server and forgets it. `give_up` deals with its data.

@@ -26,13 +26,13 @@ impl Service {
         // A machine gets a new MAC address only at its next start.
         let first_mac = guest(&server_dir).and_then(|guest| guest.state().mac);
         for config in definition.addresses().filter(|config| config.bridge.is_some()) {
-            let its = Vec::from_iter(
-                connections.iter().filter(|it| it.own.ip() == config.address.addr()).filter_map(wake::bare_ack),
+            let packets = Vec::from_iter(
+                connections.iter().filter(|connection| connection.own.ip() == config.address.addr()).filter_map(wake::bare_ack),
             );
             let nic = definition.nics().position(|nic| nic.number == config.number).unwrap_or(0);
-            if !its.is_empty() {
-                let mac = first_mac.filter(|_| nic == 0).unwrap_or(config.mac);
-                wake::from_port(&ports::tap_name(&server_dir.name, nic), (config, mac), &its)?;
+            if !packets.is_empty() {
+                let mac = if nic == 0 { first_mac.unwrap_or(config.mac) } else { config.mac };
+                wake::from_port(&ports::tap_name(&server_dir.name, nic), config, mac, &packets)?;
             }
         }
         Ok(())

@@ -28,7 +28,10 @@ fn watch(server_dirs: &ServerDirs, leases: &Leases, runs: &Runs) {
     loop {
         stopping.retain(|_, stop| !stop.is_finished());
         for (server, grace) in leases.to_stop() {
-            let Some(guest) = guest(&server_dirs.of(server)).filter(|_| !stopping.contains_key(&server)) else {
+            if stopping.contains_key(&server) {
+            continue;
+            }
+            let Some(guest) = guest(&server_dirs.of(server)) else {
                 continue;
             };
             runs.expect_end(server);

@@ -316,7 +316,8 @@ impl VolumeStore for Btrfs {
             // A read-only subvolume cannot be moved, so take a snapshot of it, which keeps its
             // received UUID.
             snapshot_read_only(&arrived, &self.tree.point(key))?;
-            // This removes what is known to be there. After a failure `delete` searches.
+            // Delete the subvolumes that are known to be there. After a failure, `delete` searches
+            // for the rest.
             let parts = base_copy.map(|_| folder.join(stream::BASE_NAME)).into_iter().chain([arrived]);
             parts.for_each(|part| drop(btrfs_calls::delete(&part)));
             Ok(())

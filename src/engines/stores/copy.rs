@@ -15,7 +15,7 @@ impl Incoming for BufReader<PipeReader> {
     }
 }
 
-/// After a failure the caller must not use what `to` has of the snapshot.
+/// Copies a snapshot. After a failure the caller must not use what `to` has of it.
 pub(crate) fn copy_snapshot(
     [from, to]: [&dyn VolumeStore; 2],
     (server, point): Key,

@@ -1,4 +1,5 @@
-//! The disks below a pool, as btrfs or ZFS sees them, and the work of their tools on them.
+//! The disks below a pool, as btrfs or ZFS sees them. The trait `Disks` scrubs, balances and
+//! replaces them with the file system's own tools.
 
 mod btrfs;
 mod layout;
@@ -22,11 +23,11 @@ use crate::program::{command, run};
 /// One disk of a file system.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Disk {
-    /// What the tools take for it: a number of btrfs, or a name in the zpool.
+    /// The id by which the tools address the disk: a number in btrfs, or a name in the zpool.
     pub(super) id: String,
-    /// Its path or name; `None`: it is missing.
+    /// The disk's path or name; `None` if it is missing.
     pub(super) name: Option<String>,
-    /// How many errors speak against it.
+    /// The number of errors that are attributed to the disk.
     pub(super) errors: u64,
 }
 
@@ -36,7 +37,7 @@ pub(super) struct Condition {
     pub(super) disks: Vec<Disk>,
     /// Whether a mirror has parts that lie on one disk only.
     pub(super) is_unmirrored: bool,
-    /// Whether metadata runs out of room that half-empty chunks of data hold.
+    /// Whether metadata is running out of space that half-empty chunks of data occupy.
     pub(super) lacks_metadata: bool,
 }
 
@@ -44,19 +45,19 @@ pub(super) struct Condition {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Scrubbed {
     Clean,
-    /// It has rewritten each bad block from a good copy.
+    /// Each bad block was rewritten from a good copy.
     Repaired,
     /// A block has no good copy.
     Damaged,
 }
 
-/// What it takes to mount a mirror of `palisade setup` without one of its disks.
+/// The data that is needed to mount a mirror of `palisade setup` without one of its disks.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Mirror {
     uuid: String,
     mount_point: String,
     disks: usize,
-    /// A disk with an older commit has missed writes.
+    /// The last known commit. A disk with an older one has missed writes.
     generation: u64,
 }
 
@@ -64,7 +65,8 @@ pub(super) struct Mirror {
 pub(super) trait Disks: Sync {
     fn condition(&self) -> Result<Condition, Problem>;
 
-    /// `None`: what is mounted here is not a whole mirror of `palisade setup`.
+    /// Describes the mirror; `None` if what is mounted here is not a complete mirror of `palisade
+    /// setup`.
     fn mirror(&self, _condition: &Condition) -> Result<Option<Mirror>, Problem> {
         Ok(None)
     }
@@ -72,7 +74,7 @@ pub(super) trait Disks: Sync {
     /// Reads every block, and repairs what has a good copy.
     fn scrub(&self, is_throttled: bool, context: &CallContext) -> Result<Scrubbed, Problem>;
 
-    /// Mirrors what lies on one disk, and makes room for metadata.
+    /// Mirrors the data that lies on one disk only, and frees space for metadata.
     fn balance(&self, _context: &CallContext) -> Result<(), Problem> {
         Ok(())
     }
@@ -87,7 +89,7 @@ pub(super) trait Disks: Sync {
 }
 
 impl Disk {
-    /// Whether a person means this disk by this word.
+    /// Whether a name that a user has typed refers to this disk.
     pub(super) fn is(&self, word: &str) -> bool {
         let real = |name: &str| Path::new("/dev").join(name).canonicalize().ok();
         let is_same = |name: &str| name == word || real(name).is_some_and(|path| Some(path) == real(word));
@@ -138,7 +140,7 @@ pub(super) fn check_blank(path: &str) -> Result<(), Problem> {
     }
 }
 
-/// Reports the share in a text such as `12.5% done` as a part of so many bytes.
+/// Reports progress as the share of `bytes` that a text such as `12.5% done` gives.
 fn report_share(status: &str, bytes: u64, context: &CallContext) {
     let number = status.split_once("% done").and_then(|(before, _)| before.split_whitespace().next_back());
     if let Some(percent) = number.and_then(|number| number.parse::<f64>().ok()) {

@@ -1,5 +1,5 @@
 //! The state of a pool's incoming snapshots: the bytes that have arrived, and which snapshots were
-//! dropped and must be refused.
+//! dropped and must be refused. A *spool* is the file that holds the received part of a stream.
 
 use std::collections::VecDeque;
 use std::fs::{self, File};
@@ -137,7 +137,7 @@ impl Inbox {
         Ok(())
     }
 
-    /// A file among the spools that is none.
+    /// A file in the folder of the spools that is not a spool.
     pub(super) fn foreign_content(&self) -> Result<Option<Content>, Problem> {
         Content::foreign_content_in(&self.spools, |name| key_of(name).is_some())
     }

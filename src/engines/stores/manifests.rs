@@ -29,7 +29,7 @@ fn file_of(home: &Path, server: ServerId, point: Option<RecoveryPointId>) -> Pat
     folder_of(home, server).join(point.map_or_else(|| VOLUME_FILE.to_owned(), |point| format!("{point}.json")))
 }
 
-/// A manifest as people read it.
+/// Encodes a manifest in a form that people can read.
 pub(crate) fn encode(manifest: &Manifest) -> Result<Vec<u8>, Problem> {
     let mut bytes = serde_json::to_vec_pretty(manifest).failed_to("write a manifest")?;
     bytes.push(b'\n');
@@ -43,7 +43,8 @@ pub(crate) fn write(home: &Path, manifest: &Manifest) -> Result<(), Problem> {
     write_with(home, manifest, records::provide)
 }
 
-/// For an image in Ceph, which outlives the hosts that would write its manifests again.
+/// Writes a manifest with a sync. That is for an image in Ceph, which outlives the hosts that would
+/// write its manifests again.
 pub(crate) fn write_synced(home: &Path, manifest: &Manifest) -> Result<(), Problem> {
     write_with(home, manifest, records::provide_synced)
 }
@@ -67,7 +68,7 @@ pub(crate) fn read(home: &Path, server: ServerId, point: Option<RecoveryPointId>
     (manifest.format <= Manifest::FORMAT && (manifest.id, manifest.point) == (server, point)).then_some(manifest)
 }
 
-/// Removes a manifest after its data. One that stays goes with a later sweep.
+/// Removes a manifest after its data. If that fails, a later sweep removes it.
 pub(crate) fn remove(home: &Path, server: ServerId, point: Option<RecoveryPointId>) {
     let _swept_later = files::remove(&file_of(home, server, point));
     let _has_others = files::remove_empty(&folder_of(home, server));

@@ -1,4 +1,8 @@
 //! The pools of this host. They are listed in `pools.json`, and each has a folder in `pools`.
+//! [`Pools`] opens them, and hands out their stores.
+//!
+//! A pool's *backing* is the folder, loop file or ZFS dataset that holds its data, and its *home*
+//! is its top folder.
 
 mod adoption;
 mod maintenance;
@@ -90,7 +94,8 @@ impl Pools {
         [StoreKind::Btrfs, StoreKind::Zfs, StoreKind::Qcow2].map(|kind| (kind, missing_prerequisite(kind))).into()
     }
 
-    /// Creates a pool. Succeeds without a change if one with the same name, kind and site exists.
+    /// Creates a pool. Succeeds without a change if one with the same name, kind and backing
+    /// exists.
     pub fn make(
         &self,
         name: &str,
@@ -112,7 +117,8 @@ impl Pools {
             Some(earlier) if earlier.is_made => {
                 return Err(Problem::new(ProblemCode::Invalid, FailureSentence::PoolExists.with(&[&name])));
             }
-            // The site was checked before the interrupted attempt, and may not be empty any more.
+            // The backing was checked before the interrupted attempt, and may not be empty any
+            // more.
             Some(earlier) if earlier == record => {}
             Some(earlier) => self.check(&record, &others).and_then(|()| self.backing(&earlier).clear())?,
             None => self.check(&record, &others)?,

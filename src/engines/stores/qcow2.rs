@@ -35,7 +35,7 @@ const FILES_DIR: &str = "files";
 const LABEL_FILE: &str = "label";
 /// The name of the file that says why a snapshot had to read its whole disk.
 const FULL_READ_REASON_FILE: &str = "remark";
-/// A stream is passed on in pieces of this size.
+/// A stream is passed on in chunks of this size.
 const CHUNK_BYTES: usize = 256 << 10;
 
 pub(super) struct Qcow2 {
@@ -86,7 +86,7 @@ impl Qcow2 {
         Err(Problem::new(ProblemCode::NoSpace, detail))
     }
 
-    /// Has the engine copy the volume's disk into the snapshot that is being made in `folder`.
+    /// Lets the engine copy the volume's disk into the snapshot that is being made in `folder`.
     fn copy_disk(
         &self,
         server: ServerId, guid: Guid,
@@ -175,8 +175,9 @@ impl VolumeStore for Qcow2 {
             } else if source.join(RAW_DISK).exists() {
                 convert(("raw", &source.join(RAW_DISK)), ("qcow2", &draft.join(DISK)), context)?;
             }
-            let mut own = self.snapshots(server)?.into_iter().filter(|_| draft.join(DISK).exists());
-            if let Some(snapshot) = own.find(|other_snapshot| Some((server, other_snapshot.point)) == from) {
+            let snapshots = self.snapshots(server)?;
+            let origin = snapshots.iter().find(|snapshot| Some((server, snapshot.point)) == from);
+            if let Some(snapshot) = origin && draft.join(DISK).exists() {
                 let mut add = command("qemu-img");
                 add.args(["bitmap", "--add", "-f", "qcow2"]).arg(draft.join(DISK));
                 program::run(add.arg(bitmap_name(snapshot.guid)), context)?;
@@ -317,7 +318,7 @@ pub(crate) fn bitmap_name(guid: Guid) -> String {
     format!("since-{}", data_encoding::HEXLOWER.encode(&guid))
 }
 
-/// The room that a copy of a qcow2 disk takes. The file's size says little, since a disk may be
+/// The space that a copy of a qcow2 disk takes. The file's size says little, since a disk may be
 /// compressed or preallocated.
 pub(crate) fn data_bytes(disk: &Path, context: &CallContext) -> u64 {
     let mut measure = command("qemu-img");

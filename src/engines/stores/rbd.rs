@@ -1,5 +1,8 @@
 //! A shared pool: each server has an image in Ceph, which holds a pool of `btrfs` or `qcow2` for
 //! that server alone. See docs/internals/fencing.md.
+//!
+//! Only one host may write an image. A host *claims* the server in an epoch, and *fences* the Ceph
+//! clients of the other hosts, which Ceph then refuses.
 
 mod adoption;
 mod ceph;
@@ -39,7 +42,7 @@ const MAX_DISK_BYTES: u64 = 1 << 46;
 /// How long an unmount waits for a Ceph that has just answered.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// It exists while an image is this host's, also across a reboot.
+/// The record of an image. It exists while the image is this host's, also across a reboot.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 struct Record {
     epoch: Epoch,
@@ -52,14 +55,23 @@ struct Record {
     stage: Stage,
 }
 
+/// The stage of an image on this host.
+///
+/// ```text
+/// New ──connected──> Used ──volume removed──> Left ──last snapshot removed──> Removed
+///                     └──volume removed, no snapshots────────────────────────────┘
+/// ```
+///
+/// An image that is taken over from a removed host begins as `Left` or `Removed`. Attaching an
+/// image makes it `New` or `Used` again.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 enum Stage {
     /// The image may have to be made.
     New,
     Used,
-    /// Its volume was removed, and it goes with its last snapshot.
+    /// The volume was removed, and the image goes with its last snapshot.
     Left,
-    /// It holds nothing that is to be kept.
+    /// The image holds nothing that is to be kept.
     Removed,
 }
 
@@ -75,8 +87,8 @@ pub struct SharedPool {
 }
 
 impl SharedPool {
-    /// Proves the access in a folder beside `folder`, and keeps it if `admit` takes the pool's
-    /// location. A pool that is there gets the new monitors and key.
+    /// Tests the access in a folder beside `folder`, and keeps it if `admit` accepts the pool's
+    /// location. An existing pool gets the new monitors and key.
     pub(super) fn make(
         folder: &Path,
         access: &CephPool, key: &Password,
@@ -111,7 +123,7 @@ impl SharedPool {
         folder.join(ceph::SETTINGS_FILE).exists()
     }
 
-    /// It does not ask Ceph.
+    /// Opens a pool from its folder, without contacting Ceph.
     pub(super) fn open(folder: &Path) -> Result<Self, Problem> {
         Ok(Self {
             ceph: Ceph::open(folder)?,
@@ -201,7 +213,8 @@ impl SharedPool {
         self.save(server, record)?;
         if device.mounted().is_some() {
             let entries = claims.claim(epoch)?;
-            // This host's own fence removes the other's claim, and an idle mount notices no fence.
+            // This host's own fencing removes the other host's claim, and an idle mount does not
+            // notice that it was fenced.
             let is_fenced = !claims.has_client(&entries, &device.image);
             if is_fenced || claims.is_taken(&entries, opened_in) || device.is_dead() {
                 guest.map_or(Ok(()), |end| end()).and_then(|()| self.disconnect(server, Duration::ZERO))?;
@@ -217,7 +230,8 @@ impl SharedPool {
         self.connect(server).map(drop)
     }
 
-    /// Takes an image from a removed host. `None`: it had nothing to keep, and is gone.
+    /// Takes over an image from a removed host. Returns `None` if it had nothing to keep, and is
+    /// gone.
     pub fn inherit(&self, wanted: &OrphanedImage) -> Result<Option<Arc<dyn VolumeStore>>, Problem> {
         let server = wanted.epoch_token.server;
         let _lock = self.lock(wanted.epoch_token.server)?;
@@ -247,7 +261,7 @@ impl SharedPool {
         claims.remove().and_then(|()| files::remove(&self.folder(server)))
     }
 
-    /// The caller holds the lock.
+    /// Connects a server's image. The caller holds the server's lock.
     fn connect(&self, server: ServerId) -> Result<Arc<dyn VolumeStore>, Problem> {
         let device = self.device(server);
         let record = self.record(server)?.filter(|other_record| other_record.stage != Stage::Removed);
@@ -310,11 +324,16 @@ impl SharedPool {
 
     /// Ends a guest whose image can never write again. Its next start connects the image again.
     pub(crate) fn drop_if_dead(&self, server: ServerId, end: EndGuest<'_>) -> Result<(), Problem> {
-        let dead = self.locks.try_acquire(server).filter(|_| self.device(server).is_dead());
-        dead.map_or(Ok(()), |_lock| end().and_then(|()| self.disconnect(server, Duration::ZERO)))
+        let Some(_lock) = self.locks.try_acquire(server) else { return Ok(()) };
+        if !self.device(server).is_dead() {
+        return Ok(());
+        }
+        end()?;
+        self.disconnect(server, Duration::ZERO)
     }
 
-    /// Gives up what a full Ceph has not taken, as a power cut would. Returns whether it has.
+    /// Discards the writes that a full Ceph has not accepted, as a power cut would. Returns whether
+    /// it did.
     pub(crate) fn drop_if_full(&self, server: ServerId) -> bool {
         self.is_full() && self.lock(server).and_then(|_lock| self.disconnect(server, Duration::ZERO)).is_ok()
     }
@@ -372,7 +391,7 @@ impl SharedPool {
         self.folder(server).join(disk::ARRIVED)
     }
 
-    /// Makes that folder empty.
+    /// Empties the folder for a machine that arrives live.
     pub(crate) fn begin_arrival(&self, epoch_token: EpochToken) -> Result<PathBuf, Problem> {
         let folder = self.arrival_folder(epoch_token.server);
         files::remove(&folder).and_then(|()| files::make_folder(&folder))?;

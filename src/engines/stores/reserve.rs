@@ -1,4 +1,4 @@
-//! The room that a pool keeps for its own work, and the room of the disk under a loop file.
+//! The space that a pool keeps for its own work, and the free space of the disk under a loop file.
 
 use std::io;
 use std::path::Path;
@@ -47,7 +47,7 @@ impl Capacity {
     }
 
     /// Leaves out the free space that the disk under the pool's sparse file does not have.
-    /// `records` is the pool's own folder. A pool without such a file keeps its figures.
+    /// `records` is the pool's own folder. The capacity of a pool without such a file is unchanged.
     pub(super) fn within_disk(self, records: &Path) -> Result<Self, Problem> {
         let file = records.join(LOOP_FILE);
         if !file.exists() {

@@ -1,9 +1,9 @@
 //! Divides a pool's free space among its servers. It does no IO.
 //!
-//! A server's *headroom* is what its quota lets it write yet. All headrooms together are less than
-//! the free space, so no order of writes can fill the pool. Each server has a *cushion*, a headroom
-//! that it loses only by writing: a neighbour that writes without end gets all but the cushions of
-//! the others and the pool's reserve.
+//! A server's *headroom* is what its quota still lets it write. All headrooms together are less
+//! than the free space, so no order of writes can fill the pool. Each server has a *margin*, a
+//! headroom that it loses only by writing: a neighbour that writes without end gets all but the
+//! margins of the others and the pool's reserve.
 
 use std::cmp::Reverse;
 
@@ -11,7 +11,7 @@ use log_format::ids::ServerId;
 
 use super::Capacity;
 
-/// All cushions together are the pool's size divided by this number.
+/// All margins together are the pool's size divided by this number.
 const MARGINS_DIVISOR: u64 = 10;
 const MIN_MARGIN_BYTES: u64 = 32 << 20;
 /// The smallest change of a share for which a quota is set again.
@@ -20,12 +20,11 @@ const MIN_CHANGE_BYTES: u64 = 1 << 20;
 /// The use and the limit of a volume, as the file system counts them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Quota {
-    /// The volume's virtual server.
     pub server: ServerId,
     /// The bytes that count against the limit.
     pub used_bytes: u64,
-    /// Of those, the bytes that may not be on the disk yet, and so may still count as free in the
-    /// pool.
+    /// The part of `used_bytes` that may not be on the disk yet, and so may still count as free in
+    /// the pool.
     pub unwritten_bytes: u64,
     /// The limit that the kernel enforces.
     pub limit_bytes: Option<u64>,
@@ -35,7 +34,7 @@ pub struct Quota {
 }
 
 impl Quota {
-    /// The bytes that the server may write yet; `None` without a limit.
+    /// The bytes that the server may still write; `None` without a limit.
     pub fn headroom(&self) -> Option<u64> {
         self.limit_bytes.map(|limit| limit.saturating_sub(self.used_bytes))
     }
@@ -44,7 +43,6 @@ impl Quota {
 /// A volume's quota, and the limit that the server's definition gives it.
 #[derive(Debug, Clone, Copy)]
 pub struct Claim {
-    /// The volume's quota now.
     pub quota: Quota,
     /// The size of the server's disk, if it has a fixed one.
     pub disk_bytes: Option<u64>,
@@ -73,8 +71,8 @@ pub fn changes(pool: Capacity, claims: &[Claim]) -> Vec<(ServerId, u64)> {
     claims.iter().zip(headrooms(pool, claims, margin)).filter_map(change).collect()
 }
 
-/// The free bytes that spare copies must leave to a pool's servers: their cushions, and all that
-/// their disks still have room for. Disks that are larger together than the pool promise nothing.
+/// The free bytes that spare copies must leave to a pool's servers: their margins, and all that
+/// their disks can still take. Disks that are larger together than the pool promise nothing.
 pub fn promised_bytes(pool: Capacity, claims: &[Claim]) -> u64 {
     let fixed = || claims.iter().filter(|claim| claim.disk_bytes.is_some());
     let sizes = fixed().filter_map(|claim| claim.disk_bytes).fold(pool.reserve_bytes(), u64::saturating_add);
@@ -97,10 +95,10 @@ fn headrooms(pool: Capacity, claims: &[Claim], margin: u64) -> Vec<u64> {
         free.saturating_sub(reserve).saturating_sub(shares.iter().map(|(_, given)| given).sum())
     };
 
-    // What is left of the cushions stays, even if that takes half of the reserve. Unwritten bytes
-    // do not count here: they came from headrooms, and the pool may have counted them already.
+    // What is left of the margins stays, even if that takes half of the reserve. Unwritten bytes do
+    // not count here: they came from headrooms, and the pool may have counted them already.
     divide(&mut shares, pool.free_bytes - pool.free_bytes.min(reserve) / 2, kept);
-    // Cushions are filled up. The server that has used up its own comes last.
+    // Margins are filled up. The server that has used up its own comes last.
     let mut amount = left(&shares);
     let mut waiting = Vec::from_iter(&mut shares);
     waiting.sort_by_key(|(claim, _)| (Reverse(kept(claim)), claim.quota.used_bytes));

@@ -49,7 +49,7 @@ const MAX_CLEANUP_STEPS: usize = 1_000;
 /// How much of a stream's start is buffered for a retry. It is more than a pipe holds, so ZFS has
 /// accepted the stream before the rest is read.
 const START_BYTES: u64 = 2 << 20;
-/// The room that an empty dataset needs.
+/// The space that an empty dataset needs.
 const MIN_DRAFT_BYTES: u64 = 1 << 20;
 /// How often a call is tried on a busy dataset, and the pause between two tries.
 const MAX_TRIES: usize = 150;
@@ -549,9 +549,9 @@ impl VolumeStore for Zfs {
             }
         }
         self.with_datasets(server, |family| {
-            let own = family.find_point(point).ok_or_else(|| no_snapshot(point))?;
-            let earlier = family.marks.iter().rev().skip_while(|mark| mark.name != own.name).skip(1);
-            Ok(earlier.filter(|mark| mark.line == own.line).filter_map(ZfsSnapshot::snapshot).collect())
+            let wanted = family.find_point(point).ok_or_else(|| no_snapshot(point))?;
+            let earlier = family.marks.iter().rev().skip_while(|mark| mark.name != wanted.name).skip(1);
+            Ok(earlier.filter(|mark| mark.line == wanted.line).filter_map(ZfsSnapshot::snapshot).collect())
         })
     }
 
@@ -618,7 +618,9 @@ impl VolumeStore for Zfs {
 
     fn sweep(&self) -> Result<(), Problem> {
         held(&self.warned).clear();
-        self.servers()?.into_iter().for_each(|server| self.clean_up(server));
+        for server in self.servers()? {
+        self.clean_up(server);
+        }
         self.inbox.sweep()
     }
 

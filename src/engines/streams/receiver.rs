@@ -24,14 +24,14 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The size of the buffer in which received bytes are forwarded to the engine service.
 const CHUNK_BYTES: usize = 256 << 10;
 
-/// The terms on which a snapshot of another cluster is received.
+/// The conditions under which a snapshot of another cluster is received.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Admission {
     /// The transfer as this host's engine service knows it. The sender's must name the same point.
     pub request: TransferRequest,
-    /// The most bytes of the stream, with the problem of a longer one.
+    /// The maximum length of the stream, with the problem to report for a longer one.
     pub limit: Option<(u64, Problem)>,
-    /// A copy in the background also leaves this host's servers their room.
+    /// A copy in the background must also leave the space that is promised to this host's servers.
     pub priority: Priority,
 }
 
@@ -58,8 +58,8 @@ pub async fn receive<F: Future<Output = Result<Priority, Problem>>>(
     receive_snapshot(client, stream, admit, |_| async { Ok(()) }).await.map(drop)
 }
 
-/// The same for a sender in another cluster, which chooses nothing. It hears of its success only
-/// once `keep` has succeeded.
+/// Like [`receive`], for a sender in another cluster, which chooses nothing. Success is reported to
+/// it only once `keep` has succeeded.
 pub async fn receive_admitted<K: Future<Output = Result<(), Problem>>>(
     client: &Client,
     stream: impl AsyncRead + AsyncWrite + Unpin,

@@ -33,7 +33,7 @@ pub(super) struct TransferContext<'a> {
     pub(super) options: TransferOptions<'a>,
 }
 
-/// On what terms the service takes part in a transfer.
+/// The conditions under which the service takes part in a transfer.
 #[derive(Clone, Copy)]
 pub(crate) struct TransferOptions<'a> {
     pub(crate) priority: Priority,

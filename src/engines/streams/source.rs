@@ -35,10 +35,10 @@ fn plan(part: &TransferContext<'_>) -> io::Result<(StreamHeader, Plan)> {
     };
     let refuse = |detail: String| Err(io::Error::other(Problem::new(ProblemCode::Invalid, detail)));
     if kind != part.store.kind() {
-        let own = part.store.kind().name();
+        let source_kind = part.store.kind().name();
         let pool = &part.request.to_pool;
         return refuse(format!(
-            "a snapshot of {own} cannot go into pool {pool}, which is of {}",
+            "a snapshot of {source_kind} cannot go into pool {pool}, which is of {}",
             kind.name()
         ));
     }

@@ -37,21 +37,21 @@ pub(super) fn run(part: &TransferContext<'_>) -> io::Result<()> {
         .inbox()
         .admit(server, point, part.request.is_return, part.context)
         .map_err(io::Error::other)?;
-    let mut own = part.store.snapshots(server).map_err(io::Error::other)?;
+    let mut present = part.store.snapshots(server).map_err(io::Error::other)?;
     if part.store.inbox().needs_full_stream(server, point) {
-        own.retain(|snapshot| snapshot.point == point);
+        present.retain(|snapshot| snapshot.point == point);
     }
     part.line.send_message(&Message::Inventory(
         part.store.kind(),
-        own.iter().map(|snapshot| (snapshot.point, snapshot.guid)).collect(),
+        present.iter().map(|snapshot| (snapshot.point, snapshot.guid)).collect(),
     ))?;
     let Message::Plan(plan) = part.line.read_message()? else { return Err(frame::unexpected_message()) };
     let base = plan.base.map(|(point, guid)| Snapshot { point, guid });
     let header = StreamHeader { server, snapshot: Snapshot { point, guid: plan.guid }, base };
     let spool = part.store.inbox().spool(server, point);
     let mut result = Ok(());
-    if !own.contains(&header.snapshot) {
-        if base.is_some_and(|base| !own.contains(&base)) || own.iter().any(|snapshot| snapshot.point == point) {
+    if !present.contains(&header.snapshot) {
+        if base.is_some_and(|base| !present.contains(&base)) || present.iter().any(|snapshot| snapshot.point == point) {
             return Err(frame::unexpected_message());
         }
         result = receive_stream(part, &header, &plan, &spool);
@@ -138,8 +138,8 @@ fn cancel_if_disconnected(part: &TransferContext<'_>, error: &io::Error) {
     }
 }
 
-/// The bytes beyond the pool's reserve and its servers' room that stay free after the snapshot is
-/// received. Fails if it does not fit.
+/// The bytes that stay free after the snapshot is received, beyond the pool's reserve and the space
+/// promised to its servers. Fails if the snapshot does not fit.
 fn spare_bytes(pool: Capacity, estimate: u64, promised: u64) -> Result<u64, Problem> {
     let need = estimate.saturating_add(estimate / 5);
     pool.spare_bytes().checked_sub(need.saturating_add(promised)).ok_or_else(|| {
@@ -166,7 +166,7 @@ struct IncomingStream<'a> {
     /// The file that saves received bytes for a retry. It needs no sync, since the next attempt
     /// compares its hash with the source's.
     spool: File,
-    /// The pool's room at the start. It bounds a stream that is longer than its estimate.
+    /// The pool's capacity at the start. It bounds a stream that is longer than its estimate.
     pool: Capacity,
     to_replay: u64,
     /// How many more bytes may be spooled. After that, the spool holds only the start of the
@@ -210,7 +210,10 @@ impl IncomingStream<'_> {
         match frame {
             (head, None) if self.hasher.update(&self.chunk).finalize() == head.hash => {
                 let left = self.to_spool.checked_sub(self.chunk.len() as u64);
-                self.to_spool = left.filter(|_| self.spool.write_all(&self.chunk).is_ok()).unwrap_or(0);
+                self.to_spool = match left {
+                Some(left) if self.spool.write_all(&self.chunk).is_ok() => left,
+                _ => 0,
+                };
                 Ok(())
             }
             (_, Some(Message::End(length, hash))) if length == offset && self.hasher.finalize() == hash => {

@@ -18,7 +18,8 @@ const BUSY_TIME_OFFSET: usize = 168;
 /// DSCP CS1, which switches and queues such as CAKE send after unmarked traffic.
 const BACKGROUND_TOS: u8 = 8 << 2;
 
-/// A socket has only the option of its own family, and a local one has neither.
+/// Marks a socket's packets. Errors are ignored: a socket has only the option of its own family,
+/// and a local one has neither.
 pub(super) fn mark_as_background(socket: impl AsFd) {
     let _other_family = net::sockopt::set_ip_tos(&socket, BACKGROUND_TOS);
     let _other_family = net::sockopt::set_ipv6_tclass(&socket, BACKGROUND_TOS.into());

@@ -53,7 +53,7 @@ impl GuestFiles {
         Self::open(&volume.join(ROOTFS), volume)
     }
 
-    /// `on_volume` is any path on the file system of the container's volume.
+    /// Opens a root folder. `on_volume` is any path on the file system of the container's volume.
     pub(crate) fn open(root: &Path, on_volume: &Path) -> Result<Self, Problem> {
         let volume_device = fs::metadata(on_volume).failed_to("find the server's volume")?.dev();
         Ok(Self { root: Root::open(root)?, volume_device })

@@ -11,11 +11,11 @@ use crate::engine::IDS;
 use crate::problem::IoContext;
 
 const FILE: &str = "var/lib/palisade/set-aside/files.txt";
-/// The most lines of that file, which all passes of a move add to.
+/// The maximum number of lines in the list, to which all passes of an import add.
 const MAX_LINES: usize = 2_000;
-/// How many of them are repeated among the other changes.
+/// How many of these lines are repeated in the list of all changes.
 const SUMMARY_LINES: usize = 20;
-/// What a line has if its file is missing.
+/// The marker in the line of a file that was left out.
 const LEFT_OUT: &str = "LEFT OUT";
 
 /// The lines that [`list_adapted_files`] has written into this volume.
@@ -39,7 +39,9 @@ pub(super) fn summary(files: &ConfigFiles) -> Vec<String> {
     let mut lines = lines_in(files);
     let unlisted = lines.len().saturating_sub(SUMMARY_LINES);
     lines.truncate(SUMMARY_LINES);
-    lines.extend((unlisted != 0).then(|| format!("and {unlisted} more in /{FILE}")));
+    if unlisted != 0 {
+    lines.push(format!("and {unlisted} more in /{FILE}"));
+    }
     lines
 }
 
@@ -60,7 +62,7 @@ pub(super) fn note_accounts(adaptation: &mut Adaptation<'_>) {
     }
 }
 
-/// The guest may have written the file.
+/// Reads the list. It is untrusted, since the guest may have written the file.
 fn lines_in(files: &ConfigFiles) -> Vec<String> {
     let shortened = |line: &str| line.chars().take(MAX_CHANGE_CHARACTERS).collect();
     files.read_text(FILE).lines().take(MAX_LINES).map(shortened).collect()

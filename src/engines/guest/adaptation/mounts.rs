@@ -1,4 +1,5 @@
-//! Sets aside the mounts of disks and servers, for which systemd would wait in vain.
+//! Sets aside the mounts of disks and file servers, for which systemd would wait until it times
+//! out.
 
 use std::io;
 

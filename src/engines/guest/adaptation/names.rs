@@ -1,4 +1,5 @@
-//! Finds the names of a machine's cards in its settings, unless the move has seen them itself.
+//! Finds the names of a machine's NICs in its settings, unless the import has already recorded
+//! them.
 
 use std::io;
 
@@ -32,7 +33,7 @@ struct Section {
     text: String,
 }
 
-/// Must come before the settings are set aside.
+/// Records the names of the NICs. Call it before their settings are set aside.
 pub(super) fn keep(adaptation: &mut Adaptation<'_>) -> io::Result<()> {
     let files = adaptation.files;
     if files.entry(GUEST_FILE) == Entry::Missing {
@@ -50,7 +51,8 @@ pub(super) fn keep(adaptation: &mut Adaptation<'_>) -> io::Result<()> {
     Ok(())
 }
 
-/// The first card of a container of Proxmox. Sections are snapshots.
+/// The lines for the first NIC of a Proxmox container. The sections of its settings describe
+/// snapshots, and are skipped.
 fn proxmox_lines(settings: &str) -> String {
     let mut lines = settings.lines().take_while(|line| !line.starts_with('['));
     let nic = lines.find_map(|line| line.strip_prefix("net0:")).unwrap_or_default();

@@ -1,4 +1,5 @@
-//! Sets aside what renames a machine's network cards or gives them addresses, and notes those.
+//! Sets aside the settings that rename a machine's NICs or give them addresses, and records the
+//! addresses.
 
 use std::io;
 use std::net::IpAddr;
@@ -18,9 +19,9 @@ const MAX_NAME_SERVERS: usize = 3;
 const MAX_DOMAINS: usize = 6;
 const SETS_ADDRESSES: Option<&str> = Some("Palisade sets the addresses");
 
-/// A folder with settings of cards: the start and the end of their files' names, and why they are
-/// set aside. Those without a reason are only read, since their programs are told to leave the
-/// cards alone.
+/// The folders with settings of NICs, as (folder, prefix and suffix of the file names, reason to
+/// set the files aside). Files without a reason are only read, since their programs are configured
+/// to leave the NICs alone.
 const PLACES: [(&str, &str, &str, Option<&str>); 7] = [
     (
         "etc/udev/rules.d",
@@ -45,7 +46,7 @@ pub(super) struct FoundSettings {
     pub(super) domains: Vec<String>,
 }
 
-/// The files with settings of cards, in the order in which [`fit`] reads them.
+/// The files with settings of NICs, in the order in which [`adapt`] reads them.
 pub(super) fn settings_files(files: &ConfigFiles) -> Vec<String> {
     let others = PLACES.iter().flat_map(|(folder, start, end, _)| files_in(files, folder, start, end));
     ifupdown_files(files).chain(others).collect()
@@ -75,7 +76,7 @@ pub(super) fn adapt(adaptation: &mut Adaptation<'_>, primary: Option<&str>) -> i
     for (folder, start, end, why) in PLACES {
         for path in files_in(files, folder, start, end) {
             found.read(&files.read_text(&path));
-            if let Some(why) = why.filter(|_| adaptation.has_settings(&path)) {
+            if let Some(why) = why && adaptation.has_settings(&path) {
                 adaptation.set_aside(&path, why)?;
             }
         }
@@ -125,8 +126,8 @@ impl FoundSettings {
                     self.name_servers.extend(words.filter_map(parse))
                 }
                 "address" | "address1" | "addresses" | "ipaddr" | "-" => {
-                    let own = words.next().and_then(parse).filter(|address| address.is_ipv4() && !address.is_loopback());
-                    self.address = self.address.or(own);
+                    let first_address = words.next().and_then(parse).filter(|address| address.is_ipv4() && !address.is_loopback());
+                    self.address = self.address.or(first_address);
                 }
                 _ => {}
             }
@@ -213,7 +214,8 @@ fn adapted_interfaces(before: &str, primary: Option<&str>) -> (String, Vec<Strin
 fn adapted_list(start: &str, names: &[&str], primary: Option<&str>) -> Option<String> {
     let mut left = names.to_vec();
     left.retain(|name| start != "rename" && treatment_of(name, primary) != Treatment::Removed);
-    // No card is ever plugged into a container, so its commands, such as a firewall's, would not run.
+    // A container has no hotplug events, so the commands of such a NIC, such as a firewall's, would
+    // not run.
     let plugged = primary.filter(|name| start == "allow-hotplug" && left.contains(name));
     left.retain(|name| Some(*name) != plugged);
     let rest = (!left.is_empty()).then(|| format!("{start} {}\n", left.join(" ")));

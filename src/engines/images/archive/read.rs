@@ -55,8 +55,8 @@ impl<'a> Incoming<'a> {
         Ok(Self { manifest: read_manifest(&mut archive)?, archive })
     }
 
-    /// Fills an empty draft. It succeeds only after the input has ended, and its checksums hold.
-    /// `disk_bytes` is the most that the server may need.
+    /// Fills an empty draft. It succeeds only after the input has ended and its checksums match.
+    /// `disk_bytes` is the maximum size that the server may have.
     pub(crate) fn unpack(
         mut self,
         draft: &Path,

@@ -38,15 +38,15 @@ pub(super) const BASE_FILES: [ConfigFile; 2] = [
 /// A Debian system: its packages and its configuration.
 #[derive(Hash)]
 pub(super) struct System {
-    /// The first part of its archive's file name.
+    /// The first part of the archive's file name.
     pub(super) name: &'static str,
-    /// The code name of its Debian release; `None`: the host's release.
+    /// The code name of the Debian release; `None` means the host's release.
     pub(super) release: Option<&'static str>,
-    /// Its packages beside [`BASE_PACKAGES`].
+    /// The packages in addition to [`BASE_PACKAGES`].
     pub(super) packages: &'static [&'static str],
-    /// Its files beside [`BASE_FILES`].
+    /// The files in addition to [`BASE_FILES`].
     pub(super) files: &'static [ConfigFile],
-    /// Whether it has accounts for phones, and reports its SIP messages to the host.
+    /// Whether the system has accounts for phones, and reports its SIP messages to the host.
     pub(super) is_telephone_system: bool,
 }
 
@@ -90,5 +90,9 @@ pub(super) fn personalise(root: &Root, setup: &GuestSetup) -> Result<(), Problem
 fn host_release() -> String {
     let release = fs::read_to_string("/etc/os-release").unwrap_or_default();
     let name = release.lines().find_map(|line| line.strip_prefix("VERSION_CODENAME="));
-    name.filter(|_| release.lines().any(|line| line == "ID=debian")).unwrap_or("stable").to_owned()
+    let is_debian = release.lines().any(|line| line == "ID=debian");
+    match name {
+    Some(name) if is_debian => name.to_owned(),
+    _ => "stable".to_owned(),
+    }
 }

@@ -151,7 +151,7 @@ mod tests {
                 number: (*number).to_owned(),
                 password: Password((*password).to_owned()),
             };
-            check_accounts("asterisk", &Vec::from_iter(accounts.iter().map(account))).map_err(|it| it.detail)
+            check_accounts("asterisk", &Vec::from_iter(accounts.iter().map(account))).map_err(|problem| problem.detail)
         };
         assert_eq!(check(&[("100", "Kx7-100-vQ"), ("101", "Kx7-101-vQ")]), Ok(()));
         for (accounts, words) in [

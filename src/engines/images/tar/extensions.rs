@@ -48,7 +48,8 @@ impl Extensions {
         Some(Duration::new(seconds.parse().ok()?, format!("{fraction:0<9.9}").parse().unwrap_or(0)))
     }
 
-    /// The offsets and lengths of a sparse file, in turns, as the PAX forms 0.0 and 0.1 give them.
+    /// The offsets and lengths of a sparse file, alternating, as the PAX forms 0.0 and 0.1 give
+    /// them.
     pub(super) fn sparse_map(&self) -> io::Result<Vec<u64>> {
         let keys = ["GNU.sparse.map", "GNU.sparse.offset", "GNU.sparse.numbytes"];
         let records = self.0.iter().filter(|(key, value)| keys.contains(&key.as_str()) && !value.is_empty());

@@ -172,7 +172,7 @@ impl<R: Read> Reader<R> {
         let extents: Vec<_> =
             map.as_chunks().0.iter().map(|&[offset, length]| Extent { offset, length }).collect();
         let end = extents.iter().try_fold(0, |end, extent| {
-            extent.offset.checked_add(extent.length).filter(|_| end <= extent.offset)
+            if end <= extent.offset { extent.offset.checked_add(extent.length) } else { None }
         });
         if end.is_none_or(|end| end > size)
             || extents.iter().map(|extent| extent.length).sum::<u64>() != self.unread

@@ -1,7 +1,8 @@
-//! The three segments with which a host answers a proof: SYN-ACK, the response, and a reset.
+//! The three TCP segments with which a host answers an ACME challenge: SYN-ACK, the response, and a
+//! reset.
 //!
-//! It keeps no connection. Each reply follows from the segment that it answers, and a client whose
-//! reply is lost sends that segment again.
+//! The host keeps no connection state. Each reply follows from the segment that it answers, and a
+//! client whose reply is lost sends that segment again.
 
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
@@ -11,16 +12,17 @@ use std::time::Duration;
 use etherparse::{NetSlice, PacketBuilder, SlicedPacket, TcpOptionElement, TcpSlice, TransportSlice};
 use ipnet::IpNet;
 
-/// What a request for a proof begins with.
+/// The start of a request for a challenge.
 pub(super) const PATH: &str = "GET /.well-known/acme-challenge/";
 const PORT: u16 = 80;
-/// A SYN seen again after this time was repeated. Earlier, it has only passed a second device.
+/// A SYN that is seen again after this time is a retransmission. Before that, it has only passed a
+/// second device.
 const REPEATED_AFTER: Duration = Duration::from_millis(300);
-/// The most SYNs that are remembered. Then all are forgotten.
+/// The maximum number of remembered SYNs. At the limit, all are forgotten.
 const MAX_SYNS: usize = 65_536;
 const HOPS: u8 = 64;
 const WINDOW: u16 = 8_192;
-/// The bytes of the two addresses at the start of a frame.
+/// The length of each of the two MAC addresses at the start of a frame.
 const MAC_BYTES: usize = 6;
 
 pub(super) struct Answers {
@@ -67,7 +69,9 @@ impl Answers {
 
         let link = frame.get(..header.addr().checked_sub(frame.as_ptr().addr())?)?;
         let mut bytes = link.to_vec();
-        bytes.get_mut(..2 * MAC_BYTES).into_iter().for_each(|macs| macs.rotate_left(MAC_BYTES));
+        if let Some(macs) = bytes.get_mut(..2 * MAC_BYTES) {
+        macs.rotate_left(MAC_BYTES);
+        }
         let taken = u32::try_from(tcp.payload().len()).ok()? + u32::from(tcp.syn() || tcp.fin());
         let segment = |number| {
             builder
@@ -92,7 +96,8 @@ impl Answers {
     }
 
     fn choose(&mut self, ends: (IpAddr, IpAddr), tcp: &TcpSlice<'_>, now: Duration) -> Option<Reply> {
-        // All hosts of an order choose the same number, which needs its tokens.
+        // All hosts of an ACME order choose the same sequence number, which cannot be guessed
+        // without the tokens.
         let flow =
             BuildHasherDefault::<DefaultHasher>::default().hash_one((&self.all, ends, tcp.source_port()));
         let first = flow as u32;
@@ -113,7 +118,7 @@ impl Answers {
             let head = format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\nConnection: close", body.len());
             return Some(Reply::Respond(format!("{head}\r\n\r\n{body}")));
         }
-        // A visitor that the host has accepted in place of a closed port learns that now.
+        // Reset any other client that the host has accepted in place of a closed port.
         (tcp.acknowledgment_number() == first.wrapping_add(1) && !tcp.payload().is_empty())
             .then_some(Reply::Reset)
     }

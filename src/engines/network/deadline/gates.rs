@@ -1,5 +1,5 @@
-//! The classifier's maps for the servers that their gateway fences. `palisade_lease.c` has the
-//! layout of each entry.
+//! The classifier's maps for the servers that are fenced through their gateway. `palisade_lease.c`
+//! has the layout of each entry.
 
 use std::io;
 use std::net::{IpAddr, Ipv6Addr};
@@ -28,7 +28,8 @@ pub(crate) fn network_number(name: &str) -> u64 {
     hash.as_bytes().first_chunk().map_or(0, |first| u64::from_le_bytes(*first))
 }
 
-/// The bytes stay in their order, since the kernel compares them with those of a frame.
+/// Converts bytes to words without reordering, since the kernel compares them with those of a
+/// frame.
 const fn words(bytes: [u8; 16]) -> [u64; 2] {
     let all = u128::from_le_bytes(bytes);
     [all as u64, (all >> 64) as u64]
@@ -52,7 +53,7 @@ impl Classifier {
         self.fences.insert(port, entry, flags).map_err(io::Error::other)
     }
 
-    /// Forgets what the kernel has seen for all other servers.
+    /// Removes the kernel's entries for the servers that `is_fenced` rejects.
     pub(crate) fn keep_fenced(&mut self, is_fenced: impl Fn(ServerId) -> bool) {
         let all = Vec::from_iter(self.seen.keys().map_while(Result::ok));
         for server in all.into_iter().filter(|server| !is_fenced(ServerId::new(bytes(*server)))) {
@@ -60,7 +61,7 @@ impl Classifier {
         }
     }
 
-    /// The ports whose server its gateway fences.
+    /// The ports whose server is fenced through its gateway.
     pub(crate) fn fenced_ports(&self) -> Vec<u32> {
         self.fences.keys().map_while(Result::ok).collect()
     }
@@ -86,7 +87,8 @@ impl Classifier {
         Some(FencedPort { server: ServerId::new(bytes([a, b])), network, address, gate })
     }
 
-    /// Moves on what the fence agent has set for a server: the start of its lease, and its epoch.
+    /// Advances the values that the fence agent sets for a server: the start of its lease, and its
+    /// epoch.
     pub(crate) fn keep(&mut self, server_id: ServerId, renewed_at: Option<Duration>, epoch: Epoch) -> io::Result<()> {
         let server = words(server_id.get());
         let [before, known] = self.kept.get(&server, 0).unwrap_or_default();
@@ -102,7 +104,7 @@ impl Classifier {
         self.gateways.insert(network, entry, 0).map_err(io::Error::other)
     }
 
-    /// Forgets the gateways of all other networks.
+    /// Removes the gateways of the networks that `is_kept` rejects.
     pub(crate) fn keep_gateways(&mut self, is_kept: impl Fn(u64) -> bool) {
         for network in Vec::from_iter(self.gateways.keys().map_while(Result::ok).filter(|candidate| !is_kept(*candidate)))
         {

@@ -21,7 +21,7 @@ pub(crate) struct Access<'a> {
     pub(super) is_unplugged: bool,
     /// The ports of the server that no inbound rule closes.
     pub(super) sip_ports: Vec<PortRange>,
-    /// The addresses of its phones.
+    /// The addresses of the server's phones.
     pub(crate) phones: &'a [IpAddr],
 }
 
@@ -47,8 +47,11 @@ impl<'a> Access<'a> {
 
     /// The ports of the hosts that the server must not reach.
     pub(super) fn closed_ports(&self) -> BTreeSet<u16> {
-        let console = self.isolation.console_ports.iter().filter(|_| !self.reaches_console);
-        console.chain(&self.isolation.peer_ports).copied().collect()
+        let mut ports: BTreeSet<u16> = self.isolation.peer_ports.iter().copied().collect();
+        if !self.reaches_console {
+        ports.extend(self.isolation.console_ports.iter().copied());
+        }
+        ports
     }
 
     pub(super) fn closed_networks(&self) -> impl Iterator<Item = &IpNet> {

@@ -22,7 +22,8 @@ const MAX_MBPS: u32 = 400_000;
 const QUEUE_BYTES_PER_MBPS_AND_MIN: (u32, u32) = (3_750, 72 << 10);
 /// The kbit/s of each Mbit/s that other traffic keeps however much voice there is.
 const OTHER_KBPS_PER_MBPS: u32 = 100;
-/// What goes first, for `tc filter`: UDP under 1,024 bytes or with DSCP EF, and ARP.
+/// The `tc filter` matches for the traffic that has priority: UDP under 1,024 bytes or with DSCP
+/// EF, and ARP.
 const VOICE: [&str; 5] = [
     "prio 1 protocol ip u32 match ip protocol 17 0xff match u16 0 0xfc00 at 2",
     "prio 1 protocol ip u32 match ip protocol 17 0xff match ip tos 0xb8 0xfc",
@@ -67,7 +68,8 @@ fn queues(device: &str, mbps: u32) -> Vec<String> {
     lines
 }
 
-/// The alias of a card's queue. It is set last, so it shows whose the queue is and what is done.
+/// The alias of a NIC's queue. It is set last, so it shows both the queue's owner and that its
+/// setup is complete.
 fn alias(rules: &PortRules, port: &str) -> String {
     format!("{} {port} {} htb", rules.table, rules.mbps.unwrap_or_default())
 }
@@ -90,7 +92,10 @@ pub(super) fn apply(rules: &PortRules, port: &str, links: &[Link]) -> Result<boo
 
 /// Removes what is left of a limit that a card no longer has, once no rule leads to its queue.
 pub(super) fn lift(rules: &PortRules, port: &str, links: &[Link]) -> Result<(), Problem> {
-    let Some(queue) = ports::named(links, &rules.queue()).filter(|_| rules.mbps.is_none()) else {
+    if rules.mbps.is_some() {
+    return Ok(());
+    }
+    let Some(queue) = ports::named(links, &rules.queue()) else {
         return Ok(());
     };
     let mut delete = program::command("tc");

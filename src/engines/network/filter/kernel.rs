@@ -16,7 +16,7 @@ use crate::problem::IoContext;
 /// The first version of Linux with the hook `egress`.
 const EGRESS_SINCE: [u32; 2] = [5, 16];
 
-/// The service's table. `tag` tells it from those of other services on the machine.
+/// The service's table. `tag` distinguishes it from those of other services on the machine.
 pub(crate) fn table(tag: &str) -> Table {
     let release = fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
     let version =
@@ -44,7 +44,8 @@ impl Kernel {
         self.chains == earlier.chains && self.links.iter().map(number).eq(earlier.links.iter().map(number))
     }
 
-    /// Loads the isolation and the rules of these ports in one transaction, unless they stand.
+    /// Loads the isolation and the rules of these ports in one transaction, unless they are already
+    /// installed.
     pub(crate) fn provide(
         &self,
         isolation: &Isolation,

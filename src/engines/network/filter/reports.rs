@@ -1,4 +1,4 @@
-//! Reads from the kernel's sets what the filters have met.
+//! Reads from the kernel's sets which packets the filters have caught.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -12,7 +12,7 @@ use super::rules::{NicId, KINDS, Table};
 use super::settings::{FilteredNic, Settings};
 use crate::network::nftables;
 
-/// The cards whose filters have met something. Reading it spares the sets of all others.
+/// The NICs whose filters have caught a packet. This set saves reading the sets of all other NICs.
 pub(crate) struct Noticed<'a> {
     table: &'a str,
     keys: BTreeSet<u32>,
@@ -28,7 +28,8 @@ impl<'a> Noticed<'a> {
         self.keys.is_empty()
     }
 
-    /// What the filters of the server with this folder have met, except what it may send by now.
+    /// The packets that the filters of the server with this folder have caught, except those that
+    /// it may send by now.
     pub(crate) fn packets(
         &self,
         folder: &Path,

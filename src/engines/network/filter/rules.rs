@@ -30,11 +30,11 @@ const CALLERS: (usize, &str) = (1_024, "12h");
 const FLOWS: (usize, &str) = (2_048, "5m");
 /// The most calls whose INVITEs pass although their URI looks foreign, and for how long.
 const DIALOGS: (usize, &str) = (1_024, "1m");
-/// How long a kind of packet is reported after it was last met.
+/// How long a kind of packet is reported after it was last seen.
 const REPORTED_FOR: &str = "1h";
 /// The most cards of a host that are reported at once.
 const MAX_NOTICED_NICS: usize = 8_192;
-/// The kinds of packets without a value. A card's set `kinds` holds their places in this list.
+/// The kinds of packets without a value. A NIC's set `kinds` holds their indices in this list.
 pub(super) const KINDS: [(&str, Filtered); 3] = [
     ("$DHCP", Filtered::DhcpAnswer),
     ("$ROUTER", Filtered::RouterAdvertisement),
@@ -67,7 +67,7 @@ pub(crate) struct Table {
 pub(crate) struct NicId(String);
 
 impl NicId {
-    /// `folder` is that of the card's server.
+    /// `folder` is the folder of the NIC's server.
     pub(crate) fn of(folder: &Path, number: u8) -> Self {
         Self(digest(&format!("{}/{number}", folder.display())))
     }
@@ -100,9 +100,9 @@ pub(crate) struct PortRules {
     pub(super) mbps: Option<u32>,
     /// Whether the port must not be used without these rules.
     pub(super) is_needed: bool,
-    /// The names of the chains that hang on the port.
+    /// The names of the chains that are attached to the port.
     pub(super) hooked: Vec<String>,
-    /// The comment of these chains, which tells these rules from all others.
+    /// The comment of these chains, which identifies this version of the rules.
     pub(super) stamp: String,
     text: String,
     /// The same rules without those for inbound ports, for a kernel that refuses these.
@@ -197,14 +197,17 @@ fn received_chain(
     let callers = Family::BOTH.map(|family| fast_path::received(family, access)).concat();
     let mut rules = Vec::from_iter(callers.iter().map(String::as_str));
     rules.extend(inbound.calls);
-    rules.extend(settings.has_no_ipv6(nic).then_some(NO_ADVERTISEMENTS));
+    if settings.has_no_ipv6(nic) {
+    rules.push(NO_ADVERTISEMENTS);
+    }
     let own_link = format!("@ll,48,48 0x{}", raw_mac(LINK_MAC));
     let checks = [
         format!("ip saddr {SOURCES_V4} {own_link} accept"),
         format!("ip6 saddr {SOURCES_V6} {own_link} accept"),
     ];
     if let Some(judgement) = inbound.judgement {
-        // The host's own checks reach every port, and are no refused visitors.
+        // The host's own health checks may reach every port, and must not be recorded as refused
+        // clients.
         rules.extend(checks.iter().map(String::as_str));
         rules.push(judgement);
     }
@@ -225,7 +228,8 @@ pub(super) fn removal(table: &str, id: &NicId, chains: &[String]) -> String {
 /// The commands that let a card send INVITEs to these URIs for another minute.
 pub(crate) fn sparing(table: &Table, id: &NicId, uris: &[String]) -> String {
     let keys = list(uris.iter().map(|uri| trunks::dialog_key(uri))).unwrap_or_default();
-    // An element that exists would keep its time, and only one that exists can be deleted.
+    // Adding an existing element would not renew its timeout, and only an existing one can be
+    // deleted.
     let line = |verb| format!("{verb} element netdev {} {} {keys}", table.name, id.name("dialogs"));
     ["add", "delete", "add"].map(line).join("; ")
 }
@@ -270,7 +274,7 @@ fn shared_sets(elements: &[Option<String>; SHARED_SETS.len()]) -> String {
     lines.join("\n")
 }
 
-/// The words of the template that say what the card may send.
+/// The template's placeholders and values for what the NIC may send.
 fn source_words(nic: &FilteredNic, settings: &Settings) -> Vec<(&'static str, String)> {
     let sources = settings.sources(nic);
     let of = |family: Family| sources.iter().filter(move |range| family.has(**range));
@@ -290,7 +294,7 @@ fn source_words(nic: &FilteredNic, settings: &Settings) -> Vec<(&'static str, St
     ]
 }
 
-/// The words of the template that say what the card may reach.
+/// The template's placeholders and values for what the NIC may reach.
 fn access_words(mode: AddressFilter, access: &Access<'_>) -> Vec<(&'static str, String)> {
     let to_closed = Family::BOTH.into_iter().filter_map(|family| family.closed("daddr", access));
     let unless_console = if access.reaches_console { "" } else { "th dport != @console_ports" };
@@ -302,7 +306,7 @@ fn access_words(mode: AddressFilter, access: &Access<'_>) -> Vec<(&'static str, 
     ]
 }
 
-/// Replaces the words in their order, and then those that are the same for all settings.
+/// Replaces these placeholders in their order, and then those that are the same for all settings.
 fn fill(template: &str, table: &str, id: &NicId, mut words: Vec<(&'static str, String)>) -> String {
     words.extend(KINDS.iter().enumerate().map(|(index, (word, _))| (*word, index.to_string())));
     words.extend(inbound::fixed_words());

@@ -65,12 +65,12 @@ impl Settings {
     /// The settings of a server that is about to start.
     pub(crate) fn of(definition: &RunConfig) -> Self {
         let nic = |first: &NicConfig| {
-            let own = definition.addresses().filter(|config| config.number == first.number);
+            let nic_addresses = definition.addresses().filter(|config| config.number == first.number);
             Some(FilteredNic {
                 number: first.number,
                 bridge: first.bridge.clone()?,
                 vlan: first.vlan,
-                addresses: own.map(|config| config.address).collect(),
+                addresses: nic_addresses.map(|config| config.address).collect(),
                 mac: first.mac,
                 next_mac: first.mac,
                 former_macs: Vec::new(),
@@ -112,7 +112,8 @@ impl Settings {
         new
     }
 
-    /// Lets the primary card send with this MAC address too. Once the card has it, with no other.
+    /// Lets the primary NIC send with this MAC address too. If `is_given`, the NIC has it by now,
+    /// and may use no other.
     pub(crate) fn with_mac(mut self, mac: Mac, is_given: bool) -> Self {
         if let Some(primary) = self.nics.first_mut() {
             primary.next_mac = mac;
@@ -190,7 +191,7 @@ impl FilteredNic {
     }
 }
 
-/// With the emergency numbers; `None` if no destination is closed.
+/// The closed prefixes and the emergency numbers; `None` if no destination is closed.
 fn toll_prefixes(options: &[ServerOption]) -> Option<(Vec<TollPrefix>, Vec<String>)> {
     let stop = ServerOption::toll_stop(options);
     let closed = numbering::Closed { is_home_only: ServerOption::home_only(options).is_some(), stop };
@@ -207,6 +208,6 @@ fn toll_prefixes(options: &[ServerOption]) -> Option<(Vec<TollPrefix>, Vec<Strin
 
 /// The address that a card derives from its MAC address: modified EUI-64, as in RFC 4291.
 fn derived_address(prefix: Ipv6Addr, Mac([a, b, c, d, e, f]): Mac) -> IpAddr {
-    let own = u64::from_be_bytes([a ^ 2, b, c, 0xff, 0xfe, d, e, f]);
-    IpAddr::V6(Ipv6Addr::from_bits(prefix.to_bits() | u128::from(own)))
+    let interface_id = u64::from_be_bytes([a ^ 2, b, c, 0xff, 0xfe, d, e, f]);
+    IpAddr::V6(Ipv6Addr::from_bits(prefix.to_bits() | u128::from(interface_id)))
 }

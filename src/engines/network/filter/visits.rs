@@ -55,7 +55,7 @@ pub(crate) fn read(table: &Table, folder: &Path, settings: &Settings) -> io::Res
             }
         }
     }
-    // Of a visitor that several sets hold, the latest visit comes first.
+    // If several sets hold a visitor, its latest visit sorts first.
     found.visits.sort();
     found.visits.dedup_by_key(|visit| (visit.port, visit.is_udp, visit.from, visit.is_refused));
     Ok(Some(found))

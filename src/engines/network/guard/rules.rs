@@ -16,7 +16,7 @@ const PRIVATE: [&str; 6] =
     ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "169.254.0.0/16", "fc00::/7"];
 const FLOW_SET: &str = "size 65536; flags dynamic,timeout; timeout 5m;";
 const REPORT_SET: &str = "size 16384; flags dynamic,timeout; timeout 1h; gc-interval 1m;";
-/// How many kinds of dropped packets of one guest are noted.
+/// The rate at which dropped packets of one guest are recorded.
 const RATE_LIMIT: &str = "limit rate 16/hour burst 16 packets";
 
 /// The commands that remove a table. Adding it first lets its deletion succeed.
@@ -97,7 +97,8 @@ fn sources(network: &GuardedNetwork, guard: &Guard) -> Vec<IpNet> {
     addresses.filter(|address| network.range.contains(address)).map(IpNet::from).collect()
 }
 
-/// The rule that knows a guest by its MAC address where it may derive its address from that.
+/// The rule that identifies a guest by its MAC address, in networks where it may derive its IP
+/// address from it.
 fn by_mac(guard: &Guard) -> String {
     let networks = guard.networks.iter().map(|network| network.range).chain("fe80::/10".parse().ok());
     match (ranges(Family::Ipv6, networks), list(&guard.macs)) {
@@ -143,7 +144,8 @@ fn openings(family: Family, guard: &Guard, fits: fn(ReachRule) -> bool) -> Strin
     guests.into_iter().filter_map(rule).collect()
 }
 
-/// The rules that note a packet in a set. A repeated one takes nothing of its guest's ration.
+/// The rules that record a packet in a set. A repeated packet does not count against its guest's
+/// rate limit.
 fn notes(set: &str) -> String {
     let rules = |(test, port): (&str, &str)| {
         let key = format!("$IP saddr . $IP daddr . {port}");

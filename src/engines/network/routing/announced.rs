@@ -17,7 +17,7 @@ use crate::process::since_boot;
 const TABLE: u32 = 7_100;
 const LEASE_DEVICE: &str = "palisade-lease";
 const LEASE_ADDRESS: &str = "169.254.1.2/32";
-/// How often unchanged routes are written again, since they go with their bridge.
+/// How often unchanged routes are written again, since they vanish when their bridge is removed.
 const REPAIR_INTERVAL: Duration = Duration::from_secs(5);
 
 /// For how long an address is announced.
@@ -57,9 +57,9 @@ impl Announced {
             .max();
         let has_device = ports::named(&super::links()?, LEASE_DEVICE).is_some();
         if let Some(left) = last_end.map(seconds) {
-            lines.extend((!has_device).then(|| {
-                format!("link add name {LEASE_DEVICE} group {} type ifb", NetworkRouting::DEVICE_GROUP)
-            }));
+            if !has_device {
+            lines.push(format!("link add name {LEASE_DEVICE} group {} type ifb", NetworkRouting::DEVICE_GROUP));
+            }
             lines.push(format!("link set dev {LEASE_DEVICE} up"));
             lines.push(format!("address replace {LEASE_ADDRESS} dev {LEASE_DEVICE} scope link valid_lft {left} preferred_lft {left}"));
         }

@@ -1,5 +1,6 @@
-//! Keeps the host's WireGuard keys, and decides by which lane each tunnel sends. A tunnel takes a
-//! lane only after an answer through it. docs/internals/networks.md gives the reasons.
+//! Keeps the host's WireGuard keys, and decides through which key slot each tunnel sends. A tunnel
+//! switches to a key slot only after the peer has answered through it. docs/internals/networks.md
+//! gives the reasons.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -18,17 +19,18 @@ use crate::{program, records};
 
 /// The age at which the newer key gets a successor.
 const ROTATION_INTERVAL: Duration = Duration::from_secs(30 * 86_400);
-/// How long a lane may be without an answer, as while its peers are set, until a tunnel leaves it.
+/// How long a key slot may go unanswered, for example while its peers are set, before a tunnel
+/// leaves it.
 const KEY_SLOT_TIMEOUT: Duration = Duration::from_secs(10);
-/// How often a kernel without WireGuard is asked again.
+/// How often a kernel without WireGuard is tested again.
 const KERNEL_INTERVAL: Duration = Duration::from_secs(30);
 
-/// What outlasts a boot, so that tunnels come back encrypted, also without the cluster.
+/// The state that survives a reboot, so that tunnels come back encrypted even without the cluster.
 #[derive(Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 struct Record {
-    /// The newer one is last.
+    /// The newer key is last.
     keys: Vec<KeyPair>,
-    /// When that was made, in seconds since 1970.
+    /// When the newer key was made, in seconds since 1970.
     made_at: u64,
     #[serde(rename = "lanes")]
     key_slots: BTreeMap<HostId, KeySlot>,
@@ -38,18 +40,18 @@ struct Record {
 pub(super) struct Encryptor {
     path: PathBuf,
     record: Record,
-    /// Whether the kernel has WireGuard, and when it said so.
+    /// Whether the kernel has WireGuard, and when that was tested.
     kernel: Option<(bool, Instant)>,
     unanswered_since: BTreeMap<HostId, Instant>,
-    /// Why keys or lanes could not be renewed.
+    /// Why keys or key slots could not be renewed.
     pub(super) problem: Option<Problem>,
 }
 
-/// What a host knows of one lane to a peer.
+/// What a host knows of one key slot towards a peer.
 #[derive(Clone, Copy)]
 struct KeySlotState {
     key_slot: KeySlot,
-    /// That of the older of the two hosts' keys.
+    /// The generation of the older of the two hosts' keys.
     generation: u32,
     answer: Answer,
 }
@@ -61,7 +63,8 @@ impl Encryptor {
         Self { path, record, kernel: None, unanswered_since: BTreeMap::new(), problem: None }
     }
 
-    /// What the kernel should have now, and what the host may report once it has.
+    /// Returns the layout that the kernel should have now, and the state that the host may report
+    /// once it has.
     pub(super) fn plan(
         &mut self,
         wanted: Option<&Encryption>,
@@ -69,7 +72,7 @@ impl Encryptor {
         links: &[Link],
     ) -> (Layout, HostEncryption) {
         let obstacle = wanted.and_then(|_| self.obstacle(underlay, links));
-        let possible = wanted.filter(|_| obstacle.is_none());
+        let possible = if obstacle.is_none() { wanted } else { None };
         self.problem = self.advance(possible, underlay, links).err();
         let tunnelled = wanted.iter().flat_map(|wanted| &wanted.peers).map(|peer| peer.host);
         let tunnels = tunnelled.filter(|host| underlay.peers.contains_key(host));
@@ -99,7 +102,8 @@ impl Encryptor {
         (underlay.local.is_none() && self.record.key_slots.is_empty()).then_some(EncryptionObstacle::Address)
     }
 
-    /// A new key counts only once it is on the disk. A lane counts at once, since calls need it.
+    /// Renews keys and key slots. A new key counts only once it is on the disk. A new choice of key
+    /// slot counts at once, since calls need it.
     fn advance(
         &mut self,
         wanted: Option<&Encryption>,
@@ -142,7 +146,8 @@ impl Encryptor {
             let states = self.record.slot_states(peer, &answers);
             let present = self.record.key_slots.get(&peer.host).copied();
             let mut has_failed = false;
-            // Without a network there is no tunnel to ask through, as at a shutdown.
+            // Without a network, as at a shutdown, there is no tunnel through which a peer could
+            // answer.
             let is_asked = underlay.peers.contains_key(&peer.host);
             if is_asked && states.iter().any(|state| Some(state.key_slot) == present && state.answer == Answer::Missing) {
                 let since = unanswered_before.get(&peer.host).copied().unwrap_or_else(Instant::now);
@@ -173,7 +178,8 @@ impl Encryptor {
 }
 
 impl Record {
-    /// The keys to make now. One that any tunnel still uses stays, however old it is.
+    /// The generations of the keys to make now. A key that any tunnel still uses stays, however old
+    /// it is.
     fn due_generations(&self, wanted: &Encryption, now: u64) -> Vec<u32> {
         let Some(newest) = self.keys.last().map(|pair| pair.key.generation) else {
             let first = wanted.generation.max(1);
@@ -199,7 +205,7 @@ impl Record {
     }
 }
 
-/// The lane for a tunnel that has `present`; `None` stands for clear text.
+/// Chooses the key slot for a tunnel that now uses `present`; `None` stands for clear text.
 fn choose_key_slot(present: Option<KeySlot>, has_failed: bool, states: &[KeySlotState], peer_encrypts: bool) -> Option<KeySlot> {
     let best = states.iter().filter(|state| state.answer == Answer::Fresh).max_by_key(|state| state.generation);
     let best_key_slot = best.map(|state| state.key_slot);
@@ -224,7 +230,7 @@ mod tests {
     const ODD: Option<KeySlot> = Some(KeySlot::Odd);
     const PEER: HostId = HostId::new(2);
 
-    /// The odd lane has the newer keys.
+    /// The odd key slot has the newer keys.
     fn states(even: Answer, odd: Answer) -> [KeySlotState; 2] {
         [
             KeySlotState { key_slot: KeySlot::Even, generation: 4, answer: even },

@@ -28,7 +28,7 @@ pub(super) enum Sender {
 }
 
 impl Sender {
-    /// Where the quotation has the server's address, and where its port.
+    /// The positions of the server's address and port in the quoted packet.
     const fn fields(self) -> (&'static str, &'static str) {
         match self {
             Self::Outside => ("@th,160,32", "@th,224,16"),
@@ -66,8 +66,8 @@ fn difference(from: (u32, u16), to: (u32, u16)) -> u64 {
     (sum(from) + MODULUS - sum(to)) % MODULUS
 }
 
-/// A chain for each outside address, which hands its errors to the servers. `taken` has the host's
-/// own ports.
+/// A chain for each outside address, which passes its ICMP errors on to the servers. `taken` has
+/// the host's own ports.
 pub(super) fn inward(
     held: &[&ForwardedServer],
     taken: &[(Protocol, u16)],
@@ -76,10 +76,10 @@ pub(super) fn inward(
     let mut chains = BTreeMap::<_, String>::new();
     for ForwardedServer { address, outside, is_at_host, .. } in held {
         let rules = chains.entry(outside.address).or_insert_with(|| {
-            let own = |(protocol, port): &(Protocol, u16)| {
+            let accept_rule = |(protocol, port): &(Protocol, u16)| {
                 Sender::Outside.quotes(*protocol, (outside.address, PortRange::single(*port))) + " accept\n"
             };
-            taken.iter().filter(|_| *is_at_host).map(own).collect()
+            if *is_at_host { taken.iter().map(accept_rule).collect() } else { String::new() }
         });
         rules.extend(outside.forwards.iter().map(|forward| {
             let rule =

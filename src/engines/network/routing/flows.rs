@@ -16,7 +16,7 @@ const CTA_TUPLE_ORIG: u16 = 1;
 const CTA_TUPLE_REPLY: u16 = 2;
 const CTA_TUPLE_IP: u16 = 1;
 const CTA_TUPLE_PROTO: u16 = 2;
-/// The way to the state of a connection of TCP, and that of an open one.
+/// The path of attributes to a TCP connection's state, and the value for an established one.
 const TCP_STATE: [u16; 3] = [4, 1, 1];
 const ESTABLISHED: u8 = 3;
 /// The attribute of an address of IPv6 is that of IPv4 plus this.
@@ -46,7 +46,8 @@ pub(super) fn end_outdated(routing: &Routing) -> io::Result<()> {
     Ok(())
 }
 
-/// The open connections of TCP that the kernel tracks: who has begun each, and where it leads.
+/// The established TCP connections that the kernel tracks, each with its source and its
+/// destination.
 pub(in crate::network) fn established() -> io::Result<Vec<(IpAddr, SocketAddr)>> {
     let all_families = [0; 4];
     query(Some(NETFILTER), (IPCTNL_MSG_CT_GET, NLM_F_DUMP), &all_families, |body| {
@@ -70,7 +71,8 @@ fn end_of(tuple: &[u8], (address, port): (u16, u16)) -> Option<SocketAddr> {
     ))
 }
 
-/// `shown` is the source as it leaves this host.
+/// Whether a tracked connection no longer fits the forwards. `shown` is the source as it leaves
+/// this host.
 fn is_outdated(routing: &Routing, [source, shown, to]: [SocketAddr; 3]) -> bool {
     let stays_inside = || routing.networks.iter().any(|network| network.range.contains(&to.ip()));
     routing.forwarded.iter().any(|server| {

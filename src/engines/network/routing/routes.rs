@@ -26,7 +26,7 @@ const EXIT_TABLES: u32 = 710_000;
 pub(super) struct Routes(BTreeMap<IpNet, String>);
 
 impl Routes {
-    /// Without a routing, it removes all routes and rules.
+    /// Brings routes and rules in line with a routing. Without one, it removes them all.
     pub(super) fn follow(
         &mut self,
         routing: Option<&Routing>,
@@ -93,16 +93,17 @@ fn to_servers(routing: &Routing, underlay: &Underlay, links: &[Link]) -> BTreeMa
     routes
 }
 
-/// Each rule is its priority, and then the words with which `ip` lists it.
+/// Brings the policy rules in line with `wanted`. Each is its priority, followed by the text with
+/// which `ip` lists it.
 fn follow_rules(family: &str, wanted: &BTreeSet<String>) -> Result<(), Problem> {
-    // A kernel without IPv6 has no rules of it.
+    // The listing for IPv6 fails on a kernel without IPv6.
     let listed = ip(&format!("{family} -Numeric rule show")).unwrap_or_default();
     let is_own = |line: &&str| {
         [SERVERS, EXITS].iter().any(|candidate| line.starts_with(&format!("{candidate}:"))) && line.contains(" lookup 71")
     };
     let present =
         BTreeSet::from_iter(listed.lines().filter(is_own).map(|line| line.trim().replacen(":\t", " ", 1)));
-    // systemd-networkd removes the rules of all others. `ip` does not list that protocol.
+    // systemd-networkd removes the rules of all other protocols. `ip` does not list this protocol.
     let change =
         |verb, rule, protocol| ip(&format!("{family} rule {verb} priority {rule}{protocol}")).map(drop);
     wanted.difference(&present).try_for_each(|rule| change("add", rule, " protocol kernel"))?;

@@ -16,9 +16,9 @@ use crate::network::ports::TUNNEL_GROUP;
 
 /// The service has one table in each of these families.
 pub(super) const FAMILIES: [&str; 3] = ["netdev", "bridge", "inet"];
-/// The most devices that one chain can hang on.
+/// The maximum number of devices to which one chain can be attached.
 const MAX_DEVICES: usize = 255;
-/// How the names of the devices begin that lead to guests, and so bring nothing from outside.
+/// The name prefixes of the devices that lead to guests, and so bring nothing from outside.
 const INNER_DEVICES: [&str; 6] = ["veth", "vps", "tap", "ask", "wake", "palisade"];
 /// The bit in the mark of a packet that must get its outside address back.
 const REWRITTEN: u32 = 0x0020_0000;
@@ -123,10 +123,10 @@ fn sets(routing: &Routing) -> String {
         [("inside", ranges(true)), ("routed", ranges(false)), ("masqueraded", routing.masqueraded.clone())]
     {
         for version in [4, 6] {
-            let own =
+            let networks =
                 IpNet::aggregate(&all).into_iter().filter(|range| range.addr().is_ipv4() == (version == 4));
-            let own = Vec::from_iter(own.map(|range| range.to_string())).join(", ");
-            let elements = if own.is_empty() { own } else { format!("elements = {{ {own} }};") };
+            let networks = Vec::from_iter(networks.map(|range| range.to_string())).join(", ");
+            let elements = if networks.is_empty() { networks } else { format!("elements = {{ {networks} }};") };
             text +=
                 &format!("set {name}{version} {{ type ipv{version}_addr; flags interval; {elements} }}\n");
         }
@@ -155,10 +155,10 @@ fn inward(routing: &Routing, taken: &[(Protocol, u16)], then: &str) -> (String, 
         for forward in &outside.forwards {
             let protocol = forward.protocol.name();
             let chain = name(&format!("{protocol}{}", forward.ports.first), *address);
-            let own = taken
+            let host_ports = taken
                 .iter()
                 .filter(|(other_protocol, port)| *is_at_host && *other_protocol == forward.protocol && forward.ports.has(*port));
-            let kept = String::from_iter(own.map(|(_, port)| format!("{protocol} dport {port} accept\n")));
+            let kept = String::from_iter(host_ports.map(|(_, port)| format!("{protocol} dport {port} accept\n")));
             let rules =
                 rewrite(forward, "", "dport", forward.to_port, &format!("ip daddr set {address} {then}"));
             text += &format!("chain {chain} {{\n{kept}{rules}}}\n");
@@ -167,10 +167,10 @@ fn inward(routing: &Routing, taken: &[(Protocol, u16)], then: &str) -> (String, 
     }
     for (address, chains) in &addresses {
         let by_port = [Protocol::Udp, Protocol::Tcp].map(|protocol| {
-            let own = chains.iter().filter(|(forward, _)| forward.protocol == protocol);
+            let of_protocol = chains.iter().filter(|(forward, _)| forward.protocol == protocol);
             jumps(
                 &format!("{} dport", protocol.name()),
-                own.map(|(forward, chain)| (forward.ports, chain.clone())),
+                of_protocol.map(|(forward, chain)| (forward.ports, chain.clone())),
             )
         });
         text += &format!(
@@ -211,7 +211,7 @@ fn early(routing: &Routing, links: &[Link], taken: &[(Protocol, u16)]) -> String
     )
 }
 
-/// The chains that know a packet of a forward by the server's own address and port.
+/// The chains that recognise a packet of a forward by the server's own address and port.
 fn chains_of(server: &ForwardedServer) -> String {
     let ForwardedServer { address, outside, .. } = server;
     let each = |field: &str, is_rewritten: bool, then: &str| {

@@ -21,7 +21,7 @@ use crate::program;
 
 /// The device between the hosts.
 pub(super) const BETWEEN_HOSTS: &str = "palisade-hosts";
-/// The first byte of every VNI, which tells these tunnels from others on the same port.
+/// The first byte of every VNI, which distinguishes these tunnels from others on the same port.
 pub(super) const VNI_PREFIX: u32 = 0x70;
 const GROUP: u32 = NetworkRouting::DEVICE_GROUP;
 const ETHERNET_MTU: u32 = 1_500;
@@ -42,7 +42,7 @@ pub(super) struct Underlay {
     pub(super) peers: BTreeMap<HostId, IpAddr>,
     /// The MTU that is left for guests.
     pub(super) mtu: u32,
-    /// That of the interface with this host's address.
+    /// The MTU of the interface with this host's address.
     pub(super) link_mtu: u32,
 }
 
@@ -50,7 +50,7 @@ impl Underlay {
     pub(super) fn of(routing: &Routing, links: &[Link]) -> Result<Self, Problem> {
         let present = netlink::addresses().failed_to("list the host's addresses")?;
         let here = |address: IpAddr| present.iter().find(|prefix| prefix.net.addr() == address);
-        let own =
+        let own_address =
             routing.peers.iter().find_map(|(host, address)| (*host == routing.host).then_some(*address));
         let is_remote = |(host, address): &(HostId, IpAddr)| {
             *host != routing.host
@@ -58,11 +58,11 @@ impl Underlay {
                 && here(*address).is_none()
                 && !routing.networks.is_empty()
         };
-        let local = own.and_then(here);
+        let local = own_address.and_then(here);
         let device = links
             .iter()
             .find(|link| local.is_some_and(|prefix| prefix.link == Some(link.number)) && link.name != "lo");
-        let overhead = if own.is_some_and(|address| address.is_ipv6()) { OVERHEAD.1 } else { OVERHEAD.0 };
+        let overhead = if own_address.is_some_and(|address| address.is_ipv6()) { OVERHEAD.1 } else { OVERHEAD.0 };
         let link_mtu = device.map_or(ETHERNET_MTU, |link| link.mtu);
         Ok(Self {
             host: routing.host,
@@ -185,7 +185,8 @@ fn join_hosts(underlay: &Underlay, links: &[Link]) -> Result<(), Problem> {
     }
     let found = ports::named(links, BETWEEN_HOSTS).filter(|link| (link.mac, link.mtu) == (Some(mac), mtu));
     underlay.provide(BETWEEN_HOSTS, 0, found, &set_up)?;
-    // What comes from outside through another host does not come by the way of its answer.
+    // Packets from outside that arrive through another host take a different route than their
+    // answers.
     set(&format!("ipv4/conf/{BETWEEN_HOSTS}/rp_filter"), "2");
     set(&format!("ipv4/neigh/{BETWEEN_HOSTS}/base_reachable_time_ms"), "5000");
     Ok(())

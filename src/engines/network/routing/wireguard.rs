@@ -18,19 +18,20 @@ use crate::network::{batch, ip, ports};
 use crate::problem::IoContext;
 use crate::program;
 
-/// Takes the largest packet of a tunnel, so that no guest has to learn a smaller MTU.
+/// Large enough for any packet of a tunnel, so that no guest has to learn a smaller MTU.
 const DEVICE_MTU: u32 = 1_570;
 /// The bytes that WireGuard adds over IPv4.
 const OVERHEAD: u32 = 60;
 /// WireGuard pads each packet to a multiple of this.
 const PADDING: u32 = 16;
-/// The reverse path filter drops all that a device without an address receives.
+/// A device needs some address, or the reverse path filter drops all that it receives.
 const DEVICE_ADDRESS: &str = "169.254.1.3/32";
-/// The table that leads the tunnels' packets into their lanes.
+/// The routing table that leads the tunnels' packets into their key slots.
 const KEY_SLOTS: u32 = 7_103;
-/// The table that splits long ones first, and the mark of the packets that it routes.
+/// The routing table that fragments long packets first. It is also the mark of the packets that it
+/// routes.
 const SPLIT: u32 = 7_104;
-/// This plus a lane's number is the table for its probes.
+/// This plus a key slot's number is the routing table for its probes.
 const PROBES: u32 = 7_105;
 /// The priority of the first of the rules for these tables.
 const FIRST_RULE: u32 = 7_096;
@@ -48,7 +49,7 @@ pub(super) struct Peer {
     pub(super) host: HostId,
     pub(super) address: IpAddr,
     pub(super) keys: Vec<TunnelKey>,
-    /// The lane by which this host sends to it.
+    /// The key slot through which this host sends to the peer.
     pub(super) key_slot: Option<KeySlot>,
     pub(super) refuses_clear: bool,
 }
@@ -65,9 +66,9 @@ pub(super) struct Layout {
 pub(super) enum Answer {
     /// The peer has answered in the last seconds.
     Fresh,
-    /// It was heard, and is being asked again.
+    /// The peer has answered earlier, and is being probed again.
     Stale,
-    /// It does not answer.
+    /// The peer does not answer.
     Missing,
 }
 
@@ -77,8 +78,8 @@ impl KeyPair {
         getrandom::fill(&mut private)
             .map_err(|error| io::Error::other(error.to_string()))
             .failed_to("make a key")?;
-        // The kernel keeps a key with these bits (RFC 7748). It takes the same key without them for
-        // a new one, and ends all sessions.
+        // Clamp the key as the kernel does (RFC 7748). The kernel would take the unclamped key for
+        // a new one, and end all sessions.
         private[0] &= 0b1111_1000;
         private[31] &= 0b0111_1111;
         private[31] |= 0b0100_0000;
@@ -115,7 +116,8 @@ impl Layout {
         self.peers.iter().filter_map(section).collect()
     }
 
-    /// The alias of a lane's probe device. An answer counts only for the keys that this stands for.
+    /// The alias of a key slot's probe device. An answer counts only for the keys that the alias
+    /// was computed from.
     fn fingerprint(&self, pair: &KeyPair, underlay: &Underlay) -> String {
         let all = format!("{:?} {:?} {}", pair.key, underlay.local, self.peers_of(pair.key_slot()));
         format!("{:.24}", blake3::hash(all.as_bytes()).to_hex())
@@ -160,7 +162,7 @@ fn probe_device(key_slot: KeySlot) -> String {
     format!("palisade-try{}", number(key_slot))
 }
 
-/// The VNI of that device.
+/// The VNI of a key slot's probe device.
 fn probe_number(key_slot: KeySlot) -> u32 {
     VNI_PREFIX << 16 | (0xfff0 + u32::from(number(key_slot)))
 }
@@ -171,7 +173,7 @@ const fn probe_mac(host: HostId) -> Mac {
     Mac([a, b, c, d, high, low])
 }
 
-/// A host's address on that device, in 169.254.80.0/20 or 169.254.96.0/20.
+/// A host's address on a key slot's probe device, in 169.254.80.0/20 or 169.254.96.0/20.
 fn probe_address(key_slot: KeySlot, host: HostId) -> IpAddr {
     let [high, low] = tunnel_number(host).to_be_bytes();
     Ipv4Addr::new(169, 254, 80 + 16 * number(key_slot) + high, low).into()
@@ -186,7 +188,7 @@ fn has_devices(links: &[Link]) -> bool {
     KeySlot::ALL.into_iter().any(|key_slot| ports::named(links, &device(key_slot)).is_some())
 }
 
-/// Only making a device shows it, since that loads the module.
+/// Whether the kernel has WireGuard. Only creating a device shows that, since it loads the module.
 pub(super) fn is_in_kernel(links: &[Link]) -> bool {
     if has_devices(links) {
         return true;
@@ -197,7 +199,8 @@ pub(super) fn is_in_kernel(links: &[Link]) -> bool {
     is_made
 }
 
-/// The answers to ARP through each lane. A datagram to each peer makes the kernel ask again.
+/// Reads which peers have answered ARP through each key slot, and sends each a datagram, so that
+/// the kernel probes again.
 pub(super) fn ask(
     layout: &Layout,
     underlay: &Underlay,
@@ -239,8 +242,8 @@ pub(super) fn follow(layout: &Layout, underlay: &Underlay, links: &[Link]) -> Re
     outcome
 }
 
-/// Returns whether the device is new. One with another key is not reused, since its sessions would
-/// go on answering.
+/// Creates a key slot's device if needed, and returns whether it is new. A device with another key
+/// is not reused, since its sessions would go on answering.
 fn provide_device(layout: &Layout, pair: &KeyPair, links: &[Link]) -> Result<bool, Problem> {
     let name = device(pair.key_slot());
     let alias = BASE64.encode(&pair.key.public);
@@ -262,8 +265,8 @@ fn provide_device(layout: &Layout, pair: &KeyPair, links: &[Link]) -> Result<boo
     Ok(is_new)
 }
 
-/// Leaves a device alone that has this configuration: while `wg` writes one, each peer has no
-/// allowed address for a moment, and its packets are dropped.
+/// Configures a device, unless it already has this configuration. While `wg` writes one, each peer
+/// has no allowed address for a moment, and its packets are dropped.
 fn configure(device: &str, wanted: &str) -> Result<(), Problem> {
     let context = CallContext::default();
     let present = program::run(program::command("wg").args(["showconf", device]), &context)?;
@@ -281,7 +284,8 @@ fn sections(configuration: &str) -> BTreeSet<BTreeSet<&str>> {
     sections.map(|section| section.lines().filter(|line| !line.is_empty()).collect()).collect()
 }
 
-/// It is made again whenever a key changes, which forgets all earlier answers.
+/// Creates a key slot's probe device. It is recreated whenever a key changes, which discards all
+/// earlier answers.
 fn provide_probe(
     layout: &Layout,
     pair: &KeyPair,
@@ -308,7 +312,8 @@ fn provide_probe(
     set(&format!("ipv6/conf/{name}/disable_ipv6"), "1");
     set(&format!("ipv4/neigh/{name}/base_reachable_time_ms"), "3000");
     set(&format!("ipv4/neigh/{name}/delay_first_probe_time"), "1");
-    // Only an entry that names the lane sends through it, so the device learns none by itself.
+    // Only an entry that names the key slot sends through it, so the device must not learn entries
+    // by itself.
     let entries = |peer: &Peer| {
         let way = format!("dev {name} dst {} via {}", peer.address, device(key_slot));
         [format!("fdb append {FLOODED} {way}"), format!("fdb replace {} {way}", probe_mac(peer.host))]
@@ -317,11 +322,12 @@ fn provide_probe(
     ip(&format!("link set dev {name} alias {alias} up")).map(drop)
 }
 
-/// Replacing a route moves a tunnel from one packet to the next.
+/// Writes the routes into the key slots. Replacing a route moves a tunnel between one packet and
+/// the next.
 fn follow_routes(layout: &Layout, underlay: &Underlay) -> Result<(), Problem> {
     let is_ipv4 = layout.peers.iter().any(|peer| peer.address.is_ipv4());
     let everywhere = if is_ipv4 { "0.0.0.0/0" } else { "::/0" };
-    // No router splits a packet of IPv6, so there the encrypted one is split.
+    // Routers do not fragment IPv6, so there the encrypted packet is fragmented instead.
     let limit = if is_ipv4 { format!(" mtu {}", longest_packet(underlay)) } else { String::new() };
     let of_probes = |key_slot| {
         format!("route replace {everywhere} dev {} table {}", device(key_slot), PROBES + u32::from(number(key_slot)))
@@ -340,7 +346,8 @@ fn follow_routes(layout: &Layout, underlay: &Underlay) -> Result<(), Problem> {
     follow_rules(if is_ipv4 { "-4" } else { "-6" }, true).and(batch("ip", &lines))
 }
 
-/// Each rule is known by its priority, since the versions of `ip` list them in different words.
+/// Adds or removes the policy rules. Each is identified by its priority, since the versions of `ip`
+/// list them in different words.
 fn follow_rules(family: &str, are_wanted: bool) -> Result<(), Problem> {
     let of_probes = |key_slot| (format!("oif {}", device(key_slot)), PROBES + u32::from(number(key_slot)));
     let rules = [
@@ -349,7 +356,7 @@ fn follow_rules(family: &str, are_wanted: bool) -> Result<(), Problem> {
         (format!("iif lo fwmark {SPLIT}"), SPLIT),
         (format!("iif lo ipproto 17 dport {}", NetworkRouting::PORT), KEY_SLOTS),
     ];
-    // A kernel without IPv6 has no rules of it.
+    // The listing for IPv6 fails on a kernel without IPv6.
     let listed = ip(&format!("{family} -Numeric rule show")).unwrap_or_default();
     for (priority, (test, table)) in (FIRST_RULE..).zip(rules) {
         let is_there = listed.lines().any(|line| {
@@ -365,7 +372,7 @@ fn follow_rules(family: &str, are_wanted: bool) -> Result<(), Problem> {
     Ok(())
 }
 
-/// The routes and the probe device of a lane go with its device.
+/// Removes the WireGuard devices. The kernel removes their routes and probe devices with them.
 fn remove(links: &[Link]) -> Result<(), Problem> {
     follow_rules("-4", false)?;
     follow_rules("-6", false)?;

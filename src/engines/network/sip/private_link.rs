@@ -25,16 +25,18 @@ use crate::network::{add_gateway_address, batch, ip};
 use crate::problem::{IoContext, failed};
 use crate::program;
 
-/// The sender of all frames from a link. With a source's address, it opens a port's inbound rules.
+/// The source MAC address of all frames from a link. Together with a source's IP address, it passes
+/// a port's inbound rules.
 pub(crate) const LINK_MAC: Mac = Mac([0x02, 0x70, 0x61, 0x6c, 0x00, 0x01]);
-/// A request in the gateway's name has one of eight source ports, which tell its answer from what
-/// the guest sends to its true gateway.
+/// A request in the gateway's name has one of eight source ports, which distinguish its answer from
+/// what the guest sends to its real gateway.
 const FIRST_GATEWAY_PORT: u16 = 1_000;
 const GATEWAY_PORTS: u8 = 8;
 /// Names for the guest as the next hop of the namespace. They appear in no packet.
 const NEXT_HOP_V4: &str = "192.0.0.127";
 const NEXT_HOP_V6: &str = "fe80::7061";
-/// The answers are addressed to the true gateway's MAC address.
+/// Makes the namespace accept all frames, since the answers are addressed to the real gateway's MAC
+/// address.
 const TAKE_ALL_FRAMES: &str = "add table netdev ask; \
     add chain netdev ask answers { type filter hook ingress device ask priority 0; }; \
     add rule netdev ask answers meta pkttype set host";
@@ -183,7 +185,7 @@ pub(in crate::network) fn new_namespace() -> Result<File, Problem> {
         File::open(format!("/proc/{}/ns/net", holder.id())).ok()
     };
     let network = open(&mut holder);
-    // This closes its input first.
+    // `wait` closes the process's input first, which ends it.
     let _ended = holder.wait();
     network.ok_or_else(|| failed("cannot make a network namespace"))
 }

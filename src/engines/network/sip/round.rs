@@ -1,4 +1,4 @@
-//! Sends OPTIONS requests to many servers side by side, from one thread.
+//! Sends OPTIONS requests to many servers concurrently, from one thread.
 
 use std::io;
 use std::net::SocketAddr;
@@ -14,7 +14,8 @@ use rustix::thread::{ThreadNameSpaceType, move_into_thread_name_spaces};
 use super::route::SipRoute;
 use super::{RESPONSE_START, options_request, software_of};
 
-/// How long after the first request it is sent again over UDP, as SIP's timer T1 has it.
+/// When a request is retransmitted over UDP, counted from the first one. This follows SIP's timer
+/// T1.
 const RETRANSMISSIONS: [Duration; 2] = [Duration::from_millis(500), Duration::from_millis(1_500)];
 /// A server that has neither answered nor refused UDP in this time is asked over TCP too.
 const TCP_AFTER: Duration = Duration::from_millis(1_500);
@@ -24,7 +25,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 const NEARBY_AFTER: Duration = Duration::from_millis(200);
 /// How long the answer from outside may take after an answer or a refusal from nearby.
 const OUTSIDE_GRACE: Duration = Duration::from_millis(700);
-/// A request that is not sent this soon after the round's begin is not sent at all.
+/// A request that cannot be sent this soon after the start of the round is not sent at all.
 const START_TIMEOUT: Duration = Duration::from_millis(600);
 /// How many requests are begun before the answers are read, which frees their sockets.
 const BURST: usize = 32;
@@ -35,16 +36,16 @@ const TICK: Duration = Duration::from_millis(100);
 /// The most bytes of a response that are read at once.
 const RESPONSE_BYTES: usize = 4_096;
 
-/// The ways to a server's SIP port.
+/// The routes to a server's SIP port.
 pub(crate) struct Target {
-    /// The phones' way; `None` if the host cannot take it.
+    /// The route that a phone would take; `None` if the host cannot use it.
     pub(crate) outside: Option<Leg>,
-    /// A way that needs no default route, and that a guest's firewall mostly leaves open. It tells
-    /// a PBX that drops strangers from one that is dead.
+    /// A route that needs no default route, and that a guest's firewall mostly leaves open. It
+    /// distinguishes a PBX that drops unknown sources from one that is dead.
     pub(crate) nearby: Option<Leg>,
 }
 
-/// A way, with the ports at its two ends.
+/// A route, with the ports at its two ends.
 pub(crate) struct Leg {
     pub(crate) route: SipRoute,
     /// 0 leaves the choice to the kernel.
@@ -68,7 +69,7 @@ impl From<HealthCheckResult> for Answer {
 /// The requests to one server.
 struct ServerCheck<'a> {
     target: &'a Target,
-    /// The reply if nothing else comes.
+    /// The result that stands if nothing else arrives.
     answer: &'a mut Answer,
     began: Instant,
     id: String,
@@ -76,10 +77,16 @@ struct ServerCheck<'a> {
     nearby: Nearby<'a>,
 }
 
+/// The state of the request from nearby.
+///
+/// ```text
+/// Untried ──outside has ended or is late──> Open ──result──> Settled
+///    └──cannot be sent──> Closed <──outside has answered── any state
+/// ```
 enum Nearby<'a> {
     Untried,
     Open(Exchange<'a>),
-    /// It has answered or refused at this time.
+    /// The server has answered or refused at this time.
     Settled(Instant),
     Closed,
 }
@@ -88,7 +95,7 @@ enum Nearby<'a> {
 struct Exchange<'a> {
     leg: &'a Leg,
     began: Instant,
-    /// The request's own text for branch, tag and Call-ID.
+    /// The unique text in the request's branch, tag and Call-ID.
     id: String,
     udp: Option<OwnedFd>,
     retransmissions: usize,
@@ -96,6 +103,12 @@ struct Exchange<'a> {
     software: Option<String>,
 }
 
+/// The state of an exchange's attempt over TCP.
+///
+/// ```text
+/// Untried ──UDP has failed or is late──> Connecting ──request sent──> Reading
+///    └───────────────────────────────────────┴──> Closed <──────────────┘
+/// ```
 enum Tcp {
     Untried,
     Connecting(OwnedFd),
@@ -144,7 +157,8 @@ impl<'a> ServerCheck<'a> {
         check
     }
 
-    /// Sends a request on a leg. If the host cannot, silence says nothing about the server.
+    /// Sends a request on a leg. If the host fails to send it, silence says nothing about the
+    /// server.
     fn open(&mut self, leg: Option<&'a Leg>, suffix: &str) -> Option<Exchange<'a>> {
         Exchange::begin(leg?, format!("{}{suffix}", self.id)).unwrap_or_else(|_| {
             self.note(HealthCheckResult::Unknown.into());
@@ -158,7 +172,7 @@ impl<'a> ServerCheck<'a> {
         }
     }
 
-    /// The sockets that are waited for. The inquiry is over once it has none.
+    /// The sockets that are waited for. The check is over once there are none.
     fn awaited(&self) -> impl Iterator<Item = PollFd<'_>> {
         let nearby = if let Nearby::Open(exchange) = &self.nearby { Some(exchange) } else { None };
         self.outside.iter().chain(nearby).flat_map(Exchange::awaited)
@@ -297,7 +311,8 @@ impl<'a> Exchange<'a> {
     }
 
     fn is_answered_over_udp(&mut self) -> bool {
-        let (Some(socket), mut response) = (&self.udp, [0; RESPONSE_BYTES]) else { return false };
+        let Some(socket) = &self.udp else { return false };
+        let mut response = [0; RESPONSE_BYTES];
         match net::recv(socket, &mut response, RecvFlags::empty()) {
             Ok((length, _)) if response.starts_with(RESPONSE_START) => {
                 self.software = software_of(response.get(..length).unwrap_or(&response));
@@ -318,9 +333,9 @@ impl<'a> Exchange<'a> {
             Tcp::Connecting(socket) if net::sockopt::socket_error(&socket) != Ok(Ok(())) => Tcp::Closed,
             Tcp::Reading(socket, mut start) => {
                 // Read the whole response, since closing a socket with unread data resets it.
-                let mut piece = [0; RESPONSE_BYTES];
-                let received = net::recv(&socket, &mut piece, RecvFlags::empty()).map(|(length, _)| length);
-                start.extend(piece.iter().take(received.unwrap_or(0)));
+                let mut chunk = [0; RESPONSE_BYTES];
+                let received = net::recv(&socket, &mut chunk, RecvFlags::empty()).map(|(length, _)| length);
+                start.extend(chunk.iter().take(received.unwrap_or(0)));
                 if start.starts_with(RESPONSE_START) {
                     self.software = software_of(&start);
                     return true;

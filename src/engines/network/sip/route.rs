@@ -1,4 +1,4 @@
-//! The way on which a host reaches a server as a phone would: through its port, and from outside
+//! The route on which a host reaches a server as a phone would: through its port, and from outside
 //! its subnet.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -10,24 +10,23 @@ use log_format::event::Problem;
 
 use crate::network::wake::inside;
 
-/// The addresses from which servers are asked. No router passes them (RFC 6890), so no phone has
-/// one. They take turns, so that fail2ban in a guest sees too few requests from each to ban it.
+/// The source addresses of health checks. No router passes them (RFC 6890), so no phone has one.
+/// They are rotated, so that fail2ban in a guest sees too few requests from each to ban it.
 pub(crate) const SOURCES_V4: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(192, 0, 0, 128), 25);
 pub(crate) const SOURCES_V6: Ipv6Net =
     Ipv6Net::new_assert(Ipv6Addr::new(0x2001, 2, 0, 0, 0, 0, 0, 0x80), 121);
 
-/// Every packet between `from` and `to` passes, and none crosses a bridge.
+/// A route to a server. Every packet between `from` and `to` passes, and none crosses a bridge.
 #[derive(Clone)]
 pub(crate) struct SipRoute {
     /// The network namespace in which sockets are made, or a process in it.
     pub(crate) network: Arc<OwnedFd>,
     pub(crate) from: IpAddr,
-    /// The server's address.
     pub(crate) to: IpAddr,
 }
 
 impl SipRoute {
-    /// The way from the source whose turn it is.
+    /// The route from the source address that `rotation` selects.
     pub(crate) fn from_outside(network: Arc<OwnedFd>, to: IpAddr, rotation: u8) -> Self {
         let from = match to {
             IpAddr::V4(_) => Ipv4Addr::from_bits(SOURCES_V4.network().to_bits() | u32::from(rotation)).into(),

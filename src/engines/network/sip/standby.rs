@@ -1,4 +1,5 @@
-//! The OPTIONS requests with which a standby asks the servers of other hosts. Nothing here waits.
+//! The OPTIONS requests with which a standby checks the servers of other hosts. Nothing here
+//! blocks.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -13,7 +14,7 @@ use rustix::net::{self, SendFlags};
 
 use super::{RESPONSE_START, options_request};
 
-/// A question that is not repeated within this time is given up.
+/// A request that is not repeated within this time is given up.
 const TIMEOUT: Duration = Duration::from_secs(4);
 
 struct Question {
@@ -22,18 +23,19 @@ struct Question {
     sent_at: Duration,
 }
 
-/// It has at most one question for each server of the agent's orders.
+/// The open requests: at most one for each server in the agent's orders.
 #[derive(Default)]
 pub(crate) struct Questions(BTreeMap<ServerId, Question>);
 
 impl Questions {
-    /// Sends or repeats the question for a server in this subnet.
+    /// Sends or repeats the request to a server in this subnet.
     pub(crate) fn ask(&mut self, target: &SipTarget, subnet: IpNet, now: Duration) -> io::Result<()> {
         let mut flags = SendFlags::empty();
         let question = match self.0.entry(target.server) {
             Entry::Vacant(entry) => entry.insert(Question::open(target.address, now)?),
             Entry::Occupied(entry) => {
-                // Otherwise the kernel would check the server's MAC address, outside the budget.
+                // Without this flag the kernel would confirm the server's MAC address by ARP,
+                // outside the budget.
                 flags.set(SendFlags::CONFIRM, subnet.contains(&entry.get().socket.local_addr()?.ip()));
                 entry.into_mut()
             }

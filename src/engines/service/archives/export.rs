@@ -47,7 +47,7 @@ impl Service {
         read(self.open_snapshot(&pool, (server, point), context)?.path())
     }
 
-    /// The id for a temporary snapshot, and what removes that snapshot.
+    /// The id for a temporary snapshot, and a guard that removes that snapshot.
     fn temporary_point(&self, pool: &str, server: ServerId) -> Result<(RecoveryPointId, Removal<'_>), Problem> {
         let mut id = [TEMPORARY_PREFIX; 2];
         getrandom::fill(&mut id[1]).map_err(|error| failed(format!("cannot make a random id: {error}")))?;
@@ -55,8 +55,8 @@ impl Service {
         Ok((point, self.note_leftover(Leftover { pool: pool.to_owned(), server, point: Some(point) })?))
     }
 
-    /// Takes a snapshot with the hook and the pause of any other. It only reads the volume, so it
-    /// needs no fence.
+    /// Takes a snapshot with the same hook and pause as any other. It only reads the volume, so it
+    /// needs no epoch token.
     fn take_temporary_snapshot(
         &self,
         pool: &str,

@@ -40,7 +40,7 @@ pub(in crate::service) struct Imports(Mutex<VecDeque<Import>>);
 struct Import {
     epoch_token: EpochToken,
     state: State,
-    /// When the host's task last waited for this import; `None`: it has not asked yet.
+    /// When the host's task last waited for this import; `None` if it has not yet.
     awaited_at: Option<Instant>,
 }
 
@@ -79,7 +79,7 @@ impl Imports {
 }
 
 impl Service {
-    /// `disk_bytes` is the most that the server may need.
+    /// Imports an archive. `disk_bytes` is the maximum size that the server may have.
     pub(super) fn import(
         &self,
         pool: &str, disk_bytes: Option<u64>,
@@ -91,7 +91,8 @@ impl Service {
         let result = self.while_wanted(epoch_token, session, |context| {
             let result = self.receive_volume(pool, disk_bytes, epoch_token, sent, session, context);
             if result.as_ref().is_err_and(|problem| problem.code == ProblemCode::NoSpace) {
-                // An upload cannot be repeated from here, but the user's next one finds this room.
+                // An upload cannot be retried from here, but the user's next one finds the freed
+                // space.
                 self.evict_cached_images(pool, 0);
                 self.pools.get(pool)?.await_freed_space(context);
             }
@@ -138,7 +139,8 @@ impl Service {
         }
     }
 
-    /// Runs `work`, and interrupts it once the import is no longer wanted. That is then its problem.
+    /// Runs `work`, and interrupts it once the import is no longer wanted. The error then gives
+    /// that as the cause.
     fn while_wanted(
         &self,
         epoch_token: EpochToken,

@@ -1,4 +1,4 @@
-//! Serves the later passes of a machine that moves in: the list of its server's files, and changes.
+//! Serves the later passes of a machine's import: the list of its server's files, and the changes.
 
 use std::fs::File;
 

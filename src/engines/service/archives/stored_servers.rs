@@ -40,7 +40,9 @@ impl Service {
             if MAX_COPIES < count {
                 return Err(invalid(format!("the pool has more than {MAX_COPIES} volumes and snapshots")));
             }
-            stored_servers.extend((!stored_server.copies.is_empty()).then_some(stored_server));
+            if !stored_server.copies.is_empty() {
+            stored_servers.push(stored_server);
+            }
         }
         Ok(stored_servers)
     }

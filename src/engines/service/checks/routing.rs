@@ -6,7 +6,7 @@ use log_format::event::Problem;
 use super::{MAX_HOST_NAME, MAX_INTERFACE_NAME, is_valid_name};
 use crate::problem::{invalid, quoted};
 
-/// The length of a request bounds its lists.
+/// Validates a routing. Its lists need no limits, since the length of a request bounds them.
 pub(super) fn check(routing: &Routing) -> Result<(), Problem> {
     let Routing { host_name, networks, claims, hooks, forwarded, .. } = routing;
     let mut bridges = networks.iter().map(|network| &network.bridge).chain(claims.iter().flat_map(|claim| &claim.bridge));

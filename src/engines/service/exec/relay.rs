@@ -79,7 +79,9 @@ pub(super) fn from_terminal(
         if has_ended && count.is_none_or(|count| count == 0) {
             return Ok(());
         }
-        open_master = open_master.filter(|_| count.is_some());
+        if count.is_none() {
+        open_master = None;
+        }
         allowance = allowance
             .map(|(time, bytes)| (time.saturating_sub(waited), bytes.saturating_sub(count.unwrap_or(0))));
         if has_command_ended {

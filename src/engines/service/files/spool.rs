@@ -25,7 +25,7 @@ const MAX_NAME_BYTES: usize = 8 << 20;
 /// The most bytes of one entry's headers, which the tar reader keeps in memory. It also bounds the
 /// padding after the archive's end.
 const MAX_HEADER_BYTES: u64 = 1 << 20;
-/// The room that is counted for a file beside its contents: its inode and a partly filled block.
+/// The space that is counted for a file beside its contents: its inode and a partly filled block.
 const FILE_OVERHEAD_BYTES: u64 = 4 << 10;
 /// The mode of a file that is uploaded without an archive.
 const FILE_MODE: u32 = 0o644;

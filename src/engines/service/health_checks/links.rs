@@ -1,4 +1,4 @@
-//! Keeps the private link of each server that is asked for SIP.
+//! Keeps the private link of each server that is checked by SIP.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -27,11 +27,11 @@ use crate::service::{Service, guest, spawn_background};
 const RETRY_DELAY: Duration = Duration::from_secs(20);
 /// How often a link on which no answer comes is compared with its container's card.
 const COMPARISON_INTERVAL: Duration = Duration::from_secs(10);
-/// How long a container without a gateway is not asked from outside, since each answer makes it
-/// broadcast three requests of ARP.
+/// How long a container without a gateway is not checked from outside, since each answer makes it
+/// broadcast three ARP requests.
 const PAUSE_WITHOUT_GATEWAY: Duration = Duration::from_secs(60);
 
-/// It has at most one link for each running server.
+/// At most one link for each running server.
 #[derive(Default)]
 pub(in crate::service) struct PrivateLinks(Mutex<BTreeMap<ServerId, Arc<Link>>>);
 
@@ -39,7 +39,7 @@ pub(super) struct Link {
     key: Key,
     began: Instant,
     made: OnceLock<Result<LinkNamespace, Problem>>,
-    /// Counts the ways that were handed out, so that the sources take turns.
+    /// Counts the routes that were handed out, to rotate the source addresses.
     rotation: AtomicU8,
     compared_at: Mutex<Option<Instant>>,
     /// When the pause began that a missing gateway has caused.
@@ -52,7 +52,7 @@ struct Key {
     /// The PID of the container's first process, or of QEMU.
     run: u32,
     mac: Mac,
-    /// The address from which a machine is asked from nearby; `None` for a container.
+    /// The source address for checking a machine from nearby; `None` for a container.
     gateway: Option<IpAddr>,
     is_isolated: bool,
 }
@@ -72,7 +72,8 @@ struct ServerPort {
 }
 
 impl Service {
-    /// The phones' way to a running server, also in a test boot. The first call of a run makes it.
+    /// The route that a phone would take to a running server, also in a test boot. The first call
+    /// in a run creates the link.
     pub(in crate::service) fn route_to(&self, server: ServerId, nic: &NicConfig) -> Result<SipRoute, Problem> {
         let server_dir = self.server_dirs.of(server);
         let main = guest(&server_dir).and_then(|guest| guest.main_process()).ok_or_else(has_ended)?;
@@ -84,7 +85,8 @@ impl Service {
         Ok(SipRoute::from_outside(network, nic.address.addr(), link.next_rotation()))
     }
 
-    /// A container may get another port or MAC address while it runs.
+    /// Drops a link that no longer fits its container, which may get another port or MAC address
+    /// while it runs.
     pub(super) fn forget_link_if_outdated(self: &Arc<Self>, server: ServerId) {
         let link = held(&self.private_links.0).get(&server).cloned();
         let Some(link) = link.filter(|link| link.is_comparison_due()) else {
@@ -140,7 +142,7 @@ impl PrivateLinks {
 }
 
 impl Link {
-    /// Whether it is made, or that has failed.
+    /// Whether the link has been created, or creating it has failed.
     pub(super) fn is_settled(&self) -> bool {
         self.made.get().is_some()
     }
@@ -166,7 +168,7 @@ impl Link {
         Ok(LinkNamespace { network: Arc::new(network), end: Some(end) })
     }
 
-    /// The ways to a port of the server with this main process; `None` if there is none.
+    /// The routes to a port of the server with this main process; `None` if there is none.
     pub(super) fn target(&self, process: &Arc<OwnedFd>, nic: &NicConfig, port: u16) -> Option<Target> {
         let network = self.made.get().and_then(|made| made.as_ref().ok()).map(|made| &made.network);
         let to = nic.address.addr();
@@ -178,9 +180,10 @@ impl Link {
             }
             None => leg(route_inside(process, Some(nic)), 0),
         };
-        let outside = network
-            .filter(|_| !self.is_paused(process, nic))
-            .map(|network| leg(SipRoute::from_outside(Arc::clone(network), to, rotation), 0));
+        let outside = match network {
+        Some(network) if !self.is_paused(process, nic) => Some(leg(SipRoute::from_outside(Arc::clone(network), to, rotation), 0)),
+        _ => None,
+        };
         Some(Target { outside, nearby: Some(nearby) })
     }
 
@@ -209,7 +212,7 @@ impl Link {
 }
 
 impl ServerPort {
-    /// `given` stands in if the server does not tell its MAC address.
+    /// `given` is used if the server does not report its MAC address.
     fn of(guest: &dyn Guest, given: Mac) -> Result<Self, Problem> {
         let links = netlink::links().failed_to("list the host's interfaces")?;
         let port =

@@ -1,5 +1,5 @@
-//! Takes what the host's own checks send and receive off the counters of a server's port, so that
-//! no customer pays for it.
+//! Subtracts the traffic of the host's own health checks from the counters of a server's port, so
+//! that no customer pays for it.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -23,13 +23,13 @@ const SAVE_AFTER_BYTES: u64 = 256 << 10;
 #[derive(Default)]
 pub(in crate::service) struct CheckTraffic(Mutex<BTreeMap<ServerId, Tally>>);
 
-/// All counts are as the port has them.
+/// The traffic of the checks at one port. All directions are as the port sees them.
 #[derive(Clone, Copy, Default, Serialize, Deserialize)]
 struct Tally {
     /// The interface indexes of the port, and of its present link.
     port: u32,
     link: u32,
-    /// What that link has carried, and what all links to the port have.
+    /// The traffic of the present link, and that of all links to the port.
     of_link: Traffic,
     of_checks: Traffic,
     /// The last result. A counter that goes back would be taken for a new one, and billed again.
@@ -71,7 +71,7 @@ fn saved(server_dir: &ServerDir) -> Option<Tally> {
 }
 
 impl Tally {
-    /// Takes the counters of the port, and the index and counters of its link.
+    /// Updates the tally with the counters of the port, and the index and counters of its link.
     fn after(mut self, of_port: Traffic, link: Option<(u32, Traffic)>) -> Self {
         if let Some((number, counted)) = link {
             // What the link receives, the port sends.

@@ -22,7 +22,7 @@ use crate::service::session::Session;
 /// A move is given up when nothing has come from the other side for so long.
 const SILENCE_LIMIT: Duration = Duration::from_secs(15);
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
-/// How often a side that waits for a message looks whether it should give up.
+/// How often a side that waits for a message checks whether it should give up.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// The most messages and parts of files that wait to be read.
 const QUEUE_LENGTH: usize = 8;
@@ -156,7 +156,8 @@ impl Link<'_> {
         Ok(())
     }
 
-    /// A QEMU that has closed its connection says why when it is asked, so that is no error here.
+    /// Writes to one of QEMU's connections. A closed one is no error here, since QEMU reports the
+    /// reason over QMP.
     fn pass_to_qemu(&self, channel: u8, bytes: &[u8]) -> io::Result<()> {
         let socket =
             held(&self.sockets).iter().find(|(candidate, _)| *candidate == channel).map(|(_, socket)| socket.try_clone());

@@ -94,7 +94,9 @@ pub(in crate::service) fn take_back(server_dir: &ServerDir, epoch_token: EpochTo
     // A power cut may have left the file empty.
     if path.exists() && records::read::<Epoch>(&path).ok().flatten().is_none_or(|epoch| epoch < epoch_token.epoch) {
         // The target may have written to the same disk, which the memory here would not match.
-        guest(server_dir).filter(|_| is_in_shared_pool(server_dir)).map_or(Ok(()), |guest| guest.kill())?;
+        if let Some(guest) = guest(server_dir) && is_in_shared_pool(server_dir) {
+        guest.kill()?;
+        }
         records::remove(&path).failed_to("take the machine back")?;
     }
     Ok(())

@@ -26,7 +26,8 @@ use crate::stores::{DISK, parts_of};
 type Arrival = (Epoch, u32);
 
 impl Service {
-    /// Refuses a machine that could not go on in this pool. Returns it with that pool.
+    /// Refuses a machine that could not continue in this pool. Otherwise returns the machine with
+    /// that pool.
     pub(super) fn admit_machine(
         &self,
         pool: &str,
@@ -143,8 +144,8 @@ impl Service {
         }
     }
 
-    /// Keeps an arriving machine that runs, and removes any other with its unfinished volume. The
-    /// source still has all of that one. The caller holds both locks.
+    /// Keeps an arriving machine if it runs. Otherwise removes it with its unfinished volume, since
+    /// the source still has all of it. The caller holds both locks.
     fn settle_arrival(&self, server_dir: &ServerDir) -> Result<(), Problem> {
         let Some(arrival) = records::read::<Arrival>(&Mark::Arriving.path(server_dir))? else { return Ok(()) };
         let noted =
@@ -165,7 +166,7 @@ fn note_arrival(server_dir: &ServerDir, arrival: Arrival) -> Result<(), Problem>
     records::remove(&Mark::Arriving.path(server_dir)).failed_to("note that the machine has arrived")
 }
 
-/// Receives the files beside the disk, which have at most so many bytes together.
+/// Receives the files beside the disk, which may have up to `room` bytes together.
 fn receive_files(link: &Link<'_>, draft: &Path, mut room: u64) -> Result<(), Problem> {
     let mut file = None;
     let what = "write the machine's files";

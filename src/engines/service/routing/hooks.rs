@@ -30,9 +30,9 @@ const LIMIT_LINE: (&str, u64) = ("# palisade-requests-an-hour:", 4_096);
 
 pub(in crate::service) struct Hooks {
     folder: PathBuf,
-    /// By the address and the turn of their claim.
+    /// Keyed by the address and the generation of the claim.
     attempts: BTreeMap<(IpAddr, u64), Attempts>,
-    /// By the name of each hook that has a claim.
+    /// Keyed by the name of each hook that has a claim.
     paces: BTreeMap<String, Pace>,
 }
 
@@ -45,7 +45,7 @@ struct Attempts {
     result: Option<Result<(), String>>,
 }
 
-/// A hook must not fetch an address that has gone to another host meanwhile.
+/// Ends the running hook, which must not fetch an address that has gone to another host meanwhile.
 impl Drop for Attempts {
     fn drop(&mut self) {
         self.running.iter().for_each(|(_, context)| context.cancel());
@@ -94,7 +94,7 @@ impl Hooks {
         )))
     }
 
-    /// The requests an hour that the head of a hook names.
+    /// The limit of requests an hour that the head of a hook's file states.
     pub(super) fn limit_of(&self, name: &str) -> Option<u32> {
         let mut head = Vec::new();
         fs::File::open(self.find(name).ok()?).ok()?.take(LIMIT_LINE.1).read_to_end(&mut head).ok()?;
@@ -103,7 +103,8 @@ impl Hooks {
             .find_map(|line| line.strip_prefix(LIMIT_LINE.0)?.trim().parse().ok())
     }
 
-    /// In a PID namespace, the programs that a hook has started end with it.
+    /// The command for a hook. It runs in a PID namespace, so that the programs that it has started
+    /// end with it.
     pub(in crate::service) fn command(&self, hook: &str) -> Result<Command, Problem> {
         let mut command = program::command("unshare");
         command
@@ -120,15 +121,15 @@ impl Hooks {
         self.attempts.iter().filter_map(result).collect()
     }
 
-    /// Starts the hooks of these claims whose turn it is, and ends all others. Of the addresses that
-    /// have failed least often, the first goes first.
+    /// Starts the hooks that are due for these claims, and ends the hooks of all other claims. The
+    /// address that has failed least often goes first; among equals, the first one.
     pub(super) fn follow(&mut self, routing: &Routing, claims: &[&Claim]) {
         let mut by_hook = BTreeMap::<&String, Vec<(&Claim, Attempts)>>::new();
         let mut attempts = std::mem::take(&mut self.attempts);
         let mut paces = std::mem::take(&mut self.paces);
         for (claim, hook) in claims.iter().filter_map(|claim| Some((*claim, claim.hook.as_ref()?))) {
-            let own = attempts.remove(&(claim.address, claim.generation)).unwrap_or_default();
-            by_hook.entry(hook).or_default().push((claim, own));
+            let claim_attempts = attempts.remove(&(claim.address, claim.generation)).unwrap_or_default();
+            by_hook.entry(hook).or_default().push((claim, claim_attempts));
         }
         for (hook, mut all) in by_hook {
             let mut pace = paces.remove(hook).unwrap_or_default();

@@ -1,12 +1,15 @@
-//! When the next hook may ask its provider, whose limit counts for the whole account. Pure.
+//! Decides when the next hook may call its provider, whose rate limit counts for the whole account.
+//! It does no IO.
 
 use std::time::Duration;
 
-/// While nothing fails, hooks start so far apart. So a provider that refuses is asked once.
+/// While nothing fails, hooks start this far apart. A provider that refuses thus gets only one
+/// request.
 const SPACING: Duration = Duration::from_millis(250);
 /// The pause after a failure is half the time for which hooks have failed, within these bounds.
 const PAUSES: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(180));
-/// The longest pause before an address that was not tried yet. The fault may be another's.
+/// The longest pause before an address that has not been tried yet, since the failure may be
+/// specific to another address.
 const PAUSE_FOR_UNTRIED: Duration = Duration::from_secs(30);
 
 /// The runs of one hook on this host. Times are those since the boot.

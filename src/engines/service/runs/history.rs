@@ -56,10 +56,10 @@ impl History {
         self.run = Some(Run { is_reboot: true, ..next });
     }
 
-    /// The vitals of a server that is not paused; `None` if it has neither a process nor endings.
+    /// The liveness of a server that is not paused; `None` if it has neither a process nor endings.
     pub(super) fn liveness(&self, server: ServerId, has_process: bool, now: Duration) -> Option<ServerLiveness> {
         let ago = |time| millis(now.saturating_sub(time));
-        let run_millis = self.run.filter(|_| has_process).map(|run| ago(run.began));
+        let run_millis = if has_process { self.run.map(|run| ago(run.began)) } else { None };
         let ending = |past: &PastRun| RunExit {
             ago_millis: ago(past.ended),
             ran_millis: millis(past.ended.saturating_sub(past.began)),

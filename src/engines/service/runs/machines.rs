@@ -17,7 +17,8 @@ use crate::qemu::events::{Event, Events};
 
 /// How often a machine without a socket for events is asked for its state.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
-/// A reset this soon after the begin of a run belongs to it: firmware resets a machine again.
+/// A reset this soon after the start of a run is no reboot, since firmware resets a machine once
+/// more.
 const SAME_RESET: Duration = Duration::from_secs(1);
 
 /// The thread that follows a machine. It ends with QEMU, and returns the cause and the last output.

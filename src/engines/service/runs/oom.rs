@@ -29,8 +29,8 @@ pub(super) struct OomKills {
     log: Option<File>,
     /// The latest kills, each with the time at which it was read.
     kills: VecDeque<(Duration, Victim)>,
-    /// By the name of a container's cgroup: the time and the program of its last kill. The kills
-    /// of a neighbour displace none.
+    /// The time and the program of each container's last kill, by the name of its cgroup. The kills
+    /// in one container displace none of another's.
     last: BTreeMap<String, (Duration, String)>,
 }
 
@@ -78,8 +78,8 @@ impl OomKills {
 
     /// The last kill in the container with this name. LXC may add a number to that of its cgroup.
     pub(super) fn last_in(&self, name: &str) -> Option<MemoryKills> {
-        let own = self.last.range(name.to_owned()..).take_while(|(cgroup, _)| cgroup.starts_with(name));
-        let (at, program) = own.map(|(_, kill)| kill).max()?;
+        let of_container = self.last.range(name.to_owned()..).take_while(|(cgroup, _)| cgroup.starts_with(name));
+        let (at, program) = of_container.map(|(_, kill)| kill).max()?;
         let ago_millis = u64::try_from(since_boot().saturating_sub(*at).as_millis()).ok()?;
         Some(MemoryKills { program: program.clone(), ago_millis })
     }

@@ -1,5 +1,5 @@
-//! Turns the name of a shared pool in a request into that of its server's image, so that the
-//! handlers meet an ordinary pool.
+//! Replaces the name of a shared pool in a request by that of its server's image, so that the
+//! handlers see an ordinary pool.
 
 use std::time::Duration;
 
@@ -11,7 +11,8 @@ use engine_protocol::{
 use crate::process::wait_for;
 use crate::service::Service;
 
-/// An archive arrives while its task still makes the image.
+/// How long an import waits for its image, since an archive arrives while its task still makes the
+/// image.
 const IMPORT_WAIT: Duration = Duration::from_secs(20);
 
 #[expect(clippy::wildcard_enum_match_arm, reason = "a shared pool refuses a request that is left out")]
@@ -51,7 +52,7 @@ impl Service {
                 pool
             }
             Download(_, Some((pool, _))) | Archive(ArchiveSession::Export(pool, _)) => pool,
-            // These need only some room for a moment.
+            // These sessions only need some temporary space.
             Repository(_, RepositorySession::Download(pool, ..) | RepositorySession::Export(pool, _))
                 if self.pools.shared(pool).is_ok_and(|shared| shared.has(server)) =>
             {

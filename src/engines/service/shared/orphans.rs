@@ -15,7 +15,7 @@ impl Service {
     pub(super) fn inherit(&self, wanted: &OrphanedImage, context: &CallContext) -> Result<(), Problem> {
         match self.clear_image(wanted, context) {
             Ok(false) if wanted.keep_as.is_some() => Err(missing("the image has no volume")),
-            // That code tells the host that there was nothing to keep.
+            // Do not pass on `Missing`, which would tell the host that there was nothing to keep.
             Err(problem) if problem.code == ProblemCode::Missing => Err(failed(problem)),
             result => result.map(drop),
         }
@@ -38,7 +38,8 @@ impl Service {
         pool.remove_if_empty(server, true).map(|()| is_kept)
     }
 
-    /// The engine works in the folder of another id, where it finds no guest that runs.
+    /// Takes a snapshot of an image on which nothing runs. The engine works in the folder of
+    /// another id, where it finds no running guest.
     fn snapshot_unused(
         &self,
         store: &dyn VolumeStore,

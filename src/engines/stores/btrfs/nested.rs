@@ -67,7 +67,7 @@ pub(super) fn capture(
     Ok(parts)
 }
 
-/// Sets inode numbers aside for the files that [`copy_into_snapshot`] will make.
+/// Reserves inode numbers for the files that [`copy_into_snapshot`] will make.
 pub(super) fn reserve_inode_numbers(
     volume: &Path,
     folder: &Path,

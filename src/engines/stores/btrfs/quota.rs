@@ -1,7 +1,7 @@
 //! Limits volumes with btrfs quota groups.
 //!
 //! Only the groups of single subvolumes are used: each snapshot of a subvolume in a higher group
-//! would make all figures invalid until a rescan. So a volume in which the guest has subvolumes has
+//! would make all counts invalid until a rescan. So a volume in which the guest has subvolumes has
 //! several parts, which share its headroom equally.
 
 use std::collections::BTreeMap;
@@ -31,7 +31,7 @@ const SLACK_BYTES: u64 = 16 << 20;
 
 pub(super) struct Quotas {
     home: PathBuf,
-    /// Exists if the service has switched quotas on, and so looks after unused groups.
+    /// A file that exists if the service has switched quotas on, and so must remove unused groups.
     marker: PathBuf,
     sysfs: OnceLock<Sysfs>,
     /// The subvolumes of each volume that has a quota. Held while a limit is changed.
@@ -40,7 +40,8 @@ pub(super) struct Quotas {
 
 struct Subvolumes {
     folder: PathBuf,
-    own: u64,
+    /// The id of the volume's own subvolume.
+    top_id: u64,
     nested: Vec<u64>,
 }
 
@@ -88,7 +89,7 @@ impl Quotas {
         let mut volumes = held(&self.volumes);
         let sysfs = self.counted()?;
         volumes
-            .retain(|_, volume| subvolumes::describe(&volume.folder).is_ok_and(|now| now.id == volume.own));
+            .retain(|_, volume| subvolumes::describe(&volume.folder).is_ok_and(|now| now.id == volume.top_id));
         let mut quotas = Vec::new();
         for (server, folder) in wanted {
             // A volume that is being wiped has no id any more.
@@ -103,7 +104,10 @@ impl Quotas {
     /// `None` while btrfs counts.
     pub(super) fn use_of(&self, folder: PathBuf) -> Option<(u64, u64)> {
         let _one_switches_quotas_on = held(&self.volumes);
-        let sysfs = self.counted().ok().filter(|_| self.is_rescanning() == Ok(false))?;
+        let sysfs = self.counted().ok()?;
+        if self.is_rescanning() != Ok(false) {
+        return None;
+        }
         let parts = Some(Subvolumes::of(folder).ok()?.qgroups(sysfs)).filter(|parts| !parts.is_empty())?;
         let exclusive = parts.iter().map(|part| Some(sysfs.exclusive_bytes(part.id)? + part.unwritten_bytes));
         Some((parts.iter().map(|part| part.used_bytes).sum(), exclusive.sum::<Option<u64>>()?))
@@ -113,7 +117,7 @@ impl Quotas {
     pub(super) fn set(&self, server: ServerId, bytes: u64) -> Result<(), Problem> {
         let volumes = held(&self.volumes);
         let Some(volume) = volumes.get(&server) else { return Ok(()) };
-        // A rescan starts from zero, so a limit that is derived from its figures would be too low.
+        // A rescan starts from zero, so a limit that is derived from its counts would be too low.
         if self.is_rescanning()? {
             return Err(still_counting());
         }
@@ -133,10 +137,10 @@ impl Quotas {
         }
     }
 
-    /// Runs `work`, which needs a little room in a volume that may be full.
+    /// Runs `work`, which needs a little space in a volume that may be full.
     pub(super) fn with_slack<T>(&self, server: ServerId, work: impl FnOnce() -> T) -> T {
         let volumes = held(&self.volumes);
-        let qgroup = volumes.get(&server).and_then(|volume| self.sysfs.get()?.qgroup(volume.own));
+        let qgroup = volumes.get(&server).and_then(|volume| self.sysfs.get()?.qgroup(volume.top_id));
         let Some(Qgroup { id, used_bytes, limit_bytes: Some(limit), .. }) = qgroup else { return work() };
         let _work_says_what_fails = self.limit(id, limit.max(used_bytes + SLACK_BYTES));
         let result = work();
@@ -152,7 +156,7 @@ impl Quotas {
     }
 
     fn limit(&self, id: u64, bytes: u64) -> Result<(), Problem> {
-        // To btrfs a limit of 0 is none.
+        // btrfs takes a limit of 0 as no limit.
         self.set_limit(id, Some(bytes.max(1)))
     }
 
@@ -164,7 +168,8 @@ impl Quotas {
         btrfs_calls::is_rescanning(&subvolumes::open(&self.home)?).map_err(files::failed("read the quotas"))
     }
 
-    /// Fails unless the figures of the groups are valid, and starts what makes them so.
+    /// Fails unless the counts of the groups are valid. If they are not, it starts the work that
+    /// makes them valid.
     fn counted(&self) -> Result<&Sysfs, Problem> {
         let sysfs = self.sysfs()?;
         if !sysfs.has_quotas() {
@@ -185,14 +190,14 @@ impl Quotas {
 
 impl Subvolumes {
     fn of(folder: PathBuf) -> Result<Self, Problem> {
-        let own = subvolumes::describe(&folder)?.id;
-        let nested = subvolumes::below(&subvolumes::open(&folder)?, own)?;
-        Ok(Self { folder, own, nested: nested.iter().take(MAX_NESTED).map(|(_, child)| child.id).collect() })
+        let top_id = subvolumes::describe(&folder)?.id;
+        let nested = subvolumes::below(&subvolumes::open(&folder)?, top_id)?;
+        Ok(Self { folder, top_id, nested: nested.iter().take(MAX_NESTED).map(|(_, child)| child.id).collect() })
     }
 
     /// The groups of the volume's parts, its own first.
     fn qgroups(&self, sysfs: &Sysfs) -> Vec<Qgroup> {
-        [self.own].iter().chain(&self.nested).filter_map(|id| sysfs.qgroup(*id)).collect()
+        [self.top_id].iter().chain(&self.nested).filter_map(|id| sysfs.qgroup(*id)).collect()
     }
 }
 

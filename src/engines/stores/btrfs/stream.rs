@@ -110,7 +110,7 @@ pub(super) fn validate_and_forward(
         if is_opening || head.number == CLONE {
             let mut attributes = read_attributes(input, &head)?;
             for (number, value) in &mut attributes {
-                rewrite_attribute((head.number, *number), value, announced, base_copy)?;
+                rewrite_attribute(head.number, *number, value, announced, base_copy)?;
             }
             if head.number == CLONE {
                 redirect_clone_to_base(&mut attributes, announced.snapshot.guid);
@@ -136,7 +136,9 @@ fn unchanged_commands<'a>(ready: &'a [u8], seen: &mut impl FnMut(Chunk<'_>)) -> 
             .ok()
             .filter(|head| !matches!(head.number, SUBVOLUME | SNAPSHOT | CLONE | END));
         let Some(head) = plain else { break };
-        parse_chunk(&head, after).into_iter().for_each(&mut *seen);
+        if let Some(chunk) = parse_chunk(&head, after) {
+        seen(chunk);
+        }
         let Some(next) = after.get(head.length as usize..) else { break };
         rest = next;
     }
@@ -175,7 +177,9 @@ impl<F: FnMut(Chunk<'_>)> Write for ChunkReporter<'_, F> {
             if self.head.len() == HEAD_BYTES as usize {
                 // After a header that cannot be parsed, the rest of the stream is not inspected.
                 let found = read_head(&mut self.head.as_slice()).ok();
-                found.as_ref().and_then(|head| parse_chunk(head, rest)).into_iter().for_each(&mut self.seen);
+                if let Some(chunk) = found.as_ref().and_then(|head| parse_chunk(head, rest)) {
+                (self.seen)(chunk);
+                }
                 self.to_skip = found.map_or(usize::MAX, |head| head.length as usize);
                 self.head.clear();
             }
@@ -190,20 +194,22 @@ impl<F: FnMut(Chunk<'_>)> Write for ChunkReporter<'_, F> {
 }
 
 fn rewrite_attribute(
-    place: (u16, u16),
+    command_number: u16,
+    attribute_number: u16,
     value: &mut Vec<u8>,
     announced: &StreamHeader,
     base_copy: Option<Guid>,
 ) -> io::Result<()> {
     let is_own = *value == announced.snapshot.guid;
-    match place {
+    match (command_number, attribute_number) {
         (SUBVOLUME | SNAPSHOT, PATH) => *value = NAME.into(),
         (SUBVOLUME | SNAPSHOT, UUID) if !is_own => {
             return Err(refuse("it holds another snapshot than was announced"));
         }
         (CLONE, CLONE_UUID) if is_own => {}
         (_, CLONE_UUID) => {
-            let copy = base_copy.filter(|_| announced.base.is_some_and(|base| *value == base.guid));
+            let is_from_base = announced.base.is_some_and(|base| *value == base.guid);
+            let copy = if is_from_base { base_copy } else { None };
             *value = copy.ok_or_else(|| refuse("it builds on another snapshot than was announced"))?.into();
         }
         (_, CLONE_PATH) => {
@@ -220,13 +226,13 @@ fn rewrite_attribute(
 /// Rewrites a validated clone command that copies from the base: it names the snapshot itself, with
 /// a path that leads to the copy of the base. btrfs-progs 6.2 finds any other source only by its
 /// received UUID, which that copy may lack, and which other subvolumes may share.
-fn redirect_clone_to_base(clone: &mut Attributes, own: Guid) {
-    if clone.iter().all(|(number, value)| *number != CLONE_UUID || *value == own) {
+fn redirect_clone_to_base(clone: &mut Attributes, snapshot_guid: Guid) {
+    if clone.iter().all(|(number, value)| *number != CLONE_UUID || *value == snapshot_guid) {
         return;
     }
     for (number, value) in clone {
         match *number {
-            CLONE_UUID => *value = own.into(),
+            CLONE_UUID => *value = snapshot_guid.into(),
             CLONE_PATH => *value = [b"../", BASE_NAME.as_bytes(), b"/", value].concat(),
             _ => {}
         }
@@ -303,8 +309,8 @@ mod tests {
     const BASE: Guid = [2; 16];
     const COPY: Guid = [3; 16];
 
-    fn opening(name: &str, own: Guid, base: Guid) -> Vec<u8> {
-        encode(SNAPSHOT, &vec![(PATH, name.into()), (UUID, own.into()), (CLONE_UUID, base.into())])
+    fn opening(name: &str, guid: Guid, base: Guid) -> Vec<u8> {
+        encode(SNAPSHOT, &vec![(PATH, name.into()), (UUID, guid.into()), (CLONE_UUID, base.into())])
     }
 
     fn clone(from: Guid, path: &str) -> Vec<u8> {

@@ -9,7 +9,7 @@ use log_format::event::Problem;
 use crate::files::{self, failed};
 use crate::problem::{invalid, quoted};
 
-/// Maximum subvolumes in one volume.
+/// The maximum number of subvolumes in one volume.
 pub(super) const MAX_NESTED: usize = 1_024;
 
 pub(super) fn open(path: &Path) -> Result<File, Problem> {

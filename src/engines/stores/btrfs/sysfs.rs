@@ -13,7 +13,7 @@ use crate::program::{command, run};
 /// The folder of one file system in /sys/fs/btrfs.
 pub(super) struct Sysfs(PathBuf);
 
-/// The figures of one subvolume's quota group.
+/// The counts of one subvolume's quota group.
 #[derive(Clone, Copy)]
 pub(super) struct Qgroup {
     pub(super) id: u64,
@@ -54,14 +54,15 @@ impl Sysfs {
         self.0.join("qgroups").exists()
     }
 
-    /// Whether the figures are wrong until a rescan has ended. Linux shows this since 6.1.
+    /// Whether the counts are wrong until a rescan has ended. Linux shows this since 6.1.
     pub(super) fn is_inconsistent(&self) -> bool {
         self.number("inconsistent") == Some(1)
     }
 
     pub(super) fn qgroup(&self, id: u64) -> Option<Qgroup> {
         let number = |name| self.number(&format!("0_{id}/{name}"));
-        // A commit moves bytes from the first figure to the second, so this order misses none.
+        // A commit moves bytes from the first count to the second, so reading in this order misses
+        // none.
         let unwritten_bytes = number("rsv_data")?;
         let used_bytes = number("referenced")?.saturating_add(unwritten_bytes);
         let limit_bytes = number("max_referenced").filter(|bytes| *bytes > 0);

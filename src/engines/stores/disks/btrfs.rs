@@ -15,11 +15,11 @@ use crate::files;
 use crate::problem::{IoContext, failed};
 use crate::program::{command, run, run_watched};
 
-/// How often a long piece of work is asked for its progress.
+/// How often the progress of a long operation is polled.
 const STATUS_INTERVAL: Duration = Duration::from_secs(1);
-/// What a gentle scrub reads from each disk in a second: a terabyte takes six hours.
+/// The bytes that a throttled scrub reads from each disk in a second: a terabyte takes six hours.
 const THROTTLED_BYTES: u64 = 50 << 20;
-/// The chunks of data that a balance packs, in turn: those that are used up to so many percent.
+/// The steps of a balance. Each packs the chunks of data that are used up to this percentage.
 const BALANCE_STEPS: [u8; 5] = [0, 10, 30, 50, 75];
 
 pub(in crate::stores) struct BtrfsDisks {
@@ -32,7 +32,7 @@ fn ask(program: &str, words: &[&str], subject: &Path) -> Result<String, Problem>
     run(command(program).args(words).arg(subject), &CallContext::default())
 }
 
-/// The figure after a label at the start of a line.
+/// The number after a label at the start of a line.
 fn labelled_number(text: &str, label: &str) -> Option<u64> {
     let values = text.lines().filter_map(|line| line.trim().strip_prefix(label));
     values.filter_map(|value| value.trim().parse().ok()).next()
@@ -65,7 +65,8 @@ impl BtrfsDisks {
         Ok(table.lines().next_back().unwrap_or_default().trim().to_owned())
     }
 
-    /// `findmnt` would ask only the disk that was mounted, which may be the one that has failed.
+    /// The file system's UUID. `findmnt` would read only the disk that was mounted, which may be
+    /// the one that has failed.
     fn uuid(condition: &Condition) -> Result<String, Problem> {
         let of_disk = |disk: &Disk| {
             let text =
@@ -75,7 +76,8 @@ impl BtrfsDisks {
         condition.disks.iter().find_map(of_disk).ok_or_else(|| failed("no disk of the pool can be read"))
     }
 
-    /// Zero lifts the limit. Linux has it since 5.14; before that, only the idle class of I/O helps.
+    /// Limits the speed of a scrub; zero lifts the limit. Linux supports that since 5.14. Before,
+    /// only the idle class of I/O helps.
     fn limit_speed(&self, bytes: u64) {
         let uuid = self.condition().and_then(|condition| Self::uuid(&condition));
         let disks = Path::new("/sys/fs/btrfs").join(uuid.unwrap_or_default()).join("devinfo");
@@ -84,7 +86,8 @@ impl BtrfsDisks {
         }
     }
 
-    /// Runs `btrfs`, which no signal ends while the kernel works for it, and calls `watch` each second.
+    /// Runs `btrfs`, and calls `watch` each second. No signal ends the program while the kernel
+    /// works for it.
     fn work(&self, words: &[&str], watch: impl Fn()) -> Result<String, Problem> {
         let mut next = Instant::now() + STATUS_INTERVAL;
         run_watched(command("btrfs").args(words).arg(&self.folder), &CallContext::default(), || {
@@ -95,7 +98,7 @@ impl BtrfsDisks {
         })
     }
 
-    /// Whether a replacement is at work, of which it then reports the progress.
+    /// Whether a replacement is running. If so, its progress is reported.
     fn is_replacing(&self, bytes: u64, context: &CallContext) -> Result<bool, Problem> {
         let status = self.ask(&["replace", "status", "-1"])?;
         report_share(&status, bytes, context);
@@ -159,7 +162,8 @@ impl Disks for BtrfsDisks {
             if !self.layout()?.lacks_metadata() {
                 break;
             }
-            // A few chunks make room for much metadata. Without any room a step fails, and a later one may not.
+            // A few chunks free enough space for much metadata. Without any free space a step
+            // fails, but a later one may succeed.
             if let Err(problem) = start(&[format!("-dusage={percent},limit=4")]) {
                 context.check()?;
                 tracing::warn!(folder = %self.folder.display(), "cannot balance a pool: {problem}");
@@ -196,8 +200,8 @@ impl Disks for BtrfsDisks {
 }
 
 impl Mirror {
-    /// Mounts the file system if it lacks exactly one disk, and returns whether it has. With all
-    /// disks that is the work of systemd, or somebody has unmounted it on purpose.
+    /// Mounts the file system if it lacks exactly one disk, and returns whether it did. With all
+    /// disks present, mounting is systemd's work, or an administrator has unmounted it on purpose.
     pub(in crate::stores) fn mount_degraded(&self) -> Result<bool, Problem> {
         let place = Path::new(&self.mount_point);
         let token = format!("UUID={}", self.uuid);
@@ -210,7 +214,10 @@ impl Mirror {
         // A disk that has missed writes would turn every server back in time.
         let current = Vec::from_iter(found.iter().filter(|(_, (_, commit))| self.generation <= *commit));
         let numbers = BTreeSet::from_iter(current.iter().map(|(_, (number, _))| number));
-        let Some((first, _)) = current.first().filter(|_| numbers.len() + 1 == self.disks) else {
+        if numbers.len() + 1 != self.disks {
+        return Ok(false);
+        }
+        let Some((first, _)) = current.first() else {
             return Ok(false);
         };
         let devices = String::from_iter(current.iter().map(|(disk, _)| format!(",device={disk}")));

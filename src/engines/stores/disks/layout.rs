@@ -2,7 +2,7 @@
 
 use super::{Condition, Disk};
 
-/// The profiles that outlive a disk.
+/// The profiles that survive the loss of a disk.
 const REDUNDANT: [&str; 6] = ["raid1", "raid1c3", "raid1c4", "raid10", "raid5", "raid6"];
 /// A chunk of data has a tenth of the file system, and at most this size.
 const MAX_CHUNK_BYTES: u64 = 1 << 30;
@@ -26,7 +26,7 @@ struct Device {
 pub(super) struct Layout {
     devices: Vec<Device>,
     groups: Vec<Group>,
-    /// Whether it was made to have everything on two disks.
+    /// Whether the file system was made to have everything on two disks.
     is_mirror: bool,
 }
 
@@ -43,11 +43,12 @@ impl Layout {
         };
         let wrong = Vec::from_iter(devices.iter().map(|device| count(&device.disk.name, "corruption_errs")));
         for (index, Device { disk, .. }) in devices.iter_mut().enumerate() {
-            // A guest can cause wrong checksums with direct writes, but then in each copy.
+            // Checksum errors count only if a disk has far more than the others. A guest can cause
+            // some with direct writes, but then in each copy.
             let others = wrong.iter().enumerate().filter(|entry| entry.0 != index).map(|entry| *entry.1).max();
-            let own = wrong.get(index).filter(|wrong| others.is_some_and(|most| most < **wrong / 2));
+            let checksum_errors = wrong.get(index).filter(|wrong| others.is_some_and(|most| most < **wrong / 2));
             disk.errors =
-                count(&disk.name, "_io_errs") + count(&disk.name, "generation_errs") + own.unwrap_or(&0);
+                count(&disk.name, "_io_errs") + count(&disk.name, "generation_errs") + checksum_errors.unwrap_or(&0);
         }
         let is_mirror = is_of_setup && 1 < devices.len();
         Self { devices, groups: df.lines().filter_map(group).collect(), is_mirror }
@@ -72,7 +73,8 @@ impl Layout {
         [('d', &["Data"][..]), ('m', &["Metadata", "System"])].into_iter().filter_map(option).collect()
     }
 
-    /// A pool that is simply full does not count, since a balance would gain nothing there.
+    /// Whether metadata is running out of space. A pool that is simply full does not count, since a
+    /// balance would gain nothing there.
     pub(super) fn lacks_metadata(&self) -> bool {
         let chunk = (self.devices.iter().map(|device| device.bytes).sum::<u64>() / 10).min(MAX_CHUNK_BYTES);
         let mut free = Vec::from_iter(self.devices.iter().map(|device| device.unallocated_bytes));

@@ -16,7 +16,7 @@ const ABSENT: [&str; 4] = ["UNAVAIL", "FAULTED", "REMOVED", "OFFLINE"];
 
 pub(in crate::stores) struct ZfsDisks {
     zpool: String,
-    /// What a share of the work is reported against.
+    /// The total of which progress is reported as a share.
     used_bytes: u64,
 }
 
@@ -29,7 +29,7 @@ impl ZfsDisks {
         call_on(&self.zpool, "zpool", &[verb, &[&self.zpool], disks].concat())
     }
 
-    /// Returns the status once neither a scrub nor a resilver is at work.
+    /// Returns the status once neither a scrub nor a resilver is running.
     fn await_scan(&self, context: &CallContext) -> Result<String, Problem> {
         loop {
             let status = self.zpool(&["status"], &[])?;
@@ -48,7 +48,7 @@ impl Disks for ZfsDisks {
         Ok(Condition { disks: disks_in(&self.zpool(&["status"], &[])?), ..Condition::default() })
     }
 
-    /// ZFS itself lets other I/O go first.
+    /// It needs no throttling, since ZFS itself gives other I/O priority.
     fn scrub(&self, _is_throttled: bool, context: &CallContext) -> Result<Scrubbed, Problem> {
         self.await_scan(context)?;
         let before = self.condition()?.errors();
@@ -68,7 +68,7 @@ impl Disks for ZfsDisks {
         self.zpool(&["replace"], &[&old.id, new]).and_then(|_| self.await_replacement(context))
     }
 
-    /// The old disk leaves a moment after the resilver, unless that has met damage.
+    /// The old disk leaves the zpool a moment after the resilver, unless that has found damage.
     fn await_replacement(&self, context: &CallContext) -> Result<(), Problem> {
         let is_pending =
             |status: &str| status.contains("replacing") && status.contains("No known data errors");

@@ -1,4 +1,4 @@
-//! Takes a pool that another engine service has made. Its data stays where it is, and as it is.
+//! Adopts a pool that another engine service has made. Its data stays where it is, and as it is.
 
 use std::fs::{self, File};
 use std::os::unix::fs::{FileExt, FileTypeExt, symlink};
@@ -30,7 +30,7 @@ struct FoundPool {
 }
 
 impl Pools {
-    /// Makes the pool at `path` one of this service. Succeeds without a change if it is that.
+    /// Adopts the pool at `path`. Succeeds without a change if it is already this service's.
     pub fn adopt(&self, name: &str, path: &str, context: &CallContext) -> Result<(), Problem> {
         let _changing = held(&self.changing);
         self.finish_removal(name)?;
@@ -116,7 +116,7 @@ impl Backing<'_> {
         }
     }
 
-    /// A zpool that has grown has further files beside the first.
+    /// Links the pool's loop files. A zpool that has grown has further files beside the first.
     fn link_files(&self, first: &Path) -> Result<(), Problem> {
         let is_zpool = self.record.kind == StoreKind::Zfs && first.ends_with(LOOP_FILE);
         for (number, link) in self.files().enumerate() {
@@ -212,7 +212,8 @@ fn in_file(file: PathBuf) -> Result<FoundPool, Problem> {
     })
 }
 
-/// A pool of machines may lie on btrfs too, so its files tell the kind.
+/// The kind of the pool in a folder. Its files decide, since a pool of machines may lie on btrfs
+/// too.
 fn kind_of_folder(home: &Path) -> Result<StoreKind, Problem> {
     let any_has = |folder: &str, file: &str| {
         let folder = home.join(folder);

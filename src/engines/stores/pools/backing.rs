@@ -1,5 +1,5 @@
-//! A pool's site is where its data lives: a folder, a loop file or a ZFS dataset. This module
-//! validates, prepares and mounts the site.
+//! Validates, prepares and mounts a pool's backing: the folder, loop file or ZFS dataset in which
+//! its data lives.
 
 use std::fs::{self, File};
 use std::os::unix::fs::MetadataExt;
@@ -28,7 +28,7 @@ const SYSTEM_FOLDERS: &[&str] =
 /// A marker in the pool's own folder, which was empty before. It proves that everything there comes
 /// from an unfinished attempt to make the pool, and may be removed.
 const UNFINISHED_MARKER: &str = "unfinished";
-/// The name of the folder or dataset that a pool makes for itself inside its site.
+/// The name of the folder or dataset that a pool makes for itself inside its backing.
 pub(super) const HOME: &str = "palisade";
 
 fn invalid(detail: impl std::fmt::Display) -> Problem {
@@ -48,14 +48,15 @@ impl Backing<'_> {
             PoolSite::Default | PoolSite::Ceph(_) => self.home().display().to_string(),
             PoolSite::Loop(_) => {
                 // The file of an adopted pool stays where it is, behind a link.
-                let own = self.records.join(LOOP_FILE);
-                fs::read_link(&own).unwrap_or(own).display().to_string()
+                let loop_file = self.records.join(LOOP_FILE);
+                fs::read_link(&loop_file).unwrap_or(loop_file).display().to_string()
             }
             PoolSite::Existing(location) => location.clone(),
         }
     }
 
-    /// Refuses an unsuitable site. `taken` has the locations of the service and of its other pools.
+    /// Refuses an unsuitable backing. `taken` has the locations of the service and of its other
+    /// pools.
     pub(super) fn check(&self, service: &Path, taken: &[String]) -> Result<(), Problem> {
         let kind = self.record.kind;
         let folder = match (&self.record.backing, kind) {

@@ -24,7 +24,7 @@ const MAX_DEPTH: usize = 64;
 const MAX_PATH_CHARACTERS: usize = 200;
 const CHUNK_BYTES: usize = 1 << 20;
 
-/// It reads each server's volume, or else its newest snapshot.
+/// Finds the damaged files by reading each server's volume, or else its newest snapshot.
 pub(super) fn find(store: &dyn VolumeStore, context: &CallContext) -> Result<Vec<DamagedFile>, Problem> {
     let mut all = Vec::new();
     for server in store.servers()? {
@@ -78,7 +78,8 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
-    /// A guest changes these folders meanwhile, so it follows no link and opens no device.
+    /// Reads the files below a folder. It follows no link and opens no device, since a guest may
+    /// change the folders meanwhile.
     fn folder(&mut self, folder: &OwnedFd, path: &str, depth: usize) -> Result<(), Problem> {
         for entry in Dir::read_from(folder).into_iter().flatten().map_while(Result::ok) {
             self.context.check()?;
@@ -102,7 +103,7 @@ impl Search<'_> {
         Ok(())
     }
 
-    /// Holes are skipped, since a guest can make a file of any length.
+    /// Reads a file's data. Holes are skipped, since a guest can make a file of any length.
     fn file(&mut self, found: &OwnedFd) -> io::Result<()> {
         let file = reopen_regular_file(found)?;
         let mut at = 0;

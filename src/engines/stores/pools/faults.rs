@@ -1,4 +1,4 @@
-//! Finds out whether a pool is still there, and takes writes. It writes nothing to the pool.
+//! Finds out whether a pool is still there and accepts writes, without writing to it.
 
 use std::fs;
 use std::io::ErrorKind;
@@ -20,7 +20,8 @@ impl Pools {
         self.finished_records().into_iter().map(|record| (record.name, record.kind)).collect()
     }
 
-    /// What is wrong with a pool. It fails if that cannot be told, and may wait for the disk.
+    /// What is wrong with a pool. The call fails if that cannot be determined, and may wait for the
+    /// disk.
     pub(crate) fn fault(&self, name: &str) -> Result<Option<PoolFault>, Problem> {
         let record = self.finished_records().into_iter().find(|record| record.name == name);
         let record = record.ok_or_else(|| missing("the pool has been removed"))?;
@@ -41,7 +42,11 @@ impl Pools {
             StoreKind::Btrfs | StoreKind::Qcow2 => fault_of_folder(&backing.home(), record.kind),
         };
         // A pool that is being removed has no fault.
-        Ok(fault.or(unopened).filter(|_| self.finished_records().contains(&record)))
+        let fault = fault.or(unopened);
+        if fault.is_some() && !self.finished_records().contains(&record) {
+        return Ok(None);
+        }
+        Ok(fault)
     }
 }
 

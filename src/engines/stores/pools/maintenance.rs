@@ -1,5 +1,6 @@
-//! Keeps two good copies of everything in a pool. A pool that Palisade has made is looked after by
-//! itself; another one is judged alike, and changed only on request. See docs/storage.md.
+//! Keeps two good copies of everything in a pool. A pool that Palisade has made is maintained
+//! automatically; any other is examined in the same way, but changed only on request. See
+//! docs/storage.md.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -21,7 +22,7 @@ use crate::stores::locks::Locks;
 
 const FILE: &str = "pool-care.json";
 const SCRUB_INTERVAL: Duration = Duration::from_secs(30 * 86_400);
-/// New errors of a disk bring a scrub, but none sooner than this after the last one.
+/// New errors of a disk trigger a scrub, but no sooner than this after the last one.
 const REPAIR_INTERVAL: Duration = Duration::from_secs(86_400);
 /// The pause after work that has failed, or has not helped.
 const RETRY_DELAY: Duration = Duration::from_secs(3_600);
@@ -31,17 +32,18 @@ const RETRY_DELAY: Duration = Duration::from_secs(3_600);
 #[serde(default)]
 struct History {
     location: String,
-    /// When it was first seen, and when a scrub last ended.
+    /// When the pool was first seen, and when a scrub last ended.
     since: Option<SystemTime>,
     scrubbed_at: Option<SystemTime>,
-    /// The count of its disks' errors at that time.
+    /// The count of the disks' errors at the end of the last scrub.
     errors: u64,
-    /// Whether a disk has been missing since then. If that is back, it lacks the writes in between.
+    /// Whether a disk has been missing since the last scrub. A disk that is back lacks the writes
+    /// in between.
     has_lacked_disk: bool,
     damage: Option<Vec<DamagedFile>>,
-    /// Whether a failing disk has kept the last scrub from telling if anything is damaged.
+    /// Whether a failing disk has kept the last scrub from showing if anything is damaged.
     is_unproven: bool,
-    /// Why the last scrub of the service's own has failed.
+    /// Why the last automatic scrub has failed.
     failure: Option<String>,
     mirror: Option<Mirror>,
     #[serde(skip)]
@@ -51,19 +53,19 @@ struct History {
 /// Work that a pool needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MaintenanceWork {
-    /// Mirror what lies on one disk, and make room for metadata.
+    /// Mirror the data that lies on one disk only, and free space for metadata.
     Balance,
-    /// Read everything, gently, and repair it.
+    /// Read everything at a throttled speed, and repair it.
     Scrub,
 }
 
 pub(super) struct Maintenance {
     path: PathBuf,
-    /// By the pool's name. It is as on disk.
+    /// Keyed by the pool's name. It mirrors the file on disk.
     histories: Mutex<BTreeMap<String, History>>,
     /// A host works on one pool at a time.
     work: Locks<()>,
-    /// The last chore, which gives way to a request.
+    /// The last automatic work, with the context through which a request cancels it.
     maintenance_work: Mutex<Option<(MaintenanceWork, CallContext)>>,
 }
 
@@ -77,7 +79,7 @@ impl Maintenance {
 }
 
 impl History {
-    /// A clock that was set back makes the work due.
+    /// The work that is due. A clock that was set back makes it due, too.
     fn maintenance_work(&self, condition: &Condition, now: SystemTime) -> Option<MaintenanceWork> {
         let is_older = |at: Option<SystemTime>, age| {
             at.is_none_or(|at| {
@@ -110,7 +112,7 @@ impl Pools {
         found.ok_or_else(|| missing(format!("this host has no pool {}", quoted(name))))
     }
 
-    /// `None`: the pool is neither on btrfs nor on ZFS.
+    /// Returns `None` if the pool is neither on btrfs nor on ZFS.
     fn with_disks(&self, name: &str) -> Result<Option<PoolWithDisks>, Problem> {
         let record = self.record_of(name)?;
         let backing = self.backing(&record);
@@ -140,7 +142,8 @@ impl Pools {
         self.with_disks(name)?.ok_or_else(refusal)
     }
 
-    /// Changes what is remembered of a pool, and returns it. A full disk keeps no repair from going on.
+    /// Changes a pool's history, and returns it. A failure to save it, as on a full disk, stops no
+    /// repair.
     fn remember(&self, record: &Record, change: impl FnOnce(&mut History)) -> History {
         let location = self.backing(record).location();
         let known = self.finished_records();
@@ -177,7 +180,8 @@ impl Pools {
         Ok((condition, history))
     }
 
-    /// What is wrong with the disks of a pool, and the work that is due; `None` if that cannot be told.
+    /// What is wrong with the disks of a pool, and the work that is due; `None` if that cannot be
+    /// determined.
     pub fn examine(&self, name: &str) -> Option<(Vec<PoolFlaw>, Option<MaintenanceWork>)> {
         let Some(pool) = self.with_disks(name).ok()? else {
             let has_none =
@@ -186,9 +190,10 @@ impl Pools {
         };
         let (condition, history) = self.read_condition(&pool).ok()?;
         let is_paused = history.paused_until.is_some_and(|until| Instant::now() < until);
-        let maintenance_work = history.maintenance_work(&condition, SystemTime::now()).filter(|_| pool.is_ours && !is_paused);
-        // A file is no disk that could be replaced.
-        let worst = condition.worst().filter(|_| !matches!(pool.record.backing, PoolSite::Loop(_)));
+        let maintenance_work = if pool.is_ours && !is_paused { history.maintenance_work(&condition, SystemTime::now()) } else { None };
+        // A loop file is not a disk that could be replaced.
+        let is_in_loop_file = matches!(pool.record.backing, PoolSite::Loop(_));
+        let worst = if is_in_loop_file { None } else { condition.worst() };
         let is_unmirrored =
             (condition.is_unmirrored || history.has_lacked_disk) && !condition.has_missing_disk();
         let flaws = [
@@ -220,22 +225,25 @@ impl Pools {
                 self.scrub_pool(&pool, true, &context).map(drop)
             }),
         });
-        let failure = done.err().filter(|_| context.check().is_ok());
-        failure.iter().for_each(|problem| tracing::warn!(pool = name, chore = ?maintenance_work, "{problem}"));
+        // Work that was cancelled has not failed.
+        let failure = if context.check().is_ok() { done.err() } else { None };
+        if let Some(problem) = &failure {
+        tracing::warn!(pool = name, chore = ?maintenance_work, "{problem}");
+        }
         let is_still_due = |(condition, history): (Condition, History)| {
             history.maintenance_work(&condition, SystemTime::now()) == Some(maintenance_work)
         };
         let must_pause = self.read_condition(&pool).map_or(true, is_still_due);
         self.remember(&pool.record, |history| {
             history.paused_until = must_pause.then(|| Instant::now() + RETRY_DELAY);
-            if let Some(problem) = failure.filter(|_| maintenance_work == MaintenanceWork::Scrub) {
+            if maintenance_work == MaintenanceWork::Scrub && let Some(problem) = failure {
                 history.failure = Some(problem.detail);
             }
         });
         true
     }
 
-    /// Ends the chore that is under way, which would keep its pool from being unmounted.
+    /// Cancels the running maintenance, which would keep its pool from being unmounted.
     pub(crate) fn end_maintenance(&self) {
         held(&self.maintenance.maintenance_work).iter().for_each(|(_, context)| context.cancel());
     }
@@ -253,9 +261,9 @@ impl Pools {
         let damage = (found == Scrubbed::Damaged).then(search).transpose()?;
         // A block on a disk that takes no writes cannot be repaired, though it has a good copy.
         let is_unproven = damage.as_ref().is_some_and(Vec::is_empty) && disks.condition()?.worst().is_some();
-        let damage = damage.filter(|_| !is_unproven);
-        // A disk that has been away has old blocks, which say nothing against it. Other errors stay
-        // counted until a person has asked for a scrub that finds none.
+        let damage = if is_unproven { None } else { damage };
+        // A disk that has been away has stale blocks, whose errors are no sign of a failing disk.
+        // Other errors stay counted until a person has asked for a scrub that finds none.
         if (has_lacked_disk && found < Scrubbed::Damaged) || (!is_throttled && found == Scrubbed::Clean) {
             disks.reset_errors()?;
         }
@@ -321,7 +329,7 @@ impl Pools {
             (Some(disk), false) => {
                 disks::check_blank(new).and_then(|()| pool.disks.replace(disk, new, context))?
             }
-            // An earlier call has done it.
+            // An earlier call has replaced the disk.
             (None, true) => {}
             (Some(_), true) => return Err(invalid(format!("{} is in the pool {name} already", quoted(new)))),
             (None, false) => {

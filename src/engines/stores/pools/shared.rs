@@ -23,9 +23,9 @@ impl Pools {
     /// Makes a shared pool, or gives the one of this name other monitors or another key.
     pub fn make_shared(&self, name: &str, access: &CephPool, key: &Password) -> Result<(), Problem> {
         let _changing = held(&self.changing);
-        let (own, others): (Vec<_>, Vec<_>) =
+        let (same_name, others): (Vec<_>, Vec<_>) =
             held(&self.records).iter().cloned().partition(|record| record.name == name);
-        if own.iter().any(|record| record.kind != StoreKind::Rbd) {
+        if same_name.iter().any(|record| record.kind != StoreKind::Rbd) {
             return Err(invalid(FailureSentence::PoolExists.with(&[&name])));
         }
         let record = Record {
@@ -55,7 +55,6 @@ impl Pools {
         held(&self.records).iter().any(|record| record.kind == StoreKind::Rbd && record.name == name)
     }
 
-    /// The shared pool of this name.
     pub fn shared(&self, name: &str) -> Result<Arc<SharedPool>, Problem> {
         if !self.is_shared(name) {
             return Err(missing(format!(

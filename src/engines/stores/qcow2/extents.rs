@@ -24,7 +24,8 @@ pub(super) fn from<T>(extents: &[Extent<T>], offset: u64) -> &[Extent<T>] {
 
 /// Makes one list of two, up to `length`. `choose` gets what each of them has in a range.
 pub(super) fn combine<A: Copy, B: Copy, T: PartialEq>(
-    (one, other): (&[Extent<A>], &[Extent<B>]),
+    one: &[Extent<A>],
+    other: &[Extent<B>],
     length: u64,
     choose: impl Fn(Option<A>, Option<B>) -> Option<T>,
 ) -> Vec<Extent<T>> {
@@ -70,8 +71,8 @@ mod tests {
         ) {
             let (one, other): (Vec<_>, Vec<_>) = cells.iter().copied().unzip();
             let expected = Vec::from_iter(cells.iter().take(length).map(|(old, new)| new.or(*old)));
-            let lists = (&extents_of(&one)[..], &extents_of(&other)[..]);
-            assert_eq!(combine(lists, length as u64, |old, new| new.or(old)), extents_of(&expected));
+            let combined = combine(&extents_of(&one), &extents_of(&other), length as u64, |old, new| new.or(old));
+            assert_eq!(combined, extents_of(&expected));
         }
     }
 }

@@ -97,14 +97,14 @@ impl Disk {
     }
 
     pub(super) fn shares_layer_with(&self, other: &Self) -> bool {
-        self.layers.iter().any(|layer| other.layers.iter().any(|its| its.found.ino() == layer.found.ino()))
+        self.layers.iter().any(|layer| other.layers.iter().any(|other_layer| other_layer.found.ino() == layer.found.ino()))
     }
 
     /// The ranges in which this disk may differ from `base`, or from an empty one.
     pub(super) fn differences(&self, base: Option<&Self>) -> Vec<Extent<()>> {
-        let lists = (&self.extents[..], base.map_or(&[][..], |base| &base.extents));
-        let differs = |candidate, its| self.inode(candidate) != base.and_then(|base| base.inode(its));
-        extents::combine(lists, self.length, |candidate, its| differs(candidate, its).then_some(()))
+        let base_extents = base.map_or(&[][..], |base| &base.extents);
+        let differs = |layer, base_layer| self.inode(layer) != base.and_then(|base| base.inode(base_layer));
+        extents::combine(&self.extents, base_extents, self.length, |layer, base_layer| differs(layer, base_layer).then_some(()))
     }
 
     /// Fills `block` from this offset on. Holes, and all beyond the end, are zeros.
@@ -159,7 +159,7 @@ impl Disk {
         let folder = files.join(FOLDER);
         let newest = File::options().write(true).open(folder.join("0"))?;
         let unchanged = |old, change: Option<bool>| if change.is_some() { None } else { old };
-        self.extents = extents::combine((&self.extents, changes), length, unchanged);
+        self.extents = extents::combine(&self.extents, changes, length, unchanged);
         self.length = length;
         let kept = self.layers_to_keep(Capacity::of(files).map_err(io::Error::other)?.spare_bytes());
         self.copy_to(&newest, |layer| !kept.contains(&layer), context)?;
@@ -169,7 +169,7 @@ impl Disk {
         let number_of = |old| kept.iter().position(|layer| *layer == old).map_or(0, |index| index as u64 + 1);
         let layer_of =
             |old: Option<usize>, change| old.map(number_of).or((change == Some(true)).then_some(0));
-        let all = extents::combine((&self.extents, changes), length, layer_of);
+        let all = extents::combine(&self.extents, changes, length, layer_of);
         if extents::MAX_EXTENTS < all.len() {
             return Err(io::Error::other("the disk has too many extents"));
         }
@@ -180,7 +180,7 @@ impl Disk {
     }
 
     /// The layers that a later disk links to. One that is more than half outdated is given up, if
-    /// the pool has room for its rest. So a snapshot holds at most twice its data.
+    /// the pool has space for its rest. So a snapshot holds at most twice its data.
     fn layers_to_keep(&self, mut room: u64) -> Vec<usize> {
         let used = |layer| extents::bytes(self.extents.iter().filter(|(_, extent)| *extent == layer));
         let sizes =

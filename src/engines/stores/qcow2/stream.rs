@@ -21,9 +21,10 @@ use crate::stores::tree::bad_stream;
 
 /// The unit of comparison: a cluster of qcow2.
 const BLOCK_BYTES: u64 = 64 << 10;
-/// A file is copied in pieces of this size, between which the call can be cancelled.
+/// A file is copied in chunks of this size, between which the call can be cancelled.
 const COPY_STEP_BYTES: u64 = 16 << 20;
-/// Up to so many bytes, what two disks have in different layers is sent without a look at the base.
+/// Up to this many bytes, the ranges that two disks have in different layers are sent without
+/// comparing them with the base.
 const MAX_UNCOMPARED_BYTES: u64 = 64 << 20;
 const MAX_FILES: usize = 32;
 const MAX_NAME: u64 = 64;
@@ -80,7 +81,8 @@ impl<'a> Pair<'a> {
         let ranges = new.differences(old);
         let is_certain = old.is_some_and(|old| new.shares_layer_with(old))
             && extents::bytes(&ranges) <= MAX_UNCOMPARED_BYTES;
-        Self { new, old: old.filter(|_| !is_certain), ranges, is_certain }
+        let old = if is_certain { None } else { old };
+        Self { new, old, ranges, is_certain }
     }
 
     /// Calls `take` with the offset and the bytes of each block that the stream must carry.
@@ -152,13 +154,15 @@ pub(super) fn estimate(folder: &Path, base: Option<&Path>, context: &CallContext
 struct Arriving {
     file: File,
     length: u64,
-    /// For the machine's disk: that of the base, and the changes so far. The file is a new layer.
+    /// Only for the machine's disk: the base's disk, and the changes so far. The file is then a new
+    /// layer.
     layered: Option<(Disk, Vec<Extent<bool>>)>,
 }
 
 impl Arriving {
     fn begin(path: &Path, length: u64, base: Option<Disk>, context: &CallContext) -> io::Result<Self> {
-        let (file, layered) = match (base, path.parent().filter(|_| path.ends_with(RAW_DISK))) {
+        let disk_folder = if path.ends_with(RAW_DISK) { path.parent() } else { None };
+        let (file, layered) = match (base, disk_folder) {
             (Some(base), Some(folder)) => {
                 (File::create_new(layers::begin(folder)?)?, Some((base, Vec::new())))
             }

@@ -20,7 +20,7 @@ const CONFIG_FILE: &str = "ceph.conf";
 const KEYRING_FILE: &str = "keyring";
 /// The first byte of a key of the type aes256k.
 const NEW_KEY_TYPE: u8 = 2;
-/// Ten years. Ceph's own hour would let a host that was frozen for longer write again.
+/// Ten years. Ceph's default of an hour would let a host that was frozen for longer write again.
 pub(super) const FENCE_SECONDS: &str = "315360000";
 /// With its defaults, Ceph needs about 25 s to go on without a dead disk.
 const TIMEOUT: Duration = Duration::from_secs(40);
@@ -33,7 +33,7 @@ pub(super) struct Ceph {
     pub(super) folder: PathBuf,
     pub(super) access: CephPool,
     pub(super) fsid: String,
-    /// Tells this host's claims from those of others.
+    /// Distinguishes this host's claims from those of others.
     pub(super) host: String,
 }
 
@@ -46,7 +46,7 @@ pub(super) struct Lock {
 }
 
 impl Ceph {
-    /// Writes the pool's files into a folder, and proves that the key can write to the pool.
+    /// Writes the pool's files into a folder, and tests that the key can write to the pool.
     pub(super) fn set_up(folder: &Path, access: &CephPool, key: &Password) -> Result<Self, Problem> {
         check_ceph_pool(access, key).map_err(|(_, why)| invalid(why))?;
         let host = HEXLOWER.encode(&files::random()?);
@@ -113,7 +113,11 @@ impl Ceph {
         if name != "ceph" && !words.contains(&"unmap") {
             command.args(["--pool", &self.access.pool]);
         }
-        let watch = || _ = (limit < began.elapsed()).then(|| context.cancel());
+        let watch = || {
+        if limit < began.elapsed() {
+        context.cancel();
+        }
+        };
         program::run_watched(&mut command, &context, watch).map_err(|problem| {
             if context.check().is_err() {
                 let detail = format!("Ceph does not answer within {} s; see `ceph health`", limit.as_secs());

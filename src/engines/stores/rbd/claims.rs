@@ -29,7 +29,7 @@ enum Entry {
     Fenced(String),
 }
 
-/// The entries at one moment, each after its host.
+/// The entries at one moment, each with the host that wrote it.
 pub(super) struct Entries(Vec<(String, Entry)>);
 
 impl Entries {
@@ -101,7 +101,7 @@ impl Claims<'_> {
         Some(entries.newest()).filter(|epoch| *epoch <= latest).ok_or_else(in_use)
     }
 
-    /// Takes the place of the newest claim, and returns its epoch. Fails if that is above `latest`.
+    /// Takes over the newest claim, and returns its epoch. Fails if that is above `latest`.
     pub(super) fn inherit(&self, latest: Epoch) -> Result<Epoch, Problem> {
         let entries = self.read()?;
         let epoch = self.newest_up_to(&entries, latest)?;
@@ -200,7 +200,8 @@ impl Claims<'_> {
     }
 }
 
-/// Lifts the fence of one client that has long ended. With a key that may not, the fence stays.
+/// Lifts the fence of one client that has long ended. If the key lacks the permission, the fence
+/// stays.
 pub(super) fn lift_a_fence(ceph: &Ceph) -> Option<()> {
     let mut all = std::fs::read_dir(ceph.folder.join(ENDED_FOLDER)).ok()?.flatten();
     let age = |file: &std::fs::DirEntry| file.metadata().ok()?.modified().ok()?.elapsed().ok();
@@ -222,7 +223,8 @@ fn key_of(host: &str, entry: &Entry) -> String {
 }
 
 fn entry_of(key: &str) -> Option<(String, Entry)> {
-    // The words become arguments. Without its nonce, an address would fence a whole host.
+    // Validate the text, since it becomes an argument. Without its nonce, an address would fence a
+    // whole host.
     let client = |text: &str| {
         let (address, nonce) = text.split_once('/')?;
         address

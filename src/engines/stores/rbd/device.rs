@@ -22,8 +22,8 @@ const KERNEL_DEVICES: &str = "/sys/bus/rbd/devices";
 const TRIAL_BYTES: u64 = 4 << 20;
 /// How long the daemon gets to give the image's lock back.
 const QUIT_TIMEOUT: Duration = Duration::from_secs(10);
-/// With `notreelog`, the sync of one file keeps what any file has written to the image. MariaDB now
-/// and then skips the sync of a table, and would lose rows: see docs/internals/fencing.md.
+/// With `notreelog`, the sync of one file keeps what any file has written to the image. MariaDB
+/// sometimes skips the sync of a table, and would lose rows: see docs/internals/fencing.md.
 const MOUNT_OPTIONS: &str = "noatime,notreelog,discard=async,_netdev";
 /// Where a btrfs has its magic number, which `mkfs` writes last.
 const MAGIC: (u64, [u8; 8]) = (0x1_0040, *b"_BHRfS_M");
@@ -41,7 +41,7 @@ fn run(command: &mut std::process::Command) -> Result<(), Problem> {
 pub(in crate::stores) fn missing_prerequisite() -> Option<MissingPrerequisite> {
     let for_fuse = || first_missing_program(&[(DAEMON, "qemu-system-common qemu-utils qemu-block-extra")]);
     first_missing_program(&[("rbd", "ceph-common"), ("mkfs.btrfs", "btrfs-progs")])
-        .or_else(|| for_fuse().filter(|_| !*HAS_KERNEL_RBD))
+        .or_else(|| if *HAS_KERNEL_RBD { None } else { for_fuse() })
 }
 
 /// Maps a small image as for a server, and reads it. The kernel's client may fail where Ceph's
@@ -55,7 +55,7 @@ pub(super) fn try_image(ceph: &Ceph) -> Result<(), Problem> {
         device.unmap(QUIT_TIMEOUT)?;
         ceph.remove(&device.image).and_then(|()| files::remove(&device.folder))
     };
-    // A service that was killed may have left one.
+    // A service that was killed may have left a test image.
     remove().and_then(|()| files::make_folder(&device.folder))?;
     let read = ceph.create(&device.image, TRIAL_BYTES).and_then(|()| device.map()).and_then(|source| {
         File::open(source).and_then(|file| file.read_exact_at(&mut [0; 512], 0)).failed_to("read an image")
@@ -90,7 +90,7 @@ impl Device<'_> {
         Process::of_file(&self.folder.join("daemon.pid"), &self.image, |user| user == 0)
     }
 
-    /// It does not touch the file system, which may hang.
+    /// Looks the mount up without touching the file system, which may hang.
     pub(super) fn mounted(&self) -> Option<Mounted> {
         let mount = files::mount_in(&self.mount_point()).ok()??;
         Some(Mounted { device: mount.source, is_read_only: mount.is_read_only })
@@ -157,7 +157,7 @@ impl Device<'_> {
         files::make_folder(&mount_point)?;
         let options = format!("{MOUNT_OPTIONS}{}", if *HAS_KERNEL_RBD { "" } else { ",loop" });
         run(command("mount").args(["-t", "btrfs", "-o", &options]).arg(source).arg(&mount_point))?;
-        if let Some(mounted) = self.mounted().filter(|_| !*HAS_KERNEL_RBD) {
+        if !*HAS_KERNEL_RBD && let Some(mounted) = self.mounted() {
             let _else_read_data_is_cached_twice =
                 run(command("losetup").args(["--direct-io=on", &mounted.device]));
         }
@@ -170,7 +170,7 @@ impl Device<'_> {
         self.mounted().map_or(Ok(()), flush).failed_to("write the volume to Ceph")
     }
 
-    /// Unmounts and unmaps. What Ceph has not taken within `patience` is given up.
+    /// Unmounts and unmaps. Writes that Ceph has not accepted within `timeout` are given up.
     pub(super) fn close(&self, timeout: Duration) -> Result<(), Problem> {
         std::thread::scope(|scope| {
             let unmounting = scope.spawn(|| {

@@ -30,7 +30,8 @@ pub(super) fn name_of(server: ServerId) -> String {
 }
 
 impl CephDisk {
-    /// The disk of a volume or a draft. That follows from its path, and from no file in it.
+    /// The disk of a volume or a draft. It is derived from the path alone, and from no file in the
+    /// folder.
     pub(crate) fn of(volume: &Path) -> Result<Option<Self>, Problem> {
         let id = |folder: &Path| ServerId::parse(folder.file_name()?.to_str()?);
         let in_pool = |folder: &Path| -> Option<(ServerId, PathBuf)> {
@@ -82,7 +83,7 @@ impl CephDisk {
     }
 
     /// Gives the disk at least this size, and calls `start` for a QEMU that is paused. The caller
-    /// lets that go on only if this succeeds.
+    /// resumes QEMU only if this succeeds.
     pub(crate) fn open(
         &self,
         bytes: u64,

@@ -1,4 +1,5 @@
-//! Whether Ceph takes this host's writes, how much room it has, and what should be set otherwise.
+//! Whether Ceph accepts this host's writes, how much free space it has, and which settings should
+//! be changed.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -16,7 +17,7 @@ const STALL: Duration = Duration::from_secs(10);
 /// A Ceph that takes longer for a write is asked whether it is full.
 const QUICK_PROBE: Duration = Duration::from_secs(2);
 const CAPACITY_INTERVAL: Duration = Duration::from_secs(60);
-/// The probe writes so many objects in turn, which lie on different disks.
+/// The probe rotates through this many objects, which lie on different disks.
 const PROBE_OBJECTS: u8 = 16;
 /// The settings with which a dead disk holds writes for about 9 s, instead of 24 s.
 const HEARTBEATS: [(&str, &str); 4] = [
@@ -30,21 +31,22 @@ const NO_CLIENT: &str = "127.0.0.1:1/1";
 
 #[derive(Default)]
 pub(super) struct Health {
-    /// Why Ceph has not taken this host's last probe.
+    /// Why Ceph has not accepted this host's last probe.
     pub(super) refusal: Option<ProblemCode>,
     capacity: Option<(Instant, Option<Capacity>)>,
     probe: u8,
-    /// The busy devices, each with its count of completed requests, and since when that stands.
+    /// The busy devices, each with its count of completed requests, and the time since which that
+    /// count is unchanged.
     waiting: BTreeMap<String, (u64, Instant)>,
 }
 
 impl SharedPool {
-    /// The room at the last check. Ceph knows none without a manager.
+    /// The capacity at the last check. Ceph reports none without a manager.
     pub(crate) fn capacity(&self) -> Option<Capacity> {
         held(&self.health).capacity?.1
     }
 
-    /// Fails unless Ceph takes a write.
+    /// Fails unless Ceph accepts a write.
     pub(crate) fn probe(&self) -> Result<(), Problem> {
         self.probe_within(STALL)
     }
@@ -62,8 +64,8 @@ impl SharedPool {
         self.ceph.call_within(limit, "rados", &["setomapval", &object, "written", "1"]).map(drop)
     }
 
-    /// Looks for a fault. It touches no file system in an image. One device that seems stuck raises
-    /// the alert, and forbids nothing.
+    /// Checks for a fault, without touching a file system in an image. A single device that seems
+    /// stuck raises the alert, but blocks no request.
     pub(crate) fn check(&self) -> Option<PoolFault> {
         let is_refusing = self.probe().is_err();
         let fault = (self.has_stuck_device() || is_refusing)
@@ -127,8 +129,10 @@ impl SharedPool {
             ["stored", "max_avail", "quota_bytes"].map(|name| row.get("stats")?.get(name)?.as_u64());
         let total_bytes =
             used?.saturating_add(free?).min(quota.filter(|bytes| 0 < *bytes).unwrap_or(u64::MAX));
+        if total_bytes == 0 {
+        return None;
+        }
         Some(Capacity { total_bytes, free_bytes: total_bytes.saturating_sub(used?) })
-            .filter(|_| 0 < total_bytes)
     }
 
     /// What should be changed about the key and in Ceph.

@@ -71,11 +71,11 @@ fn call_within(
     refuse_suspended(zpool)?;
     refuse_overdue(zpool)?;
     let mut command = command(program);
-    let own = CallContext::default();
+    let call_context = CallContext::default();
     let (sender, answer) = mpsc::sync_channel(1);
     command.args(arguments);
-    let theirs = own.clone();
-    let thread = Builder::new().spawn(move || drop(sender.send(run(&mut command, &theirs))));
+    let thread_context = call_context.clone();
+    let thread = Builder::new().spawn(move || drop(sender.send(run(&mut command, &thread_context))));
     let thread = thread.map_err(failed("start a thread"))?;
     let started = Instant::now();
     let problem = loop {
@@ -88,10 +88,10 @@ fn call_within(
             break problem;
         }
         if context.check().is_err() {
-            own.cancel();
+            call_context.cancel();
         }
     };
-    own.cancel();
+    call_context.cancel();
     held(&OVERDUE).push((zpool.to_owned(), thread));
     Err(problem)
 }

@@ -136,7 +136,9 @@ impl ServerDatasets {
             let snapshot = name.split_once('@').filter(|(line, _)| family.dataset_named(line).is_some());
             if let Some((line, label)) = snapshot {
                 let kind = Kind::of(label, number("guid"), text("defer_destroy") == Some("on"));
-                family.foreign.extend((kind == Kind::Foreign).then(|| name.to_owned()));
+                if kind == Kind::Foreign {
+                family.foreign.push(name.to_owned());
+                }
                 family.marks.push(ZfsSnapshot {
                     name: name.to_owned(),
                     line: line.to_owned(),
@@ -189,7 +191,8 @@ impl ServerDatasets {
         let bare = idle().filter(|line| {
             self.last_snapshot_of(&line.name).is_none() && !self.has_items_of_other_programs(&line.name)
         });
-        let parent = self.parent.iter().filter(|_| self.lines.is_empty() && self.foreign.is_empty());
+        let is_parent_empty = self.lines.is_empty() && self.foreign.is_empty();
+        let parent = if is_parent_empty { self.parent.as_ref() } else { None };
         // A promoted clone takes over all snapshots of its origin dataset, which can then be
         // destroyed.
         let promotable = idle().filter_map(|line| {
@@ -251,8 +254,8 @@ impl ServerDatasets {
 /// The role of one of the store's own datasets, which are named with eight hexadecimal digits;
 /// `None` for any other dataset.
 fn role_of(parent: &str, name: &str, property: Option<&str>) -> Option<Role> {
-    let own = name.strip_prefix(parent)?.strip_prefix('/')?;
-    if own.len() != 8 || !own.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f')) {
+    let child_name = name.strip_prefix(parent)?.strip_prefix('/')?;
+    if child_name.len() != 8 || !child_name.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f')) {
         return None;
     }
     match property? {

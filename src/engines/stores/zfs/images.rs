@@ -30,7 +30,7 @@ impl Zfs {
         origins.filter_map(|origin| self.owner_of(origin)).find(|owner| *owner != server)
     }
 
-    /// Whether a snapshot of `vps` is an image that has clones.
+    /// Whether a snapshot of `server` is an image that has clones.
     pub(super) fn is_image_in_use(
         &self,
         server: ServerId, point: RecoveryPointId,

@@ -73,7 +73,7 @@ fn set_default_properties(program: &str, name: &str, properties: &[(&str, &str)]
     }
 }
 
-/// What is wrong with the pool in this dataset. It fails if ZFS runs but does not tell.
+/// What is wrong with the pool in this dataset. The call fails if ZFS runs but gives no answer.
 pub(in crate::stores) fn fault(root: &str) -> Result<Option<PoolFault>, Problem> {
     match if_exists(zfs(&["get", "-H", "-o", "value", "readonly", root])) {
         Ok(Some(value)) => Ok((value.trim() == "on").then_some(PoolFault::ReadOnly)),

@@ -110,7 +110,8 @@ fn an_own_bridge_gets_the_gateway_of_a_network_that_is_added_again() {
     assert_eq!(addresses(&host, "br9"), ["10.9.0.254/24"]);
     wait_until("the range leads to its new bridge", || host.reaches("10.8.0.2"));
 
-    // With a card it leads to a real network, whose router has the gateway's address.
+    // With a physical NIC the bridge leads to a real network, whose router has the gateway's
+    // address.
     host.stop(2, 0);
     ip(&host, "link add lan master pal-lan type veth peer name wire; address flush dev pal-lan");
     host.ok(start_in(&host, 2, 8, "pal-lan"));
@@ -136,7 +137,7 @@ fn the_hosts_user_sees_whose_bridge_it_is_and_whether_the_range_is_reached() {
     assert_eq!(look("old", "fd08::/64", "fd08::2"), (Interface::OtherBridge, true));
     ip(&host, "link add lan master old type veth peer name wire");
     assert_eq!(look("old", "fd08::/64", "fd08::1"), (Interface::OtherBridge, true));
-    // As Docker makes it.
+    // A bridge as Docker makes it.
     ip(
         &host,
         "link add docker0 address 02:42:00:00:00:01 up type bridge; address add 10.7.0.1/16 dev docker0",
@@ -189,7 +190,7 @@ fn lose_the_bridge(kind: StoreKind) {
         .into_iter()
         .for_each(mends);
     mends("link add other up type bridge; link set PORT master other");
-    // As an earlier version has started it.
+    // Imitate a server that an earlier version has started.
     fs::remove_file(host.client.directory().join(format!("servers/{}/bridge", server(1)))).unwrap();
     assert_eq!(host.running(), [running(1)]);
     mends("link delete br9");
@@ -229,7 +230,7 @@ fn leave_the_bridge_alone(kind: StoreKind) {
         ip(&host, make_bridge);
         host.ok(awaiting(&host, 1));
         is_as_its_nic();
-        // As the port of a machine that an earlier version has started.
+        // Imitate the port of a machine that an earlier version has started.
         let port = port_of(&host, "br9");
         ip(&host, &format!("link delete br9; link set {port} address 02:00:00:00:00:01 mtu 1500"));
     }

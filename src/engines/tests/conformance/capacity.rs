@@ -40,7 +40,9 @@ fn a_pool_is_removed_with_its_cached_images_but_not_with_a_server() {
     host.ok(host.make_from(1, "root"));
     host.refuses(remove.clone(), ProblemCode::Invalid, "move or delete that server");
     host.ok(host.make_from(2, "root"));
-    [1, 2].into_iter().for_each(|number| drop(host.ok(EngineRequest::Wipe(epoch_token(number)))));
+    for number in [1, 2] {
+    host.ok(EngineRequest::Wipe(epoch_token(number)));
+    }
     assert_eq!(host.in_pool("points").len(), 1);
     let EngineResponse::Capabilities(capabilities) = host.ok(remove) else { panic!("another answer") };
     assert_eq!((capabilities.pools, capacity(&host, &[]).pools), (vec![], vec![]));

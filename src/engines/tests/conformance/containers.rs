@@ -87,7 +87,7 @@ fn a_new_mac_address_is_announced_and_what_runs_is_read_back() {
         host.ok(make_template(epoch_token(number), "busybox"));
         host.ok(EngineRequest::Start(epoch_token(number), definition.clone()));
         wait_until("it answers", || host.reaches(address));
-        // Nothing is sent to it from here on, so only an announcement changes the entry.
+        // Nothing is sent to the container from here on, so only an announcement changes the entry.
         let is_known_as =
             |new| host.run(&format!("ip neighbour show {address}")).contains(&mac(new).to_string());
         let changed = Running { server: server(number), mac: Some(mac(77)), is_impaired: false };
@@ -167,7 +167,8 @@ fn a_test_boot_has_no_network_and_says_whether_sip_is_answered() {
         assert_eq!(closed.join().unwrap(), EngineResponse::TestBooted { answers_sip: true });
         assert_eq!(mended.join().unwrap(), EngineResponse::Reached);
     });
-    // It must end within the limit of a boot, which a slow machine misses beside the others.
+    // This server must end within the limit of a boot, which a slow machine misses while the others
+    // run.
     host.refuses(trial(3), ProblemCode::EngineFailed, "no licence");
     assert_eq!(host.stop(2, 0), None);
     host.start(1);

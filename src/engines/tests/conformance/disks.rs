@@ -42,7 +42,7 @@ const ECHO: &[u8] = &[
     0xba, 0xf8, 0x03, 0xec, 0xfe, 0xc0, 0xee, 0xeb, 0xef, // in, inc, out
 ];
 
-/// A disk of 16 MiB with these bytes at these places, and the signature of a boot sector.
+/// A disk of 16 MiB with these bytes at these offsets, and the signature of a boot sector.
 fn disk(host: &Host, chunks: &[(usize, &[u8])]) -> PathBuf {
     let mut bytes = vec![0; 16 << 20];
     for (at, chunk) in chunks.iter().chain(&[(510, &b"\x55\xaa"[..])]) {
@@ -79,7 +79,7 @@ fn free_bytes(host: &Host) -> u64 {
     pools.iter().find(|space| space.pool == SMALL).unwrap().free_bytes
 }
 
-/// Fills the small pool up to so many free bytes.
+/// Fills the small pool until only this many bytes are free.
 fn leave(host: &Host, bytes: u64) {
     host.beside_service("rm -f pools/small/mount/others");
     host.beside_service(&format!("fallocate -l {} pools/small/mount/others", free_bytes(host) - bytes));

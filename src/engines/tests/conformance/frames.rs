@@ -164,7 +164,7 @@ fn send(host: &Host, frames: impl Iterator<Item = (Mac, Frame)>) {
 }
 
 /// Sends frames from the guest. Returns the names of those that reach the bridge: first the ones
-/// without the mark, then the ones with it. The destination of a frame tells its place in the list.
+/// without the mark, then the ones with it. A frame's destination encodes its index in the list.
 fn arrivals(host: &Host, frames: &[(&'static str, Frame)]) -> [Vec<&'static str>; 2] {
     let to = |index: usize| Mac([2, 0xee, 0, 0, 0, index as u8]);
     let listed = |set: &str| host.run(&format!("nft list set bridge seen {set}"));

@@ -139,7 +139,8 @@ fn a_guest_reaches_hosts_and_private_networks_only_where_they_are_opened() {
     lab.is_closed(&lab.outside, "[2001:db8::2]:2223");
     lab.is_closed(&lab.outside, "198.51.100.2:2222");
 
-    // As after an upgrade. The next service knows it without being told.
+    // Restart the service, as an upgrade does. The next one must have the guard without a new
+    // request.
     lab.follow(opening(&["hosts:calls", "private"]));
     lab.host.run("nft flush ruleset");
     lab.host.start_engine_service(&[]);
@@ -184,7 +185,7 @@ fn calls_pass_only_where_they_must(lab: &Lab) {
     wait_until("and so may its fax", || lab.carries(outside, "192.168.7.2:4000", FAX));
     lab.is_closed(outside, "192.168.7.2:2222");
 
-    // As after a failover, no phone at this address has been heard.
+    // As after a failover, no phone at this address has sent anything yet.
     assert!(!lab.carries(outside, "192.168.7.3:5060", SIP));
     let forwards = vec![Forward { protocol: Protocol::Udp, ports: PortRange::single(5_070), to_port: 5_060 }];
     let forwards = vec![(address("10.9.0.1"), OutsideAddress { address: address("198.51.100.2"), forwards })];

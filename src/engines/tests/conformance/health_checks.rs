@@ -1,4 +1,4 @@
-//! Running containers are asked whether they answer, by SIP and by a command.
+//! Health checks of running containers, by SIP and by a command.
 
 use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader, Write};
@@ -114,7 +114,9 @@ fn a_container_is_asked_for_sip_through_its_port_without_a_packet_on_the_bridge(
         thread::spawn(move || answer_one_connection(&behind_deaf_udp, b"SIP/2.0 503 Busy\r\n\r\n")),
     ];
     assert_eq!(check_health(&host, &health_checks), expected);
-    servers.into_iter().for_each(|server| server.join().unwrap());
+    for server in servers {
+    server.join().unwrap();
+    }
     assert!(is_bridge_quiet(&host));
     assert_eq!(filtered(&host, 1), []);
 
@@ -133,13 +135,13 @@ fn no_customer_pays_for_health_checks(host: &Host, nic: &NicConfig) {
     };
     let before = billed();
     assert_eq!(check_health(host, &vec![(1, sip(nic, 5_060)); 100]), [Answered; 100]);
-    // They have some 50,000 bytes. The guest's own ARP and IPv6 go on meanwhile.
+    // The checks have some 50,000 bytes. The guest's own ARP and IPv6 go on meanwhile.
     assert!(billed() - before < 3_000);
     host.run("busybox ping -c 1 -s 5000 10.9.0.1");
     assert!(10_000 < billed() - before);
 }
 
-/// fail2ban counts the requests of each address.
+/// The source addresses must rotate, since fail2ban counts the requests of each address.
 fn the_sources_take_turns(host: &Host, nic: &NicConfig) {
     let socket = in_guest(host, 1, || UdpSocket::bind("0.0.0.0:5076").unwrap());
     let server = thread::spawn(move || {

@@ -28,12 +28,13 @@ pub(crate) const USER: u32 = 65_534;
 pub(crate) const POOL: &str = "main";
 /// Longest wait for a condition that must be reached: far more than a loaded machine needs.
 const DEADLINE: Duration = Duration::from_secs(180);
-/// Shortest and longest pause between two looks. Pauses grow, because many looks start programs.
+/// The shortest and longest pause between two polls. Pauses grow, because many polls start
+/// programs.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(250));
 /// What `ip netns exec` does to /sys: the cgroups are gone afterwards.
 const NEW_SYS: &str = r#"umount --no-mtab --lazy /sys && mount --no-mtab -t sysfs sysfs /sys && exec "$@""#;
 
-/// A folder that goes with its test.
+/// A folder that is removed when its test ends.
 pub(crate) struct Scratch(pub(crate) PathBuf);
 
 pub(crate) struct Host {
@@ -106,7 +107,7 @@ impl Host {
     pub(crate) fn start_engine_service(&mut self, flags: &[&str]) {
         let mut command = self.command("unshare");
         command.args(["--mount", "--propagation", "slave", "setpriv", "--pdeathsig", "KILL"]);
-        // As `nohup … &` would start it. No guest may inherit that.
+        // Start the service as `nohup … &` would. No guest may inherit the ignored signals.
         command.args(["env", "--ignore-signal=HUP,INT"]);
         if self.kind == StoreKind::Btrfs {
             command.args(["sh", "-c", NEW_SYS, "sh"]);

@@ -81,8 +81,8 @@ fn a_file_that_no_container_can_have_is_adapted_and_listed_and_a_refusal_names_a
         host.ok(host.make_from(number, archive));
         host.in_volume(number, facts)
     };
-    let own = seen(1, "own.tar");
-    assert!(own.starts_with("755 65534 7\nuser 1001\n/"), "{own}");
+    let from_own_tar = seen(1, "own.tar");
+    assert!(from_own_tar.starts_with("755 65534 7\nuser 1001\n/"), "{from_own_tar}");
     for line in [
         "/home/ana and files in it: its owner 234401104:7 is not below 65536; now 65534:7 (nobody)\n",
         "/home/ana/tool: its owner 234401104:7 is not below 65536; now 65534:7 (nobody), without set-id bits\n",
@@ -92,7 +92,7 @@ fn a_file_that_no_container_can_have_is_adapted_and_listed_and_a_refusal_names_a
         ": its path is too deep; LEFT OUT\n",
         "NOT ALL ADAPTED: '/etc/NetworkManager' is a link to nothing\n",
     ] {
-        assert!(own.contains(line), "{line} is not in {own}");
+        assert!(from_own_tar.contains(line), "{line} is not in {from_own_tar}");
     }
     let dumped = seen(2, "dump.tar");
     assert!(dumped.starts_with("755 65534 7\ngroup 4\n/"), "{dumped}");

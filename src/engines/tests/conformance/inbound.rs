@@ -32,7 +32,8 @@ const CALLS: [&[u8]; 7] = [
     b"\x00\x00\x01\x02\x00\x00",
     b"REGISTER sip:pbx SIP/2.0",
 ];
-/// Sends the server a datagram from the stranger, behind tags of VLAN 0: PORT TAGS.
+/// Sends the server a datagram from the unknown source, behind tags of VLAN 0. Its arguments are
+/// PORT and TAGS.
 const SEND_TAGGED: &str = "import socket, struct, sys
 port, tags = map(int, sys.argv[1:])
 words = [0x4500, 33, 0, 0, 0x4011, 0, 0x0a09, 52, 0x0a09, 1]
@@ -108,13 +109,13 @@ fn server_socket(host: &Host, port: u16) -> UdpSocket {
     patient(in_guest(host, SERVER, || UdpSocket::bind(("::", port)).unwrap()))
 }
 
-/// Waits until a question has come, and then until its answer has.
+/// Waits until a request has arrived, and then until its answer has.
 #[track_caller]
 fn exchange(asker: &UdpSocket, answerer: &UdpSocket, at: SocketAddr, question: &[u8]) {
     wait_until(&format!("{at} answers"), || {
         asker.send_to(question, at).unwrap();
         let Ok((_, from)) = answerer.recv_from(&mut [0; 8]) else { return false };
-        // It is too large for one frame.
+        // The answer is too large for one frame.
         answerer.send_to(&[b'a'; 2_000], from).unwrap();
         asker.recv(&mut [0; 8]).is_ok()
     });
@@ -169,7 +170,9 @@ fn a_closed_server_takes_calls_and_answers_and_its_named_visitors() {
     host.run("ip link add uplink up master br9 type veth peer name wire");
     host.run("ip link set wire arp off up");
     let everywhere = |number| NETWORKS.map(|network| Visitor::new(&host, network, number));
-    everywhere(STRANGER).into_iter().for_each(an_open_server_notes_its_visitors);
+    for visitor in everywhere(STRANGER) {
+    an_open_server_notes_its_visitors(visitor);
+    }
     wait_until("two tags are stripped", || arrives_tagged(&host, 161, 2));
     closing_cuts_nothing_that_is_under_way(&host);
 
@@ -239,7 +242,7 @@ fn closing_cuts_nothing_that_is_under_way(host: &Host) {
     stranger.reaches_tcp(3_306);
     reconfigure(host, SERVER, with_rules(host, true));
     stream.unwrap().write_all(b"hello").unwrap();
-    // An attempt that was given up may stand before it.
+    // An abandoned attempt may be ahead of this connection in the queue.
     assert!(listener.incoming().any(|accepted| accepted.unwrap().read_exact(&mut [0; 5]).is_ok()));
     wait_until("the peer of its own tunnel gets through", || {
         peer.send_to(b"hello", (stranger.server, 1_194)).unwrap();
@@ -282,7 +285,7 @@ fn calls_and_answers_pass(stranger: Visitor<'_>) {
     wait_until("it connects", || {
         in_guest(host, SERVER, || TcpStream::connect_timeout(&web, ATTEMPT).is_ok())
     });
-    // A trunk of IAX2, and a question for a name server, which both begin like RTP.
+    // A trunk of IAX2, and a DNS query, which both begin like RTP.
     let carrier = stranger.socket();
     exchange(&server_socket(host, 4_569), &carrier, carrier.local_addr().unwrap(), CALLS[0]);
     assert!(!stranger.delivers(4_569, b"hello"), "only the port that was asked may answer");

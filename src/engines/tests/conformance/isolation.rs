@@ -14,7 +14,7 @@ use crate::ports::{filtered_under, in_guest, in_mode, reconfigure};
 const ATTEMPT: Duration = Duration::from_millis(100);
 const PEERS: u16 = 7_100;
 const CONSOLE: u16 = 8_443;
-/// The place of the host among the numbers of its servers.
+/// The number that stands for the host among the numbers of its servers.
 const HOST: u8 = 0;
 
 /// Server 1 is in 10.9.0.0/24 and fd09::/64, and server 2 in 10.8.0.0/24 and fd08::/64.
@@ -86,7 +86,7 @@ fn a_guest_reaches_no_port_of_the_cluster_and_only_answers_a_closed_network() {
     host.run("ip address add 192.0.2.7/32 dev lo");
     let isolation = two_customers(Some(Reach { server: server(2), networks: None, console: true }));
     host.ok(EngineRequest::Isolate(isolation.clone()));
-    // The next service knows the isolation without being told.
+    // The next service must have the isolation without a new request.
     host.start_engine_service(&[]);
     for number in [1, 2] {
         host.ok(make_template(epoch_token(number), "busybox"));
@@ -153,7 +153,7 @@ fn a_closed_network_is_only_answered(host: &Host) {
         wait_until("a ping is answered", || {
             host.shell(2, &format!("ping -c 1 -W 1 {customer} >/dev/null; echo $?")) == "0\n"
         });
-        // None of this lets the customer begin.
+        // None of this lets the customer's server open a connection.
         is_closed(host, (1, 2), address(caller, 5_060));
     }
 }

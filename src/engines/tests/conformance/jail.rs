@@ -34,9 +34,9 @@ fn a_machine_can_neither_open_its_neighbour_s_disk_nor_signal_its_process() {
     require_root!();
     let host = with_machines([1, 2]);
     assert_eq!([1, 2].map(|number| host.start(number)), [1, 2].map(running));
-    let [own, other] = [1, 2].map(|number| host.process(number, "qemu.pid"));
-    assert_ne!(user_of(&own), user_of(&other));
-    assert!(signals(&own, &own) && !signals(&own, &other));
+    let [qemu_pid, other] = [1, 2].map(|number| host.process(number, "qemu.pid"));
+    assert_ne!(user_of(&qemu_pid), user_of(&other));
+    assert!(signals(&qemu_pid, &qemu_pid) && !signals(&qemu_pid, &other));
 
     // Everybody may read this disk, so only the root folder keeps QEMU from it.
     let open_disk = empty_disk(&host.scratch.0, "open.qcow2", &[]);
@@ -45,15 +45,15 @@ fn a_machine_can_neither_open_its_neighbour_s_disk_nor_signal_its_process() {
         let said = opens(&host, 1, disk);
         assert!(said.contains("No such file"), "{said}");
     }
-    assert_eq!(fs::read_dir(format!("/proc/{own}/root/")).unwrap().count(), 0);
-    let descriptors = fs::read_dir(format!("/proc/{own}/fd")).unwrap().flatten();
+    assert_eq!(fs::read_dir(format!("/proc/{qemu_pid}/root/")).unwrap().count(), 0);
+    let descriptors = fs::read_dir(format!("/proc/{qemu_pid}/fd")).unwrap().flatten();
     assert_eq!(descriptors.filter(|entry| entry.path().is_dir()).count(), 0, "a folder leads out of a root");
 
-    let cgroups = fs::read_to_string(format!("/proc/{own}/cgroup")).unwrap();
+    let cgroups = fs::read_to_string(format!("/proc/{qemu_pid}/cgroup")).unwrap();
     let name = cgroups.lines().find_map(|line| Some(line.split_once("/qemu.")?.1)).expect(&cgroups);
     let in_cgroups =
         |script: &str| host.beside_service(&format!("find /sys/fs/cgroup -name qemu.{name} | {script}"));
-    assert_eq!(in_cgroups("while read own; do cat $own/cgroup.procs; done | sort -u").trim(), own);
+    assert_eq!(in_cgroups("while read own; do cat $own/cgroup.procs; done | sort -u").trim(), qemu_pid);
     assert_eq!(in_cgroups("while read own; do cat $own/pids.max 2>/dev/null || true; done"), "2048\n");
     host.stop(1, 0);
     assert_eq!(in_cgroups("cat"), "");
@@ -98,7 +98,9 @@ fn a_new_machine_gets_no_nested_virtualization() {
 fn with_machines<const N: usize>(numbers: [u8; N]) -> Host {
     let host = Host::new(StoreKind::Qcow2);
     let disk = empty_disk(&host.scratch.0, "disk.qcow2", &[]);
-    numbers.into_iter().for_each(|number| drop(host.ok(make(epoch_token(number), image(&disk), None))));
+    for number in numbers {
+    host.ok(make(epoch_token(number), image(&disk), None));
+    }
     host
 }
 

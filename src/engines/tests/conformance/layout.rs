@@ -86,7 +86,7 @@ impl Layout {
         self
     }
 
-    /// Writes it into a new folder below this one.
+    /// Writes the layout into a new folder below `below`.
     pub(crate) fn write(&self, below: &Path) -> PathBuf {
         let folder = below.join(format!("image-{}", fs::read_dir(below).unwrap().count()));
         fs::create_dir_all(folder.join("blobs/sha256")).unwrap();

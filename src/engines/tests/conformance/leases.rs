@@ -21,7 +21,7 @@ use crate::ports::{in_guest, in_mode, reboot, reconfigure};
 
 pub(crate) const HOUR: Duration = Duration::from_secs(3_600);
 pub(crate) const SOON: Duration = Duration::from_millis(500);
-/// Notes each boot, reboots at `SIGTERM`, and ends in order at `SIGUSR1`.
+/// Records each boot, reboots at `SIGTERM`, and exits cleanly at `SIGUSR1`.
 const GUEST: &str = "trap 'busybox reboot -f -n' TERM; trap 'echo stopped >/last; exit' USR1
     echo >>/boots; while :; do sleep 999 & wait; done";
 const ADDRESS: &str = "10.9.0.1";
@@ -71,8 +71,8 @@ pub(crate) fn lease(length: Duration, number: u8, grace_seconds: u32) -> EngineR
     EngineRequest::LeaseFrom(LeaseGrant { renewed: vec![(server(number), grace_seconds)], ..grant(length, &[]) })
 }
 
-/// Takes the script for its ports from a running container. For as long as that runs, the service
-/// cannot promise to unplug servers, and stops them as on a kernel without the classifier.
+/// Removes the port script from a running container. While that container runs, the service cannot
+/// promise to unplug servers, and stops them as on a kernel without the classifier.
 pub(crate) fn leave_leases_to_the_watchdog(host: &mut Host, number: u8) {
     host.kill_service();
     let path = host.client.directory().join(format!("servers/{}/config", server(number)));
@@ -246,7 +246,7 @@ fn a_late_request_gives_no_time_and_an_overtaken_or_absurd_one_changes_nothing()
 
     release(&host, 1);
     is_plugged(&host);
-    // A server without a lease gets an ended one.
+    // Revoking gives a server without a lease an expired one.
     revoke(&host, 1);
     is_unplugged(&host);
 }
@@ -280,12 +280,13 @@ fn servers_of_earlier_versions_get_the_deadline_or_the_service_promises_none() {
     host.start(1);
     host.start(2);
     host.kill_service();
-    // The first has a script that knows no leases, and the qdisc of an earlier version's questions.
+    // The first server has a script that knows no leases, and the qdisc of an earlier version's
+    // health checks.
     let script = fs::read_to_string(first.join("port-up")).unwrap();
     fs::write(first.join("port-up"), script.split_once("[ -e lease ]").unwrap().0).unwrap();
     host.run(&format!("tc qdisc add dev {} ingress", port(&host)));
     host.start_engine_service(&[]);
-    // The second has no script at all.
+    // The second server has no script at all.
     leave_leases_to_the_watchdog(&mut host, 2);
 
     let answer = host.ok(EngineRequest::LeaseFrom(grant(Duration::ZERO, &[2])));
@@ -373,7 +374,7 @@ fn watch(host: &Host, claim: Option<u64>) -> Findings {
     findings
 }
 
-/// Broadcasts a claim for server 1 as one would who lacks the key.
+/// Broadcasts a claim for server 1, as an attacker without the key would.
 fn forge_claim(host: &Host) {
     let script = "import socket, sys
 wire = socket.socket(socket.AF_PACKET, socket.SOCK_RAW); wire.bind(('br9', 0))

@@ -78,15 +78,15 @@ fn limits_have_defaults_change_live_and_outlast_a_reboot_and_the_guest_cannot_li
     let counts_swap = !cgroup_files(&host, "memory.swap.max memory.memsw.limit_in_bytes").is_empty();
     let usual =
         Seen { processes: "4096".into(), memory_mib: 64, swap_mib: counts_swap.then_some(32), throttles: 0 };
-    let own =
+    let changed =
         Seen { processes: "40".into(), memory_mib: 128, swap_mib: counts_swap.then_some(8), throttles: 2 };
     assert_eq!(seen(&host), usual);
     host.ok(EngineRequest::Reconfigure(epoch_token(1), limited(&host, 128)));
-    assert_eq!(seen(&host), own);
+    assert_eq!(seen(&host), changed);
 
     let said = String::from_utf8(host.session(script(1, LIFT), b"").data).unwrap();
     assert!(said.starts_with("40\n") && !said.contains("escaped"), "{said}");
-    assert_eq!(seen(&host), own);
+    assert_eq!(seen(&host), changed);
     let weight = cgroup_files(&host, "cpu.shares cpu.weight");
     assert!(["1024", "100"].contains(&weight.as_str()), "all its processes have one equal share: {weight}");
 
@@ -95,7 +95,7 @@ fn limits_have_defaults_change_live_and_outlast_a_reboot_and_the_guest_cannot_li
     assert!(!cgroup_files(&host, "pids.events").starts_with("max 0"), "a fork was refused");
 
     reboot_from_inside(&host);
-    wait_until("the changed limits are back", || seen(&host) == own);
+    wait_until("the changed limits are back", || seen(&host) == changed);
     host.ok(EngineRequest::Reconfigure(epoch_token(1), host.definition(1)));
     assert_eq!(seen(&host), usual);
 
@@ -103,7 +103,7 @@ fn limits_have_defaults_change_live_and_outlast_a_reboot_and_the_guest_cannot_li
     host.ok(EngineRequest::Start(epoch_token(1), limited(&host, 128)));
     host.kill_service();
     reboot_from_inside(&host);
-    assert_eq!(seen(&host), own, "the limits of the start need no service");
+    assert_eq!(seen(&host), changed, "the limits of the start need no service");
 }
 
 #[test]

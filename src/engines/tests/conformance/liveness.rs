@@ -1,4 +1,4 @@
-//! The service tells how long a server has run, how its runs have ended, and what ails a pool.
+//! The service reports how long a server has run, how its runs have ended, and the faults of pools.
 
 use std::fs;
 use std::os::unix::fs::{MetadataExt, chown};
@@ -24,7 +24,7 @@ pub(crate) fn liveness(host: &Host, number: u8) -> Option<ServerLiveness> {
     all_liveness(host).servers.into_iter().find(|liveness| liveness.server == server(number))
 }
 
-/// Waits until the vitals of a server are as wanted, and returns them.
+/// Waits until the liveness of a server is as wanted, and returns it.
 #[track_caller]
 pub(crate) fn liveness_once(
     host: &Host,

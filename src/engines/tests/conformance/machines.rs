@@ -99,7 +99,7 @@ fn a_machine_boots_is_read_back_and_stops_gracefully() {
 
     its_filter_follows_its_options(&host, &in_guest);
     its_closed_port_admits_only_the_named(&host);
-    // The questions must leave the deadline on the port.
+    // The health checks must leave the deadline on the port.
     renew(&host, HOUR, &[1]);
     it_is_asked_for_sip_by_a_host_without_an_address(&host, &in_guest);
     it_is_unplugged_at_the_end_of_its_lease(&mut host);
@@ -156,7 +156,7 @@ fn it_is_asked_for_sip_by_a_host_without_an_address(host: &Host, in_guest: &dyn 
     count_on_bridge(host);
     for nic in &nics {
         let questions = [5_060, 5_071, 5_075].map(|port| (1, sip(nic, port)));
-        // It has a default route only for IPv4.
+        // The machine has a default route only for IPv4.
         let reply = if nic.gateway.is_ipv4() { Answered } else { Nearby };
         wait_until("it answers over UDP and TCP", || check_health(host, &questions) == [reply, reply, Silent]);
     }
@@ -230,7 +230,7 @@ fn a_disk_that_names_other_files_is_refused_and_emulation_must_be_allowed() {
         host.refuses(check, ProblemCode::Missing, "allow emulation");
         host.refuses(start, ProblemCode::Missing, &capabilities.virtualization.to_string());
     }
-    // As a snapshot from another host could have it.
+    // A snapshot from another host could have such a disk.
     fs::copy(backed, disk_of(&host, 1)).unwrap();
     host.refuses(
         EngineRequest::Start(epoch_token(1), host.definition(1)),

@@ -1,5 +1,5 @@
-//! Live moves between two engine services. The test carries their frames, so it can strike at each
-//! of their messages.
+//! Live moves between two engine services. The test carries their frames, so it can inject a fault
+//! at each of their messages.
 
 use std::io::Read;
 use std::net::Shutdown;
@@ -19,7 +19,7 @@ use crate::session::Session;
 use crate::small_machine::{count, has_counted, is_running, make_counter};
 
 /// The first bytes of the frames with which the steps of a move begin: the description, the
-/// target's consent, the disk, its end, the memory, the target's receipt, and the source's word.
+/// target's consent, the disk, its end, the memory, the target's receipt, and the source's `Go`.
 const STEPS: [&[u8]; 7] =
     [b"\0{\"Hardware", b"\0\"Ready", b"\x02", b"\0\"Mirrored", b"\x03", b"\0\"Loaded", b"\0{\"Go"];
 
@@ -132,7 +132,7 @@ impl Pair {
             Disruption::TargetService => self.hosts[1].start_engine_service(&[]),
             Disruption::Cut | Disruption::TargetQemu => {}
         }
-        // Before its last word the source needs neither the target nor the log to go on.
+        // Before it has sent `Go`, the source needs neither the target nor the log to go on.
         let may_be_said =
             step == STEPS[6] || (step == STEPS[5] && matches!(disruption, Disruption::TargetService | Disruption::TargetQemu));
         if !may_be_said {

@@ -30,13 +30,13 @@ fn with(host: &Host, addresses: &[(u8, &str)], hundredths: Option<u32>) -> RunCo
     RunConfig { nic: addresses.next(), more_addresses: addresses.collect(), options, ..host.definition(1) }
 }
 
-/// Its addresses and default routes, as the container sees them.
+/// The container's addresses and default routes, as it sees them.
 fn seen(host: &Host) -> String {
     let script = "ip -o address | awk '/global/ {print $2, $4}' | sort; (ip route; ip -6 route) | awk '/^default/ {print $3}'";
     host.shell(1, script).trim().replace('\n', ", ")
 }
 
-/// Microseconds in each 100 ms.
+/// The container's CPU quota, in microseconds for each 100 ms.
 fn quota(host: &Host) -> Option<u32> {
     let files = r#"find . -path "*/lxc.payload.$0/cpu.max" -o -path "*/lxc.payload.$0/cpu.cfs_quota_us""#;
     let text = host.in_cgroups(1, &format!("cat $({files})"));

@@ -1,4 +1,4 @@
-//! The same life of a server with every pair of engine and store.
+//! The same life cycle of a server with every pair of engine and store.
 
 use std::fs;
 use std::process::Command;
@@ -90,7 +90,7 @@ fn live(Pair { mut host, contents, mark, read_mark }: Pair) {
         host.ok(EngineRequest::Wipe(epoch_token_in(1, 2)));
     }
     assert_eq!(host.running(), []);
-    // A slow pool first gets an answer without fresh figures.
+    // A slow pool first gets an answer without fresh metrics.
     wait_until("the volume is missed", || {
         host.execute(EngineRequest::Inspect(server(1))).is_err_and(|problem| {
             problem.code == ProblemCode::Missing && problem.detail.contains("has no volume")

@@ -30,7 +30,7 @@ pub(crate) fn reconfigure(host: &Host, number: u8, definition: RunConfig) {
     host.ok(EngineRequest::Reconfigure(epoch_token(number), definition));
 }
 
-/// Sets an isolation, and returns what the filter of a server has met.
+/// Sets an isolation, and returns the packets that a server's filter has caught.
 pub(crate) fn filtered_under(host: &Host, isolation: &Isolation, number: u8) -> Vec<Filtered> {
     let EngineResponse::Filtered(reports) = host.ok(EngineRequest::Isolate(isolation.clone())) else {
         panic!("another answer")
@@ -62,7 +62,8 @@ fn count_claims(host: &Host) {
     output_of(host.command("nft").arg(rules));
 }
 
-/// Waits until the filter has met the claim that a guest makes as it boots. None has passed.
+/// Waits until the filter has caught the claim that a guest makes as it boots, and checks that none
+/// has passed.
 #[track_caller]
 fn has_dropped_the_claim(host: &Host) {
     wait_until("the claim is noted", || host.run("nft list ruleset netdev").contains(FOREIGN));

@@ -1,4 +1,4 @@
-//! Requests that only look, and what a wipe leaves.
+//! Read-only requests, and what a wipe leaves.
 
 use std::fs;
 
@@ -102,7 +102,7 @@ fn a_wipe_leaves_a_volume_that_this_service_has_neither_made_nor_started() {
     let site = PoolSite::Loop(256 << 20);
     host.ok(EngineRequest::MakePool { name: "moved".to_owned(), kind: StoreKind::Btrfs, site });
     host.ok(make_template(epoch_token(1), "busybox"));
-    // Root deletes a fence that a wrong epoch has raised.
+    // Root deletes the record of a wrong epoch.
     fs::remove_file(host.client.directory().join(format!("fences/{}.json", server(1)))).unwrap();
     host.start(1);
     host.beside_service(&format!("btrfs subvolume create pools/moved/mount/palisade/volumes/{}", server(1)));

@@ -28,7 +28,7 @@ fn run(arguments: &[String]) -> Result<(), Box<dyn Error>> {
         let socket = UdpSocket::bind("0.0.0.0:5060")?;
         loop {
             let (_, asker) = socket.recv_from(&mut [0; 8])?;
-            // Like a real PBX, it lives on if it has no route to the asker.
+            // Like a real PBX, this one keeps running if it has no route to the sender.
             let _may_lack_a_route = socket.send_to(b"SIP/2.0 200 OK\r\n\r\n", asker);
         }
     }

@@ -1,4 +1,4 @@
-//! The service itself: its socket, fences, leases, turns and end.
+//! The service itself: its socket, epochs, leases, locks and shutdown.
 
 use std::fs::{self, Permissions};
 use std::io::{Read, Write};
@@ -152,7 +152,9 @@ fn epochs_outlive_the_service_and_a_wipe_ends_its_epoch() {
             EngineRequest::SetMac(epoch_token, crate::host::mac(7)),
             EngineRequest::Snapshot(epoch_token, point(1)),
         ];
-        late.into_iter().for_each(|request| host.refuses(request, ProblemCode::Fenced, words));
+        for request in late {
+        host.refuses(request, ProblemCode::Fenced, words);
+        }
     }
     host.refuses(EngineRequest::Wipe(epoch_token_in(1, 4)), ProblemCode::Fenced, "(epoch 4 < 5)");
     host.ok(EngineRequest::Wipe(epoch_token_in(2, 5)));

@@ -12,11 +12,11 @@ use log_format::event::{AddressFilter, ProblemCode, StoreKind};
 use crate::host::{Host, epoch_token, mac, make_template, require_root, server, wait_until};
 use crate::ports::{filtered, in_guest, in_mode};
 
-fn wake(definition: &RunConfig, own: SocketAddr, peer: SocketAddr) -> EngineRequest {
+fn wake(definition: &RunConfig, local: SocketAddr, peer: SocketAddr) -> EngineRequest {
     EngineRequest::Wake(
         server(1),
         definition.clone(),
-        vec![DeadConnection { own, peer, sequence: 0, acknowledged: 0 }],
+        vec![DeadConnection { own: local, peer, sequence: 0, acknowledged: 0 }],
     )
 }
 

@@ -77,7 +77,9 @@ except OSError: pass";
 fn power_off(pools: Pools, lost: impl IntoIterator<Item = Disk>) {
     drop(pools);
     sh("umount /mnt/srv");
-    lost.into_iter().for_each(drop);
+    for disk in lost {
+    drop(disk);
+    }
 }
 
 fn boot() -> Pools {
@@ -168,7 +170,9 @@ fn a_scrub_blames_the_disk_that_rots_and_names_the_file_that_no_disk_has() {
 
         write("voicemail");
         sh(&format!("cd {}; mkfifo pipe; ln -s /dev/zero link; truncate -s 1P holes", file("")));
-        ["a", "b"].into_iter().for_each(|disk| rot(disk, "voicemail"));
+        for disk in ["a", "b"] {
+        rot(disk, "voicemail");
+        }
         assert!(pools.scrub(POOL, &context).unwrap_err().detail.contains("cannot be repaired"));
         let damaged = DamagedFile { server: SERVER, path: "/voicemail".to_owned(), is_copy: false };
         assert_eq!(flaws(&boot()), [PoolFlaw::Damaged(vec![damaged])]);

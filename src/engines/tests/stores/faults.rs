@@ -101,12 +101,13 @@ async fn attempt(a: &mut Host, b: &mut Host, shipment: &TransferRequest, fault: 
         }
         true
     };
-    let result = through_proxy(clients, shipment, Some(place).filter(|_| !is_at_end), strike).await;
+    let offset = if is_at_end { None } else { Some(place) };
+    let result = through_proxy(clients, shipment, offset, strike).await;
     let (expected, killed): (&[_], _) = match fault {
         Fault::Cut | Fault::CutAtEnd => (&[Some(ProblemCode::TargetUnreachable)], None),
         Fault::Flip => (&[Some(ProblemCode::CorruptStream)], None),
         Fault::Stall => (&[Some(ProblemCode::CopyTimeout)], None),
-        // What the service had written before may be all.
+        // The service may have written the whole stream before it was killed.
         Fault::KillSource => (&[Some(ProblemCode::EnginesUnreachable), None], Some(a)),
         Fault::KillTarget => (&[Some(ProblemCode::EnginesUnreachable)], Some(b)),
         Fault::KillTargetAtEnd => (&[Some(ProblemCode::EnginesUnreachable), None], Some(b)),
@@ -140,7 +141,7 @@ async fn no_fault_corrupts_or_loses_a_snapshot(kind: StoreKind) {
         for fault in [Cut, Flip, Stall, KillSource, KillTarget, CutAtEnd, KillTargetAtEnd] {
             attempts += 1;
             let prng = noise(round << 8 | fault as u64, 5);
-            // A quarter of the places are among the first messages.
+            // A quarter of the faults hit the first messages.
             let range = if prng[4] < 64 { 1_000 } else { CHANGE_BYTES };
             let place = u32::from_le_bytes(*prng.first_chunk().unwrap()) as usize % range;
             let data = a.change(0, &noise(attempts, CHANGE_BYTES), attempts as u16);
@@ -204,7 +205,8 @@ async fn a_cut_transfer_resumes_or_starts_again_if_a_snapshot_is_gone(kind: Stor
 
     // Smaller changes to a machine's disk get no spool.
     let size = if kind == StoreKind::Qcow2 { 17 * MIB } else { 2 * MIB };
-    // The base of a cut transfer is dropped: its bytes are of no use, and in no one's way.
+    // The base of a cut transfer is dropped. Its spooled bytes are useless, but must not block the
+    // next transfer.
     let data = a.change(MIB, &noise(2, size), 2);
     cut(&a, &b, &shipment(2, Some(1))).await;
     a.drop_point(1).await;
@@ -212,7 +214,7 @@ async fn a_cut_transfer_resumes_or_starts_again_if_a_snapshot_is_gone(kind: Stor
     assert!(restarted.resumed_from == 0 && restarted.fallback.unwrap().contains("no longer common"));
     b.assert_holds(2, &data);
 
-    // The snapshot of a cut transfer is dropped, and the next one goes.
+    // The snapshot of a cut transfer is dropped, and the next one is transferred.
     a.change(0, &noise(3, size), 3);
     let spool = cut(&a, &b, &shipment(3, Some(2))).await;
     a.drop_point(3).await;

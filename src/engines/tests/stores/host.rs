@@ -49,7 +49,7 @@ pub(crate) struct Host {
 }
 
 impl Host {
-    /// Without a service.
+    /// Makes a host without starting its service.
     pub(crate) fn new(name: &str, kind: StoreKind, site: &PoolSite) -> Self {
         let client = Client::beside(&Path::new(SCRATCH).join(name));
         let pools = Pools::open(client.directory()).unwrap();
@@ -230,7 +230,8 @@ pub(crate) async fn connect(listener: TcpListener) -> (TcpStream, TcpStream) {
     (near, far)
 }
 
-/// A second stream, if one follows, gets a connection of its own.
+/// Transfers a snapshot over the two ends of a connection. A second stream, if one follows, gets a
+/// connection of its own.
 pub(crate) async fn ship(
     source: &Client,
     target: &Client,

@@ -27,7 +27,7 @@ macro_rules! for_every_store {
     };
 }
 
-/// The same, and also in an image of a shared pool.
+/// Like `for_every_store`, and also in an image of a shared pool.
 macro_rules! for_every_store_and_ceph {
     ($($test:ident),* $(,)?) => {
         for_every_store!($($test),*);

@@ -1,4 +1,4 @@
-//! Pools grow, show the room of the disk under them, and are removed.
+//! Pools grow, show the free space of the disk under them, and are removed.
 
 use std::fs::File;
 use std::path::Path;
@@ -38,7 +38,7 @@ fn a_pool_in_a_file_grows_while_it_is_used_and_never_shrinks() {
             let grow = |bytes| pools.grow(POOL, bytes, &CallContext::default());
             let free = || pools.space()[0].free_bytes;
             let before = free();
-            // As a service leaves it that is killed after the first step.
+            // Imitate a service that is killed after the first step.
             sh(&format!("truncate -s 400M {}/pools/main/{begun}", folder.display()));
             for bytes in [2 * SIZE, 2 * SIZE, 3 * SIZE] {
                 grow(bytes).unwrap();
@@ -92,7 +92,7 @@ async fn a_pool_in_a_file_is_removed_only_when_it_holds_nothing(kind: StoreKind)
         assert_eq!((sh("ls /mnt/service/pools"), pools.survey()), (String::new(), vec![]));
     }
 
-    // As a service leaves it that is killed after it has marked the pool.
+    // Imitate a service that is killed after it has marked the pool.
     pools.make(POOL, kind, &site, &context).unwrap();
     sh(r#"cd /mnt/service; umount pools/main/mount
         sed -i 's/"is_made":true/"is_made":false,"is_removed":true/' pools.json"#);

@@ -74,8 +74,8 @@ fn a_pool_is_refused_where_it_could_do_harm() {
 }
 
 async fn a_pool_that_is_not_listed_is_never_erased(kind: StoreKind) {
-    let own = PoolSite::Loop(256 << 20);
-    let host = Host::new("a", kind, &own);
+    let loop_site = PoolSite::Loop(256 << 20);
+    let host = Host::new("a", kind, &loop_site);
     let data = host.create(MIB);
     let folder = host.client.directory().display().to_string();
     let make = |kind, site: &PoolSite| {
@@ -85,7 +85,7 @@ async fn a_pool_that_is_not_listed_is_never_erased(kind: StoreKind) {
     // The list is lost, or is one from before the pool was finished.
     for list in ["true", "sed s/true/false/ /mnt/listed"] {
         for (kind, site) in [
-            (kind, own.clone()),
+            (kind, loop_site.clone()),
             (StoreKind::Btrfs, PoolSite::Loop(128 << 20)),
             (StoreKind::Qcow2, PoolSite::Default),
             (StoreKind::Qcow2, existing("/mnt/empty")),
@@ -97,7 +97,7 @@ async fn a_pool_that_is_not_listed_is_never_erased(kind: StoreKind) {
     }
     if kind == StoreKind::Zfs {
         sh(&format!("cd {folder}; rm pools.json; mv pools/main /mnt/away"));
-        assert!(make(kind, &own).unwrap_err().detail.contains("zpool export"));
+        assert!(make(kind, &loop_site).unwrap_err().detail.contains("zpool export"));
         sh(&format!("mv /mnt/away {folder}/pools/main"));
     }
     sh(&format!("cp /mnt/listed {folder}/pools.json"));
@@ -122,7 +122,7 @@ fn only_the_remains_of_an_attempt_are_cleared() {
         let problem = make(&PoolSite::Default).unwrap_err();
         assert!(problem.detail.starts_with(&format!("{folder}/pools/main/palisade exists")), "{problem}");
 
-        // As a service leaves it that is killed before the pool is listed.
+        // Imitate a service that is killed before the pool is listed.
         sh(&format!("cd {folder}; cp /mnt/begun pools.json; touch pools/main/unfinished"));
         make(&PoolSite::Loop(128 << 20)).unwrap();
         assert_eq!(sh(&format!("ls {folder}/pools/main")), "mount\npool.img");
@@ -137,8 +137,8 @@ fn a_wipe_does_not_reach_into_what_is_mounted_in_a_volume() {
         for (name, kind) in [("a", StoreKind::Btrfs), ("b c", StoreKind::Qcow2)] {
             let host = Host::new(name, kind, &PoolSite::Loop(256 << 20));
             let draft = host.store.draft(SERVER, None, &CallContext::default()).unwrap().display().to_string();
-            let own = if kind == StoreKind::Btrfs { "btrfs subvolume create" } else { "mkdir" };
-            sh(&format!("cd '{draft}'; {own} own; mkdir other; mount --bind /mnt/fs other"));
+            let create = if kind == StoreKind::Btrfs { "btrfs subvolume create" } else { "mkdir" };
+            sh(&format!("cd '{draft}'; {create} own; mkdir other; mount --bind /mnt/fs other"));
             assert!(host.store.wipe(SERVER).unwrap_err().detail.contains("/other; unmount it"));
             assert_eq!(sh(&format!("umount '{draft}/other'; cat /mnt/fs/theirs/file")), "kept");
             host.store.wipe(SERVER).unwrap();

@@ -99,7 +99,7 @@ fn an_image_changes_hosts_by_a_detach_or_a_fence_and_has_one_writer() {
         assert_eq!(fs::read_to_string(file_in(&hosts[0])).unwrap(), "cached, synced");
         assert!(fs::read_to_string(file_in(&hosts[0]).with_file_name("table")).unwrap().starts_with("new"));
 
-        // The first host's mount is idle, and so looks well after its fence.
+        // The first host's mount is idle, and so looks healthy after it was fenced.
         sh(&format!("sync -f {}", file_in(&hosts[0]).display()));
         b.attach(&attachment(4), None).unwrap();
         append(&file_in(&hosts[1]), ", elsewhere").unwrap();

@@ -21,7 +21,7 @@ fn named(host: &Host, label: impl std::fmt::Display) -> String {
 
 /// What the server's datasets and snapshots take, rounded down.
 fn used_mib(host: &Host) -> usize {
-    // A snapshot waits for a commit, and so for the figures.
+    // A snapshot waits for a commit, which updates the counts.
     let root = root_of(host);
     let script = format!("zfs snapshot {root}@s; zfs destroy {root}@s; zfs get -Hpo value used {root}/{SERVER}");
     sh(&script).parse::<usize>().unwrap() / MIB
@@ -125,7 +125,7 @@ fn a_pool_opts_out_of_snapshot_tools_unless_its_administrator_has_opted_in() {
             Pools::open(host.client.directory()).unwrap();
             sh(&format!("zfs get -Ho value com.sun:auto-snapshot {root}"))
         };
-        // As an earlier version made it.
+        // Imitate a dataset that an earlier version made.
         assert_eq!(after(&format!("zfs inherit com.sun:auto-snapshot {root}")), "false");
         assert_eq!(after(&format!("zfs set com.sun:auto-snapshot=true {root}")), "true");
         assert!(sh("zpool get failmode $(zpool list -Ho name)").contains("continue"));

@@ -1,4 +1,4 @@
-//! The first rules of a port, which are all that the packets of a call meet.
+//! The first rules of a port, which are the only ones that the packets of a call pass through.
 //!
 //! The kernel compares raw fields of up to four bytes without a function call, and masks those of
 //! exactly four. A lookup among ranges costs as much as the rest of the filter. So these rules
@@ -36,7 +36,7 @@ impl Family {
         network.addr().is_ipv4() == (self == Self::V4)
     }
 
-    /// The words of nftables for the header, and for the set of private networks.
+    /// The names in nftables of the header, and of the set of private networks.
     const fn words(self) -> (&'static str, &'static str) {
         match self {
             Self::V4 => ("ip", "@private4"),
@@ -81,8 +81,8 @@ impl Family {
     }
 }
 
-/// The rules that pass a card's ordinary packets. Each one tests the frame's MAC address and type
-/// last, since that is the dearest comparison.
+/// The rules that pass a NIC's ordinary packets. Each one tests the frame's MAC address and type
+/// last, since that is the most expensive comparison.
 pub(super) fn sent(nic: &FilteredNic, access: &Access<'_>) -> Vec<String> {
     let high: Vec<_> = access.closed_ports().into_iter().filter(|port| *port > LOW_PORTS).collect();
     let mut ports = format!("@th,0,32 & {:#x} != 0", !LOW_PORTS);
@@ -106,7 +106,7 @@ pub(super) fn sent(nic: &FilteredNic, access: &Access<'_>) -> Vec<String> {
 }
 
 /// Tests of a packet's destination, each of which shows that it is in no closed network.
-fn open_targets(family: Family, own: IpNet, access: &Access<'_>) -> Vec<String> {
+fn open_targets(family: Family, own_network: IpNet, access: &Access<'_>) -> Vec<String> {
     if family.closed("daddr", access).is_none() {
         return vec![String::new()];
     }
@@ -116,7 +116,7 @@ fn open_targets(family: Family, own: IpNet, access: &Access<'_>) -> Vec<String> 
         Vec::from_iter(covers.into_iter().map(|cover| compare(offset, "!=", cover))).join(" ")
     };
     let mut tests = Vec::from_iter(family.covers(access).map(outside));
-    tests.extend([compare(offset, "==", own), format!("{header} daddr != {private}")]);
+    tests.extend([compare(offset, "==", own_network), format!("{header} daddr != {private}")]);
     tests
 }
 

@@ -1,5 +1,5 @@
-//! The rules for what reaches a guest, from `inbound.nft`, and those that note its visitors, from
-//! `visits.nft`. docs/internals/networks.md gives the reasons.
+//! The rules for what reaches a guest, from `inbound.nft`, and those that record its *visitors*,
+//! the clients of its ports, from `visits.nft`. docs/internals/networks.md gives the reasons.
 
 use std::net::IpAddr;
 
@@ -14,23 +14,27 @@ use crate::network::filter::access::Access;
 pub(super) const TEMPLATE: &str = include_str!("../inbound.nft");
 pub(super) const VISITS: &str = include_str!("../visits.nft");
 
-/// The most visitors of a card and a family that the guest has answered.
+/// The maximum number of recorded visitors that the guest has answered, for each NIC and family.
 pub(in crate::network::filter) const MAX_SERVED: usize = 1_536;
-/// The most that were refused, and for how many seconds each is kept.
+/// The maximum number of recorded visitors that were refused, and for how many seconds each is
+/// kept.
 pub(in crate::network::filter) const MAX_BARRED: usize = 768;
 pub(in crate::network::filter) const BARRED_SECONDS: u32 = 3_600;
-/// The element of the set `notes` that is as old as the set, and the days after which it expires.
+/// The element of the set `notes` whose age shows when recording began, and the days after which it
+/// expires.
 pub(in crate::network::filter) const BEGUN: u32 = 0;
 pub(in crate::network::filter) const BEGUN_DAYS: u32 = 3_650;
-/// The element of that set which says that a visitor has found no room.
+/// The element of the set `notes` which says that a visitor was not recorded because a set was
+/// full.
 pub(in crate::network::filter) const PARTIAL: u32 = 1;
-/// How fast one port adds visitors. In a week it then fills less than a third of their set.
+/// The rate at which one port may add visitors. In a week it then fills less than a third of their
+/// set.
 const PACE: &str = "2/hour burst 128 packets";
-/// The most ports whose pace is kept, and for how long.
+/// The maximum number of ports whose rate is tracked, and for how long.
 const PACED_PORTS: (usize, &str) = (256, "1d");
 /// The most flows of UDP that others have begun, and how long the guest has for an answer.
 const ASKED: (usize, &str) = (1_536, "10s");
-/// How long answers pass unchecked after an own flow has found no room.
+/// How long answers pass unchecked after a flow that the guest began did not fit into its set.
 const CROWDED: (usize, &str) = (1, "30s");
 /// No call uses these ports of UDP. NFS, IAX2, mDNS and LLMNR have requests that begin like RTP,
 /// and their ports are odd, while those of RTP are even.
@@ -41,13 +45,14 @@ const NO_CALL_PORTS: &str = "{ 0-1023, 2049, 4569, 5353, 5355 }";
 const NOTES: &str = "@th,64,8 != 0x80 @th,64,8 & 0xc0 != 0x80 meta l4proto udp jump $ID_outgoing
 @th,0,32 & 0xe0000000 == 0 @th,64,8 & 0xc0 == 0x80 meta l4proto udp jump $ID_outgoing
 @th,96,32 & 0x0e170000 == 0x120000 meta l4proto tcp jump $ID_accepted";
-/// The same for a datagram that only begins like RTP, as a question for a name server may.
+/// Like [`NOTES`], for a datagram that only begins like RTP, as a DNS query may.
 const LATE_NOTES: &str = "udp dport < 1024 @th,64,8 & 0xc0 == 0x80 jump $ID_outgoing";
-/// What a guest with rules sends is an answer if it has just been asked.
+/// With inbound rules, a datagram from the guest counts as an answer if a request has just arrived
+/// on its flow.
 const IF_ASKED: &str = "ip daddr . udp dport . udp sport @$ID_asked4 goto $ID_visit
 ip6 daddr . udp dport . udp sport @$ID_asked6 goto $ID_visit";
-/// Without rules nothing sees the question, so a datagram from the port of a service stands for an
-/// answer. Linux gives clients the ports from 32,768, among which WireGuard has its own.
+/// Without inbound rules nothing sees the request, so a datagram from the port of a service counts
+/// as an answer. Linux gives clients the ports from 32,768, among which WireGuard has its own.
 const IF_FROM_SERVICE: &str = "udp sport { 0-32767, 51820 } udp dport >= 1024 jump $ID_unless_call
 udp sport < 32768 udp dport >= 32768 return";
 /// The rules that pass RTP to a port from 8,192, in IPv4 and IPv6, again without a function call.
@@ -61,7 +66,7 @@ const RTP: [&str; 2] = [
 /// nothing.
 #[derive(Default)]
 pub(super) struct Additions {
-    /// Their sets and chains.
+    /// The additional sets and chains.
     pub(super) declarations: String,
     /// The rules before the fast path of the chain `sent`, and those after it.
     pub(super) notes: &'static str,
@@ -72,7 +77,7 @@ pub(super) struct Additions {
 }
 
 impl Additions {
-    /// Without rules nothing is added to what the guest receives, which spares its calls a hook.
+    /// Without inbound rules nothing is added for received packets, so calls pass one hook less.
     pub(super) fn new(ports: &InboundPorts, access: &Access<'_>) -> Self {
         let mut added = Self { notes: NOTES, late_notes: LATE_NOTES, ..Self::default() };
         let template = if ports == InboundPorts::OPEN {
@@ -107,7 +112,7 @@ fn for_calls(verdict: &str) -> String {
     format!("{}\n{}", media_rules(verdict), sip_rule(verdict))
 }
 
-/// The words of the template that are the same for all servers.
+/// The template's placeholders and values that are the same for all servers.
 pub(super) fn fixed_words() -> [(&'static str, String); 10] {
     let kept = format!("{}s", PortVisits::KEPT_SECONDS);
     [
