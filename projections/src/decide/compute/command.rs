@@ -1,6 +1,6 @@
-//! The commands about virtual servers. They travel between hosts in the forms of `wire`. The types
-//! inside them travel as they are, so their variants are only ever added at the end, and their
-//! fields never change: see docs/internals/versions.md.
+//! The commands about servers. They travel between hosts in the forms of `wire`. The types inside
+//! them travel as they are, so their variants are only ever added at the end, and their fields
+//! never change: see docs/internals/versions.md.
 
 mod batch;
 mod calls;
@@ -47,40 +47,37 @@ use self::wire::WireCommand;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Retired {}
 
-/// A requested address and network card for a virtual server. The cluster chooses missing values.
+/// A requested address and NIC for a server. The cluster chooses missing values.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct NicRequest {
     /// The name of the network.
     pub network: Option<String>,
     pub address: Option<IpAddr>,
-    /// The card's MAC address.
+    /// The NIC's MAC address.
     pub mac: Option<Mac>,
 }
 
-/// A virtual server to be made. The cluster chooses what is not given.
+/// A server to be made. The cluster chooses what is not given.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewServer {
-    /// The server's name.
     pub name: String,
     /// The template or image from which the server is created.
     pub source: Source,
     /// The encrypted root password.
     pub password: Option<Sealed>,
-    /// The partition (tenant) that will own the server.
+    /// The customer that will own the server.
     pub customer: Option<String>,
-    /// The host that will run the server.
     pub host: Option<HostId>,
     /// The name of the pool that will hold the server's volume.
     pub pool: Option<String>,
     /// Whether the server is a container or a virtual machine.
     pub engine: Option<EngineKind>,
-    /// The server's memory, in bytes.
     pub memory_bytes: Option<u64>,
     /// The seconds that the server gets to shut down before it is killed.
     pub grace_seconds: Option<u32>,
     /// Whether `qemu` may emulate the processor.
     pub may_emulate: bool,
-    /// The server's first network card and address.
+    /// The server's first NIC and address.
     pub nic: NicRequest,
     /// Whether the server is started once it has been created.
     pub is_on: bool,
@@ -106,16 +103,14 @@ impl NewServer {
     }
 }
 
-/// New settings of a virtual server; those that are not given stay.
+/// New settings of a server; those that are not given stay.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct ServerChange {
-    /// The server's new name.
     pub name: Option<String>,
-    /// The new MAC address of the primary card.
+    /// The new MAC address of the primary NIC.
     pub mac: Option<Mac>,
     /// Whether the MAC address is changed at once, while the server runs.
     pub is_live: bool,
-    /// The server's new memory size, in bytes.
     pub memory_bytes: Option<u64>,
     /// The seconds that the server gets to shut down before it is killed.
     pub grace_seconds: Option<u32>,
@@ -134,14 +129,13 @@ pub struct SealedSetup {
     pub has_ssh_key: bool,
 }
 
-/// A virtual server to be made as a copy of another one, on the same host.
+/// A server to be made as a copy of another one, on the same host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewClone {
     /// The server that is copied.
     pub original: ServerId,
-    /// The clone's name.
     pub name: String,
-    /// The clone's first network card.
+    /// The clone's first NIC.
     pub nic: NicRequest,
     /// The name of a replication job that is to include the clone.
     pub replicate: Option<String>,
@@ -156,7 +150,6 @@ pub struct NewClone {
 /// An image to be added to the cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewImage {
-    /// The image's name.
     pub name: String,
     /// A path on the host, or a registry's address.
     pub source: String,
@@ -164,7 +157,7 @@ pub struct NewImage {
     pub host: HostId,
     /// The pool into which that host unpacks the image; `None`: its first one for containers.
     pub pool: Option<String>,
-    /// The partitions that may make servers from the image.
+    /// The customers that may make servers from the image.
     pub offer: ImageOffer,
 }
 
@@ -184,7 +177,7 @@ pub struct NetworkChange {
 pub struct PolicyChange {
     /// The addresses that the cluster gives to servers; `Some(None)`: all of the network.
     pub give: Option<Option<AddressSpan>>,
-    /// The other partitions whose servers may reach the network.
+    /// The other customers whose servers may reach the network.
     pub open_to: Option<Vec<String>>,
     /// Whether the network's servers may reach the console and the API of the hosts.
     pub reaches_console: Option<bool>,
@@ -193,7 +186,6 @@ pub struct PolicyChange {
 /// A schedule to be added or changed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ScheduleDefinition {
-    /// The schedule's settings.
     pub schedule: Schedule,
     /// Whether the schedule is added rather than changed.
     pub is_new: bool,
@@ -223,7 +215,7 @@ pub struct DefaultsChange {
     pub failover: Option<FailoverMode>,
     /// Where servers are backed up.
     pub backup: Option<BackupTarget>,
-    /// How often their backups are proven.
+    /// How often their backups get a restore test.
     pub restore_test_every: Option<ReplicationInterval>,
 }
 
@@ -232,11 +224,11 @@ pub struct DefaultsChange {
 pub enum RoutineResult {
     /// The server has the data of its newest recovery point.
     Unchanged,
-    /// It may have other data.
+    /// The server's data may have changed.
     Changed,
-    /// Its snapshot has arrived, in a stream of so many bytes.
+    /// The snapshot has arrived. The number is the length of its stream, in bytes.
     Copied(u64),
-    /// Its snapshot was not taken, or has not arrived.
+    /// The snapshot was not taken, or has not arrived.
     Failed,
 }
 
@@ -245,10 +237,10 @@ pub enum RoutineResult {
 pub enum Report {
     /// The capabilities of the host's engine service, and the host's lease time in seconds.
     Capabilities { capabilities: Option<HostCapabilities>, lease_seconds: u32 },
-    /// The condition of a virtual server.
+    /// The condition of a server.
     Condition {
         server: ServerId,
-        /// The [`Server::generation`](super::Vps::generation) on which the host acted.
+        /// The [`Server::generation`](super::Server::generation) on which the host acted.
         generation: u64,
         /// The state that the engine reported.
         condition: Condition,
@@ -269,32 +261,32 @@ pub enum Report {
         /// Whether a volume left by a takeover existed and was saved as a snapshot.
         is_kept: bool,
     },
-    /// The leader's timer tick. It starts a scheduled run or a run's next copy, or ends a job whose
-    /// host is inactive.
+    /// The leader's timer tick. It starts a scheduled run or a run's next copy, or ends a task
+    /// whose host is inactive.
     Due,
     /// The state of each network's bridge on the reporting host.
     Bridges(Vec<(ServerNetwork, BridgeState)>),
     /// Snapshots that the log lists are missing from a pool of the reporting host.
     Lost {
-        /// The virtual server from which the snapshots were taken.
+        /// The server from which the snapshots were taken.
         server: ServerId,
-        /// The pool's name.
         pool: String,
         /// The missing snapshots.
         points: Vec<RecoveryPointId>,
     },
     /// The measured size, in bytes, of a snapshot on the reporting host.
     Measured { server: ServerId, point: RecoveryPointId, bytes: u64 },
-    /// The memory of the reporting host, and the room in its pools.
+    /// The memory of the reporting host, and the free space in its pools.
     Capacity(Capacity),
-    /// The kinds of packets that the filters of the reporting host's servers have met.
+    /// The kinds of packets that the address filters of the reporting host's servers have caught.
     Filtered(Vec<(ServerId, Vec<Filtered>)>),
     /// A server of the reporting host has answered OPTIONS on this port.
     SipAnswered { server: ServerId, port: u16 },
-    /// A server of the reporting host stays silent in the run that the log knows since this time.
+    /// A server of the reporting host does not answer. `since` is when its present run began, as
+    /// the log has it.
     Silent { server: ServerId, since: Timestamp },
-    /// New terms for the leases of the reporting host. They replace only the terms that the log has
-    /// since this time, so a late report changes nothing.
+    /// A new lease policy of the reporting host. It replaces only the policy that the log has had
+    /// since `replaces_since`, so a late report changes nothing.
     LeasePolicy { replaces_since: Timestamp, policy: LeasePolicy },
     /// These servers of the reporting host need no lease.
     Waive(Vec<ServerId>),
@@ -311,11 +303,11 @@ pub enum Report {
     VolumeSize { server: ServerId, bytes: u64 },
     /// A fault of a host has begun, or is over.
     Fault(FaultObserved),
-    /// The phones are back that this job has interrupted, or the wait for them is over.
+    /// The phones that this task has interrupted are back, or the wait for them is over.
     PhonesBack { task: TaskId, phones: PhonesBack },
     /// The leader finds that the cluster lacks a safe default that no user has chosen against.
     FirstDefaults,
-    /// How routine copies of the reporting host's servers have got on, each in this run.
+    /// The progress of routine copies of the reporting host's servers, each with its run.
     Routines(Vec<(ServerId, RunId, RoutineResult)>),
     /// The host has removed snapshots that routine copies had displaced.
     SpentRemoved(Vec<Leftover>),
@@ -325,15 +317,16 @@ pub enum Report {
     Hook(engine_protocol::HookResult),
     /// A report about fencing by gateways.
     Fencing(FencingReport),
-    /// A server of the reporting host serves, after an outage that the log has or lacks.
+    /// A server of the reporting host serves again after an outage, which the log may not know of.
     Serves { server: ServerId, report: super::ServiceReport },
-    /// Whether the reporting host has the folder of this dataset's repository from another machine.
+    /// Whether the reporting host has mounted the folder of this dataset's repository from another
+    /// machine.
     Mounted { dataset: String, is_mounted: bool },
-    /// The requests an hour that this hook of the reporting host names.
+    /// The rate limit that this hook of the reporting host declares.
     HookLimit { hook: String, requests_per_hour: Option<u32> },
     /// What the reporting host has learned of its server's calls.
     CallBaseline { server: ServerId, baseline: Box<log_format::event::CallBaseline> },
-    /// The calls of its server look like toll fraud.
+    /// The calls of this server look like toll fraud.
     Fraud(ServerId),
     /// The settings that any event has set. The leader reads the log for them once.
     EarlierChoices(BTreeSet<Choice>),
@@ -345,16 +338,14 @@ pub enum Report {
     /// The reporting host has made a test call by itself.
     TestCall {
         server: ServerId,
-        /// Why it was made.
         occasion: log_format::event::TestCallOccasion,
-        /// The task that has caused it.
+        /// The task that caused the call.
         task: Option<TaskId>,
-        /// What it has found.
         call: log_format::event::TestCall,
     },
-    /// How the reporting host's server writes numbers.
+    /// The number format that the reporting host has learned from a server's calls.
     Dialling { server: ServerId, dialling: Box<log_format::event::Dialling> },
-    /// The destinations that a burst of calls should close to its server.
+    /// The destinations that a server should no longer reach, because of a burst of calls.
     TollStop { server: ServerId, stop: Box<log_format::event::TollStop> },
 }
 
@@ -366,16 +357,14 @@ pub enum Choice {
     Restart(ServerId),
 }
 
-/// A command about virtual servers.
+/// A command about servers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "WireCommand", into = "WireCommand")]
 pub enum ComputeCommand {
-    /// A host's report.
     Report(Report),
     MakePool {
         /// The host on which the pool is created.
         host: HostId,
-        /// The pool's name.
         name: String,
         /// The pool's storage technology.
         kind: StoreKind,
@@ -386,31 +375,31 @@ pub enum ComputeCommand {
     /// Change the network with this name, and its policy.
     ChangeNetwork { name: String, change: NetworkChange, policy: PolicyChange },
     RemoveNetwork(String),
-    /// Make a virtual server with these options, and perhaps with SSH keys, variables or SIP accounts.
+    /// Make a server with these options, and perhaps with SSH keys, variables or SIP accounts.
     Create { server: NewServer, options: Vec<ServerOption>, setup: Option<SealedSetup> },
-    /// Make a virtual server from another one, on the same host.
+    /// Make a server from another one, on the same host.
     Clone(NewClone),
-    /// Make a virtual server from a backup or a recovery point, on the host that has it.
+    /// Make a server from a backup or a recovery point, on the host that has it.
     Restore {
         /// The backup or recovery point to restore.
         point: RecoveryPointId,
         /// The restored server's name; `None`: the original's name.
         name: Option<String>,
-        /// The restored server's primary network card; `None`: it gets no network.
+        /// The restored server's primary NIC; `None`: it gets no network.
         nic: Option<NicRequest>,
         /// Whether the restored server may use its trunks although its original exists.
         with_trunks: bool,
     },
-    /// Change a virtual server, and set these options.
+    /// Change a server, and set these options.
     Change { server: ServerId, change: ServerChange, options: Vec<ServerOption> },
     Start(ServerId),
-    /// Stop a virtual server, with this grace period in seconds or else its configured one.
+    /// Stop a server, with this grace period in seconds or else its configured one.
     Stop { server: ServerId, grace_seconds: Option<u32> },
-    /// Delete a virtual server and its recovery points. Its backups stay, and for some days its data.
+    /// Delete a server and its recovery points. Its backups stay, and for some days its data.
     Delete(ServerId),
-    /// Move a virtual server to this host; `None`: back to its previous host.
+    /// Move a server to this host; `None`: back to its previous host.
     Move { server: ServerId, to: Option<HostId> },
-    /// Continue a virtual server on another host, from a recovery point there.
+    /// Continue a server on another host, from a recovery point there.
     Takeover {
         server: ServerId,
         /// The host that holds the recovery point and takes the server over.
@@ -428,7 +417,7 @@ pub enum ComputeCommand {
     RestoreTest(RecoveryPointId),
     /// Remove a backup or a recovery point from every pool that has it.
     RemovePoint(RecoveryPointId),
-    /// Undo a job that has not ended.
+    /// Undo a task that has not ended.
     Cancel(TaskId),
     /// Add or change a schedule.
     DefineSchedule(ScheduleDefinition),
@@ -439,39 +428,39 @@ pub enum ComputeCommand {
     AddDataset(Dataset),
     /// Change which backups a dataset in a pool keeps, and whether it tests them.
     ChangeDataset(Dataset),
-    /// Remove a dataset. The flag says whether its backups are removed too.
+    /// Remove a dataset, and with `with_backups` its backups too.
     RemoveDataset { name: String, with_backups: bool },
-    /// Give a server another address, on its card on that network's bridge or on a new card.
+    /// Give a server another address, on its NIC on that network's bridge or on a new NIC.
     AddAddress { server: ServerId, request: NicRequest },
-    /// Remove an address from a server. A card is removed with its last address.
+    /// Remove an address from a server. A NIC is removed with its last address.
     RemoveAddress { server: ServerId, address: IpAddr },
     /// Replace one of a server's addresses.
     ChangeAddress { server: ServerId, address: IpAddr, request: NicRequest },
-    /// Record that the caller enters a virtual server, if the caller may.
+    /// Record that the caller enters a server, if the caller may.
     Enter { server: ServerId, access: GuestAccess },
-    /// Stop a virtual server and start it again.
+    /// Stop a server and start it again.
     Restart(ServerId),
-    /// Take a snapshot of a virtual server, and keep it under this label.
+    /// Take a snapshot of a server, and keep it under this label.
     Snapshot { server: ServerId, label: String },
-    /// Remove a virtual server's snapshot with this label.
+    /// Remove a server's snapshot with this label.
     RemoveSnapshot { server: ServerId, label: String },
     /// Give the server of this snapshot, recovery point or backup the data that it had then.
     Rollback(RecoveryPointId),
     AddImage(NewImage),
-    /// Choose the partitions that may use the image with this name.
+    /// Choose the customers that may use the image with this name.
     OfferImage { name: String, offer: ImageOffer },
     /// Remove the image with this name from the cluster and from all pools.
     RemoveImage(String),
-    /// Set quotas of the partition with this name; `None`: the default.
+    /// Set quotas of the customer with this name; `None`: the default.
     SetQuotas { customer: String, quotas: Vec<(Resource, Option<u64>)> },
     /// Set the memory that a host's servers may have together, in percent of the host's own.
     SetOverbooking { percent: u32 },
     /// Grow or remove a pool.
     ChangePool { pool: PoolRef, change: PoolChange },
-    /// Interrupt a virtual server at a moment without a call, or after so many seconds.
+    /// Interrupt a server at a moment without a call, or after `idle_seconds` at the latest.
     WhenIdle { server: ServerId, work: IdleWork, idle_seconds: u32 },
     /// Move all servers off a host and keep new ones away. Each server moves at a moment without a
-    /// call, or after so many seconds.
+    /// call, or after `idle_seconds` at the latest.
     Drain { host: HostId, idle_seconds: u32 },
     /// End the drain of a host, and move its servers back in the same way.
     Undrain { host: HostId, idle_seconds: u32 },
@@ -479,9 +468,9 @@ pub enum ComputeCommand {
     Remote(RemoteCommand),
     /// What a host has learnt from outside the cluster. Unlike a report, it can be refused.
     RemoteReport(RemoteReport),
-    /// A command about the customer whose partition has this name.
+    /// A command about the customer with this name.
     Customer { name: String, command: CustomerCommand },
-    /// Choose the partitions that may put servers on a network of the provider.
+    /// Choose the customers that may put servers on a network of the provider.
     OfferNetwork(NetworkOffer),
     /// Move a virtual machine to this host while it runs.
     MoveLive { server: ServerId, to: HostId },
@@ -501,7 +490,7 @@ pub enum ComputeCommand {
     Routing(RoutingCommand),
     /// Changes how long calls are kept.
     KeepCalls(RetentionChange),
-    /// Chooses what toll fraud leads to at a customer.
+    /// Chooses the response to toll fraud for a customer.
     SetTollFraudSettings(log_format::event::CustomerTollFraudSet),
     /// Records that the caller reads the calls of these systems, and whether their messages too.
     ReadCalls { systems: Vec<RecordedSystem>, with_messages: bool },
@@ -509,19 +498,19 @@ pub enum ComputeCommand {
     Batch(BatchCommand),
     /// A command about certificates.
     Certificate(CertificateCommand),
-    /// Delete a virtual server and erase its data at once, or erase that of a deleted one.
+    /// Delete a server and erase its data at once, or erase that of a deleted one.
     Purge(ServerId),
     /// Bring a deleted server back, perhaps under a new name.
     Undelete { server: ServerId, new_name: Option<String> },
-    /// Keep as data left behind the volume in this pool of a server that lives on another host.
+    /// Keep this pool's volume of a server that lives on another host, as data left behind.
     LeaveBehind { pool: PoolRef, server: ServerId },
-    /// Give a server no address that another machine on the network has.
+    /// A command that assigns an address, with the results of probing the network for that address.
     Probed(Box<Probed>),
     /// A command about the test calls of a server.
     TestCall { server: ServerId, command: TestCallCommand },
     /// Sets the home country of the cluster or of a customer.
     SetHome(log_format::event::HomeCountrySet),
-    /// Lets a server make all calls again, and takes the stopped destinations for usual.
+    /// Lets a server make all calls again, and treats the stopped destinations as usual ones.
     AllowTollCalls(ServerId),
 }
 

@@ -1,4 +1,4 @@
-//! Hands each command about virtual servers to its rule.
+//! Hands each command about servers to its rule.
 
 use log_format::event::{Event, RepositoryRemovalSet};
 
@@ -26,13 +26,13 @@ pub(in crate::decide) fn decide(
     let is_trial = matches!(asked, ComputeCommand::Remote(RemoteCommand::TryImport(_)));
     let mut events = dispatch(&rules, asked)?;
     if is_report {
-        // A takeover or a failback ends, and leaves the server of a suspended partition stopped.
+        // A takeover or a failback ends, and leaves the server of a suspended customer stopped.
         let is_start = |event: &Event| event.kind() == log_format::event::Kind::ServerPowerSet;
         events.retain(|event| !is_start(event) || rules.suspension_against(event).is_none());
     } else if !is_resumption {
         rules.refuse_start_while_suspended(&events)?;
     }
-    // A report tells what has happened, so no quota can refuse it.
+    // A report states what has already happened, so no quota can refuse it.
     if !is_report {
         events.iter().try_for_each(|event| rules.check_quotas_for(event))?;
     }
@@ -40,7 +40,9 @@ pub(in crate::decide) fn decide(
         return Ok(Vec::new());
     }
     events.extend(rules.mail_about_losses(&events));
-    events.iter_mut().for_each(|event| model.compute.leave_reachability_out(event));
+    for event in events.iter_mut() {
+        model.compute.leave_reachability_out(event);
+    }
     Ok(events)
 }
 
@@ -199,7 +201,8 @@ fn dispatch_remote_report(rules: &Rules<'_>, report: RemoteReport) -> Decided {
             rules.keep_received_point(&site, *copy, answers_sip, keep)
         }
         RemoteReport::Lists { site, file, counts, allowed } => {
-            rules.record_lists(&site, file, counts, allowed)
+            let (entries, left_out) = counts;
+            rules.record_lists(&site, file, entries, left_out, allowed)
         }
         RemoteReport::SnapshotWanted { site, server, point, is_last } => {
             rules.snapshot_for_source(&site, server, point, is_last)

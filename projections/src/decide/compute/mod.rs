@@ -1,8 +1,15 @@
-//! Virtual servers, the jobs that make, copy and move them, and the schedules that start such jobs.
-//! See docs/internals/tasks.md.
+//! Decides the commands about servers, about the tasks that create, copy and move them, and about
+//! the schedules that start such tasks. See docs/internals/tasks.md.
 //!
-//! Each folder adds its methods to the one [`Compute`] of `state` and the one `Rules` of `rules`.
-//! `dispatch` stands above the folders, and their imports form no circle.
+//! [`Compute`] is the state. Only applying events (the *fold*) changes it. `Rules` reads it, and
+//! turns a command into events or a refusal. Each folder adds its methods to these two types.
+//! `dispatch` stands above the folders, and their imports form no cycle.
+//!
+//! Terms used throughout: a *place* is a host with one of its pools. A *leftover* is a volume or
+//! snapshot that a host has yet to remove. A server's *epoch* rises when it gets another host or
+//! volume, so that late requests are refused. A host is *silent* when the cluster does not hear
+//! from it, and *away* when it is silent or has announced its stop. A *job* is a schedule of
+//! replication or backups.
 
 mod command;
 mod copies;

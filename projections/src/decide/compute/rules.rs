@@ -1,4 +1,4 @@
-//! What all rules about virtual servers share.
+//! What all rules about servers share.
 
 use std::net::IpAddr;
 
@@ -13,7 +13,7 @@ use sha2::{Digest, Sha256};
 use super::state::{Compute, Server};
 use crate::decide::{Command, HostState, LicenseState, Model, Refused, Rights, SYSTEM, Times};
 
-/// The number of running jobs at which further requests for a job are refused.
+/// The number of running tasks at which further requests for a task are refused.
 pub(super) const MAX_OPEN_TASKS: usize = 1_024;
 
 /// The events that follow from a command, or why it is refused.
@@ -61,11 +61,13 @@ impl<'a> Rules<'a> {
             .chain_update(self.command.id.get())
             .chain_update(self.now.log.nanos().to_le_bytes());
         let mut bytes = [0; 16];
-        bytes.iter_mut().zip(seed.chain_update(purpose).finalize()).for_each(|(byte, hashed)| *byte = hashed);
+        for (byte, hashed) in bytes.iter_mut().zip(seed.chain_update(purpose).finalize()) {
+            *byte = hashed;
+        }
         bytes
     }
 
-    /// Finds a virtual server, and checks that the caller has this privilege for it.
+    /// Finds a server, and checks that the caller has this privilege for it.
     pub(super) fn server(&self, id: ServerId, privilege: Privilege) -> Result<&'a Server, Refused> {
         let server = self.compute.server(id).filter(|server| self.rights.reaches(&server.profile.customer));
         let server = server.ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
@@ -104,13 +106,13 @@ impl<'a> Rules<'a> {
         Ok(())
     }
 
-    /// The id of the job that starts in this log entry. An entry starts at most one job.
+    /// The id of the task that starts in this log entry. An entry starts at most one task.
     pub(super) fn new_task_id(&self) -> TaskId {
         TaskId::new(self.unique_bytes(b"job"))
     }
 
-    /// The event that starts a job. A log entry can start only one, since the job's id derives from
-    /// the entry.
+    /// The event that starts a task. A log entry can start only one, since the task's id derives
+    /// from the entry.
     pub(super) fn task_started_event(
         &self,
         subject: Option<Subject>,
@@ -120,8 +122,8 @@ impl<'a> Rules<'a> {
         TaskStarted { task: self.new_task_id(), subject, at, work, by: self.actor() }
     }
 
-    /// The events that start a requested job and, if needed, list its steps. Refuses if too many
-    /// jobs are running.
+    /// The events that start a requested task and, if needed, list its steps. Refuses if too many
+    /// tasks are running.
     pub(super) fn start(&self, subject: Option<Subject>, at: PoolRef, work: TaskKind) -> Decided {
         if MAX_OPEN_TASKS <= self.compute.open.len() {
             return Err(Refused::Full("tasks at work", MAX_OPEN_TASKS));

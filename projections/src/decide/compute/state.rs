@@ -1,4 +1,7 @@
-//! The state of virtual servers and their jobs, used both to decide commands and to answer queries.
+//! The state of servers and their tasks, used both to decide commands and to answer queries.
+//!
+//! [`Compute`] changes only by applying the log's events, in `fold`. Every host must reach the same
+//! state from the same log, so applying an event reads no clock and makes no decision.
 
 pub(super) mod batches;
 pub(super) mod capacity;
@@ -104,10 +107,10 @@ pub struct Server {
     pub condition: (Condition, Timestamp),
     /// How the server's last stop went.
     pub last_stop: Option<Stop>,
-    /// When a test boot of one of the server's copies last passed.
+    /// When a restore test of one of the server's copies last passed.
     #[serde(rename = "drilled_at")]
     pub replica_tested_at: Option<Timestamp>,
-    /// The test boots of its backups, for each dataset that has one.
+    /// The restore tests of its backups, for each dataset that has one.
     #[serde(rename = "proofs")]
     pub backup_tests: BTreeMap<String, copies::TestTimes>,
     /// The server from which this one was restored, and whether it ever had schedules and copies.
@@ -121,7 +124,8 @@ pub struct Server {
     pub(super) failovers: Vec<(Timestamp, HostId)>,
     /// The addresses that were taken from the server, and that it may still run with.
     pub(super) former_addresses: Vec<AllowedAddress>,
-    /// What the defaults and its own settings make of it.
+    /// The copies, backups and failover that follow from the defaults and the server's own
+    /// settings.
     pub safety: EffectiveDefaults,
     /// The names of the schedules that select it, in order.
     pub(super) schedules: Vec<String>,
@@ -145,16 +149,25 @@ impl Server {
         self.history.ancestor != self.id
     }
 
-    /// The id, name and partition by which events refer to this server.
+    /// The id, name and customer by which events refer to this server.
     pub fn subject(&self) -> Subject {
         Subject { id: self.id, name: self.profile.name.clone(), customer: self.profile.customer.clone() }
     }
 }
 
-/// The lifecycle state of a virtual server.
+/// The lifecycle state of a server. It is not stored: [`Compute::state_of`] computes it from the
+/// server's tasks, its desired state and its host's last report. The usual transitions are:
+///
+/// ```text
+/// Creating ──> Starting ──> Running ──> Stopping ──> Stopped
+///                 ^                                     │
+///                 └─────────────────────────────────────┘
+/// ```
+///
+/// `Moving` and `Deleting` last as long as their task, and `Failed` until the next request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ServerPhase {
-    /// A job is creating the server.
+    /// A task is creating the server.
     Creating,
     /// The server should run, but is not running yet.
     Starting,
@@ -168,7 +181,7 @@ pub enum ServerPhase {
     Failed,
     /// The server is being moved to, or taken over by, another host.
     Moving,
-    /// A job is deleting the server.
+    /// A task is deleting the server.
     Deleting,
 }
 
@@ -227,7 +240,7 @@ impl ScheduleState {
         self.open_runs().next_back()
     }
 
-    /// Whether the last two times have come while an earlier run left nothing to copy, or had
+    /// Whether the last two slots have come while an earlier run left nothing to copy, or had
     /// servers that still wait.
     pub fn is_cycle_too_short(&self) -> bool {
         let since_waiting = self.runs.iter().skip_while(|run| run.waiting.is_empty()).skip(1);
@@ -273,7 +286,7 @@ impl ScheduleState {
     }
 }
 
-/// The state of all virtual servers, with their networks, jobs, snapshots and schedules.
+/// The state of all servers, with their networks, tasks, snapshots and schedules.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Compute {
     pub(super) hosts: BTreeMap<HostId, EngineHost>,
@@ -301,16 +314,17 @@ pub struct Compute {
     /// The public addresses that each host has found on its machine.
     #[serde(default)]
     pub(super) public_addresses: BTreeMap<HostId, Vec<IpAddr>>,
-    /// The hosts that have yet to say, after an upgrade, which services of hosts their guests use.
+    /// The hosts that have yet to report, after an upgrade, which services of hosts their guests
+    /// use.
     #[serde(default)]
     pub(super) unguarded: BTreeSet<HostId>,
     pub(super) routes: Routes,
     pub(super) fencing: fencing::Fencing,
     pub(super) certificates: certificates::Certificates,
-    /// The quotas that the provider has set, by partition.
+    /// The quotas that the provider has set, by customer.
     pub(super) quotas: BTreeMap<String, BTreeMap<Resource, u64>>,
     pub(super) capacities: Capacities,
-    /// The kinds of packets that each server's filter has met, and when that was last reported.
+    /// The kinds of packets that each server's filter has caught, and when that was last reported.
     pub(super) filtered: BTreeMap<ServerId, (Timestamp, Vec<Filtered>)>,
     pub(super) service_facts: BTreeMap<ServerId, ServiceFacts>,
     pub(super) images: BTreeMap<String, AddedImage>,
@@ -323,11 +337,11 @@ pub struct Compute {
     pub(super) kept: kept::Kept,
     #[serde(rename = "jobs")]
     pub(super) tasks: BTreeMap<TaskId, Task>,
-    /// The jobs that have not ended, in the order of their start.
+    /// The tasks that have not ended, in the order of their start.
     pub(super) open: Vec<TaskId>,
-    /// The jobs that have ended, in the order of their end.
+    /// The tasks that have ended, in the order of their end.
     pub(super) ended: VecDeque<TaskId>,
-    /// The volumes and snapshots that hosts must remove, each with the job that left it.
+    /// The volumes and snapshots that hosts must remove, each with the task that left it.
     pub(super) leftovers: BTreeMap<Leftover, Option<TaskId>>,
     /// The settings for each volume that a host has yet to keep as data left behind, under the id
     /// that its snapshot gets. They outlast the server.
@@ -337,7 +351,8 @@ pub struct Compute {
     /// The order, size and last check of each snapshot; copies in several pools share one entry.
     pub(super) facts: BTreeMap<RecoveryPointId, RecoveryPointFacts>,
     pub(super) datasets: BTreeMap<String, Dataset>,
-    /// The datasets that were defined since backups are kept by time. Their retention is meant.
+    /// The datasets that were defined since backups are kept by time. Their retention is a
+    /// deliberate choice.
     #[serde(default)]
     pub(super) meant_retentions: BTreeSet<String>,
     /// The repositories of the datasets that have one, under the keys of `datasets`.
@@ -347,12 +362,12 @@ pub struct Compute {
     /// Addresses that servers no longer use. Phones still contact them, so they are not used as
     /// decoys.
     pub(super) retired: VecDeque<IpAddr>,
-    /// The partition that has each server's address, and since when.
+    /// The customer that has each server's address, and since when.
     pub(super) holders: BTreeMap<IpAddr, (String, Timestamp)>,
     pub(super) lists: AllLists,
-    /// The partitions to which networks are offered, under the keys of `networks`; `None`: all.
+    /// The customers to which networks are offered, under the keys of `networks`; `None`: all.
     pub(super) offers: BTreeMap<String, BTreeSet<Option<String>>>,
-    /// The partitions that are being removed.
+    /// The customers that are being removed.
     pub(super) removals: BTreeSet<String>,
     pub(super) usage: UsageBook,
     outages: outages::Outages,
@@ -367,7 +382,7 @@ pub struct Compute {
     time_zone: Option<String>,
     /// What the cluster, under `None`, and each customer have chosen for their calls.
     pub(super) call_records: BTreeMap<Option<String>, CallRecordsSet>,
-    /// What toll fraud leads to at each customer.
+    /// The response to toll fraud for each customer.
     #[serde(rename = "tolls")]
     pub(super) toll_fraud_settings: BTreeMap<String, CustomerTollFraudSet>,
     /// The home country of the cluster, under `None`, and of each customer.
@@ -375,10 +390,10 @@ pub struct Compute {
     pub(super) homes: BTreeMap<Option<String>, log_format::event::Country>,
     /// Whether 0.2.0 or a later version has begun the log; `None` until that shows.
     pub(super) is_new: Option<bool>,
-    /// When the defaults got their present time between two proofs.
+    /// When the defaults got their present time between two restore tests.
     #[serde(rename = "proof_cycle_set_at")]
     pub(super) restore_test_cycle_set_at: Timestamp,
-    /// Until when each host rests after a test boot.
+    /// Until when each host rests after a restore test.
     pub(super) rests_until: BTreeMap<HostId, Timestamp>,
     pub(super) routines: Routines,
     /// When the cluster got the state of a lost one.
@@ -436,7 +451,7 @@ impl Compute {
         self.networks.get(&name.to_ascii_lowercase())
     }
 
-    /// Every virtual server, in order of id.
+    /// Every server, in order of id.
     pub fn servers(&self) -> impl Iterator<Item = &Server> {
         self.servers.values()
     }
@@ -446,36 +461,36 @@ impl Compute {
         self.servers().flat_map(|server| server.profile.addresses().map(move |address| (address.address, server)))
     }
 
-    /// Finds a virtual server by its id.
+    /// Finds a server by its id.
     pub fn server(&self, id: ServerId) -> Option<&Server> {
         self.servers.get(&id)
     }
 
-    /// A virtual server, by its name.
+    /// A server, by its name.
     pub fn named(&self, name: &str) -> Option<&Server> {
         self.servers().find(|server| server.profile.name == name)
     }
 
-    /// The virtual server that has a MAC address.
+    /// The server that has a MAC address.
     pub fn holder_of(&self, mac: Mac) -> Option<&Server> {
         self.other_server_with_mac(mac, None)
     }
 
-    /// The server other than `own` that has this MAC address, in its settings or because it still
-    /// runs with it.
-    pub(super) fn other_server_with_mac(&self, mac: Mac, own: Option<ServerId>) -> Option<&Server> {
-        self.servers().filter(|server| Some(server.id) != own).find(|server| {
+    /// The server other than `except` that has this MAC address, in its settings or because it
+    /// still runs with it.
+    pub(super) fn other_server_with_mac(&self, mac: Mac, except: Option<ServerId>) -> Option<&Server> {
+        self.servers().filter(|server| Some(server.id) != except).find(|server| {
             server.profile.nics.iter().any(|nic| nic.mac == mac)
                 || server.condition.0 == Condition::Running(Some(mac))
                 || self.further_addresses(server).any(|address| address == AllowedAddress::Mac(mac))
         })
     }
 
-    /// The state of a virtual server, as its host last reported it.
+    /// The state of a server, as its host last reported it.
     pub fn state_of(&self, server: &Server) -> ServerPhase {
-        let mut own = self.open_tasks().filter(|task| task.server() == Some(server.id));
+        let mut tasks = self.open_tasks().filter(|task| task.server() == Some(server.id));
         let task =
-            own.rfind(|task| task.controls_start_and_stop() || (task.changes_host() && !task.awaits_idle()));
+            tasks.rfind(|task| task.controls_start_and_stop() || (task.changes_host() && !task.awaits_idle()));
         match (task, &server.condition.0) {
             (Some(task), _) if task.creates_server() => ServerPhase::Creating,
             (Some(task), _) if task.changes_host() => ServerPhase::Moving,
@@ -491,38 +506,38 @@ impl Compute {
         }
     }
 
-    /// Finds a job by its id.
+    /// Finds a task by its id.
     pub fn task(&self, id: TaskId) -> Option<&Task> {
         self.tasks.get(&id)
     }
 
-    /// The jobs that have not ended, in the order of their start.
+    /// The tasks that have not ended, in the order of their start.
     pub fn open_tasks(&self) -> impl DoubleEndedIterator<Item = &Task> {
         self.open.iter().filter_map(|id| self.task(*id))
     }
 
-    /// All jobs: first the running ones, then the ended ones, each group the newest first.
+    /// All tasks: first the running ones, then the ended ones, each group the newest first.
     pub fn tasks(&self) -> impl Iterator<Item = &Task> {
         self.open_tasks().rev().chain(self.ended.iter().rev().filter_map(|id| self.task(*id)))
     }
 
-    /// The newest job that was to give a server another host, however it has ended.
+    /// The newest task that was to give a server another host, however it has ended.
     pub fn last_move_of(&self, server: ServerId) -> Option<&Task> {
         self.tasks().find(|task| task.server() == Some(server) && task.changes_host())
     }
 
-    /// The jobs that stop a server at its next moment without a call.
+    /// The tasks that stop a server at its next moment without a call.
     pub(super) fn waiting_stops(&self, server: ServerId) -> impl Iterator<Item = &Task> {
         self.open_tasks().filter(move |task| task.server() == Some(server) && matches!(task.work, TaskKind::Stop { .. }))
     }
 
-    /// The volumes and snapshots that hosts have to remove, each with the job that left it.
+    /// The volumes and snapshots that hosts have to remove, each with the task that left it.
     pub fn leftovers(&self) -> impl Iterator<Item = (&Leftover, Option<TaskId>)> {
         self.leftovers.iter().map(|(leftover, task)| (leftover, *task))
     }
 
-    /// The host that has to remove an old volume of a job's server before the job can go on. The
-    /// job's transfer would show that host a later epoch, after which it refuses the removal.
+    /// The host that has to remove an old volume of a task's server before the task can go on. The
+    /// task's transfer would show that host a later epoch, after which it refuses the removal.
     pub fn host_with_blocking_leftover(&self, task: &Task) -> Option<HostId> {
         let other = match (&task.work, task.step()) {
             (TaskKind::Rollback { from, .. }, Some(Step::Send)) => from,
@@ -538,7 +553,7 @@ impl Compute {
         self.leftovers.keys().any(is_in_the_way).then_some(host)
     }
 
-    /// The snapshots of a virtual server in all pools, the oldest first.
+    /// The snapshots of a server in all pools, the oldest first.
     pub fn points_of(&self, server: ServerId) -> &[RecoveryPoint] {
         self.points.get(&server).map_or(&[], Vec::as_slice)
     }
@@ -593,7 +608,7 @@ impl Compute {
         self.plans().find_map(|plan| Some((plan, plan.runs.iter().rfind(|run| run.id == id)?)))
     }
 
-    /// The ids of the keys that decrypt the root passwords of running jobs, and the secrets of
+    /// The ids of the keys that decrypt the root passwords of running tasks, and the secrets of
     /// repositories and sites.
     pub fn secret_keys(&self) -> BTreeSet<SecretId> {
         let key = |task: &Task| {
@@ -620,7 +635,7 @@ impl Compute {
             .collect()
     }
 
-    /// The first kind of object that a partition still owns, such as "networks"; `None`: it owns
+    /// The first kind of object that a customer still owns, such as "networks"; `None`: it owns
     /// none.
     pub(in crate::decide) fn use_of(&self, customer: &str) -> Option<&'static str> {
         let uses = [

@@ -1,4 +1,4 @@
-//! Validates the names, paths and numbers in commands about virtual servers.
+//! Validates the names, paths and numbers in commands about servers.
 
 use engine_protocol::format_bytes;
 use log_format::event::{ReplicationInterval, OwnRules};

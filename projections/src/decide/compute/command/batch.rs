@@ -9,8 +9,9 @@ use serde::{Deserialize, Serialize};
 pub enum BatchCommand {
     /// Do this work for these servers, in this order.
     Order { work: BatchWork, servers: Vec<ServerId> },
-    /// Leave the servers alone that still wait.
+    /// Skip the servers that are still waiting.
     Cancel(BatchId),
-    /// Run this command in these servers. Each waits so many seconds for a moment without a call.
+    /// Run this command in these servers. Each waits up to `idle_seconds` for a moment without a
+    /// call.
     Update { command: UpdateCommand, idle_seconds: u32, servers: Vec<ServerId> },
 }

@@ -21,6 +21,6 @@ pub struct RetentionChange {
     pub message_days: Option<u16>,
     /// The days for the summaries of calls.
     pub summary_days: Option<u16>,
-    /// What each host keeps at most.
+    /// The maximum size of the call records on each host.
     pub size_bytes: Option<u64>,
 }

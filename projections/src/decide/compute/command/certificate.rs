@@ -18,15 +18,15 @@ pub enum CertificateCommand {
     Add { name: String, server: Option<ServerId> },
     /// Renew the certificate with this name now.
     Renew(String),
-    /// Renew this name no more.
+    /// Stop renewing the certificate for this name.
     Remove(String),
-    /// The leader has got a certificate.
+    /// The leader has obtained a certificate.
     Issued(CertificateIssued),
-    /// The leader has got none.
+    /// The leader's order for a certificate has failed.
     Failed(CertificateFailed),
-    /// A host has looked at the certificate in its server.
+    /// A host has installed or checked the certificate in its server.
     Installed(CertificateInstalled),
-    /// The leader has heard of another time for a renewal.
+    /// The certificate authority has suggested another time for a renewal.
     Rescheduled(RenewalRescheduled),
     /// The leader has read the public part of a server's certificate.
     Noted(CertificateNoted),

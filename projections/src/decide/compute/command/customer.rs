@@ -1,4 +1,4 @@
-//! The commands about a partition as a customer. Variants are only ever added at the end.
+//! The commands about a customer. Variants are only ever added at the end.
 
 use std::net::IpAddr;
 
@@ -8,7 +8,7 @@ use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-/// A command about the partition that stands beside it.
+/// A command about one customer, whose name travels beside it in `ComputeCommand::Customer`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CustomerCommand {
     /// Let these blocked addresses reach its systems, and remove them from its denylist.
@@ -33,26 +33,26 @@ pub enum CustomerCommand {
     Resume,
     /// Suspend it, and then remove it with all that it has. Its data is kept for some days.
     Remove,
-    /// Give it a server of another partition, with that server's copies.
+    /// Give it a server of another customer, with that server's copies.
     TakeServer(ServerId),
-    /// Offer it the network with this name, besides the partitions that have the offer.
+    /// Offer it the network with this name. Offers to other customers stay.
     OfferNetwork(String),
     /// Set limits for all its servers. One with its default value is lifted.
     SetLimits(Vec<ServerOption>),
     /// Change its display name, its contact or its note.
     Describe(DescriptionChange),
-    /// Like `Remove`, and keep nothing. With the time of an earlier removal: erase what that keeps.
+    /// Like `Remove`, but keep no data. With the time of an earlier removal, erase the data that
+    /// was kept then.
     Purge(Option<Timestamp>),
     /// Bring back the customer of this name who was removed at this time, perhaps under a new name.
     Undelete { removed_at: Timestamp, new_name: Option<String> },
-    /// Offer it the network of its first server. The flag says whether that server gets copies.
+    /// Offer it the network of its first server, and with `with_copies` give that server copies.
     Equip { with_copies: bool },
 }
 
 /// New texts about a customer. `None` keeps one, and an empty text removes it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DescriptionChange {
-    /// His name as people write it.
     pub display_name: Option<String>,
     /// The person to call or write to.
     pub contact: Option<String>,
@@ -60,7 +60,7 @@ pub struct DescriptionChange {
     pub note: Option<String>,
 }
 
-/// The partitions to which the network with this name is offered.
+/// The customers to which the network with this name is offered.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NetworkOffer(pub String, pub ImageOffer);
 
@@ -72,7 +72,7 @@ pub struct UsageReport {
     pub host: HostId,
     /// The day, counted from 1970-01-01.
     pub day: u32,
-    /// How many servers earlier reports about this day have had.
+    /// The number of servers in earlier reports about this day.
     pub skipped: u32,
     /// Whether no further report about this day follows.
     pub is_last: bool,

@@ -12,18 +12,20 @@ pub enum FencingReport {
     Key(Sealed),
     /// What the reporting host has found on the paths to these networks.
     Paths(Vec<(String, GuestPath)>),
-    /// The host's kernel keeps the lease of the stage that each server has since this time.
+    /// For each server, the host's kernel now keeps the kind of lease that its fence stage asks
+    /// for. The time is the start of that stage.
     Staged(Vec<(ServerId, Timestamp)>),
     /// Whether each of these servers of other hosts answers the reporting one.
     Asked(Vec<(ServerId, HostId, Option<bool>)>),
     /// A person has started a server from a recovery point on the reporting host.
     RanAlone {
         server: ServerId,
-        /// The pool in which it runs.
+        /// The pool in which the server runs.
         pool: String,
-        /// Its host, as the reporting one knew it then.
+        /// The server's host at that time, as far as the reporting host knew.
         holder: HostId,
     },
-    /// The same for a server that the log has as deleted: its pool, and the settings that it runs with.
+    /// Like `RanAlone`, for a server that is deleted in the log. `spec` has the settings that it
+    /// runs with.
     RanDeleted { server: ServerId, pool: String, spec: Box<ServerSpec> },
 }

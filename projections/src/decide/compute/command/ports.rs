@@ -3,15 +3,15 @@
 use log_format::event::{OpenTo, PortRange, Protocol};
 use serde::{Deserialize, Serialize};
 
-/// It names only the ports that it changes, so two changes at once both hold. The lists apply in
-/// the order `forget`, `close`, `open`.
+/// A change of inbound ports. It names only the ports that it changes, so two concurrent changes
+/// both take effect. The lists apply in the order `forget`, `close`, `open`.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct PortsChange {
     /// The ports that `from` may reach, beside the sources that their rule names already.
     pub open: Vec<(Protocol, PortRange)>,
     /// The ports that `from` may reach no more.
     pub close: Vec<(Protocol, PortRange)>,
-    /// The ports that lose their rule, and so count among the others.
+    /// The ports that lose their rule, so that `closes_others` decides about them.
     pub forget: Vec<(Protocol, PortRange)>,
     /// The sources for `open` or `close`; empty: everybody.
     pub from: Vec<OpenTo>,

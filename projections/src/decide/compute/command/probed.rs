@@ -1,4 +1,4 @@
-//! The commands that give a server an address, together with what the network has said of it.
+//! The commands that give a server an address, together with the results of probing for it.
 
 use std::net::IpAddr;
 
@@ -11,14 +11,13 @@ use super::{ComputeCommand, NewClone, NewServer, NicRequest, RemoteCommand, Seal
 /// A command that takes an address on a switched network only if it was probed and is silent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Probed {
-    /// What is asked for.
     pub claim: AddressClaim,
     /// Each address that was probed, with the machine outside the cluster that has it.
     pub answers: Vec<(IpAddr, Option<Mac>)>,
 }
 
-/// The commands that may give an address. It is no [`ComputeCommand`], so that a command from
-/// another host cannot nest without end.
+/// The commands that may assign an address. This is a separate type from [`ComputeCommand`], so
+/// that a command from another host cannot nest without end.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AddressClaim {
     /// [`ComputeCommand::Undelete`].
@@ -29,7 +28,7 @@ pub enum AddressClaim {
     CreateAnywhere(NewServer, Vec<ServerOption>, Option<SealedSetup>),
     /// [`ComputeCommand::Clone`].
     Clone(NewClone),
-    /// [`ComputeCommand::Restore`], with its point, name, card and choice of trunks.
+    /// [`ComputeCommand::Restore`], with its point, name, NIC and choice of trunks.
     Restore(RecoveryPointId, Option<String>, Option<NicRequest>, bool),
     /// An import, or a restore with further choices.
     Remote(RemoteCommand),

@@ -15,13 +15,13 @@ use super::{NicRequest, Retired};
 /// A server that comes from outside the cluster, with what its new owner chooses.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IncomingServer {
-    /// The settings that it brings, unchecked.
+    /// The settings that the server brings, not yet validated.
     pub spec: ServerSpec,
     /// Its name; `None`: the one that it brings.
     pub name: Option<String>,
-    /// Its partition; `None`: the one that the log knows it in, or else the caller's.
+    /// Its customer; `None`: its owner according to the log, or else the caller's.
     pub customer: Option<String>,
-    /// Its primary network card; `None`: it gets no network.
+    /// Its primary NIC; `None`: it gets no network.
     pub nic: Option<NicRequest>,
     /// Whether it is started.
     pub is_on: bool,
@@ -30,7 +30,6 @@ pub struct IncomingServer {
 /// A server to be made from an archive that the caller sends next.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewImport {
-    /// Its settings.
     pub new: IncomingServer,
     /// Its host; `None`: the cluster chooses one.
     pub host: Option<HostId>,
@@ -49,11 +48,11 @@ pub struct NewRestore {
     pub point: RecoveryPointId,
     /// The server's name; `None`: the original's.
     pub name: Option<String>,
-    /// Its primary network card; `None`: it gets no network.
+    /// Its primary NIC; `None`: it gets no network.
     pub nic: Option<NicRequest>,
     /// Whether it may use its trunks although its original may still run.
     pub with_trunks: bool,
-    /// Its partition; `None`: that of the point.
+    /// Its customer; `None`: that of the point.
     pub customer: Option<String>,
 }
 
@@ -68,7 +67,8 @@ pub enum Trusted {
     Adopt(PoolRef, ServerId, Epoch, Box<IncomingServer>),
 }
 
-/// What a source tells its site of one server. It is also a part of their protocol, in JSON.
+/// What a source reports to its site about one server. The type is also a part of their protocol,
+/// in JSON.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReportedServer {
     pub server: ServerId,
@@ -83,7 +83,6 @@ pub struct ReportedServer {
 pub struct FoundRecoveryPoint {
     pub server: ServerId,
     pub point: RecoveryPointId,
-    /// When it was taken.
     pub taken_at: Timestamp,
     /// The label under which a user kept it.
     pub label: Option<String>,
@@ -122,7 +121,7 @@ pub struct NewInvitation {
     pub secret_hash: [u8; 32],
     /// The host that receives the copies.
     pub host: HostId,
-    /// The partition that owns the copies; `None`: `system`.
+    /// The customer that owns the copies; `None`: `system`.
     pub customer: Option<String>,
     /// Quota and retention.
     pub policy: SourceChange,
@@ -143,7 +142,7 @@ pub struct Pairing {
 /// A user's command about archives, adopted pools, repositories or sites.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RemoteCommand {
-    /// The place of an earlier form of [`Self::ImportCopy`].
+    /// Keeps the position of an earlier form of [`Self::ImportCopy`].
     Import(Retired),
     /// Make the pool at this path one of the cluster, under this name.
     AdoptPool { pool: PoolRef, path: String },
@@ -159,22 +158,22 @@ pub enum RemoteCommand {
     Invite(NewInvitation),
     /// Add a site under this name, or pair the site of this name again.
     AddSite { name: String, pairing: Pairing },
-    /// Change the terms of a source.
+    /// Change the quota and the retention of a source.
     ChangeSource { name: String, change: SourceChange },
-    /// End a pairing. The flag says whether a source's recovery points are removed too; if they
-    /// stay, so does the source's name.
+    /// End a pairing. With `with_points`, a source's recovery points are removed too. If they stay,
+    /// so does the source's name.
     RemoveSite { name: String, with_points: bool },
-    /// Say which network stands for a source's network with this name; `None`: none any more.
+    /// Map a source's network to a local one; `None` removes the mapping.
     MapNetwork { source: String, network: String, local_network: Option<String> },
     /// Run a source's server here, from this recovery point or else its newest one.
     TakeOver { server: ServerId, point: Option<RecoveryPointId> },
     /// Fetch a server back from the site that has taken it over: to its own host if that answers.
     FailBack(ServerId),
-    /// The same, to this host.
+    /// Like [`Self::FailBack`], but to this host.
     FailBackTo { server: ServerId, host: HostId },
     /// Make a server from an archive that the caller sends next.
     ImportCopy(Box<NewImport>),
-    /// Make a server from a backup, perhaps for another partition.
+    /// Make a server from a backup, perhaps for another customer.
     RestoreInto(NewRestore),
     /// Make a server with all the settings of its manifest, also those that loosen a guard.
     KeepSettings(Trusted),
@@ -184,7 +183,7 @@ pub enum RemoteCommand {
         repository: Repository,
         /// Whether it is added.
         is_new: bool,
-        /// Whether the removal is left to others.
+        /// Whether the cluster leaves the removal of backups to another machine.
         never_deletes: bool,
     },
     /// Read all data in the repository of this dataset, and repair what can be repaired.
@@ -202,7 +201,7 @@ pub enum RemoteReport {
     Missing { dataset: String, backups: Vec<RecoveryPointId> },
     /// The cluster's state is in the repository of this dataset.
     StateBackedUp(String),
-    /// A cluster with this key shows the secret with this hash.
+    /// A cluster with this key presents the secret of an invitation.
     Paired {
         /// The name of the source.
         site: String,
@@ -254,7 +253,7 @@ pub enum RemoteReport {
         /// Whether the server is stopped first.
         is_last: bool,
     },
-    /// A source tells of its failbacks. One server at most is removed at a time.
+    /// A source reports its failbacks. At most one server is removed at a time.
     Failbacks {
         /// The name of the source.
         site: String,
@@ -267,23 +266,24 @@ pub enum RemoteReport {
     SiteAnswered {
         /// The name of the site.
         site: String,
-        /// The finished failbacks that the question named.
+        /// The finished failbacks that the request to the site named.
         reported: Vec<(ServerId, RecoveryPointId)>,
         /// The servers that the site has taken over, or why that is not known.
         taken_over: Result<Vec<ServerId>, Problem>,
     },
-    /// The source with this name tells the states of servers.
+    /// A source reports the states of its servers.
     ServersReported { source: String, servers: Vec<ReportedServer> },
     /// The site with this name runs these servers, each with whether it is switched on there.
     PowerAtSite { site: String, servers: Vec<(ServerId, bool)> },
-    /// The task that tidies a repository has found this.
+    /// The findings of the task that tidies a repository.
     Examined(RepositoryExamined),
-    /// The source with this name has sent a point of a server as changes to this one, or whole.
+    /// A source has sent a recovery point of a server as changes to `base`; `None`: as a full
+    /// stream.
     BuiltOn { source: String, server: ServerId, base: Option<RecoveryPointId> },
 }
 
 impl FoundRecoveryPoint {
-    /// The same as a point of this cluster.
+    /// Converts this into a recovery point of this cluster.
     pub(in crate::decide::compute) fn into_point(
         self,
         place: PoolRef,

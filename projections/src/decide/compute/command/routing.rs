@@ -26,11 +26,10 @@ pub enum RoutingCommand {
     AddNetwork { network: ServerNetwork, services: NetworkServices, policy: NetworkPolicy, routing: NewRouting },
     /// Change a network. `None` leaves a value as it is.
     Change {
-        /// The network's name.
         name: String,
         /// Whether it spans the hosts.
         spans: Option<bool>,
-        /// Its hook.
+        /// The name of its hook; `Some(None)` removes the hook.
         on_move: Option<Option<String>>,
     },
     /// Forward ports of an address; without one, of the server's outside address or of its host.
@@ -47,7 +46,7 @@ pub enum RoutingCommand {
     ChangePorts { server: ServerId, change: PortsChange },
     /// Change the encryption of the tunnels.
     SetEncryption {
-        /// Which ones are encrypted; `None` leaves that as it is.
+        /// Which tunnels are encrypted; `None` leaves that as it is.
         encrypt: Option<Encrypt>,
         /// Whether every host gets new keys.
         rotates: bool,

@@ -1,5 +1,5 @@
-//! The commands about virtual servers as they travel between hosts. Some operations have several
-//! forms here, and one command inside the rules. A host sends the newest form that holds the value.
+//! The commands about servers as they travel between hosts. Some operations have several forms
+//! here, and one command inside the rules. A host sends the newest form that holds the value.
 //!
 //! These forms are only read, since hosts of 0.3.0 send them: `Create`, `Clone`, `Change`,
 //! `AddNetwork`, `AddNetworkWith`, `SetDecoys` and `ChangeNetwork`.
@@ -224,8 +224,7 @@ impl From<WireCommand> for ComputeCommand {
             Wire::AddSchedule(schedule) => Self::add_schedule(schedule),
             Wire::ChangeSchedule(schedule) => Self::change_schedule(schedule),
             Wire::StartScheduleAt { schedule, is_new } => {
-                let (awaits_start_time, failover) = (true, None);
-                Self::DefineSchedule(ScheduleDefinition { schedule, is_new, awaits_start_time, failover })
+                Self::DefineSchedule(ScheduleDefinition { schedule, is_new, awaits_start_time: true, failover: None })
             }
             Wire::DefineReplication { schedule, is_new, awaits_start_time, failover } => {
                 let failover = Some(failover);

@@ -1,4 +1,5 @@
-//! Proves backups: each server's newest one in each dataset is restored and booted now and then.
+//! Schedules restore tests: each server's newest backup in each dataset is restored and booted
+//! periodically.
 
 use std::time::Duration;
 
@@ -13,11 +14,12 @@ use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, Server};
 
 pub(super) const DAY: Duration = Duration::from_secs(86_400);
-/// The wait for a first proof, which keeps it out of the way of a set-up or a recovery.
+/// The delay before a first restore test, which keeps it out of the way of a set-up or a recovery.
 const FIRST_DELAY: Duration = Duration::from_secs(3_600);
-/// After a test boot, its host rests so many times as long. So proofs take a quarter of its time.
+/// After a restore test, its host rests this many times as long. So the tests take at most a
+/// quarter of its time.
 const REST_FACTOR: u32 = 3;
-/// A proof is late once it has been due for a quarter of its cycle, and at least this long.
+/// A restore test is late once it has been due for a quarter of its cycle, and at least this long.
 const MIN_GRACE: Duration = Duration::from_secs(2 * 86_400);
 
 impl TestTimes {
@@ -27,13 +29,14 @@ impl TestTimes {
 
     /// An attempt that has failed is repeated after a day.
     pub(super) fn next_attempt(&self, cycle: Duration) -> Timestamp {
-        let failed_at = self.tried_at.filter(|_| self.passed_at < self.tried_at);
+        let has_failed = self.passed_at < self.tried_at;
+        let failed_at = if has_failed { self.tried_at } else { None };
         failed_at.map_or_else(|| self.due_at(cycle), |at| at.after(cycle.min(DAY)))
     }
 }
 
 impl Compute {
-    /// The time between two proofs of a server's backups; `None`: backups are not proven.
+    /// The time between two restore tests of a server's backups; `None`: backups are not tested.
     pub fn restore_test_cycle(&self) -> Option<Duration> {
         Some(Duration::from_secs(u64::from(self.defaults()?.restore_test_minutes?) * 60))
     }
@@ -42,7 +45,8 @@ impl Compute {
         MIN_GRACE.max(cycle / 4) < now.since(times.due_at(cycle).max(self.restore_test_cycle_set_at))
     }
 
-    /// Whether a test boot of a server's backups is late, or the check of a repository that has them.
+    /// Whether a restore test of a server's backups is late, or the check of a repository that has
+    /// them.
     pub fn has_late_restore_test(&self, server: &Server, now: Timestamp) -> bool {
         self.restore_test_cycle().is_some_and(|cycle| {
             server.backup_tests.iter().any(|(dataset, times)| {
@@ -51,7 +55,8 @@ impl Compute {
         })
     }
 
-    /// Whether the last test boot of a server's backups has failed, or their repository is damaged.
+    /// Whether the last restore test of a server's backups has failed, or their repository is
+    /// damaged.
     pub fn has_failed_restore_test(&self, server: &Server) -> bool {
         server.backup_tests.keys().any(|dataset| {
             self.backups_in(server, dataset).find_map(|backup| self.has_passed(backup)) == Some(false)
@@ -59,7 +64,7 @@ impl Compute {
         })
     }
 
-    /// The newest first.
+    /// A server's backups in a dataset, the newest first.
     fn backups_in<'a>(&'a self, server: &Server, dataset: &'a str) -> impl Iterator<Item = &'a RecoveryPoint> + use<'a> {
         let points = self.points_of(server.id).iter().rev();
         points.filter(move |point| matches!(&point.purpose, SnapshotPurpose::Backup(name) if name == dataset))
@@ -71,7 +76,7 @@ impl Compute {
             && self.open_tasks().all(|task| task.at.host != host || !matches!(task.work, TaskKind::RestoreTest { .. }))
     }
 
-    /// The backups that wait for a proof, each with the time since which it does.
+    /// The backups that wait for a restore test, each with the start of that wait.
     pub(super) fn backups_to_test(&self, now: Timestamp) -> Vec<(Timestamp, &RecoveryPoint)> {
         let Some(cycle) = self.restore_test_cycle() else { return Vec::new() };
         let free = self.datasets().filter(|dataset| {
@@ -86,7 +91,7 @@ impl Compute {
         due.collect()
     }
 
-    /// Applies the end of a job. A test boot that a person has asked for counts too.
+    /// Applies the end of a task. A restore test that a person has asked for counts too.
     pub(in crate::decide::compute) fn note_test_boot(&mut self, task: &Task, at: Timestamp) {
         let Some(RecoveryPoint { server, purpose: SnapshotPurpose::Backup(dataset), .. }) =
             self.point_booted_by(task).cloned()
@@ -103,14 +108,15 @@ impl Compute {
 }
 
 impl Server {
-    /// When one of its backups was last restored and booted.
+    /// When one of the server's backups was last restored and booted.
     pub fn backup_tested_at(&self) -> Option<Timestamp> {
         self.backup_tests.values().filter_map(|times| times.passed_at).max()
     }
 }
 
 impl Rules<'_> {
-    /// Starts the proof that has waited longest. If that has no room, the others take turns.
+    /// Starts the restore test that has waited longest. If its host has no capacity for it, the
+    /// other tests take turns.
     pub(in crate::decide::compute) fn start_backup_test(&self) -> Option<Vec<Event>> {
         let now = self.now.clock;
         let due = self.compute.backups_to_test(self.now.clock);

@@ -1,5 +1,5 @@
-//! How many copies run at once. Full copies and copies of changes wait in separate queues, so a
-//! server that takes hours holds up none that takes a second.
+//! How many copies run at once. Full and incremental copies wait in separate queues, so a copy that
+//! takes hours holds up none that takes a second.
 
 use std::time::Duration;
 
@@ -11,15 +11,16 @@ use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, Server};
 
-/// The most copies of changes that one host sends at once, and the most that it receives.
+/// The most incremental copies that one host sends at once, and the most that it receives.
 pub(super) const MAX_COPIES_PER_HOST: usize = 4;
-/// The same for full copies, also for those to one site. More would only end later.
+/// The most full copies at once for one host, and for one site. More would only finish later.
 const MAX_FULL_COPIES: usize = 2;
 /// The most copies that go to one site at once, which is less than a site accepts.
 const MAX_COPIES_PER_SITE: usize = 4;
-/// Of the copies in one queue, the most that are of one customer.
+/// The most copies of one customer in one queue.
 const MAX_COPIES_PER_CUSTOMER: usize = 3;
-/// After so long, or after half of its job's cycle, a copy lets other copies begin beside it.
+/// After this time, or after half of its schedule's cycle, a copy counts as slow and lets other
+/// copies begin beside it.
 const SLOW_AFTER: Duration = Duration::from_secs(10 * 60);
 
 /// What a copy sends.
@@ -81,12 +82,15 @@ impl Rules<'_> {
         self.may_start_copy(|task| task.work.target().is_some_and(|to| to.host == host), server, transfer_kind)
     }
 
-    /// As many slow copies as a queue may have do not count.
+    /// Whether a host's queue can take a further copy. Slow copies do not count, up to the size of
+    /// the queue.
     fn may_start_copy(&self, is_of_host: impl Fn(&Task) -> bool, server: &Server, transfer_kind: TransferKind) -> bool {
         let copies = self.compute.open_tasks().filter(|task| is_of_host(task));
         let copies = copies.filter(|task| self.compute.transfer_kind_of(task) == Some(transfer_kind));
         #[cfg(bug = "copies_unbounded")]
-        let copies = copies.filter(|_| !log_format::planted::is_on("copies_unbounded"));
+        if log_format::planted::is_on("copies_unbounded") {
+            return has_share(&[], server);
+        }
         let copies = Vec::from_iter(copies);
         let most = if transfer_kind == TransferKind::Full { MAX_FULL_COPIES } else { MAX_COPIES_PER_HOST };
         let slow = copies.iter().filter(|task| self.is_slow(task)).count();

@@ -27,7 +27,8 @@ impl Compute {
         self.defaults.is_none() && self.has(Feature::ChosenSettings)
     }
 
-    /// The defaults after a change. What is not named stays as it is, or as it is about to be.
+    /// The defaults after a change. Values that it does not name keep their present or pending
+    /// value.
     pub fn defaults_after(&self, change: &DefaultsChange) -> Defaults {
         let first = || if self.awaits_defaults() { Defaults::SAFE } else { Defaults::default() };
         let before = self.defaults.clone().unwrap_or_else(first);
@@ -45,7 +46,7 @@ impl Compute {
         }
     }
 
-    /// Refuses a change to defaults that cannot be.
+    /// Refuses an invalid change of the defaults.
     pub fn check_defaults(&self, change: &DefaultsChange) -> Result<(), Refused> {
         let defaults = self.defaults_after(change);
         defaults.copy_minutes.map(|minutes| check_cycle("copy_every", minutes)).transpose()?;
@@ -69,10 +70,10 @@ impl Compute {
     pub(super) fn require_open_dataset(&self, field: &'static str, name: &str) -> Result<(), Refused> {
         let advice = "is no dataset; `palisade backup dataset list` shows them";
         let is_opening = self.repository(name).is_some_and(|state| !state.is_open);
-        self.dataset(name)
-            .filter(|_| !is_opening)
-            .map(drop)
-            .ok_or_else(|| Refused::invalid(field, name, advice))
+        if is_opening || self.dataset(name).is_none() {
+            return Err(Refused::invalid(field, name, advice));
+        }
+        Ok(())
     }
 
     /// A job of the cluster that a server needs, and that does not exist yet.
@@ -82,10 +83,11 @@ impl Compute {
         wanted.find(|name| self.plan(name).is_none())
     }
 
-    /// A backup job of the cluster that no server needs, and that would hold its dataset.
+    /// A backup job of the cluster that no server needs, and that would keep its dataset from being
+    /// removed.
     fn needless_schedule(&self) -> Option<&ScheduleState> {
-        let mut own = self.plans().filter(|plan| plan.is_of_cluster() && !plan.is_replication());
-        own.find(|plan| plan.open_run().is_none() && !self.servers().any(|server| plan.selects(server)))
+        let mut backup_schedules = self.plans().filter(|plan| plan.is_of_cluster() && !plan.is_replication());
+        backup_schedules.find(|plan| plan.open_run().is_none() && !self.servers().any(|server| plan.selects(server)))
     }
 
     /// The recovery points of a job that follows the defaults, and no longer copies their server.
@@ -141,7 +143,8 @@ impl Rules<'_> {
         Ok([self.define_schedule(definition)?, vec![followed.into()]].concat())
     }
 
-    /// The event that ends a job's following of the defaults, if a person changes what those set.
+    /// The event by which a job stops following the defaults, if a person changes a value that they
+    /// set.
     pub(super) fn leave_defaults(&self, definition: &ScheduleDefinition) -> Result<Option<Event>, Refused> {
         let new = &definition.schedule;
         let Some(plan) = self.compute.plan(&new.name).filter(|plan| plan.follows_defaults) else {

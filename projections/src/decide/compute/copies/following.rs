@@ -36,41 +36,43 @@ impl Compute {
     }
 
     /// The host to which a replication job copies a server: its target, or the server's former host
-    /// while the server runs on that target. If the server has come from that host, and it cannot
-    /// take a copy, another one stands in. One does so for a removed target, too.
+    /// while the server runs on that target. Another host stands in if the target was removed, or
+    /// if the server has come from a host that cannot take a copy.
     pub fn copy_host(&self, plan: &ScheduleState, server: &Server) -> Option<HostId> {
         if let Destination::AnyHost(_) = plan.schedule.destination {
             return self.kept_target(plan, server);
         }
-        let (Destination::Host(target, _), own) = (&plan.schedule.destination, server.place.host) else {
+        let Destination::Host(target, _) = &plan.schedule.destination else {
             return None;
         };
+        let server_host = server.place.host;
         let former = server.former_place.as_ref().map(|place| place.host);
         #[cfg(bug = "protection_stays_behind")]
-        let former = former.filter(|_| !log_format::planted::is_on("protection_stays_behind"));
-        let former = former.filter(|former| *target == own || target == former);
+        let former = if log_format::planted::is_on("protection_stays_behind") { None } else { former };
+        let former = former.filter(|former| *target == server_host || target == former);
         if former.is_none() && !self.removed.contains(target) {
-            return (*target != own).then_some(*target);
+            return (*target != server_host).then_some(*target);
         }
-        let takes = |host: &HostId| *host != own && self.takes_copy(*host, server) && !self.is_draining(*host);
+        let takes = |host: &HostId| *host != server_host && self.takes_copy(*host, server) && !self.is_draining(*host);
         // A host that has the server's copies keeps them through a restart or a drain.
-        let last = plan.copied_to.get(&server.id).filter(|last| **last != own && !self.removed.contains(last));
+        let last = plan.copied_to.get(&server.id).filter(|last| **last != server_host && !self.removed.contains(last));
         let other = || self.hosts.keys().copied().find(takes);
-        former.filter(takes).or(last.copied()).or_else(other).or((*target != own).then_some(*target))
+        former.filter(takes).or(last.copied()).or_else(other).or((*target != server_host).then_some(*target))
     }
 
     fn takes_copy(&self, host: HostId, server: &Server) -> bool {
         !self.is_away(host) && self.store_of(server).is_some_and(|kind| self.pool_of(host, kind).is_ok())
     }
 
-    /// The servers that do not wait for a job's next time: it has not tried to copy them since they
-    /// got another host or another volume, or since it got another target.
+    /// The servers that a job copies at once, without waiting for its next slot. It has not tried
+    /// to copy them since they got another host or another volume, or since it got another target.
     pub(super) fn awaiting_first_copy<'a>(
         &'a self,
         plan: &'a ScheduleState,
     ) -> impl Iterator<Item = &'a Server> {
-        self.servers().take_while(|_| plan.schedule.is_enabled).filter(|server| {
-            plan.selects(server)
+        self.servers().filter(|server| {
+            plan.schedule.is_enabled
+                && plan.selects(server)
                 && !self.is_away(server.place.host)
                 && (self.awaits_copy_to_new_host(plan, server)
                     || self.awaits_copy_of_new_volume(plan, server)
@@ -98,7 +100,8 @@ impl Compute {
             && !self.open_tasks().any(|task| task.server() == Some(server.id) && task.controls_start_and_stop())
     }
 
-    /// A server has one copy at a time, and the one that lets it fail over comes first.
+    /// Whether a server's first backup is due. A server has one copy at a time, and the one that
+    /// lets it fail over comes first.
     fn awaits_first_backup(&self, plan: &ScheduleState, server: &Server) -> bool {
         let purpose = || plan.purpose();
         let comes_first = |first: &ScheduleState| {
@@ -128,8 +131,8 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    /// What a new recovery point in the pool `to` makes needless: the job's points on hosts that
-    /// only stood in, their bases, and the bases from the time when the server ran in `to`.
+    /// The snapshots that a new recovery point in the pool `to` makes needless: the job's points on
+    /// stand-in hosts, their bases, and the bases from the time when the server ran in `to`.
     pub(in crate::decide::compute) fn left_by_former_targets(
         &self,
         server: &Server,
@@ -143,7 +146,8 @@ impl Rules<'_> {
             Some(Destination::Dataset(_) | Destination::Site(..)) | None => return Vec::new(),
         };
         let points = self.compute.points_of(server.id);
-        // What the server shares with its former host spares a full copy when that is back.
+        // The snapshots that the server shares with its former host avoid a full copy when that
+        // host is back.
         let former = server.former_place.as_ref().filter(|former| {
             former.host != to.host
                 && plan.is_some_and(|plan| matches!(plan.schedule.destination, Destination::AnyHost(_)))

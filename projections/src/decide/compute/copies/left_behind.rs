@@ -7,7 +7,7 @@ use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::Compute;
 
 impl Compute {
-    /// Whether a snapshot holds data left behind at which no person has looked.
+    /// Whether a snapshot holds data left behind that no person has looked at.
     pub fn is_unseen(&self, point: &RecoveryPoint) -> bool {
         self.facts(point).is_some_and(|facts| facts.is_unseen)
     }
@@ -26,8 +26,10 @@ impl Compute {
 
     pub(in crate::decide::compute) fn note_abandoned(&mut self, leftover: &Leftover, task: Option<TaskId>) {
         let Some(point) = leftover.remains.kept_as() else { return };
-        let own = || self.granted_to(leftover.server).filter(|_| self.has(Feature::GatewayFencing)).cloned();
-        let spec = task.and_then(|task| self.task(task)?.profile.clone()).or_else(own);
+        let granted = || {
+            if self.has(Feature::GatewayFencing) { self.granted_to(leftover.server).cloned() } else { None }
+        };
+        let spec = task.and_then(|task| self.task(task)?.profile.clone()).or_else(granted);
         self.abandoned.extend(spec.map(|spec| (point, (leftover.server, spec))));
     }
 
@@ -52,7 +54,7 @@ impl Compute {
 
 impl Rules<'_> {
     /// Records the snapshot that a host has taken of an abandoned volume; `None`: the server's
-    /// partition is gone, and its data goes too.
+    /// customer is gone, and its data goes too.
     pub(in crate::decide::compute) fn keep_left_behind(
         &self,
         leftover: &Leftover,

@@ -1,4 +1,10 @@
 //! Snapshots, recovery points and backups, and the schedules that make them.
+//!
+//! A schedule (a *job* in the manual) starts a *run* at each of its times, called *slots*. The run
+//! copies each selected server, in a task or as a *routine copy* without one. Every snapshot is
+//! listed as a `RecoveryPoint`, whose purpose says why it is kept. A *base* is the snapshot that
+//! the source keeps so that the next copy can be incremental. *Data left behind* is a snapshot of a
+//! volume on a server's former host, which stays for a person to examine.
 
 mod restore_tests;
 pub(super) mod defaults;

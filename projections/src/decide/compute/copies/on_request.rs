@@ -1,5 +1,5 @@
-//! Copies outside the times of their jobs: of one server for a person, and of all servers of a host
-//! that shuts down.
+//! Copies outside the slots of their jobs: of one server at a person's request, and of all servers
+//! of a host that shuts down.
 
 use std::collections::BTreeMap;
 
@@ -26,8 +26,8 @@ impl Compute {
 
     /// Whether a server of this host has yet to be copied to a host that answers.
     pub fn awaits_last_copies(&self, host: HostId) -> bool {
-        let own = self.servers().filter(|server| server.place.host == host);
-        own.filter_map(|server| Some((server, self.schedule_for_last_copy(server)?)))
+        let servers = self.servers().filter(|server| server.place.host == host);
+        servers.filter_map(|server| Some((server, self.schedule_for_last_copy(server)?)))
             .any(|(server, plan)| self.pending_in(plan).contains(&server.id))
     }
 }
@@ -89,9 +89,9 @@ impl Rules<'_> {
         for server in self.compute.servers_by_priority(self.command.origin.host) {
             let plan =
                 self.compute.schedule_for_last_copy(server).filter(|plan| plan.open_runs().count() < MAX_OPEN_RUNS);
-            plan.into_iter().for_each(|plan| {
-                by_schedule.entry(&plan.schedule.name).or_insert((plan, Vec::new())).1.push(server.id)
-            });
+            if let Some(plan) = plan {
+                by_schedule.entry(&plan.schedule.name).or_insert((plan, Vec::new())).1.push(server.id);
+            }
         }
         by_schedule.into_values().map(|(plan, servers)| self.run_for(plan, servers)).collect()
     }

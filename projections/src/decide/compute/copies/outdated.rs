@@ -1,5 +1,6 @@
-//! Copies of data that their server no longer has, since it has got another volume. No failover
-//! goes back to one, and the server's jobs do not wait for their next time.
+//! A copy is *outdated* once its server has got another volume, and so no longer has that data. No
+//! failover uses such a copy, and the server's jobs copy it again without waiting for their next
+//! slot.
 
 use log_format::event::{Destination, TaskKind, RecoveryPoint};
 
@@ -13,7 +14,7 @@ impl Compute {
         self.facts(point).is_some_and(|facts| facts.is_outdated)
     }
 
-    /// Applies a completed job that has made a volume from a snapshot.
+    /// Applies a completed task that has made a volume from a snapshot.
     pub(in crate::decide::compute) fn note_use_of_point(&mut self, task: &Task) {
         let (Some(server), Some(used)) = (task.server(), task.source_point()) else { return };
         let is_newer_than_disk = self.facts.get(&used).is_some_and(|facts| facts.is_newer_than_disk);
@@ -23,8 +24,9 @@ impl Compute {
         if !task.has_own_epoch() {
             return;
         }
-        // The points before that of a takeover are still earlier states of the server.
-        let last_good = self.facts.get(&used).filter(|_| task.changes_host()).map(|facts| facts.order);
+        // The points that are older than the one which a takeover used are still earlier states of
+        // the server.
+        let last_good = if task.changes_host() { self.facts.get(&used).map(|facts| facts.order) } else { None };
         for point in self.points.get(&server).into_iter().flatten() {
             self.facts.entry(point.id).and_modify(|facts| {
                 facts.is_outdated = point.id != used && (facts.is_outdated || last_good < Some(facts.order));
@@ -36,7 +38,7 @@ impl Compute {
         }
     }
 
-    /// Whether what gets a schedule's copies of a server answers.
+    /// Whether the host or site that gets a schedule's copies of a server answers.
     pub(super) fn is_target_there(&self, plan: &ScheduleState, server: &Server) -> bool {
         match &plan.schedule.destination {
             Destination::Host(..) => self.copy_host(plan, server).is_some_and(|host| !self.is_away(host)),

@@ -26,17 +26,20 @@ impl Compute {
         self.facts.get(&point.id)
     }
 
-    /// The result of a snapshot's last test boot. A base for incremental copies never has one.
+    /// The result of a snapshot's last restore test. A base for incremental copies never has one.
     pub fn restore_test_of(&self, point: &RecoveryPoint) -> Option<&RestoreTestResult> {
-        self.facts(point)?.restore_test.as_ref().filter(|_| !matches!(point.purpose, SnapshotPurpose::Base(_)))
+        if matches!(point.purpose, SnapshotPurpose::Base(_)) {
+            return None;
+        }
+        self.facts(point)?.restore_test.as_ref()
     }
 
-    /// Whether a snapshot passed its last test boot; `None`: it had none.
+    /// Whether a snapshot passed its last restore test; `None`: it had none.
     pub(in crate::decide::compute) fn has_passed(&self, point: &RecoveryPoint) -> Option<bool> {
         self.restore_test_of(point).map(|check| check.problem.is_none())
     }
 
-    /// Whether a test boot of this snapshot is in progress.
+    /// Whether a restore test of this snapshot is in progress.
     pub fn is_being_tested(&self, point: RecoveryPointId) -> bool {
         self.open_tasks().any(|task| task.work == TaskKind::RestoreTest { point })
     }
@@ -70,7 +73,7 @@ impl Compute {
     pub fn unmeasured(&self, host: HostId) -> impl Iterator<Item = &RecoveryPoint> {
         let is_wanted = |point: &&RecoveryPoint| match &point.purpose {
             SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_) => false,
-            // The quota needs the size of the oldest one alone.
+            // The source's quota needs the size of the oldest point only.
             SnapshotPurpose::FromSite(_) => self.points_from_site(point.server).next() == Some(point),
             SnapshotPurpose::Replica(schedule) => {
                 self.plan(schedule).is_some_and(|plan| SHORTEST_MEASURED_CYCLE <= plan.schedule.cycle_minutes)
@@ -80,11 +83,11 @@ impl Compute {
             | SnapshotPurpose::Labelled(_)
             | SnapshotPurpose::Deleted => true,
         };
-        let own = self.points_in_pools().filter(move |point| point.place.host == host).filter(is_wanted);
-        own.filter(|point| self.facts(point).is_some_and(|facts| facts.bytes.is_none()))
+        let wanted = self.points_in_pools().filter(move |point| point.place.host == host).filter(is_wanted);
+        wanted.filter(|point| self.facts(point).is_some_and(|facts| facts.bytes.is_none()))
     }
 
-    /// The job that created a snapshot. Both have the same id.
+    /// The task that created a snapshot. Both have the same id.
     fn task_that_created(&self, point: RecoveryPointId) -> Option<&Task> {
         self.task(TaskId::new(point.get()))
     }
@@ -103,7 +106,8 @@ impl Compute {
         let is_at_work = |task: &Task| task.end.as_ref().is_none_or(|(ended_at, _)| *ended_at == at);
         let is_found = matches!(point.purpose, SnapshotPurpose::Backup(_) | SnapshotPurpose::Labelled(_))
             && !self.task_that_created(point.id).is_some_and(is_at_work);
-        // A backup that had expired, and that its repository has kept, returns to its old place.
+        // A backup that had expired, and that its repository has kept, returns to its old position
+        // in the list.
         let has_returned = is_found && self.is_left_to_others(point);
         let is_later =
             |recovery_point: &RecoveryPoint| has_returned && recovery_point.purpose == point.purpose && point.taken_at < recovery_point.taken_at;
@@ -168,11 +172,8 @@ impl Compute {
     pub(in crate::decide::compute) fn apply_restore_test(&mut self, checked: &RecoveryPointTested, at: Timestamp) {
         let Some(facts) = self.facts.get_mut(&checked.point) else { return };
         let is_first = facts.restore_test.replace(RestoreTestResult { at, problem: checked.problem.clone() }).is_none();
-        let run = self
-            .task_that_created(checked.point)
-            .and_then(Task::run)
-            .filter(|_| is_first && checked.problem.is_some());
-        if let Some((_, run)) = run.and_then(|run| self.run_mut(run)) {
+        let run = self.task_that_created(checked.point).and_then(Task::run);
+        if is_first && checked.problem.is_some() && let Some((_, run)) = run.and_then(|run| self.run_mut(run)) {
             run.tally.failed_restore_tests += 1;
         }
     }
@@ -197,7 +198,7 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    /// Records that snapshots are missing from a pool, and fails a job that needed one of them.
+    /// Records that snapshots are missing from a pool, and fails a task that needed one of them.
     pub(in crate::decide::compute) fn record_lost_points(
         &self,
         server: ServerId,
@@ -218,7 +219,7 @@ impl Rules<'_> {
                 .push(RecoveryPointLost { subject, point: point.id, place: place.clone(), purpose, taken_at }.into());
         }
         events.extend(self.keep_newer_copy(server, &lost));
-        // End at most one job: each ending is computed from the state before this log entry, so
+        // End at most one task: each ending is computed from the state before this log entry, so
         // several could conflict.
         let wanted = |task: &Task| {
             let is_there = if let TaskKind::Rollback { from, .. } = &task.work {

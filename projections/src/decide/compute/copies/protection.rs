@@ -27,7 +27,7 @@ pub enum ProtectionGap<'a> {
     /// The host with the server's recovery points lacks this bridge, and no other host could take
     /// the server over.
     NoBridge(HostId, &'a str),
-    /// The newest test-booted snapshot of the server in some pool has failed its check.
+    /// The newest tested snapshot of the server in some pool has failed its check.
     RestoreTestFailed(&'a RecoveryPoint, &'a Problem),
 }
 
@@ -78,7 +78,9 @@ impl Compute {
             Some(schedule) => (had.had_backup && !has_backup).then_some(ProtectionGap::NoBackup(schedule)),
             None => (had.had_schedule && replicating.is_none()).then_some(ProtectionGap::NoSchedule),
         };
-        let lost = replication.filter(|_| had.had_replica).or(backups.filter(|_| !is_excluded));
+        let replication = if had.had_replica { replication } else { None };
+        let backups = if is_excluded { None } else { backups };
+        let lost = replication.or(backups);
         lost.or_else(|| self.failed_restore_test(server)).or_else(|| self.missing_bridge(server))
     }
 
@@ -92,7 +94,7 @@ impl Compute {
         is_lacking.then_some(ProtectionGap::NoBridge(newest, &network.bridge))
     }
 
-    /// The newest check of a server's copies, if it has failed.
+    /// The newest restore test of a server's copies, if it has failed.
     pub fn failed_restore_test(&self, server: &Server) -> Option<ProtectionGap<'_>> {
         self.points_of(server.id).iter().rev().find_map(|point| {
             let problem = self.restore_test_of(point)?.problem.as_ref()?;
@@ -195,8 +197,9 @@ impl Compute {
         }
     }
 
-    /// From when the backups of a server that is being removed age. Only a deletion makes them
-    /// expire, or the failed attempt to undo one. That job has ended in the same log entry.
+    /// The time from which the backups of a server that is being removed age. They expire only
+    /// after a deletion, or after a failed attempt to undo one. That task has ended in the same log
+    /// entry.
     fn start_of_expiry(&self, id: ServerId) -> Option<Timestamp> {
         let task = self.task(*self.ended.back()?)?;
         let is_deletion = task.server() == Some(id) && (task.work == TaskKind::Delete || self.is_undelete(task));

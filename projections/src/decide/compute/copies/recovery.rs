@@ -28,14 +28,14 @@ impl Compute {
         })
     }
 
-    /// The partitions that are being removed.
+    /// The customers that are being removed.
     pub(crate) fn customers_in_removal(&self) -> impl Iterator<Item = &String> {
         self.removals.iter()
     }
 }
 
 impl KeptCustomer {
-    /// The names of the jobs that he had, each with the events that define it.
+    /// The names of the jobs that the removed customer had, each with the events that define it.
     pub(crate) fn schedule_definitions(&self) -> impl Iterator<Item = (String, [Event; 3])> {
         self.schedules.iter().map(|schedule| {
             let name = &schedule.schedule.name;

@@ -2,7 +2,7 @@
 //!
 //! Such a backup is listed like any other, at the dataset's place, but no pool holds it. The host
 //! of a server uploads it, and any host can fetch it. restic removes data only while no other
-//! process uses the repository, so expired backups wait for a job of their own, which runs alone:
+//! process uses the repository, so expired backups wait for a task of their own, which runs alone:
 //! once a night, and never while a restore waits.
 
 use std::collections::BTreeMap;
@@ -26,20 +26,20 @@ use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, ScheduleState};
 use crate::decide::compute::values::check_path;
 
-/// The most backups that one log entry records as lost; the next job finds the rest.
+/// The most backups that one log entry records as lost; the next task finds the rest.
 const MAX_LOST_BACKUPS_PER_ENTRY: usize = 256;
 /// How often the cluster's state is backed up to a repository that gets no other backups.
 const STATE_INTERVAL: Duration = Duration::from_secs(24 * 3_600);
 /// The minutes after local midnight in which a tidying may begin. The night's backups come first.
 const TIDYING_MINUTES: Range<u16> = 180..420;
-/// A repository that was busy or away for so many nights is tidied by day.
+/// A repository that was busy or unreachable at night for this long is tidied by day.
 const MAX_TIME_UNTIDIED: Duration = Duration::from_secs(2 * 24 * 3_600);
 /// The kinds of repositories besides a folder. Others make restic start further programs.
 const SCHEMES: [&str; 3] = ["s3:", "sftp:", "rest:"];
 
 impl RepositoryState {
-    /// Damage is looked into at once. A fault is looked at again after each run, which may have
-    /// mended it.
+    /// Whether tidying cannot wait for the night. Damage is examined at once. A fault is examined
+    /// again after each run, which may have repaired it.
     fn is_tidying_urgent(&self) -> bool {
         let has_fault = self.problem.is_some() || self.checks.damage().is_some();
         self.checks.is_urgent() || (self.needs_tidying && has_fault)
@@ -76,7 +76,7 @@ impl Compute {
         self.points().filter(|point| self.repository_of(point).is_none())
     }
 
-    /// The dataset whose repository a new job uses.
+    /// The dataset whose repository a new task uses.
     pub(in crate::decide::compute) fn repository_used_by(&self, task: &Task) -> Option<String> {
         if let TaskKind::Tidy(dataset) = &task.work {
             return Some(dataset.clone());
@@ -89,7 +89,7 @@ impl Compute {
         copies.find_map(|point| self.repository_of(point)).cloned()
     }
 
-    /// Whether a job has to wait, since its repository is being tidied.
+    /// Whether a task has to wait, since its repository is being tidied.
     pub fn awaits_repository(&self, task: &Task) -> bool {
         let tidies = |other: &Task| {
             other.id != task.id && matches!(other.work, TaskKind::Tidy(_)) && other.repository == task.repository
@@ -97,7 +97,7 @@ impl Compute {
         task.repository.is_some() && self.open_tasks().any(tidies)
     }
 
-    /// Whether a job tidies a repository from which a person wants a server back. The first
+    /// Whether a task tidies a repository from which a person wants a server back. The first
     /// tidying goes on, since it lists the backups.
     pub(in crate::decide::compute) fn holds_up_restore(&self, task: &Task) -> bool {
         let TaskKind::Tidy(name) = &task.work else { return false };
@@ -109,7 +109,7 @@ impl Compute {
         self.repository(name).is_some_and(|state| state.tidied_at.is_some()) && self.open_tasks().any(restores)
     }
 
-    /// Whether a job or a run uses the repository of a dataset now.
+    /// Whether a task or a run uses the repository of a dataset now.
     pub fn is_repository_busy(&self, dataset: &str) -> bool {
         let runs = |plan: &ScheduleState| {
             plan.open_runs().any(|run| {
@@ -184,8 +184,9 @@ impl Compute {
     pub(in crate::decide::compute) fn list_backups_at_dataset(&mut self, dataset: &str) {
         let purpose = SnapshotPurpose::Backup(dataset.to_owned());
         if let Some(place) = self.datasets.get(dataset).map(|dataset| &dataset.place) {
-            let own = self.points.values_mut().flatten().filter(|point| point.purpose == purpose);
-            own.for_each(|point| point.place = place.clone());
+            for point in self.points.values_mut().flatten().filter(|point| point.purpose == purpose) {
+                point.place = place.clone();
+            }
         }
     }
 
@@ -196,7 +197,8 @@ impl Compute {
         }
     }
 
-    /// The repositories of a restored state exist, and have backups that the log lacks.
+    /// After a restore of the cluster's state, marks its repositories as existing and as having
+    /// backups that the log lacks.
     pub(in crate::decide::compute) fn apply_state_restored(&mut self) {
         for state in self.repositories.values_mut() {
             state.is_open = true;
@@ -227,7 +229,7 @@ impl Compute {
         true
     }
 
-    /// Applies the start of a job, or its end, to the repository that it uses.
+    /// Applies the start of a task, or its end, to the repository that it uses.
     pub(in crate::decide::compute) fn note_task_in_repository(&mut self, task: &Task) {
         let knows_checks = self.has(Feature::RepositoryChecks);
         let knows_nights = self.has(Feature::NightWork);
@@ -259,7 +261,7 @@ impl Compute {
             }
             (false, Some(TaskOutcome::Completed)) if task.run().is_some() => {
                 state.needs_tidying = true;
-                let ended_at = task.end.as_ref().map(|(at, _)| *at).filter(|_| knows_nights);
+                let ended_at = if knows_nights { task.end.as_ref().map(|(at, _)| *at) } else { None };
                 state.state_due_at = state.state_due_at.into_iter().chain(ended_at).min();
             }
             (_, Some(_) | None) => {}
@@ -297,12 +299,13 @@ impl Rules<'_> {
         self.open_repository(vec![DatasetDefined { dataset: dataset.clone() }.into()], &dataset, repository)
     }
 
-    /// Adds the events that define a repository and start the job that opens it.
+    /// Adds the events that define a repository and start the task that opens it.
     fn open_repository(&self, mut events: Vec<Event>, dataset: &Dataset, repository: Repository) -> Decided {
         self.rights.require(Privilege::StorageEdit)?;
         self.require_all_customers()?;
         if repository.keeps_state {
-            // The state has the keys to every user's password and second factor.
+            // The cluster's state, which is backed up there, has the keys to every user's password
+            // and second factor.
             self.rights.require(Privilege::HostMembers)?;
         }
         check_repository_location(&repository.location)?;
@@ -386,7 +389,7 @@ impl Rules<'_> {
         // The machine that prunes may remove what the dataset's rule does not keep.
         let has_expired = |point: &&RecoveryPoint| {
             let all = Vec::from_iter(self.compute.peers_of(point));
-            // That machine knows of no restore test.
+            // The machine that prunes knows nothing of restore tests.
             let kept = || self.compute.indices_kept_by(dataset, &all, |_| None);
             state.keeps_all() && kept().iter().all(|place| all.get(*place) != Some(point))
         };

@@ -12,8 +12,8 @@ use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
 use crate::decide::compute::state::copies::{RepositoryChecks, RepositoryState};
 
-/// The daily check reads one of so many shares. That leaves half of a thirtieth of the repository
-/// for its index and folders, and for shares that are larger than the mean.
+/// The daily check reads one of this many shares of the data. Of a thirtieth of the repository,
+/// that leaves half for its index and folders, and for shares that are larger than the mean.
 const DAILY_SHARES: u8 = 64;
 
 /// Whether a task has failed for a lost or changed file of its repository.
@@ -27,7 +27,8 @@ impl RepositoryChecks {
         self.times.tried_at = Some(at);
     }
 
-    /// Has all data read at once, since a backup or a restore has met damage that was not known.
+    /// Requests an immediate check of all data, since a backup or a restore has found unknown
+    /// damage.
     pub(super) fn suspect_all(&mut self, problem: &Problem) {
         if self.damage().is_none() {
             self.suspect = Some(DataShare::WHOLE);
@@ -66,7 +67,7 @@ impl RepositoryChecks {
 }
 
 impl Compute {
-    /// How the task that is at work tidies a repository.
+    /// What the running task does to tidy a repository.
     pub fn maintenance_of(&self, state: &RepositoryState) -> RepositoryMaintenance {
         let share = state.checks.reading;
         // A new cluster needs the list of backups at once.
@@ -103,11 +104,13 @@ impl Compute {
     ) {
         self.change_repository(&found.dataset, |state| {
             state.refuses_removal |= found.refuses_removal;
-            // They are still there, so the host's next report lists them again.
+            // The expired backups are still there, so the host's next report lists them again.
             if state.keeps_all() {
                 state.expired.clear();
             }
-            found.integrity.iter().for_each(|integrity| state.checks.conclude(integrity, at));
+            if let Some(integrity) = &found.integrity {
+                state.checks.conclude(integrity, at);
+            }
         });
     }
 }

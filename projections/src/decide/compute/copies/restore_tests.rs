@@ -1,4 +1,4 @@
-//! Evaluates checks (test boots of recovery points and backups), and queues the mails about lost
+//! Evaluates the restore tests of recovery points and backups, and queues the mails about lost
 //! snapshots and failed rollbacks.
 
 use log_format::event::{
@@ -12,15 +12,16 @@ use crate::decide::compute::state::Compute;
 use crate::decide::compute::state::task::Task;
 
 impl Compute {
-    /// Whether a test boot of this snapshot must answer SIP: true if its server did when this or an
-    /// older kept snapshot was taken. Older ones count so that a telephone system that had died
+    /// Whether a restore test of this snapshot must answer SIP: true if its server did when this or
+    /// an older kept snapshot was taken. Older ones count so that a telephone system that had died
     /// before the copy is noticed.
     pub fn expects_sip(&self, point: &RecoveryPoint) -> bool {
         let mut own_and_older = self.peers_of(point).skip_while(|peer| peer.id != point.id);
         own_and_older.any(|peer| self.answered_sip(peer))
     }
 
-    /// What a copy of a server with these settings is asked: the server's own check, or else SIP.
+    /// The health check for a copy of a server with these settings: the server's own check, or else
+    /// SIP.
     pub fn health_check_of_copy(&self, server: ServerId, settings: &ServerSpec) -> HealthCheckSetting {
         match ServerOption::check(&settings.options) {
             Some(chosen @ (HealthCheckSetting::Sip(_) | HealthCheckSetting::Command(_))) => chosen.clone(),
@@ -34,7 +35,7 @@ impl Compute {
         self.facts(point).is_some_and(|facts| facts.answered_sip)
     }
 
-    /// The snapshot that a drill job test-boots; `None` for other jobs, or if it was removed.
+    /// The snapshot that a restore restore tests; `None` for other tasks, or if it was removed.
     pub fn point_booted_by(&self, task: &Task) -> Option<&RecoveryPoint> {
         let TaskKind::RestoreTest { point } = task.work else { return None };
         let is_booted = |recovery_point: &&RecoveryPoint| recovery_point.id == point && (recovery_point.place == task.at || task.repository.is_some());
@@ -43,7 +44,8 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    /// The problem to report if a test boot stayed up but did not answer SIP, although it should.
+    /// The problem to report if a restore test stayed up but did not answer SIP, although it
+    /// should.
     pub(in crate::decide::compute) fn missing_sip_answer(&self, task: &Task) -> Option<Problem> {
         let point = self.compute.point_booted_by(task)?;
         let name = self.compute.subject_of(point).name;
@@ -75,8 +77,8 @@ impl Rules<'_> {
         Some(Problem::new(ProblemCode::EngineFailed, detail))
     }
 
-    /// Records the result of an ending drill on its snapshot. If that is the newest backup, the
-    /// retention rule now removes older backups.
+    /// Records the result of an ending restore test on its snapshot. If that is the newest backup,
+    /// the retention rule removes older backups at this point.
     pub(in crate::decide::compute) fn record_restore_test(
         &self,
         task: &Task,
@@ -93,7 +95,7 @@ impl Rules<'_> {
             {
                 None
             }
-            // That says nothing about a backup, and its proof is repeated.
+            // An inactive host says nothing about a backup, so its restore test is repeated.
             TaskOutcome::Failed(Problem { code: ProblemCode::HostInactive, .. })
                 if self.compute.restore_test_cycle().is_some()
                     && self.compute.dataset_of(point).is_some_and(|dataset| !dataset.tests_each_backup) =>
@@ -104,7 +106,7 @@ impl Rules<'_> {
             TaskOutcome::Cancelled(_) => None,
         };
         let all: Vec<&RecoveryPoint> = self.compute.peers_of(point).collect();
-        if let Some(dataset) = self.compute.dataset_of(point).filter(|_| all.first() == Some(&point)) {
+        if all.first() == Some(&point) && let Some(dataset) = self.compute.dataset_of(point) {
             let has_passed = |peer: &RecoveryPoint| match &verdict {
                 Some(problem) if peer.id == point.id => Some(problem.is_none()),
                 Some(_) | None => self.compute.has_passed(peer),

@@ -1,4 +1,4 @@
-//! Which backups of one virtual server stay.
+//! Which backups of one server stay.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -46,9 +46,10 @@ fn indices_to_keep(times: &[Timestamp], retention: Retention, calendar: Calendar
     kept
 }
 
-/// The same for a server that was deleted `elapsed` ago. No new backup displaces the old ones, so
-/// each count stands for a span of time. The newest backup's age counts from the deletion, since it
-/// may have been old by then. A number of newest backups knows no time, so those stay.
+/// The indices of the backups to keep of a server that was deleted `elapsed` ago. No new backup
+/// displaces the old ones, so each count stands for a span of time. The newest backup's age counts
+/// from the deletion, since it may have been old by then. The count of newest backups stands for no
+/// time, so those stay.
 fn indices_to_keep_of_deleted(
     times: &[Timestamp],
     retention: Retention,
@@ -109,8 +110,9 @@ impl Compute {
         })
     }
 
-    /// Whether no event has set the cluster's time zone, and another one would cost no backup. Two
-    /// backups of different days can be of one day there, unless a count keeps them both.
+    /// Whether the cluster's time zone is still unset, and setting one would cost no backup. Two
+    /// backups of different days can fall on one day in another zone, unless a count keeps them
+    /// both.
     pub fn can_take_time_zone(&self) -> bool {
         let is_safe = |point: &RecoveryPoint| {
             self.dataset_of(point).is_none_or(|dataset| {
@@ -186,7 +188,8 @@ fn all_but<'a>(all: Vec<&'a RecoveryPoint>, kept: &BTreeSet<usize>) -> Vec<&'a R
 }
 
 impl Rules<'_> {
-    /// The former count stays beside the new rule, so that all backups stay that would have.
+    /// Moves an older dataset to retention by time. Its former count stays beside the new rule, so
+    /// that no backup goes earlier than before.
     pub(in crate::decide::compute) fn keep_older_dataset_by_time(&self) -> Option<Vec<Event>> {
         let retention = Retention { last: Retention::recent_and(FORMER_COUNT), ..Retention::BY_TIME };
         let dataset = Dataset { retention, ..self.compute.dataset_awaiting_retention()?.clone() };

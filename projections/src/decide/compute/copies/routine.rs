@@ -32,7 +32,7 @@ pub(crate) const MAX_RESULTS: usize = 512;
 /// for the others.
 const MAX_NEW_TARGETS: usize = 4;
 
-/// Whether two times lie in different periods of so many minutes.
+/// Whether two times lie in different periods of `minutes` minutes.
 const fn differ(one: Timestamp, other: Timestamp, minutes: u16) -> bool {
     let period = minutes as u64 * 60_000_000_000;
     one.nanos().div_euclid(period) != other.nanos().div_euclid(period)
@@ -44,7 +44,7 @@ impl Compute {
         self.routines.open.keys().filter_map(|id| Some((*id, self.routine_of(*id)?)))
     }
 
-    /// A server's routine copy, unless something has come between.
+    /// A server's routine copy, unless a later change has made it invalid.
     pub fn routine_of(&self, id: ServerId) -> Option<&Routine> {
         let routine = self.routines.open.get(&id)?;
         let server = self.server(id)?;
@@ -92,7 +92,7 @@ impl Compute {
 
     /// Those of these servers that need no task for their next copy.
     fn routine_among(&self, servers: &[(&ScheduleState, &Server)]) -> Vec<ServerId> {
-        // Better hosts can wait, so they get no place in a queue.
+        // A move to a better target can wait, so it does not queue behind a full copy.
         let mut new_targets = if self.has_full_replication() { MAX_NEW_TARGETS } else { 0 };
         let loads = Loads::of(self);
         let busy = BTreeSet::from_iter(

@@ -33,11 +33,12 @@ const MAX_WAIT_FOR_FIRST_RUN: Duration = Duration::from_secs(26 * 3_600);
 const MAX_EXCLUSION_RESETS_PER_ENTRY: usize = 512;
 /// The most runs of a schedule that are open at once.
 pub(super) const MAX_OPEN_RUNS: usize = 16;
-/// With so many, first copies wait. The others stay for the copies of changes.
+/// With this many open runs, first copies wait. The remaining runs are reserved for incremental
+/// copies.
 const MAX_RUNS_BEFORE_FIRST_COPIES: usize = MAX_OPEN_RUNS / 2;
 
 impl Compute {
-    /// Whether a run or a job may need a decision now, so that the leader should submit
+    /// Whether a run or a task may need a decision now, so that the leader should submit
     /// `Report::Due`.
     pub fn may_be_due(&self, now: Timestamp) -> bool {
         let is_due = |plan: &ScheduleState| {
@@ -93,7 +94,7 @@ impl Compute {
             && (!matches!(plan.schedule.destination, Destination::AnyHost(_)) || self.has_target(plan, server))
     }
 
-    /// Whether the open runs of a schedule leave nothing for another one.
+    /// Whether the open runs of a schedule leave no server for another run.
     fn is_still_running(&self, plan: &ScheduleState) -> bool {
         let open = plan.open_runs().count();
         MAX_OPEN_RUNS <= open || (0 < open && self.servers_for_run(plan).next().is_none())
@@ -127,7 +128,7 @@ impl ScheduleState {
 }
 
 impl ScheduleState {
-    /// What its next copies are kept as.
+    /// The purpose that the schedule's next snapshots get.
     pub fn purpose(&self) -> SnapshotPurpose {
         purpose_of(self, &self.schedule.destination)
     }
@@ -136,7 +137,8 @@ impl ScheduleState {
 impl Rules<'_> {
     pub(in crate::decide::compute) fn run_now(&self, name: &str) -> Decided {
         let plan = self.plan(name)?;
-        // A job that follows the defaults begins runs by itself at any time, which no script can foresee.
+        // A schedule that follows the defaults begins runs by itself at any time, which no script
+        // can foresee.
         if plan.follows_defaults
             && plan.open_runs().count() < MAX_OPEN_RUNS
             && !self.compute.is_without_servers(plan)
@@ -224,7 +226,7 @@ impl Rules<'_> {
                 .map(|point| point.taken_at)
         };
         // The server with the oldest copy comes first, so that a slow server starves no other.
-        let mut servers = Vec::from_iter(self.compute.servers_for_run(plan).take_while(|_| skip.is_none()));
+        let mut servers = if skip.is_none() { Vec::from_iter(self.compute.servers_for_run(plan)) } else { Vec::new() };
         servers.sort_by_cached_key(newest);
         let run = RunId::new(self.unique_bytes(b"run"));
         let schedule = plan.schedule.name.clone();
@@ -241,8 +243,8 @@ impl Rules<'_> {
             .collect()
     }
 
-    /// Starts the copy of the first waiting server that no other job changes or copies. The copy of
-    /// a server that awaits its move, or that a site has taken over, is cancelled at once.
+    /// Starts the copy of the first waiting server that no other task changes or copies. The copy
+    /// of a server that awaits its move, or that a site has taken over, is cancelled at once.
     fn next_copy(&self, plan: &ScheduleState, run: &Run) -> Option<Vec<Event>> {
         let is_in_the_way =
             |task: &Task| task.run().is_some() || task.controls_start_and_stop() || task.has_own_epoch();
@@ -253,17 +255,19 @@ impl Rules<'_> {
                     || !self.compute.open_tasks().any(|task| task.server() == Some(server.id) && is_in_the_way(task)))
         };
         let (destination, limit_mbps) = &run.settings;
-        // Copies side by side would each use the whole of a limited rate. So only the changes of
-        // one server go beside a slow copy, and no first copy.
-        let own = Vec::from_iter(self.compute.open_copies_of(plan).take_while(|_| limit_mbps.is_some()));
-        let waiting = own.iter().all(|task| self.is_slow(task)).then_some(&run.waiting)?;
+        // Parallel copies would each use the whole bandwidth limit. So with a limit, only one
+        // incremental copy runs beside a slow copy, and no first copy does.
+        let limited_copies = if limit_mbps.is_some() { Vec::from_iter(self.compute.open_copies_of(plan)) } else { Vec::new() };
+        if !limited_copies.iter().all(|task| self.is_slow(task)) {
+            return None;
+        }
         let purpose = purpose_of(plan, destination);
         let fits_limit = |server: &&Server| {
-            own.is_empty() || self.compute.points_of(server.id).iter().any(|point| point.purpose == purpose)
+            limited_copies.is_empty() || self.compute.points_of(server.id).iter().any(|point| point.purpose == purpose)
         };
         let site = if let Destination::Site(site, _) = destination { Some(site) } else { None };
         let mut free =
-            waiting.iter().filter_map(|id| self.compute.server(*id)).filter(is_free).filter(fits_limit);
+            run.waiting.iter().filter_map(|id| self.compute.server(*id)).filter(is_free).filter(fits_limit);
         let loads = OnceCell::new();
         let (server, (to, problem)) = free.find_map(|server| {
             [TransferKind::Incremental, TransferKind::Full].into_iter().find(|transfer_kind| self.may_send(server, *transfer_kind))?;

@@ -15,8 +15,8 @@ use crate::decide::compute::state::ScheduleState;
 use crate::decide::compute::values::{check_cycle, check_name, check_range};
 use crate::decide::{Calendar, Refused};
 
-/// The most schedules that people make, the most of customers that follow the defaults, and also
-/// the most datasets.
+/// The limit for each of three counts: schedules that people make, customers' schedules that follow
+/// the defaults, and datasets.
 pub(in crate::decide::compute) const MAX_SCHEDULES: usize = 256;
 /// The most recovery points that a schedule keeps of a server. It also limits each retention count
 /// of a dataset.

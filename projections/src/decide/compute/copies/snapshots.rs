@@ -43,7 +43,7 @@ impl Compute {
         })
     }
 
-    /// The labels of a server's snapshots, also of those that open jobs are about to take.
+    /// The labels of a server's snapshots, also of those that open tasks are about to take.
     fn labels_of(&self, server: ServerId) -> Vec<&str> {
         let coming = self.open_tasks().filter(|task| task.server() == Some(server)).filter_map(Task::label);
         self.labelled_points(server).map(|(label, _)| label).chain(coming).collect()
@@ -108,7 +108,7 @@ impl Rules<'_> {
         Ok(events)
     }
 
-    /// The label for the snapshot that keeps the data which a job replaces: `prefix` and a number.
+    /// The label for the snapshot that keeps the data which a task replaces: `prefix` and a number.
     pub(in crate::decide::compute) fn label_for_replaced_data(
         &self,
         server: &Server,
@@ -134,7 +134,7 @@ impl Rules<'_> {
         if count < most { Ok(()) } else { Err(Refused::Conflict("too_many_snapshots", detail)) }
     }
 
-    /// Records the snapshot that this step has taken, if the job has a label for it. That way a
+    /// Records the snapshot that this step has taken, if the task has a label for it. That way a
     /// rollback has the old data in the log before it replaces the volume.
     pub(in crate::decide::compute) fn keep_labelled_snapshot(&self, task: &Task, done: Step) -> Option<Event> {
         let server = self.compute.server(task.server()?)?;
@@ -150,7 +150,10 @@ impl Rules<'_> {
     /// Changes the steps of a rollback whose step has failed for good; `None`: the rollback ends.
     pub(in crate::decide::compute) fn replan_rollback(&self, task: &Task, problem: &Problem) -> Option<Event> {
         let done = task.done.iter().map(|done| done.step);
-        let step = task.step().filter(|_| matches!(task.work, TaskKind::Rollback { .. }))?;
+        if !matches!(task.work, TaskKind::Rollback { .. }) {
+            return None;
+        }
+        let step = task.step()?;
         let (last, cause) = match (step, problem.code) {
             // The server has no volume, for example after a failed rollback, so nothing is
             // replaced.
@@ -172,7 +175,10 @@ pub(in crate::decide::compute) fn failed_rollback(
 ) -> Option<TaskOutcome> {
     let name = &task.subject.as_ref()?.name;
     let label = task.label()?;
-    let cause = task.cause.as_ref().filter(|_| task.steps().contains(&Step::RecoverVolume))?;
+    if !task.steps().contains(&Step::RecoverVolume) {
+        return None;
+    }
+    let cause = task.cause.as_ref()?;
     let detail = match recovery {
         Ok(()) => format!("{name} goes on with the data that it had, since the rollback failed: {cause}"),
         Err(problem) => format!(
@@ -183,11 +189,11 @@ pub(in crate::decide::compute) fn failed_rollback(
     Some(TaskOutcome::Failed(Problem::new(cause.code, detail)))
 }
 
-/// The snapshots to remove from the server's pool when a snapshot job or a rollback ends: one that
+/// The snapshots to remove from the server's pool when a snapshot task or a rollback ends: one that
 /// the log has not recorded, and a temporary copy of the point that was rolled back to.
 pub(in crate::decide::compute) fn temporary_snapshots_of(task: &Task) -> Vec<Leftover> {
     let is_kept = task.result_of(Step::Snapshot).or(task.result_of(Step::LastSnapshot)).is_some();
-    let sent = task.source_point().filter(|_| task.steps().contains(&Step::Send));
+    let sent = if task.steps().contains(&Step::Send) { task.source_point() } else { None };
     let points = (!is_kept).then(|| task.point()).into_iter().chain(sent);
     points.filter_map(|point| Some(leftover_in(&task.at, task.server()?, LeftoverKind::Snapshot(point)))).collect()
 }

@@ -11,10 +11,11 @@ use crate::decide::compute::servers::spread::Loads;
 use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, ScheduleState, Server};
 
-/// How long a host that has stopped in order keeps its copies. A restart takes less, and another
-/// host would need all the data.
+/// How long a host that has stopped cleanly remains the target of its copies. A restart takes less,
+/// and another host would need all the data.
 const ORDERLY_ABSENCE: Duration = Duration::from_secs(15 * 60);
-/// How long any other host keeps them: a switch restarts in less, and so do most machines.
+/// How long a host that fell silent remains the target. A switch restarts in less, and so do most
+/// machines.
 const SUDDEN_ABSENCE: Duration = Duration::from_secs(5 * 60);
 
 impl Compute {
@@ -37,18 +38,18 @@ impl Compute {
         })
     }
 
-    /// Until when a host that is away keeps its copies.
+    /// Until when a host that is away remains the target of its copies.
     fn expected_until(&self, host: HostId) -> Option<Timestamp> {
         let leases = self.leases_of(host);
         let orderly = leases.policy.absence.map(|_| leases.since.after(ORDERLY_ABSENCE));
         let sudden = self.down_since(host).map(|since| since.after(SUDDEN_ABSENCE));
         #[cfg(bug = "silent_target_replaced")]
-        let sudden = sudden.filter(|_| !log_format::planted::is_on("silent_target_replaced"));
+        let sudden = if log_format::planted::is_on("silent_target_replaced") { None } else { sudden };
         orderly.max(sudden).max(self.awaited_until(host))
     }
 
-    /// Whether the wait for a target has ended since the last round. Only a round tells the state
-    /// the time, and servers that wait begin none.
+    /// Whether the wait for a target has ended since the last round. The state learns the time only
+    /// from a round, and waiting servers start no round.
     pub(super) fn has_overdue_target(&self, now: Timestamp) -> bool {
         let has_copies = |host: &HostId| {
             let mut chosen = self.plans().filter(|plan| plan.chooses_hosts());
@@ -79,8 +80,9 @@ impl Compute {
         let all = || self.engine_hosts().filter_map(|host| self.pool_for_copy(host, server));
         let kept = self.kept_target(plan, server);
         let is_awaited = kept.is_some_and(|kept| self.pool_for_copy(kept, server).is_none());
-        let replaced = self.last_target(plan, server).filter(|_| kept.is_none() && all().nth(1).is_some());
-        all().take_while(move |_| !is_awaited).filter(move |place| Some(place.host) != replaced)
+        let can_replace = kept.is_none() && all().nth(1).is_some();
+        let replaced = if can_replace { self.last_target(plan, server) } else { None };
+        all().filter(move |place| !is_awaited && Some(place.host) != replaced)
     }
 
     /// Whether a copy of a server could begin now.
@@ -88,8 +90,8 @@ impl Compute {
         !self.is_away(server.place.host) && self.candidates(plan, server).next().is_some()
     }
 
-    /// Whether a server does not wait for its next time, since it has no target that stays. The
-    /// failovers from a dead target come first.
+    /// Whether a server is copied at once, since it has no lasting target. The failovers from a
+    /// dead target come first.
     pub(super) fn awaits_target(&self, plan: &ScheduleState, server: &Server) -> bool {
         let last = plan.copied_to.get(&server.id).copied();
         let awaits_start_time = last.is_none() && Some(plan.claimed_until) < plan.first_slot;
@@ -123,10 +125,10 @@ impl Compute {
         Some(self.needs_only_changes(server, self.best_target(plan, server, &Loads::of(self))?))
     }
 
-    /// The host for a server's next copy. The present one stays, unless another could take the
-    /// server over and it could not, or it breaks what the server's settings ask for. The server's
-    /// former host comes before it, so that a failback has little to copy, and so does any host that
-    /// spares a full copy.
+    /// The host for a server's next copy. The present target stays, unless it could not take the
+    /// server over while another host could, or it violates the server's affinity settings. The
+    /// server's former host is preferred to it, so that a failback has little to copy, and so is
+    /// any host that avoids a full copy.
     pub(super) fn best_target(&self, plan: &ScheduleState, server: &Server, loads: &Loads) -> Option<HostId> {
         let present = self.kept_target(plan, server);
         let store = self.store_of(server);

@@ -30,7 +30,8 @@ impl Model {
             && (choices.knows_earlier || self.settings().version == 0)
     }
 
-    /// One that does not serve would be restarted at once, so it waits until it does.
+    /// The next server for which restarts on silence are switched on. A server that does not serve
+    /// would be restarted at once, so it waits until it serves.
     fn server_awaiting_restarts(&self) -> Option<&Server> {
         let compute = self.compute();
         if !compute.choices.knows_earlier {
@@ -51,7 +52,8 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    /// An upgrade writes several entries, so that the audit log has a record of each default.
+    /// Sets the next safe default. An upgrade writes several entries, so that the audit log has a
+    /// record of each default.
     pub(in crate::decide::compute) fn set_first_defaults(&self) -> Option<Vec<Event>> {
         let mut events = Vec::new();
         if self.compute.awaits_defaults() {
@@ -70,7 +72,8 @@ impl Rules<'_> {
         Some(events)
     }
 
-    /// The host keeps this option to itself, so the server runs on untouched.
+    /// Switches restarts on silence on for one server. Only the host reads this option, so the
+    /// server runs on untouched.
     fn switch_restarts_on(&self) -> Option<Vec<Event>> {
         let server = self.model.server_awaiting_restarts()?;
         let mut after = server.profile.clone();

@@ -7,15 +7,16 @@ use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
 use crate::decide::{Refused, SYSTEM};
 
-/// The least that a host can be told to keep.
+/// The smallest size that can be set for a host's call records.
 const MIN_BYTES: u64 = 1 << 20;
-/// The most systems in one reading: as many as a list has calls.
+/// The most systems in one request to read calls: as many as a list has calls.
 const MAX_SYSTEMS: usize = 200;
-/// The same with each former owner counted; a log entry holds 1,024 events.
+/// The most such readings with each former owner counted separately; a log entry holds 1,024
+/// events.
 const MAX_READINGS: usize = 1_000;
 
 impl Compute {
-    /// How long the calls of a partition are kept; `None`: the cluster's choice.
+    /// How long the calls of a customer are kept; `None`: the cluster's choice.
     pub fn call_retention(&self, customer: Option<&str>) -> CallRetention {
         let chosen = |name: Option<&str>| Some(self.call_records.get(&name.map(str::to_owned))?.retention);
         let of_cluster = chosen(None).unwrap_or_else(|| self.first_call_retention());
@@ -27,8 +28,8 @@ impl Compute {
         self.call_records.get(&None).and_then(|set| set.size_bytes).unwrap_or(CallRetention::USUAL_BYTES)
     }
 
-    /// What holds until a person chooses. Calls are personal data, so no upgrade begins to record
-    /// them in a cluster that is older than call records.
+    /// The retention until a person chooses one. Calls are personal data, so no upgrade begins to
+    /// record them in a cluster that is older than call records.
     fn first_call_retention(&self) -> CallRetention {
         if self.is_new == Some(true) { CallRetention::USUAL } else { CallRetention::default() }
     }
@@ -101,7 +102,8 @@ impl Rules<'_> {
         Ok(events)
     }
 
-    /// The partitions whose calls of a system the caller reaches, each with its name for the system.
+    /// The customers whose calls of a system the caller may read, each with its name for the
+    /// system.
     fn owners_of_calls(&self, system: RecordedSystem) -> Result<Vec<(String, String)>, Refused> {
         let id = match system {
             RecordedSystem::Server(id) => id,

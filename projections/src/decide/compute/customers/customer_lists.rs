@@ -1,4 +1,4 @@
-//! What a partition decides for its own systems: lists, unblocks and countries.
+//! What a customer decides for its own systems: lists, unblocks and countries.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -17,25 +17,26 @@ use crate::decide::compute::state::customer_lists::{NO_LISTS, CustomerEntry, Cus
 use crate::decide::precedence::verdict;
 use crate::decide::{MAX_BLOCK_SECONDS, MAX_UNBLOCKED, Refused, Verdict};
 
-/// The most entries on the two lists of a partition, and the most unblocks.
+/// The most entries on the two lists of a customer, and the most unblocks.
 pub const MAX_CUSTOMER_ENTRIES: usize = 256;
-/// The most countries that a partition names. Each is a rule for its signalling.
+/// The most countries that a customer names. Each is a rule for its signalling.
 const MAX_COUNTRIES: usize = 64;
-/// The widest networks on a partition's allowlist, for IPv4 and IPv6: the largest range of a
-/// carrier. The fast path drops no address that any partition allows.
+/// The widest networks on a customer's allowlist, for IPv4 and IPv6: the largest range of a
+/// carrier. The fast path drops no address that any customer allows.
 const SHORTEST_ALLOWED: (u8, u8) = (16, 32);
-/// The same for its denylist.
+/// The widest networks on a customer's denylist, as prefix lengths for IPv4 and IPv6.
 const SHORTEST_DENIED: (u8, u8) = (8, 16);
-/// An unblock lasts this long at least, since a block grows while its source goes on elsewhere.
+/// An unblock lasts at least this long, since a block is extended while its source goes on
+/// attacking elsewhere.
 const SHORTEST_UNBLOCK: Duration = Duration::from_secs(86_400);
 
 impl Compute {
-    /// What a partition has decided for its systems.
+    /// What a customer has decided for its systems.
     pub fn lists_of(&self, customer: &str) -> &CustomerLists {
         self.lists.by_customer.get(customer).unwrap_or(&NO_LISTS)
     }
 
-    /// The partitions that have decided anything for their systems.
+    /// The customers that have decided anything for their systems.
     pub fn customer_lists(&self) -> impl Iterator<Item = (&str, &CustomerLists)> {
         self.lists.by_customer.iter().map(|(customer, lists)| (customer.as_str(), lists))
     }
@@ -44,7 +45,7 @@ impl Compute {
         !self.lists.by_customer.is_empty()
     }
 
-    /// The partitions that have unblocked an address. Some of these unblocks may have ended.
+    /// The customers that have unblocked an address. Some of these unblocks may have ended.
     pub(crate) fn unblocks_of(&self, address: IpAddr) -> impl Iterator<Item = (&str, Unblock)> {
         let customers = self.lists.by_address.get(&address).into_iter().flatten();
         customers.filter_map(move |name| Some((name.as_str(), *self.lists_of(name).unblocks.get(&address)?)))
@@ -52,7 +53,8 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    /// Addresses that are not blocked are left out, unless none is.
+    /// Unblocks addresses at a customer's systems. Addresses that are not blocked are skipped; if
+    /// none is blocked, the command is refused.
     pub(super) fn unblock_for(&self, customer: &str, sources: Vec<IpAddr>) -> Decided {
         self.require_customer(customer, Privilege::SipBlock)?;
         let sources = checked_items("addresses", sources.into_iter().map(canonical).collect())?;
@@ -67,17 +69,15 @@ impl Rules<'_> {
             );
             return Err(Refused::Conflict("list_full", detail));
         }
-        match sources.first().filter(|_| events.is_empty()) {
-            Some(source) => Err(Refused::Conflict(
-                "not_listed",
-                format!("{source} is not blocked at the systems of {customer}"),
-            )),
-            None => Ok(events),
+        if events.is_empty() && let Some(source) = sources.first() {
+            let detail = format!("{source} is not blocked at the systems of {customer}");
+            return Err(Refused::Conflict("not_listed", detail));
         }
+        Ok(events)
     }
 
     /// The unblocks that a returning customer had, if their addresses are still blocked, and by no
-    /// block that has begun since his removal.
+    /// block that has begun since the removal.
     pub(super) fn unblock_again(&self, customer_name: &str, customer: &KeptCustomer) -> Vec<Event> {
         let now = self.now.log;
         let blocks = &self.model.addresses.blocks;
@@ -109,7 +109,7 @@ impl Rules<'_> {
         let is_denial = |(_, entry): &&(IpNet, &CustomerEntry)| entry.list == AddressList::Deny;
         let is_denied = around.last().filter(is_denial).is_some();
         let wider = around.iter().rfind(|(listed, _)| *listed != network).filter(is_denial);
-        if let Some((wider, _)) = wider.filter(|_| is_denied) {
+        if is_denied && let Some((wider, _)) = wider {
             let detail =
                 format!("{source} is in {wider} on the denylist of {customer}; remove that, or allow it");
             return Err(Refused::Conflict("denied_by_network", detail));
@@ -121,11 +121,11 @@ impl Rules<'_> {
         let is_own = |system| self.model.owners().of(system) == Some(customer.as_str());
         let at_systems = self.model.addresses.blocks.at_systems(source, now);
         let at_own = at_systems.filter(|block| block.system.is_some_and(is_own)).map(|block| block.until);
-        let end = ports
-            .chain(at_own)
-            .chain(held.block.map(|block| block.until))
-            .max()
-            .filter(|_| held.allowed.is_none());
+        let end = if held.allowed.is_none() {
+            ports.chain(at_own).chain(held.block.map(|block| block.until)).max()
+        } else {
+            None
+        };
         let until = end.map(|end| end.max(now.after(SHORTEST_UNBLOCK)));
         let unblocked = until.map(|until| Event::from(CustomerUnblocked { customer, source, until }));
         Ok(delisted.into_iter().chain(unblocked).collect())
@@ -225,12 +225,9 @@ fn check_network(list: AddressList, network: &IpNet) -> Result<(), Refused> {
         let advice = format!("is too wide for a customer; use /{shortest} or a smaller network");
         return Err(Refused::invalid("network", &shown(network), advice));
     }
-    match special_within(network).filter(|_| list == AddressList::Deny) {
-        Some(_) => Err(Refused::invalid(
-            "network",
-            &shown(network),
-            "has special addresses, which are never blocked",
-        )),
-        None => Ok(()),
+    if list == AddressList::Deny && special_within(network).is_some() {
+        let advice = "has special addresses, which are never blocked";
+        return Err(Refused::invalid("network", &shown(network), advice));
     }
+    Ok(())
 }

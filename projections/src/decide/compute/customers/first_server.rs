@@ -82,8 +82,8 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    /// A customer works without the offer and the copies. So what the caller may not give is left
-    /// out, and does not refuse him.
+    /// Gives a new customer the offer of a network and copies of the first server. A customer works
+    /// without these, so what the caller may not give is skipped, and the command is not refused.
     pub(super) fn equip_first_server(&self, customer: &str, wants_copies: bool) -> Decided {
         self.require_customer(customer, Privilege::CustomerEdit)?;
         let Some(server) = self.compute.servers().find(|server| server.profile.customer == customer) else {

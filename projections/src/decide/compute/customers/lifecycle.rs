@@ -1,5 +1,5 @@
-//! The life of a customer: the rules that suspend and resume a partition, and that give it a
-//! server of another one.
+//! The rules that suspend and resume a customer, and that give a customer the server of another
+//! one.
 
 use std::net::IpAddr;
 
@@ -21,20 +21,21 @@ use crate::decide::{Accounts, ApiToken, Refused, SYSTEM, User};
 
 /// The most servers that a suspension stops; a log entry holds 1,024 events.
 const MAX_STOPPED: usize = 1_000;
-/// The most sessions that a suspension ends. Further ones open nothing while it lasts.
+/// The most sessions that a suspension ends. Further sessions grant no access while the suspension
+/// lasts.
 const MAX_ENDED_SESSIONS: usize = 2_048;
 
-/// What goes with a partition.
+/// What is removed together with a customer.
 #[derive(Debug, Clone)]
 pub struct Contents<'a> {
     pub servers: Vec<&'a Server>,
     /// The snapshots, recovery points and backups of its servers, also of deleted ones.
     pub copies: Vec<&'a RecoveryPoint>,
-    /// The replication and backup jobs that select the partition.
+    /// The replication and backup jobs that select the customer.
     pub schedules: Vec<&'a ScheduleState>,
     /// Its own networks.
     pub networks: Vec<&'a ServerNetwork>,
-    /// Its users. One who has further partitions stays, and loses this one.
+    /// Its users. A user who belongs to further customers stays, and loses access to this one.
     pub users: Vec<&'a User>,
     /// Its own roles.
     pub roles: Vec<&'a Role>,
@@ -43,7 +44,7 @@ pub struct Contents<'a> {
 }
 
 impl Compute {
-    /// What goes with a partition.
+    /// Collects what is removed together with a customer.
     pub fn contents<'a>(
         &'a self,
         accounts: &'a Accounts,
@@ -63,17 +64,17 @@ impl Compute {
         }
     }
 
-    /// The partition of the server that has an address, and since when the partition has it.
+    /// The customer of the server that has an address, and since when the customer has it.
     pub(crate) fn holder_of_address(&self, address: IpAddr) -> Option<(&str, Timestamp)> {
         self.holders.get(&address).map(|(customer, since)| (customer.as_str(), *since))
     }
 
-    /// The same for the addresses of all servers.
+    /// The address of every server, with its customer and since when the customer has it.
     pub(crate) fn held_addresses(&self) -> impl Iterator<Item = (IpAddr, (&str, Timestamp))> {
         self.holders.iter().map(|(address, (customer, since))| (*address, (customer.as_str(), *since)))
     }
 
-    /// Follows the addresses and the partition of a server. Call it before the server changes;
+    /// Follows the addresses and the customer of a server. Call it before the server changes;
     /// `after` is `None` for one that is removed.
     pub(in crate::decide::compute) fn note_holder(
         &mut self,
@@ -102,21 +103,27 @@ impl Compute {
         }
     }
 
-    /// The copies of a server go with it to another partition.
+    /// The copies of a server go with it to another customer.
     pub(in crate::decide::compute) fn hand_over_copies(
         &mut self,
         ServerChanged { server, before, after, .. }: &ServerChanged,
     ) {
-        let copies = self.points.get_mut(server).filter(|_| before.customer != after.customer);
-        copies.into_iter().flatten().for_each(|point| point.profile.customer.clone_from(&after.customer));
-        let abandoned = self.abandoned.values_mut().filter(|(id, _)| id == server);
-        abandoned.for_each(|(_, spec)| spec.customer.clone_from(&after.customer));
+        if before.customer != after.customer {
+            for point in self.points.get_mut(server).into_iter().flatten() {
+                point.profile.customer.clone_from(&after.customer);
+            }
+        }
+        for (_, spec) in self.abandoned.values_mut().filter(|(id, _)| id == server) {
+            spec.customer.clone_from(&after.customer);
+        }
     }
 
     pub(in crate::decide::compute) fn evolve_customer(&mut self, event: &AccountEvent) {
         if let AccountEvent::CustomerCreated(created) = event {
             self.usage.add_customer(&created.customer);
-            self.customer_limits.with_share.extend(self.has(Feature::CustomerLimits).then(|| created.customer.clone()));
+            if self.has(Feature::CustomerLimits) {
+                self.customer_limits.with_share.insert(created.customer.clone());
+            }
         } else if let AccountEvent::CustomerRemoved(CustomerRemoved { customer }) = event {
             self.set_data_aside(customer);
             self.usage.remove_customer(customer);
@@ -133,19 +140,28 @@ impl Compute {
             self.toll_fraud_settings.remove(customer);
             self.homes.remove(&Some(customer.clone()));
             self.abandoned.retain(|_, (_, spec)| spec.customer != *customer);
-            self.policies.values_mut().for_each(|policy| policy.open_to.retain(|name| name != customer));
-            self.offers.values_mut().for_each(|offers| _ = offers.remove(&Some(customer.clone())));
+            for policy in self.policies.values_mut() {
+                policy.open_to.retain(|name| name != customer);
+            }
+            for offers in self.offers.values_mut() {
+                offers.remove(&Some(customer.clone()));
+            }
             self.lists.take(customer);
             self.removals.remove(customer);
         } else if let AccountEvent::CustomerSuspended(suspended) = event {
-            self.removals.extend(suspended.is_removed.then(|| suspended.customer.clone()));
+            if suspended.is_removed {
+                self.removals.insert(suspended.customer.clone());
+            }
             self.customer_limits.suspended.insert(suspended.customer.clone());
-            // A removal suspends without a reason, so one with a reason is a person's.
+            // A removal suspends without a reason, so a suspension with a reason was ordered by a
+            // person.
             let is_persons = self.has(Feature::WholeUndo) && !suspended.reason.is_empty();
             let his = self.kept.customers.iter_mut().filter(|kept| kept.customer == suspended.customer);
             for customer in his.filter(|kept| kept.stage == CustomerStage::Removing) {
                 // A customer who was suspended before has no server that is switched on.
-                customer.servers.iter_mut().for_each(|(id, is_on)| *is_on = suspended.running.contains(id));
+                for (id, is_on) in customer.servers.iter_mut() {
+                    *is_on = suspended.running.contains(id);
+                }
                 if is_persons {
                     customer.suspension = Some(suspended.reason.clone());
                 }
@@ -189,7 +205,8 @@ impl Rules<'_> {
         }
     }
 
-    /// Refuses a partition that is no customer's, or in which the caller lacks a privilege.
+    /// Refuses a name that is not that of a real customer, or a caller who lacks the privilege for
+    /// that customer.
     pub(super) fn require_customer(&self, customer: &str, privilege: Privilege) -> Result<(), Refused> {
         if !self.model.accounts.has_customer(customer) {
             return Err(Refused::NotFound("customer", customer.to_owned()));
@@ -206,7 +223,7 @@ impl Rules<'_> {
         self.require_customer(customer, Privilege::CustomerEdit)
     }
 
-    /// Without a reason this is the first step of a removal.
+    /// Suspends a customer. Without a reason, this is the first step of a removal.
     pub(super) fn suspend(&self, customer: String, reason: Option<String>) -> Decided {
         self.require_right_to_manage(&customer)?;
         reason.iter().try_for_each(|reason| check_text("reason", reason))?;
@@ -220,8 +237,8 @@ impl Rules<'_> {
             return Ok(Vec::new());
         }
         let runs_at_site = |server: &Server| self.compute.taken_over_by(server.id).is_some_and(|away| !away.is_off);
-        let own = self.compute.servers().filter(|server| server.profile.customer == customer);
-        let on = Vec::from_iter(own.filter(|server| server.is_on || runs_at_site(server)));
+        let servers = self.compute.servers().filter(|server| server.profile.customer == customer);
+        let on = Vec::from_iter(servers.filter(|server| server.is_on || runs_at_site(server)));
         if MAX_STOPPED < on.len() {
             let detail = format!("{customer} runs more than {MAX_STOPPED} servers; stop some first");
             return Err(Refused::Conflict("list_full", detail));
@@ -238,7 +255,7 @@ impl Rules<'_> {
             .collect())
     }
 
-    /// Ends the sessions of the users who have no other partition that they may use.
+    /// Ends the sessions of the users who have no other customer that they may use.
     fn end_sessions_of(&self, customer: &str) -> Option<Event> {
         let accounts = &self.model.accounts;
         let sessions = &self.model.sessions;
@@ -246,9 +263,9 @@ impl Rules<'_> {
         let is_shut_out =
             |user: &User| !user.profile.customers.is_empty() && user.profile.customers.iter().all(is_shut);
         let open = sessions.open().map(|began| began.session);
-        let own =
+        let shut_out =
             open.filter(|id| sessions.user_of(*id).and_then(|id| accounts.user(id)).is_some_and(is_shut_out));
-        let sessions = Vec::from_iter(own.take(MAX_ENDED_SESSIONS));
+        let sessions = Vec::from_iter(shut_out.take(MAX_ENDED_SESSIONS));
         (!sessions.is_empty())
             .then(|| SessionsEnded { sessions, cause: SessionEnd::Revoked, by: self.actor() }.into())
     }
@@ -278,7 +295,7 @@ impl Rules<'_> {
         Err(Refused::Conflict("partition_suspended", detail))
     }
 
-    /// The suspended partition in which an event would start a server.
+    /// The suspended customer for which an event would start a server.
     pub(in crate::decide::compute) fn suspension_against<'e>(&self, event: &'e Event) -> Option<&'e String> {
         let Event::Compute(event) = event else { return None };
         let customer = if let ComputeEvent::ServerPowerSet(set) = &**event {

@@ -1,5 +1,5 @@
-//! The provider's limits on a customer's servers. They belong to the customer, so he cannot shed
-//! them by deleting a server and making it again.
+//! The provider's limits on a customer's servers. They belong to the customer, who cannot shed them
+//! by deleting a server and making it again.
 
 use log_format::event::{
     EngineKind, Event, LimitsImposed, PoolRef, Privilege, StoreKind, ServerChanged, ServerOption, ServerSpec,
@@ -17,8 +17,8 @@ use crate::decide::{Refused, SYSTEM};
 const MAX_LIMITED: usize = 1_000;
 
 impl Compute {
-    /// The limits of every server that a customer makes: those of his partition, and those that his
-    /// deleted servers had from the provider.
+    /// The limits of every server that a customer makes: those set for the customer, and those that
+    /// the customer's deleted servers had from the provider.
     pub fn limits_of(&self, customer: &str) -> Limits {
         Limits::default()
             .and(self.customer_limits.of_customers.get(customer))
@@ -34,8 +34,8 @@ impl Compute {
     /// period than the default counts only if the provider has given it.
     pub fn grace_for_provider(&self, server: &Server) -> u32 {
         let given = self.customer_limits.of_servers.get(&server.id).map_or(0, |imposed| imposed.grace_seconds);
-        let own = server.profile.grace_seconds;
-        if server.profile.customer == SYSTEM { own } else { own.min(given.max(DEFAULT_GRACE)) }
+        let configured = server.profile.grace_seconds;
+        if server.profile.customer == SYSTEM { configured } else { configured.min(given.max(DEFAULT_GRACE)) }
     }
 
     /// Lowers a server's limits to these, as far as its engine and its pool can keep them.
@@ -65,18 +65,21 @@ impl Compute {
                 }
             }
         }
-        let own = match server {
+        let stored = match server {
             Some(id) => {
-                let own = self.customer_limits.of_servers.entry(*id).or_default();
-                own.grace_seconds = grace_seconds.unwrap_or(own.grace_seconds);
-                &mut own.limits
+                let imposed = self.customer_limits.of_servers.entry(*id).or_default();
+                imposed.grace_seconds = grace_seconds.unwrap_or(imposed.grace_seconds);
+                &mut imposed.limits
             }
             None => self.customer_limits.of_customers.entry(customer.clone()).or_default(),
         };
-        limits.iter().for_each(|limit| own.set(limit));
+        for limit in limits {
+            stored.set(limit);
+        }
     }
 
-    /// For a server whose limits have no author in the log, or that gets another owner.
+    /// Treats a server's present limits as the provider's. This applies when they have no author in
+    /// the log, or when the server gets another owner.
     pub(in crate::decide::compute) fn take_limits_as_imposed(&mut self, id: ServerId) {
         if let Some(ServerSpec { options, grace_seconds, .. }) = self.servers.get(&id).map(|server| &server.profile) {
             self.customer_limits
@@ -85,7 +88,8 @@ impl Compute {
         }
     }
 
-    /// Call it before the server is removed.
+    /// Keeps the provider's limits of a deleted server for its customer. Call this before the
+    /// server is removed.
     pub(in crate::decide::compute) fn keep_limits_of_deleted(&mut self, id: ServerId) {
         let imposed = self.customer_limits.of_servers.remove(&id).filter(|other_imposed| other_imposed.limits != Limits::default());
         if let Some((imposed, server)) = imposed.zip(self.servers.get(&id)) {
@@ -109,8 +113,8 @@ impl Rules<'_> {
             self.compute.tighten(&mut after, &server.place, Limits::among(&limits).options());
             (after != before).then(|| ServerChanged { server: server.id, after, before, is_live: false }.into())
         };
-        let own = self.compute.servers().filter(|server| server.profile.customer == customer);
-        let changed: Vec<Event> = own.filter_map(lowered).collect();
+        let servers = self.compute.servers().filter(|server| server.profile.customer == customer);
+        let changed: Vec<Event> = servers.filter_map(lowered).collect();
         if MAX_LIMITED < changed.len() {
             return Err(Refused::Full("servers that get new limits at once", MAX_LIMITED));
         }
@@ -134,8 +138,8 @@ impl Rules<'_> {
         })
     }
 
-    /// Gives a new server of a customer his limits. One that the provider names for it stays.
-    /// `original` is the server whose data it gets.
+    /// Gives a new server the limits of its customer. A limit that the provider names for the
+    /// server stays. `original` is the server whose data it gets.
     pub(in crate::decide::compute) fn add_customers_limits(
         &self,
         spec: &mut ServerSpec,
@@ -145,7 +149,9 @@ impl Rules<'_> {
         let limits = if self.is_provider() {
             let mut of_customer =
                 Limits::default().and(self.compute.customer_limits.of_customers.get(&spec.customer));
-            spec.options.iter().for_each(|named| of_customer.lift(named));
+            for named in spec.options.iter() {
+                of_customer.lift(named);
+            }
             of_customer
         } else {
             let imposed = original.and_then(|id| self.compute.customer_limits.of_servers.get(&id));

@@ -1,4 +1,7 @@
-//! Partitions as customers: their quotas, usage, own lists, suspension and removal.
+//! Customers: their quotas, usage, own lists, suspension and removal.
+//!
+//! The provider's own servers belong to the customer `system`, which has no quotas. A removed
+//! customer is *kept* for some days, in which the removal can be undone.
 
 mod calls;
 mod description;

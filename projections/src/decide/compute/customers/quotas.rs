@@ -1,4 +1,4 @@
-//! The quotas of the customers' partitions, and what each partition uses.
+//! The quotas of customers, and what each customer uses.
 //!
 //! Quotas are checked against the events of a decision, so that no command can get round them.
 
@@ -19,7 +19,7 @@ pub(super) const NOMINAL_DISK_BYTES: u64 = 10 << 30;
 /// A customer without a quota of memory may book the cluster's memory divided by this number.
 const MEMORY_SHARE_DIVISOR: u64 = 4;
 
-/// The quota of a partition for which the provider has set none, before its share of memory.
+/// The quota of a customer for which the provider has set none, before its share of memory.
 pub const fn default_quota(resource: Resource) -> u64 {
     match resource {
         Resource::Servers => 100,
@@ -54,22 +54,25 @@ pub(super) fn taken_by(spec: &ServerSpec, resource: Resource) -> u64 {
 }
 
 impl Compute {
-    /// The quota that the provider has set for a partition.
+    /// The quota that the provider has set for a customer.
     pub fn own_quota(&self, customer: &str, resource: Resource) -> Option<u64> {
         self.quotas.get(customer)?.get(&resource).copied()
     }
 
-    /// A partition's quota; `None` for the partition system, which has none.
+    /// A customer's quota; `None` for the customer `system`, which has none.
     pub fn quota(&self, customer: &str, resource: Resource) -> Option<u64> {
         let has_share = resource == Resource::Memory && self.customer_limits.with_share.contains(customer);
-        let of_hosts =
-            self.engine_hosts().filter(|_| has_share).filter_map(|host| self.bookable_memory(host));
-        let share = of_hosts.reduce(u64::saturating_add).map_or(u64::MAX, |all| all / MEMORY_SHARE_DIVISOR);
+        let total = if has_share {
+            self.engine_hosts().filter_map(|host| self.bookable_memory(host)).reduce(u64::saturating_add)
+        } else {
+            None
+        };
+        let share = total.map_or(u64::MAX, |total| total / MEMORY_SHARE_DIVISOR);
         (customer != SYSTEM)
             .then(|| self.own_quota(customer, resource).unwrap_or(default_quota(resource).min(share)))
     }
 
-    /// How much of a resource a partition uses.
+    /// How much of a resource a customer uses.
     pub fn amount_used(&self, accounts: &Accounts, customer: &str, resource: Resource) -> u64 {
         match resource {
             Resource::Users => {
@@ -83,13 +86,14 @@ impl Compute {
         }
     }
 
-    /// What a partition's servers take, with their snapshots and the test boots that it has asked for.
+    /// What a customer's servers take, with their snapshots and the restore tests that it has asked
+    /// for.
     pub(super) fn used_by_servers(&self, customer: &str, resource: Resource) -> u64 {
-        let own = self.servers().filter(|server| server.profile.customer == customer);
+        let servers = self.servers().filter(|server| server.profile.customer == customer);
         let is_taken_by_checks = matches!(resource, Resource::Memory | Resource::Cpus | Resource::Disk);
         let checks =
             self.charged_restore_tests().filter(|(task, _)| is_taken_by_checks && task.is_of_customer(customer));
-        own.map(|server| self.taken_by_server(server.id, &server.profile, resource))
+        servers.map(|server| self.taken_by_server(server.id, &server.profile, resource))
             .chain(checks.map(|(_, spec)| taken_by(spec, resource)))
             .fold(0, u64::saturating_add)
     }
@@ -105,10 +109,10 @@ impl Compute {
         &mut self,
         QuotasSet { customer, quotas }: &QuotasSet,
     ) {
-        let own = self.quotas.entry(customer.clone()).or_default();
+        let stored = self.quotas.entry(customer.clone()).or_default();
         for (resource, amount) in quotas {
-            own.remove(resource);
-            own.extend(amount.map(|amount| (*resource, amount)));
+            stored.remove(resource);
+            stored.extend(amount.map(|amount| (*resource, amount)));
         }
     }
 
@@ -127,9 +131,11 @@ impl Compute {
         limits.into_iter().filter(is_missing).map(|(_, limit)| limit).collect()
     }
 
-    /// Gives a new server the limits with which its partition's quotas count it.
+    /// Gives a new server the limits with which its customer's quotas count it.
     pub(in crate::decide::compute) fn add_limits_for_quotas(&self, spec: &mut ServerSpec) {
-        self.missing_limits(spec).into_iter().for_each(|limit| spec.set(limit));
+        for limit in self.missing_limits(spec) {
+            spec.set(limit);
+        }
     }
 }
 
@@ -153,7 +159,7 @@ impl Rules<'_> {
         Ok(Vec::from_iter((!quotas.is_empty()).then(|| QuotasSet { customer, quotas }.into())))
     }
 
-    /// Refuses a new or changed server that takes its partition past a quota. A partition that is
+    /// Refuses a new or changed server that takes its customer past a quota. A customer that is
     /// past one already can still shrink.
     pub(in crate::decide::compute) fn check_quotas(
         &self,
@@ -177,8 +183,9 @@ impl Rules<'_> {
         })
     }
 
-    /// The default share of memory binds only what a customer asks for himself. So it keeps no
-    /// provider from restoring his servers on the one host that is left.
+    /// Refuses growth beyond a quota. The default share of memory binds only the customer's own
+    /// requests, so the provider can still restore the customer's servers on the one host that is
+    /// left.
     pub(super) fn check_growth(&self, customer: &str, resource: Resource, more: u64) -> Result<(), Refused> {
         let quota = self.compute.quota(customer, resource).map(|quota| match self.is_provider() {
             true => self.compute.own_quota(customer, resource).unwrap_or(default_quota(resource)),
@@ -188,7 +195,7 @@ impl Rules<'_> {
     }
 }
 
-/// Refuses the users and roles that these events would add beyond a partition's quota.
+/// Refuses the users and roles that these events would add beyond a customer's quota.
 pub(in crate::decide) fn check_account_quotas(model: &Model, events: &[Event]) -> Result<(), Refused> {
     for event in events {
         let Event::Account(event) = event else { continue };
@@ -216,7 +223,10 @@ fn check_growth(
     customer: &str, resource: Resource, quota: Option<u64>,
     more: u64,
 ) -> Result<(), Refused> {
-    let Some(quota) = quota.filter(|_| 0 < more) else { return Ok(()) };
+    if more == 0 {
+        return Ok(());
+    }
+    let Some(quota) = quota else { return Ok(()) };
     let used = model.compute.amount_used(&model.accounts, customer, resource);
     if used.saturating_add(more) <= quota {
         return Ok(());

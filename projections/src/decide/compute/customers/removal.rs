@@ -1,4 +1,4 @@
-//! The rules that remove a customer step by step, and that bring him back while his data is kept.
+//! The rules that remove a customer step by step, and that bring it back while its data is kept.
 
 use log_format::event::{
     AccountEvent, ApiTokensRevoked, Event, KeptUser, NetworkFenceSet, NetworkReachSet, CustomerKept,
@@ -22,7 +22,7 @@ const MAX_REMOVED_COPIES: usize = 256;
 /// The most removed customers that are kept.
 const MAX_KEPT_CUSTOMERS: usize = 1_024;
 
-/// The event that lets the removal of a partition be undone, unless it is kept already.
+/// The event that lets the removal of a customer be undone, unless it is kept already.
 pub(in crate::decide) fn keep_customer(
     model: &Model,
     customer: &str,
@@ -38,9 +38,9 @@ pub(in crate::decide) fn keep_customer(
         );
         return Err(Refused::Conflict("list_full", detail));
     }
-    let own =
+    let members =
         model.accounts.users().filter(|user| user.profile.customers.iter().any(|other_customer| other_customer == customer));
-    let users = own.map(|user| KeptUser { user: user.id, profile: user.profile.clone() });
+    let users = members.map(|user| KeptUser { user: user.id, profile: user.profile.clone() });
     let users = users.take(CustomerKept::MAX_USERS).collect();
     Ok(Some(CustomerKept { customer: customer.to_owned(), until: now.after(KEPT_FOR), users }.into()))
 }
@@ -63,14 +63,14 @@ impl<'a> Rules<'a> {
         }
         let keeping = match (is_purged, self.compute.removal_of(&customer)) {
             (true, kept) => kept.map(|kept| purged(kept, PurgeCause::Asked)),
-            // A removal that erases has begun, and nothing can be promised any more.
+            // A removal that erases data has begun, so it cannot be made undoable any more.
             (false, _) if self.compute.removals.contains(&customer) => None,
             (false, _) => keep_customer(self.model, &customer, self.now.clock)?,
         };
         Ok(keeping.into_iter().chain(self.suspend(customer, None)?).collect())
     }
 
-    /// The next step in the removal of a partition.
+    /// The next step in the removal of a customer.
     pub(in crate::decide::compute) fn advance_removals(&self) -> Option<Vec<Event>> {
         self.compute.removals.iter().find_map(|customer| {
             let Contents { servers, copies, schedules, networks, users, roles, tokens } =
@@ -84,7 +84,7 @@ impl<'a> Rules<'a> {
             }
             let mut kept =
                 self.compute.kept_servers().filter(|kept| kept.server.profile.customer == *customer);
-            if let Some(kept) = kept.next().filter(|_| is_purged) {
+            if is_purged && let Some(kept) = kept.next() {
                 return self.purge(kept, PurgeCause::Asked).ok();
             }
             if !copies.is_empty() && is_purged {
@@ -160,7 +160,7 @@ impl<'a> Rules<'a> {
         Ok(created.into_iter().chain([undeleted]).chain(suspended).chain(unblocked).collect())
     }
 
-    /// The next step for a removed customer: of his return, or of the erasure of his data.
+    /// The next step for a removed customer: of its return, or of the erasure of its data.
     pub(in crate::decide::compute) fn advance_kept_customers(&self) -> Option<Vec<Event>> {
         self.compute.kept_customers().find_map(|customer| match customer.stage {
             CustomerStage::Returning => Some(self.next_step_back(customer)),
@@ -175,8 +175,8 @@ impl<'a> Rules<'a> {
         })
     }
 
-    /// What is back already is refused a second time, and so is what another customer has got
-    /// meanwhile. A server that is refused stays among the deleted ones.
+    /// The next step in a customer's return. What is back already is refused, and so is what
+    /// another customer has taken meanwhile. A server that is refused stays among the deleted ones.
     fn next_step_back(&self, customer: &KeptCustomer) -> Vec<Event> {
         let customer_name = &customer.customer;
         let removed_at = customer.removed_at;
@@ -238,7 +238,8 @@ impl<'a> Rules<'a> {
         .ok()
     }
 
-    /// A user who went with the partition has lost his password and his second factor.
+    /// Adds a user again. A user who was removed with the customer has lost the password and the
+    /// second factor.
     fn add_user_again(
         &self,
         KeptUser { user, profile }: &KeptUser,
@@ -266,7 +267,7 @@ fn purged(customer: &KeptCustomer, cause: PurgeCause) -> Event {
     CustomerPurged { former: customer.name.clone(), removed_at: customer.removed_at, cause }.into()
 }
 
-/// Removes a user who has no other partition, and else takes this one away.
+/// Removes a user who has no other customer, and else takes this one away.
 fn without_customer(user: &User, customer: &str) -> AccountEvent {
     let mut after = Box::new(user.profile.clone());
     after.customers.retain(|other_customer| other_customer != customer);

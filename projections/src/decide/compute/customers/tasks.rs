@@ -1,4 +1,4 @@
-//! A customer's share of the cluster's tasks, and what those take that make no server.
+//! A customer's share of the cluster's tasks, and the quota for tasks that create no server.
 
 use log_format::event::{Event, TaskCharged, TaskKind, RecoveryPoint, PoolRef, Resource, Subject, ServerSpec};
 
@@ -10,11 +10,11 @@ use crate::decide::compute::state::task::Task;
 
 /// The most tasks of one customer at once.
 const MAX_TASKS: usize = 128;
-/// The same while half of the cluster's tasks are taken.
+/// The most tasks of one customer while half of the cluster's limit is in use.
 const MAX_TASKS_WHEN_CROWDED: usize = 4;
-/// No customer gets a task while the cluster has so many. The rest is the provider's.
+/// No customer gets a task while the cluster has this many. The rest is reserved for the provider.
 const MAX_OPEN_FOR_CUSTOMERS: usize = MAX_OPEN_TASKS / 8 * 7;
-/// The most test boots that one customer has asked for at once.
+/// The most restore tests that one customer has asked for at once.
 const MAX_CHECKS: usize = 2;
 
 impl Task {
@@ -24,7 +24,7 @@ impl Task {
 }
 
 impl Compute {
-    /// The open test boots that customers have asked for, each with the settings of its copy.
+    /// The open restore tests that customers have asked for, each with the settings of its copy.
     pub(super) fn charged_restore_tests(&self) -> impl Iterator<Item = (&Task, &ServerSpec)> {
         self.open_tasks()
             .filter(|task| task.is_charged)
@@ -33,24 +33,28 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    /// Refuses a customer's task beyond his share. The fuller the cluster, the smaller that is.
+    /// Refuses a customer's task beyond its share. The fuller the cluster, the smaller that is.
     pub(in crate::decide::compute) fn require_share_of_tasks(
         &self,
         subject: Option<&Subject>,
     ) -> Result<(), Refused> {
-        let Some(Subject { customer, .. }) = subject.filter(|_| !self.is_provider()) else { return Ok(()) };
+        if self.is_provider() {
+            return Ok(());
+        }
+        let Some(Subject { customer, .. }) = subject else { return Ok(()) };
         let most = match self.compute.open.len() {
             open if open < MAX_OPEN_TASKS / 2 => MAX_TASKS,
             open if open < MAX_OPEN_FOR_CUSTOMERS => MAX_TASKS_WHEN_CROWDED,
             _ => 0,
         };
-        let own = self.compute.open_tasks().filter(|task| task.is_of_customer(customer)).count();
+        let count = self.compute.open_tasks().filter(|task| task.is_of_customer(customer)).count();
         let detail =
-            format!("{customer} has {own} tasks at work, and may have {most} now; wait for their end");
-        if own < most { Ok(()) } else { Err(Refused::Conflict("quota_exceeded", detail)) }
+            format!("{customer} has {count} tasks at work, and may have {most} now; wait for their end");
+        if count < most { Ok(()) } else { Err(Refused::Conflict("quota_exceeded", detail)) }
     }
 
-    /// The event that makes a new job count for its customer's quotas, if he has asked for it.
+    /// The event that makes a new task count for its customer's quotas, if the customer has asked
+    /// for it.
     pub(in crate::decide::compute) fn task_charged_event(&self, work: &TaskKind) -> Option<Event> {
         let takes = matches!(
             work,
@@ -62,7 +66,8 @@ impl Rules<'_> {
         (takes && !self.is_provider()).then(|| TaskCharged { task: self.new_task_id() }.into())
     }
 
-    /// Refuses a customer's test boot unless its copy fits his quotas and its host, as a server would.
+    /// Refuses a customer's restore test unless its copy fits the quotas and its host, as a server
+    /// would.
     pub(in crate::decide::compute) fn require_room_for_restore_test(
         &self,
         point: &RecoveryPoint,
@@ -74,8 +79,8 @@ impl Rules<'_> {
         let Subject { name, customer, .. } = self.compute.subject_of(point);
         let is_own =
             |task: &&Task| matches!(task.work, TaskKind::RestoreTest { .. }) && task.is_of_customer(&customer);
-        let own = Vec::from_iter(self.compute.open_tasks().filter(is_own));
-        if MAX_CHECKS <= own.len() || own.iter().any(|task| task.server() == Some(point.server)) {
+        let tests = Vec::from_iter(self.compute.open_tasks().filter(is_own));
+        if MAX_CHECKS <= tests.len() || tests.iter().any(|task| task.server() == Some(point.server)) {
             let detail = format!(
                 "a server has one restore test at a time, and a customer {MAX_CHECKS}; test {name} when \
                  `palisade tasks` shows that they have ended"

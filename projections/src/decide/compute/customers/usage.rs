@@ -28,7 +28,8 @@ impl Rules<'_> {
         Ok(Vec::from_iter(is_new.then(|| BillingZoneSet { time_zone: name.to_owned() }.into())))
     }
 
-    /// A day is recorded once, when it is over. Only a host that does not answer is spoken for.
+    /// Records a host's day once, when it is over. Another host may report it only if that host
+    /// does not answer.
     pub(in crate::decide::compute) fn record_usage(&self, report: UsageReport) -> Option<Vec<Event>> {
         let UsageReport { host, day, skipped, is_last, servers } = report;
         let book = &self.compute.usage;

@@ -30,7 +30,7 @@ impl Compute {
         counted(spec, self.customer_limits.volumes.get(&id).copied().unwrap_or(0))
     }
 
-    /// Gives a customer's new container the disk with which his quota counts it. It may be larger
+    /// Gives a customer's new container the disk with which the quota counts it. It may be larger
     /// than a small pool, and then reserves nothing there. A restore brings an existing server
     /// back, which a limit might stop.
     pub(in crate::decide::compute) fn limit_new_disk(&self, spec: &mut ServerSpec, work: &TaskKind) {
@@ -65,7 +65,7 @@ impl Compute {
             && known / TOLERANCE_DIVISOR < known.abs_diff(counted(&server.profile, bytes))
     }
 
-    /// The request that measures what a job's current step makes, if a quota depends on it. Its
+    /// The request that measures what a task's current step makes, if a quota depends on it. Its
     /// answer is the step's output.
     pub fn measurement_for(&self, task: &Task) -> Option<EngineRequest> {
         let server = self.server(task.server()?).filter(|server| server.profile.customer != SYSTEM)?;
@@ -96,7 +96,8 @@ impl Compute {
         })
     }
 
-    /// The same for a later pass of a machine that moves in. An older host would refuse it.
+    /// The largest disk that a later pass of a machine that moves in may need. An older host would
+    /// refuse such a limit.
     pub fn pass_limit(&self, id: ServerId) -> Option<u64> {
         let disk = ServerOption::disk_bytes(&self.server(id)?.profile.options).copied();
         disk.filter(|bytes| *bytes > 0 && self.has(Feature::ReservedRoom))
@@ -116,7 +117,8 @@ impl Rules<'_> {
         self.check_limits_in_pool(place, &limits)
     }
 
-    /// A disk without a limit would count as a small one, and could take the whole pool.
+    /// Refuses to lift a disk limit. A disk without a limit would count as a small one, and could
+    /// take the whole pool.
     pub(in crate::decide::compute) fn refuse_lifted_disk_limit(
         &self,
         spec: &ServerSpec,
@@ -140,7 +142,7 @@ impl Rules<'_> {
             .then(|| vec![VolumeMeasured { subject: server.subject(), bytes }.into()])
     }
 
-    /// Makes a step fail if what it has made does not fit the quota. The job then removes that.
+    /// Makes a step fail if what it has made does not fit the quota. The task then removes that.
     pub(in crate::decide::compute) fn within_quota(
         &self,
         task: &Task,
@@ -176,10 +178,11 @@ impl Rules<'_> {
             .then(|| VolumeMeasured { subject: server.subject(), bytes: *bytes }.into())
     }
 
-    /// Refuses a customer's snapshot if his quota has no room at all. Its size is known only later.
+    /// Refuses a customer's snapshot if the disk quota is used up. The snapshot's size is known
+    /// only later.
     pub(in crate::decide::compute) fn require_quota_for_snapshot(&self, server: &Server) -> Result<(), Refused> {
         let customer = &server.profile.customer;
-        let quota = self.compute.quota(customer, Resource::Disk).filter(|_| !self.is_provider());
+        let quota = if self.is_provider() { None } else { self.compute.quota(customer, Resource::Disk) };
         match quota.filter(|quota| *quota <= self.compute.used_by_servers(customer, Resource::Disk)) {
             None => Ok(()),
             Some(quota) => Err(Refused::Conflict(

@@ -13,12 +13,15 @@ use crate::decide::compute::state::Compute;
 use crate::decide::compute::state::task::Task;
 
 impl Rules<'_> {
-    /// It counts as a forced takeover from `holder`, whose data is left behind. If the server has
-    /// got another host meanwhile, the data of the lone host is left behind instead.
+    /// Records such a start as a forced takeover from `holder`, whose data is left behind. If the
+    /// server has got another host meanwhile, the data of the lone host is left behind instead.
     pub(super) fn record_run_alone(&self, id: ServerId, pool: String, holder: HostId) -> Option<Vec<Event>> {
         let host = self.command.origin.host;
         let compute = self.compute;
-        let server = compute.server(id).filter(|_| !compute.knows_volume_at(id, host))?;
+        if compute.knows_volume_at(id, host) {
+            return None;
+        }
+        let server = compute.server(id)?;
         let here = Some(PoolRef { host, pool }).filter(|place| compute.pool(place).is_some())?;
         let gives_way = |task: &Task| {
             matches!(
@@ -58,8 +61,8 @@ impl Rules<'_> {
         Some(events)
     }
 
-    /// The server was deleted meanwhile, or before. What it has written here is left behind, with
-    /// the host's own account of its settings if the log has none.
+    /// Records such a start of a server that was deleted before or meanwhile. What it has written
+    /// here is left behind, with the settings that the host reports if the log has none.
     pub(super) fn record_run_of_deleted(&self, id: ServerId, pool: String, reported: ServerSpec) -> Option<Vec<Event>> {
         let host = self.command.origin.host;
         let compute = self.compute;

@@ -26,7 +26,7 @@ pub const MAX_FAILOVERS_AN_HOUR: usize = 2;
 const HOUR: Duration = Duration::from_secs(3_600);
 /// How long after a cold start a failover waits for a host that is late.
 pub const COLD_START_WAIT: Duration = Duration::from_secs(180);
-/// No host starts faster.
+/// No host starts faster than this.
 const SHORTEST_START: Duration = Duration::from_secs(1);
 /// Hosts that were last heard within this time of each other have fallen silent at once.
 const AT_ONCE: Duration = Duration::from_secs(60);
@@ -46,16 +46,17 @@ pub enum FailoverHold {
     Repeated,
     /// No host that answers has a recovery point and could run the server.
     NoTarget,
-    /// The newest usable recovery point was older than the job allows when the host fell silent.
+    /// The newest usable recovery point was older than the schedule allows when the host fell
+    /// silent.
     TooOld {
         /// The age of that point.
         age: Duration,
-        /// The age that the job allows.
+        /// The age that the schedule allows.
         limit: Duration,
     },
     /// The server has got other data since its recovery points, as by a rollback.
     Outdated,
-    /// The hosts with a fresh recovery point lack the memory or the room.
+    /// The hosts with a fresh recovery point lack the memory or the disk space.
     NoRoom,
     /// Its address, or the other servers of its network, would not follow it.
     AddressStays,
@@ -79,7 +80,7 @@ impl FailoverHold {
 
 impl ScheduleState {
     /// The age of a recovery point above which a failover needs a person: the set one, or else two
-    /// cycles of so many minutes and an hour.
+    /// cycles of this many minutes and an hour.
     pub fn max_age(&self, cycle_minutes: u16) -> Duration {
         let usual = Duration::from_secs(u64::from(cycle_minutes) * 120) + HOUR;
         self.failover.max_age_seconds.map_or(usual, |seconds| Duration::from_secs(seconds.into()))
@@ -93,9 +94,10 @@ pub(super) struct Failure<'a> {
     pub(super) since: Timestamp,
     /// When the server's host was last heard, if it is silent.
     pub(super) heard: Option<Timestamp>,
-    /// The memory that the servers of each other host have.
+    /// Returns the bytes of memory that the servers of another host have booked.
     pub(super) booked: &'a dyn Fn(HostId) -> u64,
-    /// The servers that name others to stay apart from or together with, once they were needed.
+    /// The servers with affinity settings (apart from or together with others), computed on first
+    /// use.
     pub(super) naming: &'a OnceCell<Vec<ServerId>>,
 }
 
@@ -106,7 +108,7 @@ impl Server {
 }
 
 impl Task {
-    /// Whether the job is a takeover that the cluster has started by itself.
+    /// Whether the task is a takeover that the cluster has started by itself.
     pub fn is_failover(&self) -> bool {
         self.by == Actor::System
             && matches!(&self.work, TaskKind::Takeover { reason, .. } if reason == FAILOVER_REASON)
@@ -114,15 +116,18 @@ impl Task {
 }
 
 impl Compute {
-    /// Where a server fails over to once its lease has ended, or why it waits
-    /// for a person. `None`: it is switched off, its host is well, its failover is not automatic,
-    /// a takeover is at work, or no other host reaches its network either.
+    /// Where a server fails over to once its lease has ended, or why it waits for a person. `None`:
+    /// it is switched off, its host is well, its failover is not automatic, a takeover is running,
+    /// or no other host reaches its network either.
     pub fn failover_of<'a>(
         &'a self,
         server: &'a Server,
         now: Timestamp,
     ) -> Option<Result<Recovery<'a>, FailoverHold>> {
-        let (outage, since) = self.outage_of(server).filter(|_| server.is_on)?;
+        if !server.is_on {
+            return None;
+        }
+        let (outage, since) = self.outage_of(server)?;
         if outage == OutageReason::Uplink && !self.has_uplink_anywhere(&server.profile.nics) {
             return None;
         }
@@ -212,7 +217,8 @@ impl Compute {
     /// after it was last heard. After a cold start it may only be slow to boot.
     pub fn awaited_until(&self, host: HostId) -> Option<Timestamp> {
         let heard = self.silent.get(&host)?;
-        // Each process begins by setting the terms of its leases.
+        // Each host's process begins by setting its lease policy, so that time shows when it
+        // started.
         let others = self.leases.iter().filter(|(other, _)| !self.silent.contains_key(other));
         let first_start = others.map(|(_, leases)| leases.since).min()?;
         (SHORTEST_START < first_start.since(*heard)).then(|| first_start.after(COLD_START_WAIT))
@@ -233,9 +239,9 @@ impl Compute {
     }
 
     /// Whether a host fell silent together with others, which are more than a third of the hosts
-    /// that can run servers. Hosts on which Palisade has stopped in order do not count.
-    fn is_one_of_many_silent(&self, host: HostId, own: Timestamp) -> bool {
-        let at_once = own.before(AT_ONCE)..=own.after(AT_ONCE);
+    /// that can run servers. Hosts on which Palisade has stopped cleanly do not count.
+    fn is_one_of_many_silent(&self, host: HostId, last_heard: Timestamp) -> bool {
+        let at_once = last_heard.before(AT_ONCE)..=last_heard.after(AT_ONCE);
         let others =
             self.fallen_silent().iter().filter(|(other, heard)| *other != host && at_once.contains(heard));
         let silent = others.count() + usize::from(self.should_answer(host));
@@ -244,7 +250,7 @@ impl Compute {
         2 <= silent && self.leases.len() < 3 * silent
     }
 
-    /// Chooses among recovery points, each with the age that its job allows. A host at which a
+    /// Chooses among recovery points, each with the age that its schedule allows. A host at which a
     /// failover has just failed comes last, and then one that is being emptied.
     fn failover_point<'a>(
         &self,
@@ -309,15 +315,15 @@ impl Compute {
 
     /// Chooses among the hosts of a server's shared pool: one that its settings ask for, and then the
     /// one whose servers have the least memory.
-    fn sharing_host<'a>(&'a self, server_record: &'a Server, failure: Failure<'_>) -> Result<Recovery<'a>, FailoverHold> {
+    fn sharing_host<'a>(&'a self, server: &'a Server, failure: Failure<'_>) -> Result<Recovery<'a>, FailoverHold> {
         let Failure { outage, since, booked, .. } = failure;
-        let mut all = Vec::from_iter(self.sharing_hosts(server_record).filter(|recovery| self.could_take_over(server_record, *recovery)));
+        let mut all = Vec::from_iter(self.sharing_hosts(server).filter(|recovery| self.could_take_over(server, *recovery)));
         all.retain(|recovery| outage != OutageReason::Uplink || !self.is_draining(recovery.host));
-        all.retain(|recovery| self.could_ask(server_record, recovery.host));
+        all.retain(|recovery| self.could_ask(server, recovery.host));
         all.last().ok_or(FailoverHold::NoTarget)?;
-        all.retain(|recovery| !self.would_be_cut_off(server_record, recovery.host));
+        all.retain(|recovery| !self.would_be_cut_off(server, recovery.host));
         all.last().ok_or(FailoverHold::AddressStays)?;
-        all.retain(|recovery| self.has_room_beside(&recovery.place(), &server_record.profile, booked(recovery.host)));
+        all.retain(|recovery| self.has_room_beside(&recovery.place(), &server.profile, booked(recovery.host)));
         let host_of = |other: &Server| {
             self.takeover_of(other).and_then(|task| task.work.target()).unwrap_or(&other.place).host
         };
@@ -327,16 +333,15 @@ impl Compute {
             self.servers().filter(names_others).map(|server| server.id).collect()
         });
         let hosts = |named: fn(&ServerSpec) -> &[ServerId]| {
-            let server = |id: &ServerId| self.server(*id);
-            let others =
-                naming.iter().filter_map(server).filter(|other| named(&other.profile).contains(&server_record.id));
-            Vec::from_iter(named(&server_record.profile).iter().filter_map(server).chain(others).map(host_of))
+            let by_id = |id: &ServerId| self.server(*id);
+            let others = naming.iter().filter_map(by_id).filter(|other| named(&other.profile).contains(&server.id));
+            Vec::from_iter(named(&server.profile).iter().filter_map(by_id).chain(others).map(host_of))
         };
         let apart = hosts(ServerSpec::apart_from);
         let together = hosts(ServerSpec::together_with);
         let rank = |&Recovery { host, .. }: &Recovery<'_>| {
             let misfit = (self.is_draining(host), apart.contains(&host), !together.contains(&host));
-            (server_record.has_failed_over_to(host, since), misfit, booked(host))
+            (server.has_failed_over_to(host, since), misfit, booked(host))
         };
         all.into_iter().min_by_key(rank).ok_or(FailoverHold::NoRoom)
     }
@@ -357,16 +362,16 @@ impl Compute {
 
     /// The servers of a host in the order of a failover: the highest priority first.
     pub fn servers_by_priority(&self, host: HostId) -> Vec<&Server> {
-        let mut own = Vec::from_iter(self.servers_at(host));
-        own.sort_by_key(|server| (Reverse(server.profile.priority()), &server.profile.name));
+        let mut servers = Vec::from_iter(self.servers_at(host));
+        servers.sort_by_key(|server| (Reverse(server.profile.priority()), &server.profile.name));
         #[cfg(bug = "priority_ignored")]
         if log_format::planted::is_on("priority_ignored") {
-            own.sort_by_key(|server| server.id);
+            servers.sort_by_key(|server| server.id);
         }
-        own
+        servers
     }
 
-    /// Whether the cluster has started this task since a server's host does not serve it.
+    /// Whether the cluster has started this task because a server's host does not serve it.
     pub fn is_failover(&self, task: &Task) -> bool {
         let has_no_uplink = |server: &Server| self.lost_uplink(task.at.host, &server.profile.nics).is_some();
         let is_own_move = task.by == Actor::System && matches!(task.work, TaskKind::Move { .. });
@@ -374,7 +379,7 @@ impl Compute {
     }
 
     pub(in crate::decide::compute) fn count_failover(&mut self, task: &Task) {
-        let target = task.work.target().filter(|_| task.changes_host());
+        let target = if task.changes_host() { task.work.target() } else { None };
         let is_failover = self.is_failover(task);
         let Some((to, server)) = target.zip(task.server().and_then(|id| self.servers.get_mut(&id))) else { return };
         if is_failover {

@@ -24,14 +24,20 @@ const MAX_COPYING_MOVES: usize = 4;
 /// The most waiting moves that one log entry cancels or gives a new deadline.
 const MAX_CHANGED_MOVES: usize = 256;
 
-/// How far a server is in a drain, or in the return after it.
+/// How far a server is in a drain, or in the return after it. The state is computed from the
+/// server's tasks.
+///
+/// ```text
+/// NoRoom <──> Queued ──> Moving ──> Done
+///                          └──────> Failed
+/// ```
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DrainState<'a> {
     /// Its move begins when it is its turn, and its other tasks have ended.
     Queued,
     /// No host that answers could take it now.
     NoRoom,
-    /// This task moves it.
+    /// This task moves the server.
     Moving(&'a Task),
     /// Its move has failed or was cancelled; `None`: the state no longer has that task.
     Failed(Option<&'a Task>),
@@ -94,13 +100,16 @@ impl Compute {
         let needs = self.in_like_pool(server, Requirements::with_capacity(&server.profile));
         let is_wanted = |host: &HostId| (*host == drained) == (server.place.host != drained);
         let has_points = |host| self.replicas(server).any(|point| point.place.host == host);
-        let hosts = self.hosts.keys().copied().filter(is_wanted).filter(|_| !self.is_away(server.place.host));
+        if self.is_away(server.place.host) {
+            return None;
+        }
+        let hosts = self.hosts.keys().copied().filter(is_wanted);
         hosts.filter(|host| self.usable_pool(*host, needs).is_some()).min_by_key(|host| {
             (loads.affinity_violations(server.id, *host), !has_points(*host), Reverse(self.unbooked_memory(*host)))
         })
     }
 
-    /// The host to which a drain of its own would move a server.
+    /// The host to which a server would move if its present host were drained.
     pub(in crate::decide::compute) fn best_other_host(&self, server: &Server) -> Option<HostId> {
         self.drain_target(server.place.host, server, &Loads::of(self))
     }
@@ -130,8 +139,9 @@ impl Compute {
         }
     }
 
-    /// Call it before the server gets its new host. One that moves on from where a drain has put it
-    /// is not brought back, unless that host is drained in turn.
+    /// Records a move in the drains. Call this before the server gets its new host. A server that
+    /// moves on from where a drain has put it is not brought back, unless that host is drained in
+    /// turn.
     pub(in crate::decide::compute) fn note_move_in_drains(&mut self, id: ServerId, to: HostId) {
         let Some(from) = self.server(id).map(|server| server.place.host).filter(|from| *from != to) else { return };
         let is_driven_on = self.is_draining(from);
@@ -175,8 +185,8 @@ impl Rules<'_> {
         check_range("deadline_seconds", deadline_seconds, 0, MAX_DEADLINE_SECONDS).map(drop)
     }
 
-    /// Moves in the other direction that have not stopped their servers yet are cancelled. Those in
-    /// this direction get the new deadline.
+    /// The events that begin or end a drain. Moves in the opposite direction are cancelled if they
+    /// have not stopped their servers yet. Moves in this direction get the new deadline.
     fn drain_events(&self, set: DrainSet) -> Vec<Event> {
         let host = set.host;
         let is_draining = set.is_draining;

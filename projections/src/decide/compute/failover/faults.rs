@@ -35,7 +35,7 @@ impl Compute {
         self.faults.get(&host)?.get(fault).copied()
     }
 
-    /// The report of a host that has a fault or not, unless the log knows that.
+    /// The report that a host has a fault or no longer has it; `None` if the log knows that.
     pub fn fault_report(&self, host: HostId, fault: HostFault, is_there: bool) -> Option<Report> {
         let is_news = self.fault_since(host, &fault).is_some() != is_there;
         is_news.then(|| Report::Fault(FaultObserved { host, fault, seconds: is_there.then_some(0) }))
@@ -47,7 +47,7 @@ impl Compute {
         self.faults_of(place.host).find_map(|(fault, since)| is_own(fault).then_some(since))
     }
 
-    /// A network of these cards that a host does not reach, and since when.
+    /// A network of these NICs that a host does not reach, and since when.
     pub fn lost_uplink(&self, host: HostId, nics: &[Nic]) -> Option<(&str, Timestamp)> {
         self.faults_of(host).find_map(|(fault, since)| {
             let HostFault::Uplink(network) = fault else { return None };
@@ -58,7 +58,7 @@ impl Compute {
         })
     }
 
-    /// Whether a host that could run servers reaches the networks of these cards. If none does, the
+    /// Whether a host that could run servers reaches the networks of these NICs. If none does, the
     /// fault is not that of a host.
     pub(in crate::decide::compute) fn has_uplink_anywhere(&self, nics: &[Nic]) -> bool {
         self.engine_hosts().any(|host| {
@@ -75,8 +75,8 @@ impl Compute {
         })
     }
 
-    /// Why a server in this pool and with these cards would not serve. The text continues a
-    /// sentence that begins with the host's name.
+    /// Why a server in this pool and with these NICs would not serve. The text continues a sentence
+    /// that begins with the host's name.
     pub(in crate::decide::compute) fn why_cannot_serve(&self, place: &PoolRef, nics: &[Nic]) -> Option<String> {
         if self.fault_since(place.host, &HostFault::Stalled).is_some() {
             return Some("has stalled; look at the disk of its data directory".to_owned());
@@ -113,27 +113,26 @@ impl Compute {
     pub fn down_since(&self, host: HostId) -> Option<Timestamp> {
         let failed =
             self.host(host).filter(|known| !known.is_answering && self.leases_of(host).policy.unplugs);
-        let stalled = || self.fault_since(host, &HostFault::Stalled).filter(|_| self.has_leases(host));
+        let stalled = || if self.has_leases(host) { self.fault_since(host, &HostFault::Stalled) } else { None };
         self.silent.get(&host).copied().or(failed.map(|known| known.failed_at)).or_else(stalled)
     }
 
-    /// The gravest reason for which a server cannot serve on its host, and since when. A trouble of
-    /// Ceph is none, since it would follow the server.
+    /// The gravest reason for which a server cannot serve on its host, and since when. A fault of
+    /// Ceph does not count, since it would follow the server to any host.
     pub fn outage_of(&self, server: &Server) -> Option<(OutageReason, Timestamp)> {
         let host = server.place.host;
         // A server that phones reach is served, whatever has become of Palisade on its host.
         let is_served = self.is_answering(server.id);
         #[cfg(bug = "answering_server_fails_over")]
         let is_served = is_served && !log_format::planted::is_on("answering_server_fails_over");
-        let down_since = self.down_since(host).filter(|_| !is_served);
-        (down_since.map(|since| (OutageReason::Host, since)))
-            .or_else(|| {
-                Some((
-                    OutageReason::Pool,
-                    self.pool_broken_since(&server.place).filter(|_| !self.is_shared(&server.place))?,
-                ))
-            })
-            .or_else(|| Some((OutageReason::Uplink, self.lost_uplink(host, &server.profile.nics)?.1)))
+        if !is_served && let Some(since) = self.down_since(host) {
+            return Some((OutageReason::Host, since));
+        }
+        if let Some(since) = self.pool_broken_since(&server.place) && !self.is_shared(&server.place) {
+            return Some((OutageReason::Pool, since));
+        }
+        let (_, since) = self.lost_uplink(host, &server.profile.nics)?;
+        Some((OutageReason::Uplink, since))
     }
 
     /// When a host last got a lost uplink back. Others that lack theirs may be about to follow.
@@ -154,12 +153,15 @@ impl Compute {
 
     pub(in crate::decide::compute) fn forget_uplinks(&mut self, network: &str) {
         let is_its = |fault: &HostFault| matches!(fault, HostFault::Uplink(candidate) | HostFault::Route(candidate) if candidate.eq_ignore_ascii_case(network));
-        self.faults.values_mut().for_each(|faults| faults.retain(|fault, _| !is_its(fault)));
+        for faults in self.faults.values_mut() {
+            faults.retain(|fault, _| !is_its(fault));
+        }
     }
 }
 
 impl Rules<'_> {
-    /// A host reports its own uplinks and pools. One that has stalled cannot, so the leader does.
+    /// Records a fault. A host reports its own uplinks and pools. A host that has stalled cannot
+    /// report that, so the leader does.
     pub(in crate::decide::compute) fn record_fault(&self, observed: FaultObserved) -> Option<Vec<Event>> {
         let host = observed.host;
         let compute = self.compute;
@@ -168,7 +170,7 @@ impl Rules<'_> {
             _ if host != self.command.origin.host => return None,
             HostFault::Tunnel(peer) => compute.host(*peer).is_some(),
             HostFault::Port(_, port) => compute.forwards().any(|(_, forwards)| {
-                forwards.host == Some(host) && forwards.outside.forwards.iter().any(|it| it.ports.has(*port))
+                forwards.host == Some(host) && forwards.outside.forwards.iter().any(|forward| forward.ports.has(*port))
             }),
             HostFault::Uplink(name) | HostFault::Route(name) => {
                 compute.network(name).is_some_and(|network| network.name == *name)

@@ -31,7 +31,7 @@ pub enum ManualReason {
     NoMajority,
     /// Its failover is not automatic.
     Manual,
-    /// Something holds its automatic failover.
+    /// Its automatic failover is held back for this reason.
     Held(FailoverHold),
 }
 
@@ -47,7 +47,7 @@ impl ManualReason {
 }
 
 impl<'a> Survival<'a> {
-    /// The place that holds what would be left.
+    /// The place from which the server would be recovered.
     pub const fn recovery(self) -> Option<Recovery<'a>> {
         match self {
             Self::FailsOver(at) | Self::NeedsPerson(at, _) | Self::SwitchedOff(at) => Some(at),
@@ -57,8 +57,8 @@ impl<'a> Survival<'a> {
 }
 
 impl Compute {
-    /// The fate of each server of a host, in the order of a failover. Each one that fails over
-    /// leaves less room for the next. Servers that a site runs are left out.
+    /// The failover outcome of each server of a host, in the order of a failover. Each one that
+    /// fails over leaves less capacity for the next. Servers that a site runs are left out.
     pub fn forecast(&self, host: HostId, keeps_majority: bool, now: Timestamp) -> Vec<(&Server, Survival<'_>)> {
         let mut memory = BTreeMap::from_iter(self.engine_hosts().map(|host_id| (host_id, self.booked_memory(host_id))));
         let since = self.down_since(host).unwrap_or(now);

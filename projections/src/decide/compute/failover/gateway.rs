@@ -1,4 +1,4 @@
-//! Which servers their gateway fences, and what standby hosts hear of them.
+//! Which servers are fenced by their gateway, and whether they answer their standby hosts.
 //! [`crate::plan::watch`] is the hosts' side. See docs/internals/fencing.md.
 
 use log_format::event::{
@@ -29,9 +29,9 @@ pub enum FenceGap {
     Kernel,
     /// The gateway does not answer the probes of this host: its own, or a standby.
     GatewaySilent(HostId),
-    /// Its host and this standby do not hear each other's broadcasts.
+    /// Its host and this standby do not receive each other's broadcasts.
     Unheard(HostId),
-    /// The hosts have not tested the way yet.
+    /// The hosts have not tested the path yet.
     Untested,
 }
 
@@ -61,7 +61,8 @@ impl Compute {
         self.is_probed(network) && known.is_none_or(|probed_network| probed_network.paths.values().all(|path| !path.is_gateway))
     }
 
-    /// The networks that have the majority's fence only because they are older than the gateway's.
+    /// The networks that are fenced by the majority only because they are older than fencing by
+    /// gateways.
     pub(in crate::decide::compute) fn networks_awaiting_fence(&self) -> impl Iterator<Item = &ServerNetwork> {
         let is_due = self.has(Feature::ChosenSettings);
         self.networks.iter().filter_map(move |(key, network)| {
@@ -150,9 +151,12 @@ impl Compute {
                 || self.fence_gap(server).is_some_and(|gap| gap != FenceGap::Untested))
             .then_some(FenceStage::Disarming),
         };
-        next.filter(|_| {
-            !self.is_away(server.place.host) && self.down_since(server.place.host).is_none() && !is_moving()
-        })
+        let next = next?;
+        let host = server.place.host;
+        if self.is_away(host) || self.down_since(host).is_some() || is_moving() {
+            return None;
+        }
+        Some(next)
     }
 
     /// The servers that should begin another stage, with that stage.
@@ -163,8 +167,10 @@ impl Compute {
                 .networks
                 .values()
                 .any(|network| network.has_answered && network.fence == NetworkFence::Gateway);
-        let all = self.servers().take_while(|_| is_of_use);
-        all.filter_map(|server| Some((server.id, self.next_stage(server)?))).collect()
+        if !is_of_use {
+            return Vec::new();
+        }
+        self.servers().filter_map(|server| Some((server.id, self.next_stage(server)?))).collect()
     }
 
     /// Whether a server answers the standbys that ask for it, and since when. One answer outweighs
@@ -179,31 +185,32 @@ impl Compute {
         self.answer_of(server).is_some_and(|(answers, _)| answers)
     }
 
-    /// Since when a server is known not to answer there.
+    /// Since when a server is known not to answer on the phones' network.
     pub fn unanswered_since(&self, server: ServerId) -> Option<Timestamp> {
         self.answer_of(server).filter(|(answers, _)| !answers).map(|(_, since)| since)
     }
 
-    /// What the log has of a standby's questions: each server, and whether it answers.
+    /// The servers that a standby probes, each with whether it answers, as the log has it.
     pub fn answers_to(&self, host: HostId) -> impl Iterator<Item = (ServerId, bool)> {
         self.fencing.answers.iter().filter_map(move |(id, answers)| Some((*id, answers.get(&host)?.0)))
     }
 
     /// Whether a server of a host is silent on the phones' network, and none answers there.
     pub fn has_vanished(&self, host: HostId) -> bool {
-        let own =
+        let servers =
             self.fencing.answers.keys().filter(|id| self.server(**id).is_some_and(|server| server.place.host == host));
-        own.filter_map(|id| Some(self.answer_of(*id)?.0)).max() == Some(false)
+        servers.filter_map(|id| Some(self.answer_of(*id)?.0)).max() == Some(false)
     }
 
-    /// The last epoch in which a server is its host's for certain. A takeover claims the next one.
+    /// The last epoch in which a server certainly belongs to its host. A takeover claims the next
+    /// one.
     pub fn settled_epoch(&self, server: &Server) -> Epoch {
         self.takeover_of(server).map_or(server.epoch, |task| Epoch::new(task.epoch.get().saturating_sub(1)))
     }
 
     /// Whether a standby could find a server silent, and claim it. That needs the gateway.
     pub(super) fn could_ask(&self, server: &Server, standby: HostId) -> bool {
-        let fence = self.fence_of(server.id).filter(|_| self.needs_claims(server));
+        let fence = if self.needs_claims(server) { self.fence_of(server.id) } else { None };
         fence.is_none_or(|fence| {
             self.fault_since(standby, &HostFault::Uplink(fence.network.clone())).is_none()
                 && !self.is_probe_unanswered(standby, &fence.network)
@@ -240,8 +247,8 @@ impl Rules<'_> {
         Ok(Vec::from_iter(is_news.then(|| set.into())))
     }
 
-    /// Gives them the fence of a new network. As there, a server keeps the majority's lease until
-    /// the hosts have found that its gateway can fence it.
+    /// Gives older networks the fence of a new network. As on a new network, a server keeps the
+    /// majority's lease until the hosts have found that its gateway can fence it.
     pub(in crate::decide::compute) fn fence_older_networks(&self) -> Option<Vec<Event>> {
         let networks = self.compute.networks_awaiting_fence().take(MAX_FENCES_PER_ENTRY);
         let events: Vec<Event> = networks
@@ -269,7 +276,8 @@ impl Rules<'_> {
         Some(stage_events(self.compute.stages_due())).filter(|events| !events.is_empty())
     }
 
-    /// A late report names an earlier stage, and so changes nothing.
+    /// Completes the fence stages that a host has confirmed. A late report names an earlier stage,
+    /// and so changes nothing.
     fn complete_stages(&self, servers: &[(ServerId, Timestamp)]) -> Vec<Event> {
         let next = |(id, since): &(ServerId, Timestamp)| {
             self.server_of_reporter(*id)?;
@@ -282,7 +290,8 @@ impl Rules<'_> {
         stage_events(&Vec::from_iter(servers.iter().filter_map(next)))
     }
 
-    /// An answer about a server's former host changes nothing.
+    /// Records whether servers answer a standby. A result about a server's former host changes
+    /// nothing.
     fn record_answers(&self, answers: &[(ServerId, HostId, Option<bool>)]) -> Vec<Event> {
         let host = self.command.origin.host;
         let compute = self.compute;

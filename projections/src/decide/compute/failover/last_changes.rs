@@ -21,12 +21,12 @@ const STEPS: [Step; 5] =
     [Step::CheckTarget, Step::Stop, Step::LastSnapshot, Step::LastSend, Step::MakeVolume];
 
 impl Task {
-    /// Whether the job is a takeover whose steps include sending the last changes.
+    /// Whether the task is a takeover whose steps include sending the last changes.
     pub fn sends_last_changes(&self) -> bool {
         matches!(self.work, TaskKind::Takeover { .. }) && self.steps().contains(&Step::LastSend)
     }
 
-    /// Whether the job is a takeover whose target has got the last changes.
+    /// Whether the task is a takeover whose target has got the last changes.
     pub fn has_sent_last_changes(&self) -> bool {
         self.sends_last_changes() && self.result_of(Step::LastSend).is_some()
     }

@@ -1,5 +1,5 @@
-//! What the log knows of leases: which servers need one, the terms of each host, and how long a
-//! takeover has to wait. [`crate::plan::leases`] is the host's side.
+//! What the log knows of leases: which servers need one, the lease policy of each host, and how
+//! long a takeover has to wait. [`crate::plan::leases`] is the host's side.
 
 use std::time::Duration;
 
@@ -17,8 +17,8 @@ use crate::decide::compute::state::{Compute, Server};
 
 /// What a takeover waits beyond the lease of a host whose kernel unplugs the server.
 const UNPLUG_MARGIN: Duration = Duration::from_secs(2);
-/// What it waits beyond lease and grace period of a host whose engine service has to kill the
-/// server.
+/// How long a takeover waits beyond lease and grace period, if the host's engine service has to
+/// kill the server.
 const STOP_MARGIN: Duration = Duration::from_secs(10);
 /// Two clocks that a time server corrects differ by at most this part of a wait.
 const DRIFT_DIVISOR: u32 = 500;
@@ -26,8 +26,7 @@ const DRIFT_DIVISOR: u32 = 500;
 const CLAIMS_TIMEOUT: Duration = Duration::from_secs(40);
 
 impl Compute {
-    /// The terms of a host's leases. A host that has set none stops its servers when their leases
-    /// end.
+    /// A host's lease policy. A host that has set none stops its servers when their leases end.
     pub fn leases_of(&self, host: HostId) -> HostLeases {
         let none = HostLeases { policy: LeasePolicy::default(), since: Timestamp::ZERO };
         self.leases.get(&host).copied().unwrap_or(none)
@@ -38,7 +37,7 @@ impl Compute {
         self.silent.contains_key(&host) || self.leases_of(host).policy.absence.is_some()
     }
 
-    /// Whether another host could take a server over, now or after a running job. Such a server
+    /// Whether another host could take a server over, now or after a running task. Such a server
     /// runs only under a lease, unless that is waived.
     pub fn is_leased(&self, server: &Server) -> bool {
         self.is_shared(&server.place)
@@ -51,13 +50,14 @@ impl Compute {
         self.open_tasks().find(|task| task.server() == Some(server.id) && matches!(task.work, TaskKind::Takeover { .. }))
     }
 
-    /// The hosts that could take a server over, now or after a running job. A host may come twice.
+    /// The hosts that could take a server over, now or after a running task. A host may come twice.
     pub fn standbys<'a>(&'a self, server: &'a Server) -> impl Iterator<Item = HostId> {
         let sharing = self.sharing_hosts(server).map(|recovery| recovery.host);
         self.replication_targets(server).map(|(host, _)| host).chain(sharing)
     }
 
-    /// The hosts that have or are getting a recovery point of a server, each with the job's name.
+    /// The hosts that have or are getting a recovery point of a server, each with the schedule's
+    /// name.
     fn replication_targets<'a>(&'a self, server: &'a Server) -> impl Iterator<Item = (HostId, &'a str)> {
         let copies = self.open_tasks().filter(|task| task.server() == Some(server.id)).filter_map(|task| {
             if let TaskKind::Copy { to, purpose, .. } = &task.work { Some((to.host, purpose)) } else { None }
@@ -70,13 +70,13 @@ impl Compute {
         })
     }
 
-    /// Whether a replicated server's lease buys no failover: each of its targets is away, or would
-    /// not start it without a person.
+    /// Whether a replicated server's lease may be waived, since it enables no failover: each of its
+    /// targets is away, or would not start it without a person.
     pub fn may_waive(&self, server: &Server) -> bool {
         self.may_waive_without(server, None)
     }
 
-    /// The same once the host `leaving` is away, too.
+    /// Whether the lease may be waived once the host `leaving` is away too.
     fn may_waive_without(&self, server: &Server, leaving: Option<HostId>) -> bool {
         let is_harmless = |(host, schedule): (HostId, &str)| {
             let needs_person =
@@ -141,7 +141,7 @@ impl Compute {
             || self.leases_of(server.place.host).policy.absence == Some(LeaseAbsence::ShutDown)
     }
 
-    /// The length of a host's leases. A new host has them a moment before the log has their terms.
+    /// The length of a host's leases. A new host has leases a moment before the log has its policy.
     pub fn lease_length(&self, host: HostId) -> Duration {
         let declared = self.host(host).map_or(0, |known| known.lease_seconds);
         Duration::from_secs(declared.max(self.leases_of(host).policy.seconds).into())
@@ -204,8 +204,8 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    /// A host that stops frees the servers that only it could take over in the same entry, since
-    /// their hosts may have no majority afterwards.
+    /// Records a host's lease policy. If the host stops, the same entry waives the leases of the
+    /// servers that only it could take over, since their hosts may have no majority afterwards.
     pub(in crate::decide::compute) fn set_lease_policy(
         &self,
         replaced: Timestamp,
@@ -217,7 +217,10 @@ impl Rules<'_> {
             true => self.compute.leases_of(host).since,
             false => replaced,
         };
-        self.compute.host(host).filter(|_| self.compute.leases_of(host).since == replaced)?;
+        self.compute.host(host)?;
+        if self.compute.leases_of(host).since != replaced {
+            return None;
+        }
         let is_freed = |server: &&Server| {
             policy.absence.is_some()
                 && server.place.host != host
@@ -230,12 +233,12 @@ impl Rules<'_> {
     }
 
     pub(in crate::decide::compute) fn waive_leases(&self, servers: &[ServerId]) -> Vec<Event> {
-        let own = servers.iter().filter_map(|id| self.server_of_reporter(*id));
-        waiver_events(own.filter(|server| self.compute.may_waive(server)), true)
+        let reported = servers.iter().filter_map(|id| self.server_of_reporter(*id));
+        waiver_events(reported.filter(|server| self.compute.may_waive(server)), true)
     }
 
-    /// A late report names an earlier waiver, and so cannot end one under which the host has given
-    /// up the lease again.
+    /// Ends waivers. A late report names an earlier waiver, and so cannot end one under which the
+    /// host has given up the lease again.
     pub(in crate::decide::compute) fn end_waivers(&self, servers: &[(ServerId, Timestamp)]) -> Vec<Event> {
         let named = |(id, at): &(ServerId, Timestamp)| {
             self.server_of_reporter(*id).filter(|server| server.waived_at == Some(*at))

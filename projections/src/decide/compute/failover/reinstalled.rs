@@ -38,14 +38,17 @@ impl Compute {
         Some(format!("its task {:.8} has yet to end; try again in a minute", task.id.to_string()))
     }
 
-    /// What lies in a shared pool stays with the former host, and goes on as after any removal.
+    /// Gives the new host what the former one had. What lies in a shared pool stays with the former
+    /// host, and is passed on as after any removal.
     pub(in crate::decide::compute) fn apply_host_replaced(&mut self, event: &HostReplaced, at: Timestamp) {
         let &HostReplaced { former, host } = event;
         let had = self.host(former).map(|known| known.capabilities.pools.clone()).unwrap_or_default();
-        let (shared, mut own): (Vec<_>, Vec<_>) =
+        let (shared, mut local): (Vec<_>, Vec<_>) =
             had.into_iter().partition(|pool| pool.kind == StoreKind::Rbd);
-        own.extend(self.awaited_pools.remove(&former).unwrap_or_default());
-        self.awaited_pools.extend((!own.is_empty()).then_some((host, own)));
+        local.extend(self.awaited_pools.remove(&former).unwrap_or_default());
+        if !local.is_empty() {
+            self.awaited_pools.insert(host, local);
+        }
         let follow = |place: &mut PoolRef| {
             let moves = place.host == former && shared.iter().all(|pool| pool.name != place.pool);
             place.host = if moves { host } else { place.host };
@@ -53,7 +56,9 @@ impl Compute {
         };
         let follow_id = |id: &mut HostId| *id = if *id == former { host } else { *id };
         for server in self.servers.values_mut() {
-            server.former_place.iter_mut().for_each(|place| _ = follow(place));
+            if let Some(place) = &mut server.former_place {
+                follow(place);
+            }
             if follow(&mut server.place) {
                 server.generation = server.generation + 1;
                 server.is_reconciled = false;
@@ -75,7 +80,9 @@ impl Compute {
             }
         }
         for plan in self.plans.values_mut() {
-            plan.copied_to.values_mut().for_each(follow_id);
+            for target in plan.copied_to.values_mut() {
+ follow_id(target);
+}
             if let Destination::Host(target, _) = &mut plan.schedule.destination {
                 follow_id(target);
             }
@@ -96,9 +103,12 @@ impl Compute {
                 .collect();
         }
         self.routines.spent.retain(|leftover| leftover.place.host != former);
-        (self.datasets.values_mut().map(|dataset| &mut dataset.place))
-            .chain(self.sites.servers.values_mut().filter_map(|server| Some(&mut server.expected.as_mut()?.1)))
-            .for_each(|place| _ = follow(place));
+        for dataset in self.datasets.values_mut() {
+            follow(&mut dataset.place);
+        }
+        for (_, place) in self.sites.servers.values_mut().filter_map(|server| server.expected.as_mut()) {
+            follow(place);
+        }
         self.change_forwards(|forwards| forwards.host == Some(former), |forwards| forwards.host.iter_mut().for_each(follow_id));
         self.sites
             .by_name
@@ -114,11 +124,12 @@ impl Compute {
         self.change_forwards(is_there, |forwards| forwards.host = Some(host));
     }
 
-    /// A container is told its outside address, and the host confirms the change.
+    /// Applies a host's new addresses. A container is given its new outside address, and the host
+    /// confirms the change.
     pub(in crate::decide::compute) fn apply_renumbered(&mut self, event: &HostRenumbered) {
         let new = |forwards: &Forwards| {
             let change = event.changed.iter().find(|change| change.old == forwards.outside.address);
-            change.filter(|_| forwards.host == Some(event.host)).map(|change| change.new)
+            if forwards.host == Some(event.host) { change.map(|change| change.new) } else { None }
         };
         let renumber = |forwards: &mut Forwards| forwards.outside.address = new(forwards).unwrap_or(forwards.outside.address);
         for id in self.change_forwards(|forwards| new(forwards).is_some(), renumber) {
@@ -129,7 +140,7 @@ impl Compute {
             }
         }
         self.follow_addresses_of(event.host, &event.addresses);
-        // A hook may have told a router the old address.
+        // A hook may have given a router the old address.
         if event.peer.is_some() {
             self.run_hooks_again(|_, holder| holder.host == event.host);
         }
@@ -148,7 +159,7 @@ impl Rules<'_> {
         if self.compute.knows_volume_at(id, place.host) || self.compute.is_shared(place) {
             return Ok(Vec::new());
         }
-        // Such a task makes way by itself.
+        // A task with its own epoch clears the old volume by itself.
         self.refuse_if_busy(server, Task::has_own_epoch)?;
         Ok(self.set_aside(place, id, server.epoch))
     }

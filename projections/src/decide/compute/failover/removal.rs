@@ -76,16 +76,22 @@ impl Compute {
         self.faults.remove(&host);
         self.public_addresses.remove(&host);
         self.unguarded.remove(&host);
-        self.routes.limits.values_mut().for_each(|by_host| _ = by_host.remove(&host));
+        for by_host in self.routes.limits.values_mut() {
+            by_host.remove(&host);
+        }
         self.fencing.forget_host(host);
-        self.images.values_mut().for_each(|added| added.places.retain(|place| place.host != host));
+        for added in self.images.values_mut() {
+            added.places.retain(|place| place.host != host);
+        }
         self.hosts.entry(host).and_modify(|known| known.is_answering = false);
         let gone = self.leftovers.keys().filter(|leftover| leftover.place.host == host && !self.lies_in_image(leftover));
         for leftover in Vec::from_iter(gone.cloned()) {
             self.forget_leftover(&leftover);
         }
         self.pass_images_on();
-        self.bridges.values_mut().for_each(|bridges| _ = bridges.states.remove(&host));
+        for bridges in self.bridges.values_mut() {
+            bridges.states.remove(&host);
+        }
         let gone = self.points().filter(|point| self.goes_with(point, host));
         for (server, id, place) in Vec::from_iter(gone.map(|point| (point.server, point.id, point.place.clone()))) {
             self.forget_points(server, |point| point.id == id && point.place == place);

@@ -1,4 +1,4 @@
-//! The rules for moves and takeovers of virtual servers, and for test boots of their snapshots.
+//! The rules for moves and takeovers of servers, and for restore tests of their snapshots.
 
 use log_format::event::{Actor, TaskKind, Kind, RecoveryPoint, PoolRef, Privilege, SnapshotPurpose};
 use log_format::ids::{HostId, RecoveryPointId, ServerId};
@@ -28,12 +28,10 @@ impl<'a> Rules<'a> {
         let in_pools =
             self.compute.points_of(id).iter().filter(|point| self.compute.repository_of(point).is_none());
         let mut known = in_pools.rev().map(|point| &point.place).chain(former);
-        let pool = known
-            .find(|place| {
-                place.host == to && self.compute.pool(place).is_some() && !self.compute.is_shared(place)
-            })
-            .filter(|_| needs.location.is_none())
-            .map(|place| place.pool.as_str());
+        let is_usable = |place: &&PoolRef| {
+            place.host == to && self.compute.pool(place).is_some() && !self.compute.is_shared(place)
+        };
+        let pool = if needs.location.is_none() { known.find(is_usable).map(|place| place.pool.as_str()) } else { None };
         let must_fit = if self.has_booked_room(server, to) { None } else { needs.must_fit };
         self.start_move(server, self.place_on(to, Requirements { pool, must_fit, ..needs })?)
     }
@@ -54,9 +52,9 @@ impl<'a> Rules<'a> {
         self.require_active_host(server.place.host).and_then(|()| self.require_pool(to))?;
         let store = self.compute.pool(to).map(|pool| pool.kind.inner(server.profile.engine));
         if let Some(kind) = self.compute.store_of(server).filter(|kind| Some(*kind) != store) {
-            let own = kind.name();
+            let store_name = kind.name();
             return refuse(format!(
-                "takes no snapshots of {own}; use `palisade server export` and `import` for {name}"
+                "takes no snapshots of {store_name}; use `palisade server export` and `import` for {name}"
             ));
         }
         let is_booked = to.host == server.place.host || self.has_booked_room(server, to.host);
@@ -67,7 +65,7 @@ impl<'a> Rules<'a> {
     }
 
     fn start_move(&self, server: &Server, to: PoolRef) -> Decided {
-        // A person's newer order counts. The cluster's own moves leave a waiting one alone.
+        // A person's newer command replaces a waiting move. The cluster's own moves leave it alone.
         let is_asked = self.actor() != Actor::System;
         let gives_way = |task: &Task| task.run().is_some() || (is_asked && task.is_move_awaiting_idle());
         let mut events = self.end_tasks_or_refuse(server, gives_way)?;
@@ -147,7 +145,8 @@ impl<'a> Rules<'a> {
         self.end_tasks_or_refuse(server, gives_way)
     }
 
-    /// The last changes would hold a part of an update, which the new host could not roll back.
+    /// Refuses during an update: the last changes would hold a part of it, which the new host could
+    /// not roll back.
     fn refuse_half_an_update(&self, server: &Server) -> Result<(), Refused> {
         if !self.compute.is_in_update(server.id) {
             return Ok(());
@@ -216,7 +215,7 @@ impl<'a> Rules<'a> {
         Ok(self.mark_for_removal(None, copies.map(snapshot).collect()))
     }
 
-    /// Whether an open job makes a volume from this snapshot.
+    /// Whether an open task makes a volume from this snapshot.
     pub(in crate::decide::compute) fn is_used_by_open_task(&self, held: &RecoveryPoint) -> bool {
         let uses = |task: &Task| {
             task.source_point() == Some(held.id) || (task.label().is_some() && task.point() == held.id)

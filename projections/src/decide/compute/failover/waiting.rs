@@ -1,5 +1,5 @@
 //! A failover begins on a suspicion, and is cancelled if its source comes back. So the server's
-//! other jobs wait beside it, and end only once the source is off the network for certain.
+//! other tasks wait beside it, and end only once the source is off the network for certain.
 
 use log_format::event::{Event, Feature, TaskKind, TaskOutcome, ProblemCode, Step};
 
@@ -9,7 +9,7 @@ use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, Server};
 
 impl Task {
-    /// Whether the job has not used an epoch of its own, which a failover would overtake.
+    /// Whether the task has not used an epoch of its own, which a failover would overtake.
     fn can_wait_for_failover(&self) -> bool {
         match self.work {
             TaskKind::Copy { .. }
@@ -40,7 +40,7 @@ impl Task {
 }
 
 impl Compute {
-    /// Whether a job stands still until the failover of its server is certain or cancelled.
+    /// Whether a task is paused until the failover of its server is certain or cancelled.
     pub(in crate::decide::compute) fn waits_for_failover(&self, task: &Task) -> bool {
         let takeover = task.reads().and_then(|id| self.takeover_of(self.server(id)?));
         self.has(Feature::CallsSpared)
@@ -58,15 +58,15 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    /// Whether the jobs of a server stay open when its failover begins. One from a broken pool is
-    /// never cancelled.
+    /// Whether the tasks of a server stay open when its failover begins. A failover from a broken
+    /// pool is never cancelled.
     pub(super) fn keeps_tasks_in_failover(&self, server: &Server) -> bool {
         self.compute.has(Feature::CallsSpared)
             && matches!(self.compute.outage_of(server), Some((OutageReason::Host, _)))
             && self.tasks_on(server.id).all(Task::can_wait_for_failover)
     }
 
-    /// Ends the jobs that have waited for a failover, if this step makes it certain.
+    /// Ends the tasks that have waited for a failover, if this step makes it certain.
     pub(in crate::decide::compute) fn end_waiting_tasks(&self, failover: &Task, step: Step) -> Vec<Event> {
         if step != Step::Stop || !failover.is_failover() {
             return Vec::new();

@@ -1,4 +1,4 @@
-//! The rules that add, remove and change the addresses of a virtual server that exists.
+//! The rules that add, remove and change the addresses of a server that exists.
 
 use std::net::IpAddr;
 
@@ -33,8 +33,8 @@ impl<'a> Rules<'a> {
         Ok(self.address_change_events(server, spec_without_address(&server.profile, address)))
     }
 
-    /// Replaces an address on the same card if possible, so that the card keeps its name and its
-    /// MAC address, to which licences in the guest may be bound.
+    /// Replaces an address on the same NIC if possible, so that the NIC keeps its name and its MAC
+    /// address, to which licences in the guest may be bound.
     pub(in crate::decide::compute) fn change_address(
         &self,
         id: ServerId,
@@ -48,7 +48,7 @@ impl<'a> Rules<'a> {
         }
         self.check_choice(network, &request)?;
         let mut after = server.profile.clone();
-        // A customer may have chosen the card's MAC address, and must not bring it to a shared link.
+        // A customer may have chosen the NIC's MAC address, and must not bring it to a shared link.
         let may_bring_nic = self.owns_link(network);
         let on_bridge =
             after.nics.iter().find(|nic| self.is_on_bridge(nic, network)).map(|nic| nic.number);
@@ -66,8 +66,8 @@ impl<'a> Rules<'a> {
         Ok(self.address_change_events(server, after))
     }
 
-    /// Finds a server whose addresses may be changed. It is refused while a job creates, moves or
-    /// deletes it, since a job checks its target against the addresses only at its start.
+    /// Finds a server whose addresses may be changed. It is refused while a task creates, moves or
+    /// deletes it, since a task checks its target against the addresses only at its start.
     fn server_free_for_address_change(&self, id: ServerId) -> Result<&'a Server, Refused> {
         let server = self.server(id, Privilege::ServerEdit)?;
         self.refuse_if_busy(server, |task| task.controls_start_and_stop() || task.changes_host()).map(|()| server)
@@ -85,8 +85,8 @@ impl<'a> Rules<'a> {
             (Some(name), _) => name.eq_ignore_ascii_case(&network.name),
             (None, address) => address.is_some_and(|address| network.range.contains(&address)),
         };
-        let own = self.compute.networks_of(&server.profile).find(is_meant).map(|network| network.name.as_str());
-        let network = self.network_for(request, &server.profile.customer, own.or(usual))?;
+        let current = self.compute.networks_of(&server.profile).find(is_meant).map(|network| network.name.as_str());
+        let network = self.network_for(request, &server.profile.customer, current.or(usual))?;
         let network = network.ok_or_else(|| {
             Refused::invalid("network", "", "is missing; add one with `palisade network add`")
         })?;
@@ -110,16 +110,18 @@ impl<'a> Rules<'a> {
 }
 
 fn network_of(server: &Server, address: IpAddr) -> Result<&str, Refused> {
-    let own = server.profile.addresses().find(|nic_address| nic_address.address == address);
+    let found = server.profile.addresses().find(|nic_address| nic_address.address == address);
     let name = &server.profile.name;
     let advice = || format!("is no address of {name}; `palisade server show {name}` lists them");
-    own.map(|nic_address| nic_address.network.as_str())
+    found.map(|nic_address| nic_address.network.as_str())
         .ok_or_else(|| Refused::invalid("address", &address.to_string(), advice()))
 }
 
 fn spec_without_address(spec: &ServerSpec, address: IpAddr) -> ServerSpec {
     let mut spec = spec.clone();
-    spec.nics.iter_mut().for_each(|nic| nic.addresses.retain(|nic_address| nic_address.address != address));
+    for nic in spec.nics.iter_mut() {
+        nic.addresses.retain(|nic_address| nic_address.address != address);
+    }
     spec.nics.retain(|nic| !nic.addresses.is_empty());
     spec
 }

@@ -1,4 +1,4 @@
-//! The addresses that a server holds beside those of its cards: the allowed ones, and those that it
+//! The addresses that a server holds beside those of its NICs: the allowed ones, and those that it
 //! may still run with. No other server gets one, unless the provider shares it.
 
 use ipnet::IpNet;
@@ -25,8 +25,8 @@ fn ip_addresses(spec: &ServerSpec) -> impl Iterator<Item = AllowedAddress> {
 }
 
 impl Server {
-    /// Call it before the server gets these settings. It keeps what they lack until its host has
-    /// applied them.
+    /// Remembers the addresses that the new settings lack, until the host has applied them. Call
+    /// this before the server gets these settings.
     pub(in crate::decide::compute) fn follow_addresses(&mut self, after: &ServerSpec) {
         let all = |spec: &ServerSpec| {
             Vec::from_iter(ip_addresses(spec).chain(spec.allowed_addresses().iter().copied()))
@@ -50,7 +50,7 @@ impl Compute {
     ) -> impl Iterator<Item = AllowedAddress> {
         let all = server.profile.allowed_addresses().iter().chain(&server.former_addresses).copied();
         #[cfg(bug = "allowed_address_given_away")]
-        let all = all.filter(|_| !log_format::planted::is_on("allowed_address_given_away"));
+        let all = all.take(if log_format::planted::is_on("allowed_address_given_away") { 0 } else { usize::MAX });
         all.filter(|address| !self.covers_a_network(*address))
     }
 
@@ -68,15 +68,17 @@ impl Compute {
 
     /// A server that holds an address or a part of a range, apart from the one with this name.
     pub(super) fn other_holder(&self, address: AllowedAddress, name: &str) -> Option<&Server> {
+        if self.covers_a_network(address) {
+            return None;
+        }
         let mut others = self.servers().filter(|server| server.profile.name != name);
-        let holder = others.find(|server| {
+        others.find(|server| {
             let macs = server.profile.nics.iter().map(|nic| AllowedAddress::Mac(nic.mac));
             ip_addresses(&server.profile)
                 .chain(macs)
                 .chain(self.further_addresses(server))
                 .any(|allowed_address| overlap(allowed_address, address))
-        });
-        holder.filter(|_| !self.covers_a_network(address))
+        })
     }
 
     /// Takes the allowed addresses that another server holds from the settings of a copy.
@@ -95,9 +97,12 @@ impl Rules<'_> {
         before: Option<&ServerSpec>,
         after: &ServerSpec,
     ) -> Result<(), Refused> {
+        if self.is_provider() {
+            return Ok(());
+        }
         let is_new =
             |address: &&AllowedAddress| before.is_none_or(|spec| !spec.allowed_addresses().contains(address));
-        let mut new = after.allowed_addresses().iter().filter(is_new).filter(|_| !self.is_provider());
+        let mut new = after.allowed_addresses().iter().filter(is_new);
         let name = &before.unwrap_or(after).name;
         let shared = new.find_map(|address| Some((address, self.compute.other_holder(*address, name)?)));
         shared.map_or(Ok(()), |(address, holder)| {

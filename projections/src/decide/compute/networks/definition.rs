@@ -63,7 +63,7 @@ impl Compute {
         decoys
     }
 
-    /// The addresses of all virtual servers.
+    /// The addresses of all servers.
     pub fn addresses(&self) -> impl Iterator<Item = IpAddr> {
         self.servers_with_address().map(|(address, _)| address)
     }
@@ -85,7 +85,7 @@ impl<'a> Rules<'a> {
         self.refuse_exposed_tunnel(self.define_network(network, services, policy, routing)?)
     }
 
-    /// An undo brings a network back also where its tunnels cannot be encrypted.
+    /// Defines a network. An undo brings a network back even where its tunnels cannot be encrypted.
     pub(in crate::decide::compute) fn define_network(
         &self,
         network: ServerNetwork,
@@ -210,7 +210,7 @@ impl<'a> Rules<'a> {
         Ok(vec![NetworkRemoved { name }.into()])
     }
 
-    /// Finds a network by name, among the partitions that the caller may access.
+    /// Finds a network by name, among those of the customers that the caller may access.
     pub(in crate::decide::compute) fn network(&self, name: &str) -> Result<&'a ServerNetwork, Refused> {
         let network = self.compute.network(name).filter(|network| self.rights.reaches(&network.customer));
         network.ok_or_else(|| Refused::NotFound("network", name.to_owned()))

@@ -72,13 +72,14 @@ impl Compute {
         self.routes.encrypting.get(&host).map(|(_, since)| *since)
     }
 
-    /// The generation of keys that every host should reach. One that rotates draws the others on.
+    /// The generation of keys that every host should reach. A host that rotates its keys makes the
+    /// others follow.
     pub fn key_generation(&self) -> u32 {
         let reached = self.tunnel_hosts().filter_map(|host| self.encryption_of(host)?.generation());
         reached.fold(self.routes.encryption.generation, u32::max)
     }
 
-    /// The lane by which one host sends to another; `None`: it sends in clear text.
+    /// The key slot by which one host sends to another; `None`: it sends in clear text.
     pub fn key_slot_between(&self, from: HostId, to: HostId) -> Option<KeySlot> {
         self.encryption_of(from)?.key_slot_to(to)
     }
@@ -163,7 +164,7 @@ impl Rules<'_> {
         let before = self.compute.routes.encryption;
         let mut set = EncryptionSet { encrypt: encrypt.unwrap_or(before.encrypt), ..before };
         if rotates {
-            // Two generations, so that neither lane keeps its key.
+            // Two generations, so that neither key slot keeps its key.
             set.generation = self.compute.key_generation().saturating_add(2);
         }
         Ok(Vec::from_iter((set != before).then(|| set.into())))
@@ -212,7 +213,8 @@ impl Rules<'_> {
         Err(Refused::Conflict("cannot_encrypt", detail))
     }
 
-    /// Whether the hosts make a bridge of another name is known only after their reports.
+    /// Whether these events make a tunnel. For a bridge of another name, only the hosts' reports
+    /// show whether they create it.
     fn makes_tunnel(&self, events: &[Event]) -> bool {
         let mut has_default_bridge = false;
         for event in events {

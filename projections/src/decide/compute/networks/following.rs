@@ -10,7 +10,7 @@ use crate::decide::compute::state::{Compute, Server, ServerPhase};
 /// How an address follows its server to another host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AddressFailover {
-    /// The hosts share a switch, which hears the server's announcement.
+    /// The hosts share a switch, which receives the server's announcement.
     Switch,
     /// The hosts' bridges are joined by VXLAN.
     Tunnel,
@@ -18,7 +18,7 @@ pub enum AddressFailover {
     Bgp,
     /// The server's host runs the provider's hook.
     Hook,
-    /// It does not.
+    /// The address does not follow.
     No,
 }
 
@@ -157,15 +157,15 @@ impl Compute {
         !routing.spans && routing.on_move.is_none()
     }
 
-    /// The networks of these cards, and that of their server's outside address.
+    /// The networks of these NICs, and that of their server's outside address.
     fn networks_reaching<'a>(&'a self, nics: &[Nic]) -> impl Iterator<Item = &'a ServerNetwork> {
         let outside =
             self.forwards().filter(move |(server, forwards)| forwards.host.is_none() && server.profile.nics == nics);
-        let own = nics.iter().flat_map(|nic| &nic.addresses).filter_map(|nic| self.network(&nic.network));
-        own.chain(outside.filter_map(|(_, forwards)| self.network_with(forwards.outside.address)))
+        let inside = nics.iter().flat_map(|nic| &nic.addresses).filter_map(|nic| self.network(&nic.network));
+        inside.chain(outside.filter_map(|(_, forwards)| self.network_with(forwards.outside.address)))
     }
 
-    /// A network whose addresses would follow these cards to other hosts, but not to this one.
+    /// A network whose addresses would follow these NICs to other hosts, but not to this one.
     pub(in crate::decide::compute) fn missing_route(
         &self,
         host: HostId,
@@ -176,7 +176,7 @@ impl Compute {
             .find(|network| self.lacks_route(host, network) && self.follows(network) != AddressFailover::No)
     }
 
-    /// What a start on another host would mean, for each network that has something to say.
+    /// What a start on another host would mean, for each network with a warning.
     pub fn move_warnings(&self, server: &Server) -> Vec<(MoveWarning, &ServerNetwork)> {
         let host = server.place.host;
         let forwards = self.forwards_of(server.id);
@@ -197,7 +197,8 @@ impl Compute {
         found
     }
 
-    /// The other running servers that one reaches in an own network only while it shares their host.
+    /// The other running servers that this one reaches in a cluster-internal network only while it
+    /// shares their host.
     fn neighbours<'a>(&'a self, server: &'a Server, network: &'a ServerNetwork) -> impl Iterator<Item = &'a Server> {
         let is_local = self.is_own(network) == Some(true) && self.ends_at_each_host(network);
         let all = is_local.then(|| self.servers_on(network)).into_iter().flatten();
@@ -235,11 +236,13 @@ impl Compute {
 
     /// An address that does not lead to its server although that runs, and why.
     pub fn unreachable(&self, server: &Server) -> Option<(IpAddr, Unreachable)> {
+        if self.state_of(server) != ServerPhase::Running {
+            return None;
+        }
         let outside = self.forwards_of(server.id).map(|forwards| forwards.outside.address);
         let mut addresses = server.profile.addresses().map(|address| address.address).chain(outside);
         (outside.zip(self.trouble_of_forwards(server)))
             .or_else(|| addresses.find_map(|address| Some((address, self.trouble_of_route(address)?))))
-            .filter(|_| self.state_of(server) == ServerPhase::Running)
     }
 
     /// The servers of other hosts that phones would lose with this one, each with the address and why.
@@ -285,15 +288,16 @@ impl Compute {
     }
 
     fn trouble_of_forwards(&self, server: &Server) -> Option<Unreachable> {
-        let own = self.forwards_of(server.id)?;
-        let holder = self.forwarding_host(own)?;
-        // Only an address that moves ends with the leases. A host's own works while its machine does.
-        let is_down = if own.host.is_some() {
+        let forwards = self.forwards_of(server.id)?;
+        let holder = self.forwarding_host(forwards)?;
+        // Only a movable address ends with the leases. A host's own address works while its machine
+        // does.
+        let is_down = if forwards.host.is_some() {
             self.silent.contains_key(&holder)
         } else {
             self.down_since(holder).is_some()
         };
-        let is_taken = |(fault, _): (&HostFault, _)| matches!(*fault, HostFault::Port(protocol, port) if own.outside.forwards.iter().any(|it| it.protocol == protocol && it.ports.has(port)));
+        let is_taken = |(fault, _): (&HostFault, _)| matches!(*fault, HostFault::Port(protocol, port) if forwards.outside.forwards.iter().any(|forward| forward.protocol == protocol && forward.ports.has(port)));
         if self.inside_address(server).is_none() {
             Some(Unreachable::NoNetwork)
         } else if holder != server.place.host && (is_down || self.is_removed(holder)) {
@@ -301,7 +305,7 @@ impl Compute {
         } else if self.beyond_tunnels(server.place.host).any(|peer| peer == holder) {
             Some(Unreachable::TunnelDown)
         } else {
-            (own.host.is_some() && self.faults_of(holder).any(is_taken)).then_some(Unreachable::PortInUse)
+            (forwards.host.is_some() && self.faults_of(holder).any(is_taken)).then_some(Unreachable::PortInUse)
         }
     }
 }

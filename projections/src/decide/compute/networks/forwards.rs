@@ -90,11 +90,12 @@ impl<'a> Rules<'a> {
         Ok(vec![ForwardSet { subject: server.subject(), at, host, forward, is_added: true }.into()])
     }
 
-    /// A server that has no forwards gets those that it has lost.
+    /// Puts a server's forwards at another address. A server that has no forwards gets back those
+    /// that it has lost.
     pub(in crate::decide::compute) fn move_forwards(&self, id: ServerId, at: Option<IpAddr>) -> Decided {
         let server = self.server_for_forwards(id)?;
-        let own = server.forwards().or(server.lost.forwards.as_ref());
-        let own = own.ok_or_else(|| Refused::NotFound("forward of", server.profile.name.clone()))?;
+        let forwards = server.forwards().or(server.lost.forwards.as_ref());
+        let forwards = forwards.ok_or_else(|| Refused::NotFound("forward of", server.profile.name.clone()))?;
         self.require_inside_address(server)?;
         let at = at.map_or_else(|| self.address_of_host(server.place.host), Ok)?;
         if server.forwards().is_some_and(|known| known.outside.address == at) {
@@ -106,7 +107,7 @@ impl<'a> Rules<'a> {
             self.check_free_ports(id, *forward, at)?;
             Ok(ForwardSet { subject: server.subject(), at, host, forward: *forward, is_added: true }.into())
         };
-        own.outside.forwards.iter().map(set).collect()
+        forwards.outside.forwards.iter().map(set).collect()
     }
 
     fn require_inside_address(&self, server: &Server) -> Result<(), Refused> {
@@ -143,10 +144,10 @@ impl<'a> Rules<'a> {
     /// A host's IPv4 address, a public one if it has any.
     fn address_of_host(&self, host: HostId) -> Result<IpAddr, Refused> {
         let hosts = &self.model.hosts;
-        let own = hosts
+        let addresses = hosts
             .addresses()
             .filter(|address| address.is_ipv4() && !address.is_loopback() && hosts.owner(*address) == Some(host));
-        own.min_by_key(|address| matches!(address, IpAddr::V4(address) if address.is_private())).ok_or_else(|| {
+        addresses.min_by_key(|address| matches!(address, IpAddr::V4(address) if address.is_private())).ok_or_else(|| {
             Refused::invalid(
                 "at",
                 "",
@@ -208,7 +209,8 @@ impl<'a> Rules<'a> {
         Err(Refused::invalid("ports", &ports.to_string(), advice))
     }
 
-    /// An answer must have one way out, so a server's port belongs to one forward too.
+    /// Refuses ports that are in use. An answer must have one way out, so a port of the server also
+    /// belongs to only one forward.
     pub(in crate::decide::compute) fn check_free_ports(
         &self,
         id: ServerId,

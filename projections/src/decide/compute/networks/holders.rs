@@ -34,8 +34,8 @@ impl Compute {
     }
 
     /// The host that gets the packets for these forwards.
-    pub fn forwarding_host(&self, own: &Forwards) -> Option<HostId> {
-        own.host.or_else(|| Some(self.routes.holders.get(&own.outside.address)?.host))
+    pub fn forwarding_host(&self, forwards: &Forwards) -> Option<HostId> {
+        forwards.host.or_else(|| Some(self.routes.holders.get(&forwards.outside.address)?.host))
     }
 
     /// Whether the log should get a hook's result: its success, and its first failure.
@@ -46,12 +46,13 @@ impl Compute {
         })
     }
 
-    /// The requests an hour that the provider behind a hook takes: the least that any host's file names.
+    /// The rate limit of the provider behind a hook, in requests an hour: the lowest that any
+    /// host's file declares.
     pub fn hook_limit(&self, hook: &str) -> Option<u32> {
         self.routes.limits.get(hook)?.values().min().copied()
     }
 
-    /// How many other hosts repeat a hook.
+    /// How many other hosts are retrying a failed hook.
     pub fn others_with_failing_hooks(&self, host: HostId) -> u32 {
         let failing = self.routes.holders.values().filter(|holder| matches!(holder.hook, Some(Err(_))));
         let others = failing.map(|holder| holder.host).filter(|host_id| *host_id != host && !self.is_away(*host_id));
@@ -86,9 +87,11 @@ impl Compute {
             self.bridges_mut(name).is_own = Some(true);
         }
         let has_other_hook = before.and_then(|before| before.on_move) != routing.on_move;
-        if let Some(range) = self.network(name).map(|network| network.range).filter(|_| has_other_hook) {
+        if has_other_hook && let Some(range) = self.network(name).map(|network| network.range) {
             self.run_hooks_again(|address, _| range.contains(&address));
-            Vec::from_iter(self.servers.keys().copied()).into_iter().for_each(|id| self.follow_server(id));
+            for id in Vec::from_iter(self.servers.keys().copied()) {
+                self.follow_server(id);
+            }
         }
     }
 
@@ -104,7 +107,10 @@ impl Compute {
             ComputeEvent::ServerRemoved(removed) => removed.subject.id,
             ComputeEvent::HostReplaced(replaced) => {
                 let moved = Vec::from_iter(self.servers_at(replaced.host).map(|server| server.id));
-                return moved.into_iter().for_each(|id| self.follow_server(id));
+                for id in moved {
+                    self.follow_server(id);
+                }
+                return;
             }
             // A site may have taken the address.
             ComputeEvent::ServerLocationSet(set) => {
@@ -129,17 +135,17 @@ impl Compute {
             routing.is_some_and(|routing| routing.is_routed || routing.on_move.is_some())
         };
         let all = self.server(id).into_iter().flat_map(|server| server.profile.addresses());
-        let own = Vec::from_iter(all.filter(is_moved).map(|address| address.address));
+        let movable = Vec::from_iter(all.filter(is_moved).map(|address| address.address));
         let outside = self.forwards_of(id).filter(|forwards| forwards.host.is_none()).map(|forwards| forwards.outside.address);
         let held = self.holders().filter(|(_, holder)| holder.server == id).map(|(address, _)| address);
-        for address in Vec::from_iter(held.chain(outside).chain(own.iter().copied())) {
+        for address in Vec::from_iter(held.chain(outside).chain(movable.iter().copied())) {
             let before = self.routes.holders.remove(&address);
             let is_elsewhere = |server: &Server| before.as_ref().is_none_or(|before| before.host != server.place.host);
-            // Its host may not have heard yet that a server has lost its forwards.
+            // The host may not know yet that its server has lost its forwards.
             let last = before.as_ref().and_then(|before| self.server(before.server));
             let unconfirmed = last.filter(|server| !is_elsewhere(server) && may_run(server) && !server.is_reconciled);
             let is_behind = |server: &&Server| server.forwards().is_some_and(|forwards| forwards.outside.address == address);
-            let chosen = match own.contains(&address) {
+            let chosen = match movable.contains(&address) {
                 true => self.server(id),
                 false if unconfirmed.is_some() => unconfirmed,
                 false => self.servers().filter(is_behind).min_by_key(|server| {

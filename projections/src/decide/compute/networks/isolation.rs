@@ -1,4 +1,4 @@
-//! How networks are kept apart, and what the servers' filters have met.
+//! How networks are kept apart, and what the servers' filters have caught.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use crate::decide::{Refused, SYSTEM};
 
 /// The numbers that 802.1Q has for VLANs.
 const VLANS: std::ops::RangeInclusive<u16> = 1..=4_094;
-/// The most partitions that one network is open to.
+/// The most customers that one network is open to.
 const MAX_OPEN_TO: usize = 1_000;
 /// How long a server's list of filtered packets can only grow. A guest decides what is on that
 /// list, and must not be able to fill the log with it.
@@ -31,12 +31,12 @@ impl Compute {
         self.policies.get(&network.name.to_ascii_lowercase()).cloned().unwrap_or_default()
     }
 
-    /// Whether two networks are on one bridge and in one VLAN, so that one card serves both.
+    /// Whether two networks are on one bridge and in one VLAN, so that one NIC serves both.
     pub(super) fn share_link(&self, one: &ServerNetwork, other: &ServerNetwork) -> bool {
         one.bridge == other.bridge && self.policy_of(one).vlan == self.policy_of(other).vlan
     }
 
-    /// Whether the servers of a partition may begin a conversation with a network.
+    /// Whether the servers of a customer may open connections to a network.
     pub fn is_open_to(&self, network: &ServerNetwork, customer: &str) -> bool {
         let policy = self.policies.get(&network.name.to_ascii_lowercase());
         [customer, SYSTEM].contains(&network.customer.as_str())
@@ -49,7 +49,8 @@ impl Compute {
         self.networks_of(&server.profile).any(|network| self.policy_of(network).reaches_console)
     }
 
-    /// The kinds of packets that a server's filter has met lately, and that are still not allowed.
+    /// The kinds of packets that a server's filter has caught lately, and that are still not
+    /// allowed.
     pub fn filtered_packets<'a>(&'a self, server: &'a Server) -> impl Iterator<Item = Filtered> {
         let reported = self.filtered.get(&server.id).into_iter().flat_map(|(_, packets)| packets);
         reported.copied().filter(|packet| !self.is_allowed_now(server, *packet))

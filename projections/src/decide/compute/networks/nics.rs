@@ -1,4 +1,4 @@
-//! Assigns IP and MAC addresses to virtual servers, so that no address is used twice.
+//! Assigns IP and MAC addresses to servers, so that no address is used twice.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -69,13 +69,13 @@ fn named_addresses(endpoints: &Endpoints, range: IpNet) -> impl Iterator<Item = 
 pub(in crate::decide::compute) enum OldAddresses {
     Replaced,
     KeptIfFree,
-    /// The same for the takeover of this server of a source.
+    /// They are kept for the takeover of this server of a source.
     KeptForTakeover(ServerId),
 }
 
 impl Rules<'_> {
-    /// Gives a server an address, on its card on that network's bridge or on a new card. A new
-    /// card's number is at least `number`.
+    /// Gives a server an address, on its NIC on that network's bridge or on a new NIC. A new NIC's
+    /// number is at least `number`.
     pub(super) fn give_address(
         &self,
         spec: &mut ServerSpec,
@@ -99,7 +99,7 @@ impl Rules<'_> {
             return Ok(());
         }
         let next = spec.nics.last().map_or(Some(0), |last| last.number.checked_add(1));
-        let next = next.filter(|_| spec.nics.len() < ServerSpec::MAX_NICS);
+        let next = if spec.nics.len() < ServerSpec::MAX_NICS { next } else { None };
         let number =
             number.max(next.ok_or_else(|| limit_reached_error(spec, "interfaces", ServerSpec::MAX_NICS))?);
         let mac =
@@ -129,8 +129,8 @@ impl Rules<'_> {
     }
 
     pub(super) fn is_on_bridge(&self, nic: &Nic, network: &ServerNetwork) -> bool {
-        let own = nic.addresses.first().and_then(|address| self.compute.network(&address.network));
-        own.is_some_and(|server_network| self.compute.share_link(server_network, network))
+        let nic_network = nic.addresses.first().and_then(|address| self.compute.network(&address.network));
+        nic_network.is_some_and(|server_network| self.compute.share_link(server_network, network))
     }
 
     /// Whether the caller owns a network, and all others that share its bridge and VLAN.
@@ -173,7 +173,7 @@ impl Rules<'_> {
         })
     }
 
-    /// The settings of a clone or a restored server: cards with the old numbers, and an address in
+    /// The settings of a clone or a restored server: NICs with the old numbers, and an address in
     /// each of the old networks. `old` has the new name, and `request` is for the primary address.
     pub(in crate::decide::compute) fn spec_with_copied_nics(
         &self,
@@ -212,7 +212,7 @@ impl Rules<'_> {
         let address = request.address.or(kept.address);
         let mac = request.mac.or(kept.mac);
         self.give_address(&mut spec, network, &NicRequest { network: None, address, mac }, primary.number)?;
-        // A copy whose primary card was put on another bridge drops that card's other addresses, so
+        // A copy whose primary NIC was put on another bridge drops that NIC's other addresses, so
         // that it cannot reach the old bridge.
         let has_left =
             self.compute.network(&first.network).is_some_and(|old| !self.compute.share_link(old, network));
@@ -226,7 +226,7 @@ impl Rules<'_> {
     }
 
     /// Finds a network that the original server used, unless the name now belongs to a network of
-    /// another partition.
+    /// another customer.
     pub(in crate::decide::compute) fn former_network(
         &self,
         name: &str,
@@ -269,7 +269,7 @@ impl Rules<'_> {
         };
         let preferred = only(&|network| network.customer == customer)
             .or_else(|| only(&|network| self.compute.is_offered(network, customer)));
-        let usual = usual.or(preferred.flatten().filter(|_| customer != SYSTEM));
+        let usual = if customer == SYSTEM { usual } else { usual.or(preferred.flatten()) };
         match (usual, usable.next(), usable.next(), request.mac) {
             (Some(network), ..) | (None, Some(network), None, _) => Ok(Some(network)),
             (None, Some(one), Some(other), _) => {
@@ -324,8 +324,8 @@ impl Rules<'_> {
         Err(Refused::Conflict("address_in_use", format!("{address} is in use by {holder}")))
     }
 
-    /// Refuses a MAC address that is invalid for a network card, or that another server has.
-    pub(in crate::decide::compute) fn check_mac(&self, mac: Mac, own: Option<ServerId>) -> Result<Mac, Refused> {
+    /// Refuses a MAC address that is invalid for a NIC, or that another server has.
+    pub(in crate::decide::compute) fn check_mac(&self, mac: Mac, except: Option<ServerId>) -> Result<Mac, Refused> {
         if let Some(flaw) = mac.validation_error() {
             return Err(Refused::invalid(
                 "mac",
@@ -336,7 +336,7 @@ impl Rules<'_> {
         if self.compute.capacities.knows_mac(mac) && self.compute.holder_of(mac).is_none() {
             return Err(Refused::Conflict("mac_in_use", format!("{mac} is in use by a host or a router")));
         }
-        self.compute.other_server_with_mac(mac, own).map_or(Ok(mac), |holder| {
+        self.compute.other_server_with_mac(mac, except).map_or(Ok(mac), |holder| {
             Err(Refused::Conflict(
                 "mac_in_use",
                 format!("{mac} is in use by {}", self.describe_server_for_caller(holder)),

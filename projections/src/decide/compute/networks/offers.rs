@@ -12,7 +12,7 @@ use crate::decide::{Refused, SYSTEM};
 const MAX_CHANGED: usize = 1_000;
 
 impl Compute {
-    /// The partitions to which a network is offered.
+    /// The customers to which a network is offered.
     pub fn offer_of(&self, network: &ServerNetwork) -> ImageOffer {
         let offers = self.offers_of(network);
         match offers.contains(&None) {
@@ -21,7 +21,7 @@ impl Compute {
         }
     }
 
-    /// Whether the users of a partition may put their servers on a network of the provider.
+    /// Whether the users of a customer may put their servers on a network of the provider.
     pub fn is_offered(&self, network: &ServerNetwork, customer: &str) -> bool {
         let offers = self.offers_of(network);
         offers.contains(&None) || offers.contains(&Some(customer.to_owned()))
@@ -35,7 +35,9 @@ impl Compute {
     pub(in crate::decide::compute) fn apply_network_offered(&mut self, event: &NetworkOffered) {
         let offers = self.offers.entry(event.name.to_ascii_lowercase()).or_default();
         offers.remove(&event.customer);
-        offers.extend(event.is_offered.then(|| event.customer.clone()));
+        if event.is_offered {
+            offers.insert(event.customer.clone());
+        }
     }
 }
 

@@ -8,15 +8,16 @@ use crate::decide::compute::command::Report;
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::Compute;
 
-/// What a host's fence agent makes of the gateway of a network. The log has only its effect, the
-/// fault of the uplink.
+/// A fence agent's verdict on the gateway of a network. The log has only its effect, the fault of
+/// the uplink.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ProbeVerdict {
     /// The gateway answers.
     Answered,
-    /// It does not, but traffic or the other hosts show that the uplink works. Or it is not asked.
+    /// The gateway is not probed, or it is silent while traffic or the other hosts show that the
+    /// uplink works.
     Outvoted,
-    /// It does not, and nothing shows that.
+    /// The gateway is silent, and nothing shows that the uplink works.
     Lost,
 }
 
@@ -90,7 +91,10 @@ impl Compute {
             return None;
         }
         let known = self.fencing.networks.get(&network.name.to_ascii_lowercase())?;
-        let path = known.paths.get(&host).filter(|_| self.is_probed(network))?;
+        if !self.is_probed(network) {
+            return None;
+        }
+        let path = known.paths.get(&host)?;
         // The hosts that have an address of the network, or else its servers, show where it is.
         let has_addresses = known.paths.values().any(|guest_path| guest_path.has_address);
         let is_inside = |host: HostId, guest_path: &GuestPath| match has_addresses {

@@ -14,7 +14,7 @@ use crate::decide::{Refused, Unprobed};
 
 /// A span of fewer addresses may well belong to one machine.
 const MIN_CONTROL_SPAN: u128 = 8;
-/// A machine that answers for so many control addresses answers for all.
+/// A machine that answers for this many control addresses is taken to answer for all addresses.
 const CONTROLS_OF_A_PROXY: usize = 2;
 
 fn number_of(address: IpAddr) -> u128 {

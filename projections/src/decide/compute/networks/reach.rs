@@ -30,17 +30,20 @@ impl Compute {
         self.networks_of(&server.profile).flat_map(|network| self.reaches_of(network))
     }
 
-    /// The public addresses that a host has found on its machine; `None` until it has said.
+    /// The public addresses that a host has found on its machine; `None` until it has reported
+    /// them.
     pub fn public_addresses(&self, host: HostId) -> Option<&[IpAddr]> {
         self.public_addresses.get(&host).map(Vec::as_slice)
     }
 
-    /// Whether a host drops nothing yet, since it has not said which services of hosts are in use.
+    /// Whether a host drops nothing yet, since it has not reported which services of hosts are in
+    /// use.
     pub fn is_unguarded(&self, host: HostId) -> bool {
         self.unguarded.contains(&host)
     }
 
-    /// Whether a host should say that now. It must know all addresses of the others to see it.
+    /// Whether a host should report the services in use now. It must know all addresses of the
+    /// other hosts to find them.
     pub fn awaits_services_in_use(&self, host: HostId) -> bool {
         let mut answering =
             self.hosts.iter().filter(|(id, known)| known.is_answering && !self.silent.contains_key(id));

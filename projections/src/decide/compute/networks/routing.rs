@@ -150,7 +150,10 @@ impl Rules<'_> {
             }
             let routing = NetworkRouting {
                 spans: spans.unwrap_or(before.spans),
-                on_move: on_move.clone().filter(|_| other == network).unwrap_or(before.on_move.clone()),
+                on_move: match &on_move {
+                    Some(hook) if other == network => hook.clone(),
+                    _ => before.on_move.clone(),
+                },
                 ..before
             };
             if routing != compute.routing_of(other) {

@@ -1,4 +1,4 @@
-//! The memory of each host and the room in its pools, and whether a server fits there.
+//! The memory of each host and the free space in its pools, and whether a server fits there.
 
 use engine_protocol::format_bytes;
 use log_format::event::{
@@ -65,7 +65,7 @@ impl Compute {
             || found.pools.iter().any(|room| has_changed(room) || self.judge_pool(host, room).is_some())
     }
 
-    /// The event for a pool that has become nearly full, or has room again.
+    /// The event for a pool that has become nearly full, or has enough space again.
     fn judge_pool(&self, host: HostId, room: &PoolRoom) -> Option<PoolJudged> {
         let place = PoolRef { host, pool: room.pool.clone() };
         let &PoolRoom { total_bytes, free_bytes, .. } = room;
@@ -92,7 +92,8 @@ impl Compute {
         self.has_room_beside(place, spec, self.booked_memory(place.host))
     }
 
-    /// The same if the host's other servers have so many bytes of memory.
+    /// Whether a further server fits if the host's other servers have booked the given bytes of
+    /// memory.
     pub(in crate::decide::compute) fn has_room_beside(
         &self,
         place: &PoolRef,
@@ -132,8 +133,8 @@ impl Rules<'_> {
         Ok(Vec::from_iter(is_new.then(|| OverbookingSet { memory_percent }.into())))
     }
 
-    /// Refuses a further server for which the host lacks memory, or the pool room. A host that has
-    /// not reported its capacity takes every server.
+    /// Refuses a further server for which the host lacks memory, or the pool lacks space. A host
+    /// that has not reported its capacity takes every server.
     pub(super) fn require_capacity(&self, place: &PoolRef, spec: &ServerSpec) -> Result<(), Refused> {
         self.require_memory(place.host, spec.memory_bytes, 0)?;
         self.compute.room_in(place).filter(|room| is_full(room)).map_or(Ok(()), |room| {
@@ -149,7 +150,7 @@ impl Rules<'_> {
         new: &[ServerOption],
     ) -> Result<(), Refused> {
         let is_zfs = self.compute.pool(place).is_some_and(|pool| pool.kind == StoreKind::Zfs);
-        if let Some(mbps) = ServerOption::io_mbps(new).filter(|_| is_zfs) {
+        if is_zfs && let Some(mbps) = ServerOption::io_mbps(new) {
             let advice = "cannot be kept on ZFS, which reads and writes in threads of its own; leave it out";
             return Err(Refused::invalid("io_mbps", &mbps.to_string(), advice));
         }
@@ -179,12 +180,12 @@ impl Rules<'_> {
             return Ok(());
         }
         let free = bookable.saturating_sub(booked).min(capacity.memory_bytes);
-        let [own, bookable, booked, bytes, free] =
+        let [total, bookable, booked, bytes, free] =
             [capacity.memory_bytes, bookable, booked, bytes, free].map(format_bytes);
         // The sum of the other customers' servers is the provider's business.
         let detail = match self.is_provider() {
             true => format!(
-                "{bytes} of memory do not fit on host {}, where {free} are left: it has {own}, its servers may \
+                "{bytes} of memory do not fit on host {}, where {free} are left: it has {total}, its servers may \
                  have {bookable} together, and others have {booked}; see `palisade capacity show`",
                 self.host_name(host)
             ),

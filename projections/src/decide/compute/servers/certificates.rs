@@ -126,7 +126,8 @@ impl<'a> Rules<'a> {
         }
     }
 
-    /// The account can prove the names of all customers.
+    /// Refuses a caller who does not reach all customers, since the ACME account can validate all
+    /// their names.
     fn require_all_names(&self) -> Result<(), Refused> {
         self.rights.require(Privilege::SettingsEdit).and_then(|()| self.require_all_customers())
     }

@@ -28,7 +28,7 @@ pub const KEPT_FOR: Duration = Duration::from_secs(7 * 86_400);
 const MAX_KEPT_OF_CUSTOMER: usize = 64;
 
 impl Task {
-    /// Whether the job is a deletion that can be undone. One that cannot has the default steps.
+    /// Whether the task is a deletion that can be undone. One that cannot has the default steps.
     pub fn keeps_deleted(&self) -> bool {
         self.work == TaskKind::Delete && self.planned.is_some()
     }
@@ -44,7 +44,7 @@ impl Compute {
             && !points.any(|point| point.place == task.at && (self.is_unseen(point) || is_read(point)))
     }
 
-    /// Whether kept data may have to be erased, or a customer is on his way back.
+    /// Whether kept data may have to be erased, or a customer is on its way back.
     pub(in crate::decide::compute) fn has_work_for_kept_data(&self, now: Timestamp) -> bool {
         let is_due = |kept: &KeptServer| kept.until <= now || self.point_of_kept(kept).is_none();
         self.kept.servers.values().any(is_due)
@@ -63,7 +63,7 @@ impl Compute {
 
 impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn delete(&self, id: ServerId, is_purged: bool) -> Decided {
-        if let Some(kept) = self.compute.kept_server(id).filter(|_| is_purged) {
+        if is_purged && let Some(kept) = self.compute.kept_server(id) {
             return self.kept(id).and_then(|_| self.purge(kept, PurgeCause::Asked));
         }
         let server = self.server(id, Privilege::ServerEdit)?;
@@ -78,9 +78,10 @@ impl<'a> Rules<'a> {
         Ok(events)
     }
 
-    /// A deletion goes on without its snapshot if there is no volume. In a full pool it fails, since
-    /// the user may prefer to erase the server. A customer's removal cannot ask that. There, and
-    /// after any other failure, the host keeps the volume as data left behind, once it can.
+    /// Handles a failed snapshot before a deletion. The deletion goes on without it if there is no
+    /// volume. In a full pool it fails, since the user may prefer to erase the server; a customer's
+    /// removal cannot offer that choice. In that case, and after any other failure, the host keeps
+    /// the volume as data left behind as soon as it can.
     pub(in crate::decide::compute) fn after_failed_keeping(
         &self,
         task: &Task,
@@ -90,7 +91,10 @@ impl<'a> Rules<'a> {
             return vec![TaskPlanned { task: task.id, steps: vec![Step::Stop, Step::Wipe], cause: None }.into()];
         }
         let by_itself = task.subject.as_ref().filter(|server| self.compute.removal_of(&server.customer).is_none());
-        let Some(server) = by_itself.filter(|_| problem.code == ProblemCode::NoSpace) else {
+        if problem.code != ProblemCode::NoSpace {
+return self.end(task, TaskOutcome::Completed);
+}
+let Some(server) = by_itself else {
             return self.end(task, TaskOutcome::Completed);
         };
         let name = &server.name;
@@ -165,7 +169,8 @@ impl<'a> Rules<'a> {
         self.rights.require(Privilege::ServerEdit).map(|()| kept)
     }
 
-    /// `is_on`: whether it starts; `None`: if it was switched on.
+    /// Brings a deleted server back. `is_on` says whether it starts; with `None` it starts if it
+    /// was switched on.
     pub(in crate::decide::compute) fn undelete(
         &self,
         id: ServerId,
@@ -285,10 +290,11 @@ impl<'a> Rules<'a> {
         expired.find_map(|kept| self.purge(kept, PurgeCause::Expired).ok())
     }
 
-    /// What is kept stays until its date, so a further deletion is refused when too much is kept.
+    /// Refuses a deletion when too many deleted servers are kept, since each of them stays until
+    /// its date.
     fn require_room_to_keep(&self, server: &Server) -> Result<(), Refused> {
         let customer = &server.profile.customer;
-        // The removal of a customer has promised to keep all his servers.
+        // The removal of a customer has promised to keep all its servers.
         if self.compute.removal_of(customer).is_some() {
             return Ok(());
         }

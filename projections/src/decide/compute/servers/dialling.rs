@@ -11,10 +11,10 @@ use crate::decide::compute::state::{Compute, Server};
 /// Where a server's home country comes from. The first that has one decides.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum HomeSource {
-    /// Its own setting.
+    /// The server's own setting.
     Server,
     Customer,
-    /// The number that it shows its carriers.
+    /// The number that the server presents to its carriers.
     Learned,
     Cluster,
 }
@@ -63,7 +63,8 @@ impl Compute {
         self.service_facts.get(&server).map(|facts| &facts.dialling)
     }
 
-    /// The same, if domestic calls have confirmed it for the server's present home.
+    /// The learned number format, if domestic calls have confirmed it for the server's present
+    /// home.
     pub fn confirmed_dialling(&self, server: &Server) -> Option<&Dialling> {
         let home = self.home_country(server)?;
         self.dialling(server.id).filter(|dialling| dialling.confirmed_in == Some(home))
@@ -106,9 +107,12 @@ impl Rules<'_> {
         id: ServerId,
         dialling: Dialling,
     ) -> Option<Vec<Event>> {
-        let is_news = self.compute.dialling(id).is_none_or(|known| known.at < dialling.at);
+        let is_newer = self.compute.dialling(id).is_none_or(|known| known.at < dialling.at);
         let is_sound = TrunkPrefixes::are_sound(&dialling.prefixes) && self.compute.keeps_toll_stops();
-        let server = self.server_of_reporter(id).filter(|_| is_news && is_sound)?;
+        if !is_newer || !is_sound {
+            return None;
+        }
+        let server = self.server_of_reporter(id)?;
         Some(vec![DiallingLearned { subject: server.subject(), dialling }.into()])
     }
 

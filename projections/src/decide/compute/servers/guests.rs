@@ -1,4 +1,4 @@
-//! The rule for entering a virtual server: with a command, a shell, or a copy of files.
+//! The rule for entering a server: with a command, a shell, or a copy of files.
 
 use log_format::event::{EngineKind, GuestAccess, Privilege, ServerEntered};
 use log_format::ids::ServerId;

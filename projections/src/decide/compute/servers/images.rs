@@ -1,4 +1,4 @@
-//! The images of the cluster: which pools hold each, and which partitions may use it.
+//! The images of the cluster: which pools hold each, and which customers may use it.
 
 use engine_protocol::ServerSource;
 use log_format::event::{
@@ -19,7 +19,7 @@ use crate::decide::{Refused, SYSTEM};
 
 /// The most images of a cluster.
 const MAX_IMAGES: usize = 512;
-/// The most partitions that an image is offered to by name.
+/// The most customers that an image is offered to by name.
 const MAX_CUSTOMERS_PER_IMAGE: usize = 1_000;
 
 impl Compute {
@@ -68,7 +68,7 @@ impl Compute {
         }
     }
 
-    /// Withdraws the offers to a removed partition, so that a new one of that name does not get
+    /// Withdraws the offers to a removed customer, so that a new one of that name does not get
     /// them.
     pub(in crate::decide::compute) fn withdraw_offers(&mut self, customer: &str) {
         for added in self.images.values_mut() {
@@ -124,8 +124,8 @@ impl<'a> Rules<'a> {
             return Err(Refused::invalid("from_server", &server.profile.name, advice));
         }
         self.refuse_if_busy(server, |task| task.controls_start_and_stop() || task.has_own_epoch())?;
-        let own = (!self.compute.is_shared(&server.place)).then(|| server.place.pool.clone());
-        Ok((original.named(&server.profile.name), server.place.host, pool.or(own)))
+        let local_pool = (!self.compute.is_shared(&server.place)).then(|| server.place.pool.clone());
+        Ok((original.named(&server.profile.name), server.place.host, pool.or(local_pool)))
     }
 
     pub(in crate::decide::compute) fn offer_image(&self, name: &str, offer: ImageOffer) -> Decided {
@@ -172,8 +172,8 @@ impl<'a> Rules<'a> {
         Ok(ImageOffer::Customers(names))
     }
 
-    /// Finds an image that a new server of this partition may use. The provider may use any image
-    /// in any partition.
+    /// Finds an image that a new server of this customer may use. The provider may use any image
+    /// for any customer.
     pub(super) fn offered_image(&self, id: ImageId, customer: &str) -> Result<&'a Image, Refused> {
         let may_use = |added: &&AddedImage| added.is_offered_to(customer) || self.rights.reaches(SYSTEM);
         let added = self.compute.image(id).filter(may_use);
@@ -210,7 +210,7 @@ impl<'a> Rules<'a> {
         })
     }
 
-    /// For a job that ends: records the pool that now holds its image, or marks a failed image for
+    /// For a task that ends: records the pool that now holds its image, or marks a failed image for
     /// removal.
     pub(in crate::decide::compute) fn record_image_of(
         &self,
@@ -223,14 +223,15 @@ impl<'a> Rules<'a> {
         let is_done = *ending == TaskOutcome::Completed;
         if let TaskKind::AddImage { name, source, mut offer } = task.work.clone() {
             let id = task.added_image_id();
-            let (bytes, source) = match task.output_of(Step::Unpack).filter(|_| is_done) {
+            let output = if is_done { task.output_of(Step::Unpack) } else { None };
+            let (bytes, source) = match output {
                 Some(&Output::Unpacked(bytes)) => (bytes, source),
                 Some(&Output::UnpackedExport(bytes)) => {
                     (bytes, format!("{}{source}", ServerSource::EXPORT_PREFIX))
                 }
                 _ => return leftovers.push(image_leftover(&place, id)),
             };
-            // A partition may have been removed meanwhile, and a later one may get its name.
+            // A customer may have been removed meanwhile, and a later one may get its name.
             if let ImageOffer::Customers(names) = &mut offer {
                 names.retain(|customer| self.model.accounts.has_customer(customer));
             }

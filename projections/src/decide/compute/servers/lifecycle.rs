@@ -20,7 +20,7 @@ use crate::decide::compute::values::{
 };
 use crate::decide::{Refused, SYSTEM};
 
-/// The most virtual servers of a cluster. The ids of all must fit into the event of one run.
+/// The most servers of a cluster. The ids of all must fit into the event of one run.
 pub(in crate::decide::compute) const MAX_SERVERS: usize = 3_000;
 
 impl<'a> Rules<'a> {
@@ -91,10 +91,12 @@ impl<'a> Rules<'a> {
         Ok(events)
     }
 
-    /// The partition of a new server for which the caller names none.
+    /// The customer of a new server for which the caller names none.
     pub(in crate::decide::compute) fn usual_customer(&self) -> &'a str {
-        let own = self.model.accounts.customers().find(|name| self.rights.reaches(name));
-        own.filter(|_| !self.rights.reaches(SYSTEM)).unwrap_or(SYSTEM)
+        if self.rights.reaches(SYSTEM) {
+            return SYSTEM;
+        }
+        self.model.accounts.customers().find(|name| self.rights.reaches(name)).unwrap_or(SYSTEM)
     }
 
     /// Returns the name or the path under which a new server's source is shown.
@@ -142,7 +144,7 @@ impl<'a> Rules<'a> {
         Ok(events)
     }
 
-    /// Adds a server to a replication job, unless the job already selects it.
+    /// Adds a server to a replication job, unless the task already selects it.
     fn add_to_replication_schedule(&self, name: &str, server: &Server) -> Decided {
         self.rights.require(Privilege::ReplicationEdit)?;
         let plan = self.compute.plan(name).filter(|plan| plan.is_replication());
@@ -215,14 +217,14 @@ impl<'a> Rules<'a> {
         point: &RecoveryPoint,
         needs: Requirements<'_>,
     ) -> Result<PoolRef, Refused> {
-        let own = self.place_on(point.place.host, Requirements { pool: Some(&point.place.pool), ..needs });
+        let same_pool = self.place_on(point.place.host, Requirements { pool: Some(&point.place.pool), ..needs });
         match self.compute.repository_of(point) {
-            Some(_) => own.or_else(|_| self.place_near(point.place.host, needs)),
-            None => own,
+            Some(_) => same_pool.or_else(|_| self.place_near(point.place.host, needs)),
+            None => same_pool,
         }
     }
 
-    /// Finds a snapshot in the caller's partitions. If several pools hold it, a copy that is only a
+    /// Finds a snapshot of the caller's customers. If several pools hold it, a copy that is only a
     /// base for incremental transfers is chosen last.
     pub(in crate::decide::compute) fn point(&self, id: RecoveryPointId) -> Result<&'a RecoveryPoint, Refused> {
         let copies = self
@@ -327,7 +329,7 @@ impl<'a> Rules<'a> {
         if after == before && !is_live {
             return Ok(Vec::new());
         }
-        // A server that is still being created has no named endpoints yet; its job names them at
+        // A server that is still being created has no named endpoints yet; its task names them at
         // its end.
         let is_renamed = after.name != before.name && state != ServerPhase::Creating;
         let named = if is_renamed { name_all_endpoints(&after) } else { Vec::new() };
@@ -338,11 +340,11 @@ impl<'a> Rules<'a> {
             .collect())
     }
 
-    /// Gives the primary card a MAC address.
+    /// Gives the primary NIC a MAC address.
     fn set_mac(&self, spec: &mut ServerSpec, id: ServerId, mac: Mac) -> Result<(), Refused> {
         let invalid = |advice: &str| Refused::invalid("mac", &mac.to_string(), advice);
         let network = self.compute.networks_of(spec).next();
-        if let Some(network) = network.filter(|_| spec.nics.first().is_some_and(|nic| nic.mac != mac)) {
+        if let Some(network) = network && spec.nics.first().is_some_and(|nic| nic.mac != mac) {
             self.check_choice(network, &NicRequest { mac: Some(mac), ..NicRequest::default() })?;
         }
         let (primary, others) = spec
@@ -383,15 +385,15 @@ impl<'a> Rules<'a> {
         Ok(ended.into_iter().chain(set).collect())
     }
 
-    /// The newer order counts, so a start or a restart ends a stop that waits for a moment without
-    /// a call.
+    /// Cancels a stop that waits for a moment without a call. A start or a restart does that, since
+    /// the newer command wins.
     fn cancel_waiting_stop(&self, id: ServerId) -> Vec<Event> {
         let waiting = self.compute.waiting_stops(id);
         waiting.flat_map(|task| self.end(task, TaskOutcome::Cancelled(self.actor()))).collect()
     }
 
-    /// Starts a job that stops a server, whose host then starts it again. A server that is switched
-    /// off is only started.
+    /// Starts a task that stops a server, whose host then starts it again. A server that is
+    /// switched off is only started.
     pub(in crate::decide::compute) fn restart(&self, id: ServerId) -> Decided {
         let server = self.server(id, Privilege::ServerOperate)?;
         self.refuse_if_busy(server, |task| task.controls_start_and_stop() || task.has_own_epoch())?;
@@ -408,18 +410,18 @@ impl<'a> Rules<'a> {
             return Err(Refused::Conflict("host_not_ready", detail));
         }
         let started = self.start(Some(server.subject()), server.place.clone(), TaskKind::Restart)?;
-        // A restart that still waits for a gap would be a second one.
+        // A restart that still waits for a moment without a call would be a second one.
         let waiting = self.tasks_on(id).filter(|task| task.work == TaskKind::Restart && task.awaits_idle());
         let replaced = waiting.flat_map(|task| self.end(task, TaskOutcome::Cancelled(self.actor()))).collect();
         Ok([self.cancel_waiting_stop(id), replaced, started].concat())
     }
 
-    /// Whether a job ends only when its silent host comes back.
+    /// Whether a task ends only when its silent host comes back.
     pub(in crate::decide::compute) fn waits_for_ever(&self, task: &Task) -> bool {
         task.is_replacing_volume() && self.silent_since(task.at.host).is_some()
     }
 
-    /// The open jobs that use a server's volume.
+    /// The open tasks that use a server's volume.
     pub(in crate::decide::compute) fn tasks_on(&self, server: ServerId) -> impl Iterator<Item = &'a Task> {
         let uses_volume = move |task: &&Task| match task.work {
             TaskKind::RestoreTest { .. } => false,
@@ -446,17 +448,17 @@ impl<'a> Rules<'a> {
         self.compute.open_tasks().filter(uses_volume)
     }
 
-    /// Refuses while a job that matches `is_in_the_way` is running on the server.
+    /// Refuses while a task that matches `is_in_the_way` is running on the server.
     pub(in crate::decide::compute) fn refuse_if_busy(
         &self,
         server: &Server,
         is_in_the_way: impl Fn(&Task) -> bool,
     ) -> Result<(), Refused> {
-        let own = |task: &&Task| is_in_the_way(task) && task.server() == Some(server.id);
-        self.tasks_on(server.id).find(own).map_or(Ok(()), |task| Err(server_busy_error(server, task)))
+        let is_blocking = |task: &&Task| is_in_the_way(task) && task.server() == Some(server.id);
+        self.tasks_on(server.id).find(is_blocking).map_or(Ok(()), |task| Err(server_busy_error(server, task)))
     }
 
-    /// Ends the server's jobs that match `gives_way`, or refuses if it has any other job.
+    /// Ends the server's tasks that match `gives_way`, or refuses if it has any other task.
     pub(in crate::decide::compute) fn end_tasks_or_refuse(
         &self,
         server: &Server,

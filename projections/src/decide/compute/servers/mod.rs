@@ -1,4 +1,8 @@
-//! Virtual servers, and what they are made of: images, pools and the room on hosts.
+//! Servers, and what they are made of: images, pools and the capacity of hosts.
+//!
+//! The rules here create, change and delete servers, and choose their hosts. A deleted server is
+//! *kept* for some days, in which it can be undeleted, and is then *purged*. A *shared* pool lies
+//! in Ceph and holds one image for each server, which any host of that pool can attach.
 
 mod capacity;
 pub(super) mod certificates;

@@ -1,4 +1,4 @@
-//! Validates the options of a virtual server, and keeps a customer from loosening the provider's.
+//! Validates the options of a server, and keeps a customer from loosening the provider's.
 
 use engine_protocol::format_bytes;
 use log_format::event::{
@@ -23,7 +23,7 @@ const DISK_BYTES: std::ops::RangeInclusive<u64> = 16 << 20..=1 << 50;
 const PROCESSES: std::ops::RangeInclusive<u32> = 32..=1 << 22;
 /// The most bytes of swap, as for memory.
 const MAX_SWAP_BYTES: u64 = 16 << 40;
-/// The highest limit for disk I/O and for bandwidth, far above what a disk or a card does.
+/// The highest limit for disk I/O and for bandwidth, far above what a disk or a NIC does.
 const MAX_MBPS: u32 = 1_000_000;
 const MAX_PRIORITY: u32 = 1_000;
 /// The longest name or path of an ISO.
@@ -74,7 +74,7 @@ impl Rules<'_> {
         }
     }
 
-    /// Copies take room on other hosts, so their options need the privilege for jobs.
+    /// Copies take space on other hosts, so their options need the privilege for schedules.
     fn check_safety(&self, spec: &ServerSpec, option: &ServerOption) -> Result<(), Refused> {
         if !option.is_about_safety() || !is_looser(spec, option) {
             return Ok(());
@@ -108,9 +108,9 @@ impl Rules<'_> {
             match present {
                 Some(present) => {
                     spec.options.retain(|option| !is_providers(option));
-                    present.options.iter().filter(|option| is_providers(option)).for_each(|option| {
+                    for option in present.options.iter().filter(|option| is_providers(option)) {
                         spec.set(option.clone());
-                    });
+                    }
                 }
                 None => {
                     spec.set(ServerOption::AllowedAddresses(AllowedAddresses::default()));
@@ -121,7 +121,7 @@ impl Rules<'_> {
         spec.options
     }
 
-    /// Like [`is_looser`], but a caller may allow the addresses of his own networks.
+    /// Like [`is_looser`], but a caller may allow the addresses of the caller's own networks.
     fn loosens(&self, spec: &ServerSpec, option: &ServerOption) -> bool {
         let ServerOption::AllowedAddresses(AllowedAddresses(addresses)) = option else {
             return is_looser(spec, option);
@@ -143,12 +143,12 @@ pub(in crate::decide::compute) fn check_option(
     option: &ServerOption,
     engine: EngineKind,
 ) -> Result<(), Refused> {
-    let flaw = option_error(option, engine).filter(|_| !option.is_default());
+    let flaw = if option.is_default() { None } else { option_error(option, engine) };
     flaw.map_or(Ok(()), |flaw| Err(Refused::invalid(option.name(), &value_text(option), flaw)))
 }
 
 /// Whether an option gives a server more of what it shares with its neighbours. Memory, processors
-/// and disk are bounded by the partition's quotas instead.
+/// and disk are bounded by the customer's quotas instead.
 pub(in crate::decide::compute) fn is_looser(spec: &ServerSpec, option: &ServerOption) -> bool {
     let had = spec.options.as_slice();
     let new = std::slice::from_ref(option);
@@ -162,9 +162,9 @@ pub(in crate::decide::compute) fn is_looser(spec: &ServerSpec, option: &ServerOp
         | ServerOption::Trunks(_)
         | ServerOption::Ports(_)
         | ServerOption::Iso(_) => false,
-        // Settings grant none of it: see `reachability.rs`.
+        // Settings grant no forwards and no names: see `reachability.rs`.
         ServerOption::Reachability(_) => false,
-        // Who may loosen these depends on the mode of a rule: see `tolls.rs`.
+        // Who may loosen these depends on the mode of a rule: see `toll_fraud.rs`.
         ServerOption::HomeOnly(_)
         | ServerOption::HomeCountry(_)
         | ServerOption::AlwaysCall(_)
@@ -231,14 +231,14 @@ fn value_text(option: &ServerOption) -> String {
     if let ServerOption::Disk(bytes) = option { format_bytes(*bytes) } else { option.to_string() }
 }
 
-fn reachability_error(own: &Reachability) -> Option<&'static str> {
-    let all = own.outside().map_or(&[][..], |outside| &outside.forwards);
+fn reachability_error(reachability: &Reachability) -> Option<&'static str> {
+    let all = reachability.outside().map_or(&[][..], |outside| &outside.forwards);
     let shares_port = |(at, one): (usize, &_)| all.iter().take(at).any(|other| collides(*one, *other, true));
     let is_sound = all.len() <= Reachability::MAX_FORWARDS
-        && all.is_empty() == own.forwards.is_none()
+        && all.is_empty() == reachability.forwards.is_none()
         && !all.iter().enumerate().any(shares_port)
-        && own.names.len() <= Reachability::MAX_NAMES
-        && own.names.iter().all(|name| is_dns_name(name) && *name == name.to_ascii_lowercase());
+        && reachability.names.len() <= Reachability::MAX_NAMES
+        && reachability.names.iter().all(|name| is_dns_name(name) && *name == name.to_ascii_lowercase());
     (!is_sound).then_some("cannot be used; a server has up to 32 forwards that share no port, and 20 names such as pbx.example.com")
 }
 

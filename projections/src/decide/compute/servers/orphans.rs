@@ -20,7 +20,8 @@ impl Compute {
         })
     }
 
-    /// Who would get a server's image from this place; `None`: no other host has that pool.
+    /// The pool that would inherit a server's image from this place; `None`: no other host has that
+    /// pool.
     fn next_holder(&self, server: ServerId, place: &PoolRef) -> Option<PoolRef> {
         let has_it = |other: &PoolRef| {
             self.image_to_inherit(server, place).is_some_and(|leftover| leftover.place == *other)
@@ -42,7 +43,7 @@ impl Compute {
         }
         let points = self.points_in_pools().map(|point| (point.server, &point.place));
         let all = points.chain(self.leftovers.keys().map(|leftover| (leftover.server, &leftover.place)));
-        // An open job may turn back to its image. Its end passes the image on.
+        // An open task may turn back to its image. Its end passes the image on.
         let is_needed = |server, place: &PoolRef| {
             self.open_tasks().any(|task| task.server() == Some(server) && task.at == *place && task.has_own_epoch())
         };
@@ -56,15 +57,19 @@ impl Compute {
     }
 
     pub(in crate::decide::compute) fn pass_images_on(&mut self) {
-        self.orphans().iter().for_each(|(server, place)| self.pass_image_on(*server, place));
+        for (server, place) in self.orphans().iter() {
+            self.pass_image_on(*server, place);
+        }
     }
 
-    /// A person has given the orphans up. Nothing changes in Ceph.
+    /// Forgets the orphans, which a person has given up. Nothing changes in Ceph.
     pub(in crate::decide::compute) fn forget_orphans(&mut self) {
-        self.orphans().iter().for_each(|(server, place)| self.forget_image(*server, place));
+        for (server, place) in self.orphans().iter() {
+            self.forget_image(*server, place);
+        }
     }
 
-    /// Does nothing unless the image has lost both its host and its server.
+    /// Passes an image on to another host, if it has lost both its host and its server.
     pub(in crate::decide::compute) fn pass_image_on(&mut self, server: ServerId, place: &PoolRef) {
         if !self.is_ownerless(server, place) {
             return;
@@ -92,15 +97,16 @@ impl Compute {
         self.forget_points(server, |point| lost.contains(point));
     }
 
-    /// A backup in a repository has the place of its dataset, but lies in no image.
+    /// The snapshots in a server's image. A backup in a repository has the place of its dataset,
+    /// but lies in no image.
     fn snapshots_at(&self, server: ServerId, place: &PoolRef) -> impl Iterator<Item = &RecoveryPoint> {
         self.points_of(server)
             .iter()
             .filter(move |point| point.place == *place && self.repository_of(point).is_none())
     }
 
-    /// Takes out the leftovers that stand for an image's volume. Returns the snapshot that one of them
-    /// asks for, with its job.
+    /// Takes out the leftovers that stand for an image's volume. Returns the snapshot that one of
+    /// them asks for, with its task.
     fn take_volumes(
         &mut self,
         server: ServerId,

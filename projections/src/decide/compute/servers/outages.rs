@@ -29,7 +29,7 @@ impl Rules<'_> {
         let server = self.server_of_reporter(id).filter(|server| server.is_on)?;
         let outages = self.compute.outages();
         let until = report.since.min(self.now.log);
-        // A report that comes again begins before the end that it has brought.
+        // A repeated report begins before the end that it has already recorded, and so is ignored.
         let seen = report.down.filter(|(from, _)| outages.last_end(id) < *from && *from < until);
         let mut outage = match (outages.open_of(id), seen) {
             (Some(open), _) => open.clone(),
@@ -53,7 +53,7 @@ impl Rules<'_> {
         }
         outage.is_observed |= is_new_run || seen.is_some();
         let until = until.max(outage.from);
-        let calls_cut = report.calls_cut.filter(|_| is_new_run);
+        let calls_cut = if is_new_run { report.calls_cut } else { None };
         let ended = OutageEnded { outage, until, calls_cut };
         let to_customer = self.model.outage_mail_for_customer(&ended, self.now.log).map(Event::from);
         // The mail about a telephone system waits for the count of its phones.

@@ -12,9 +12,10 @@ use crate::decide::compute::state::{Compute, Server, ServerPhase};
 
 /// How long after the end of a task a command waits for its phones.
 const LONGEST_WAIT: Duration = Duration::from_secs(150);
-/// How long after that end a start of its server still belongs to the task.
+/// How long after the end of a task a start of its server still belongs to the task.
 const RECENT: Duration = Duration::from_secs(900);
-/// How long after that end its count follows the phones. By then most registrations have run out.
+/// How long after the end of a task its phones are recounted. By then most registrations have
+/// expired.
 const RECOUNTED_FOR: Duration = Duration::from_secs(2 * 3_600);
 
 impl Compute {
@@ -31,16 +32,20 @@ impl Compute {
 
     /// The task for which a server's host has yet to count the phones.
     pub fn task_without_count(&self, server: &Server, now: Timestamp) -> Option<&Task> {
-        let task = self.last_interruption(server, now).filter(|_| server.is_on)?;
+        if !server.is_on {
+            return None;
+        }
+        let task = self.last_interruption(server, now)?;
         (task.end.is_some() && task.arrival().is_none() && task.phones.is_none()).then_some(task)
     }
 
-    /// The task whose count this one is to replace: all phones are back now, or a quarter of those
-    /// that were away. So a count is replaced a few times, however many phones there are.
+    /// The task whose count of phones `count` should replace: all phones are back now, or a quarter
+    /// of those that were away. So a count is replaced only a few times, however many phones there
+    /// are.
     pub fn task_with_older_count(&self, server: &Server, count: &PhonesBack, now: Timestamp) -> Option<&Task> {
         let is_recent = |task: &&Task| task.end.as_ref().is_none_or(|(at, _)| now.since(*at) < RECOUNTED_FOR);
-        let mut own = self.tasks().take_while(is_recent).filter(|task| task.server() == Some(server.id));
-        let task = own.find(|task| task.result_of(Step::Stop).is_some())?;
+        let mut recent = self.tasks().take_while(is_recent).filter(|task| task.server() == Some(server.id));
+        let task = recent.find(|task| task.result_of(Step::Stop).is_some())?;
         let old = task.phones.as_ref().filter(|old| old.phones == count.phones && old.back < count.back)?;
         let is_last = self.outages().of_task(task.id)?.until == Some(self.outages().last_end(server.id));
         let is_news = old.phones.saturating_sub(old.back) / 4 <= count.back - old.back;
@@ -50,8 +55,10 @@ impl Compute {
     /// Whether the phones are still worth a wait after this task.
     pub fn awaits_phones(&self, task: &Task, now: Timestamp) -> bool {
         let is_fresh = task.end.as_ref().is_some_and(|(at, _)| now.since(*at) < LONGEST_WAIT);
-        let server =
-            task.server().filter(|_| is_fresh && task.result_of(Step::Stop).is_some()).and_then(|id| self.server(id));
+        if !is_fresh || task.result_of(Step::Stop).is_none() {
+            return false;
+        }
+        let server = task.server().and_then(|id| self.server(id));
         server.is_some_and(|server| {
             self.is_telephone_system(server)
                 && self.state_of(server) != ServerPhase::Failed
@@ -87,10 +94,11 @@ impl Rules<'_> {
             .or_else(|| self.compute.task_with_older_count(server, &count, self.now.log))
             .filter(|task| task.id == id)?;
         count.offices.truncate(PhonesBack::MAX_OFFICES);
-        // The end of the outage brings the mail about any other server.
-        let mail = first
-            .filter(|_| self.compute.is_telephone_system(server))
-            .and_then(|task| self.mail_after_takeovers(task));
+        // For a server that is no telephone system, the mail is sent at the end of the outage.
+        let mail = match first {
+            Some(task) if self.compute.is_telephone_system(server) => self.mail_after_takeovers(task),
+            _ => None,
+        };
         let counted = PhonesCounted { subject: server.subject(), task: id, count };
         Some([counted.into()].into_iter().chain(mail).collect())
     }

@@ -1,4 +1,4 @@
-//! Which host and pool can take a virtual server, and what the others lack.
+//! Which host and pool can take a server, and what the others lack.
 
 use std::cmp::Reverse;
 
@@ -13,7 +13,7 @@ use crate::decide::Refused;
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::Compute;
 
-/// What a virtual server needs of a host.
+/// What a server needs of a host.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::decide::compute) struct Requirements<'a> {
     pub(in crate::decide::compute) engine: EngineKind,
@@ -25,7 +25,7 @@ pub(in crate::decide::compute) struct Requirements<'a> {
     /// The location of the shared pool that the server is to stay in.
     pub(in crate::decide::compute) location: Option<&'a str>,
     pub(in crate::decide::compute) source: Option<&'a Source>,
-    /// The server's network cards, each of which needs a bridge on the host.
+    /// The server's NICs, each of which needs a bridge on the host.
     pub(in crate::decide::compute) nics: &'a [Nic],
     /// The server whose memory and data must fit; `None` if there is no better choice than a host
     /// that is too full, as for a takeover.
@@ -68,7 +68,7 @@ impl<'a> Requirements<'a> {
         !self.lacks_virtualization(capabilities) && capabilities.virtualization.below(self.cpu_model).is_none()
     }
 
-    /// What a server needs that is new on a host: that, and memory and room.
+    /// The requirements of a server that is new on a host, including memory and disk space.
     pub(in crate::decide::compute) fn with_capacity(profile: &'a ServerSpec) -> Self {
         Self { must_fit: Some(profile), ..Self::of(profile) }
     }
@@ -137,7 +137,7 @@ impl Compute {
         (can_run && has_bridges && fits && serves && !is_exposed).then_some(place)
     }
 
-    /// Whether a network of these cards ends at each host, and has servers only on other hosts.
+    /// Whether a network of these NICs ends at each host, and has servers only on other hosts.
     pub(super) fn is_apart(&self, nics: &[Nic], host: HostId) -> bool {
         let networks =
             nics.iter().flat_map(|nic| &nic.addresses).filter_map(|nic| self.network(&nic.network));
@@ -231,7 +231,7 @@ impl Rules<'_> {
         self.compute.capabilities_of(host).map_err(|missing| self.host_not_ready_error(host, &missing))
     }
 
-    /// Chooses the pool for a virtual server on this host, or says why the host cannot take it.
+    /// Chooses the pool for a server on this host, or says why the host cannot take it.
     pub(in crate::decide::compute) fn place_on(
         &self,
         host: HostId,
@@ -296,7 +296,7 @@ impl Rules<'_> {
         })
     }
 
-    /// Chooses a pool on `host` while that has memory and room to spare, or else on the best host.
+    /// Chooses a pool on `host` while that has memory and space to spare, or else on the best host.
     pub(in crate::decide::compute) fn place_near(
         &self,
         host: HostId,
@@ -314,8 +314,8 @@ impl Rules<'_> {
         }
     }
 
-    /// Chooses among the suitable hosts: first by room in the pool, then by the memory that no
-    /// server has, then by the fewest servers.
+    /// Chooses among the suitable hosts: first by free space in the pool, then by unbooked memory,
+    /// then by the fewest servers.
     pub(in crate::decide::compute) fn place_anywhere(
         &self,
         needs: Requirements<'_>,

@@ -23,7 +23,7 @@ const MAX_DISK_BYTES: usize = 200;
 const LOOP_FILE_BYTES: std::ops::RangeInclusive<u64> = 256 << 20..=1 << 50;
 
 impl Compute {
-    /// Whether a job is removing a pool, so that nothing new may go there.
+    /// Whether a task is removing a pool, so that nothing new may go there.
     pub(super) fn is_being_removed(&self, place: &PoolRef) -> bool {
         self.open_tasks().any(|task| task.work == TaskKind::ChangePool(PoolChange::Remove) && task.at == *place)
     }
@@ -73,7 +73,7 @@ impl Rules<'_> {
                 "does not fit; only rbd takes Ceph's files, and needs them",
             ));
         }
-        // That is how a shared pool gets other monitors, or another key.
+        // Adding a shared pool again is how it gets other monitors, or another key.
         let is_repeated = kind == StoreKind::Rbd && self.compute.is_shared(&place);
         let capabilities =
             if is_repeated { self.capabilities_of_active_host(place.host)? } else { self.check_new_pool(&place)? };
@@ -155,7 +155,7 @@ impl Rules<'_> {
     }
 }
 
-/// The names become arguments of the file system's tools.
+/// Validates the names of disks, since they become arguments of the file system's tools.
 fn check_disks(old: &str, new: &str) -> Result<(), Refused> {
     let is_plain = |name: &str| {
         let has_plain_bytes =

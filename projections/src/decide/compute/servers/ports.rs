@@ -20,7 +20,8 @@ const TOO_MANY_SOURCES: &str =
     "exceed a limit; all rules of a server name up to 256 sources, so use wider networks, or 443/tcp";
 
 impl Compute {
-    /// Closes a new telephone system from a template. What any other server serves is unknown.
+    /// Closes the unused ports of a new telephone system from a template. Other servers stay open,
+    /// since their services are unknown.
     pub(super) fn close_ports_of_template(&self, profile: &mut ServerSpec, source: &Source) {
         let is_telephone_system =
             matches!(source, Source::Template(name) if TELEPHONE_TEMPLATES.contains(&name.as_str()));
@@ -39,7 +40,7 @@ impl Compute {
         let present = self.server(point.server).map(|server| &server.profile);
         let copies = self.points_of(point.server).iter();
         let newest_copy = copies.max_by_key(|copy| copy.taken_at).map(|copy| &copy.profile);
-        // The rules of a later owner name his networks, which are not the caller's to see.
+        // The rules of a later owner name that owner's networks, which the caller may not see.
         if let Some(latest) = present.or(newest_copy)
             && latest.customer == point.profile.customer
         {
@@ -177,7 +178,8 @@ fn with_gaps(named: Vec<PortRule>, protocol: Protocol, range: PortRange, from: &
     all
 }
 
-/// A rule has no exceptions, so a source cannot be taken out of a wider one.
+/// Removes sources from a rule. A rule has no exceptions, so a source cannot be taken out of a
+/// wider one.
 fn without_sources(mut rule: PortRule, removed: &[OpenTo]) -> Result<PortRule, Refused> {
     rule.from.retain(|source| !removed.iter().any(|gone| gone.covers(*source)));
     for gone in removed {

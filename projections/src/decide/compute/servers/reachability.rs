@@ -12,14 +12,14 @@ use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::certificates::{addition, is_among};
 use crate::decide::compute::state::{Compute, Server};
 
-/// Whose word the forwards and names in a copy's settings are.
+/// Who vouches for the forwards and names in a copy's settings.
 #[derive(Clone, Copy)]
 pub(in crate::decide::compute) enum Origin<'a> {
-    /// That of this cluster's log.
+    /// This cluster's log.
     Log,
-    /// That of a manifest, which names this server as its original.
+    /// A manifest, which names this server as its original.
     Manifest(Option<ServerId>),
-    /// That of a source with these terms.
+    /// A source with this policy.
     Source(&'a SourcePolicy),
 }
 
@@ -37,8 +37,9 @@ impl Compute {
         beyond(theirs.reachability(), &self.granted_to_source(theirs, policy))
     }
 
-    /// A source takes no port of a host. It gets a name only if that was given to it, or if the
-    /// name has to lead to its server before it is proven.
+    /// The forwards and names that a source's server may have here. A source gets no port of a
+    /// host. It gets a name only if that was given to it, or if the name has to lead to its server
+    /// before it is validated.
     fn granted_to_source(&self, theirs: &ServerSpec, policy: &SourcePolicy) -> Reachability {
         let mut granted = theirs.reachability().clone();
         granted.retain_forwards(|address, _| {
@@ -120,8 +121,7 @@ impl<'a> Rules<'a> {
         match origin {
             Origin::Source(policy) => (had, self.compute.granted_to_source(then, policy)),
             Origin::Manifest(original) if !self.keeps_settings => {
-                let known =
-                    original.filter(|_| self.is_provider()).and_then(|id| self.compute.last_granted(id));
+                let known = if self.is_provider() { original.and_then(|id| self.compute.last_granted(id)) } else { None };
                 match known.filter(|known| known.customer == spec.customer).map(ServerSpec::reachability) {
                     Some(granted) if !granted.is_empty() => (granted.clone(), granted.clone()),
                     Some(_) | None => (had, Reachability::default()),
@@ -137,7 +137,7 @@ impl<'a> Rules<'a> {
         subject: &Subject, spec: &ServerSpec,
         wanted: &mut Reachability,
     ) -> Vec<Event> {
-        let outside = wanted.outside().filter(|_| self.compute.inside_address_of(spec).is_some());
+        let outside = if self.compute.inside_address_of(spec).is_some() { wanted.outside() } else { None };
         let host = outside.and_then(|outside| self.host_of_outside(spec, outside.address).ok());
         let mut events = Vec::new();
         wanted.retain_forwards(|at, &forward| {

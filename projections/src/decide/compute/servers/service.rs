@@ -17,16 +17,17 @@ use crate::decide::compute::state::{Compute, Server, ServerPhase};
 /// new count.
 pub const MAX_RESTARTS_WHEN_SILENT: usize = 3;
 const RESTART_PERIOD: Duration = Duration::from_secs(86_400);
-/// How long a container, and a virtual machine, may take to its first answer.
+/// How long a container and a virtual machine, respectively, may take until their first answer.
 const BOOT_LIMITS: (Duration, Duration) = (Duration::from_secs(120), Duration::from_secs(300));
 
 impl Server {
-    /// How long it may take from its start to its first answer.
+    /// How long the server may take from its start to its first answer.
     pub fn boot_limit(&self) -> Duration {
         if self.profile.engine == EngineKind::Lxc { BOOT_LIMITS.0 } else { BOOT_LIMITS.1 }
     }
 
-    /// Whether it is a telephone system from a template that is not restarted when it hangs.
+    /// Whether the server is a telephone system from a template that is not restarted when it
+    /// hangs.
     pub(in crate::decide::compute) fn is_template_without_restart(&self) -> bool {
         TELEPHONE_TEMPLATES.contains(&self.profile.origin.as_str())
             && ServerOption::restart_when_silent(&self.profile.options) != Some(&true)
@@ -34,15 +35,15 @@ impl Server {
 }
 
 impl Compute {
-    /// Has a new telephone system from a template restarted when it hangs. Its check is known to
-    /// fit it.
+    /// Turns on restarts on silence for a new telephone system from a template, whose health check
+    /// is known to fit it.
     pub(super) fn restart_template_when_silent(&self, profile: &mut ServerSpec) {
         if self.has(Feature::CallsSpared) && TELEPHONE_TEMPLATES.contains(&profile.origin.as_str()) {
             profile.set(ServerOption::RestartWhenSilent(true));
         }
     }
 
-    /// The check that a server has to pass; `None`: its silence is no fault.
+    /// The health check that a server has to pass; `None`: its silence is no fault.
     pub fn required_check(&self, server: &Server) -> Option<HealthCheckSetting> {
         match ServerOption::check(&server.profile.options).cloned().unwrap_or_default() {
             HealthCheckSetting::Auto => {
@@ -93,18 +94,22 @@ impl Compute {
 
 impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn record_sip_answer(&self, id: ServerId, port: u16) -> Option<Vec<Event>> {
-        let server = self.server_of_reporter(id).filter(|_| self.compute.sip_port(id) != Some(port))?;
+        let server = self.server_of_reporter(id)?;
+        if self.compute.sip_port(id) == Some(port) {
+            return None;
+        }
         Some(vec![SipAnswered { subject: server.subject(), port }.into()])
     }
 
-    /// `since` is when the silent run began, so that a late report does not end the next run.
+    /// Restarts a silent server. `since` is when the silent run began, so that a late report does
+    /// not end the next run.
     pub(in crate::decide::compute) fn restart_silent_server(
         &self,
         id: ServerId,
         since: Timestamp,
     ) -> Option<Vec<Event>> {
         let server = self.server_of_reporter(id).filter(|server| server.condition.1 == since)?;
-        // It only waits for Ceph, and its calls go on.
+        // The server only waits for Ceph, and its calls go on.
         if self.compute.is_shared(&server.place) && self.compute.pool_broken_since(&server.place).is_some() {
             return None;
         }

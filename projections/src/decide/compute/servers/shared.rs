@@ -31,12 +31,12 @@ impl<'a> From<&'a RecoveryPoint> for Recovery<'a> {
 }
 
 impl Task {
-    /// Whether the job gives its server another host within a shared pool, and so copies nothing.
+    /// Whether the task gives its server another host within a shared pool, and so copies nothing.
     pub fn keeps_volume(&self) -> bool {
         self.steps().iter().any(|step| matches!(step, Step::Detach | Step::Fence))
     }
 
-    /// Whether the job moves its server to another pool of the same host.
+    /// Whether the task moves its server to another pool of the same host.
     pub fn stays_on_host(&self) -> bool {
         matches!(&self.work, TaskKind::Move { to } if to.host == self.at.host)
     }
@@ -50,7 +50,7 @@ impl Server {
 }
 
 impl Compute {
-    /// What tells a shared pool from others on all hosts; `None`: the pool is a local one.
+    /// The location that identifies a shared pool on all hosts; `None`: the pool is a local one.
     fn shared_location(&self, place: &PoolRef) -> Option<&str> {
         self.pool(place).filter(|pool| pool.kind == StoreKind::Rbd).map(|pool| pool.location.as_str())
     }
@@ -69,7 +69,7 @@ impl Compute {
         self.pool(&server.place).map(|pool| pool.kind.inner(server.profile.engine))
     }
 
-    /// These needs, for a pool like the server's present one.
+    /// These requirements, narrowed to a pool like the server's present one.
     pub(in crate::decide::compute) fn in_like_pool<'a>(&'a self, server: &Server, needs: Requirements<'a>) -> Requirements<'a> {
         let store = self.pool(&server.place).map(|pool| pool.kind);
         Requirements { store, location: self.shared_location(&server.place), ..needs }
@@ -109,11 +109,13 @@ impl Compute {
     }
 
     pub(super) fn move_snapshots(&mut self, server: ServerId, from: &PoolRef, to: &PoolRef) {
-        let own = self.points_of(server).iter();
+        let snapshots = self.points_of(server).iter();
         let moves =
-            Vec::from_iter(own.map(|point| point.place == *from && self.repository_of(point).is_none()));
+            Vec::from_iter(snapshots.map(|point| point.place == *from && self.repository_of(point).is_none()));
         let points = self.points.get_mut(&server).into_iter().flatten().zip(moves);
-        points.filter(|(_, moves)| *moves).for_each(|(point, _)| point.place = to.clone());
+        for (point, _) in points.filter(|(_, moves)| *moves) {
+            point.place = to.clone();
+        }
         let is_inside = |leftover: &Leftover| {
             leftover.server == server && leftover.place == *from && matches!(leftover.remains, LeftoverKind::Snapshot(_))
         };
@@ -141,7 +143,7 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    /// A shared pool has an image for each server, and no room for anything else.
+    /// Refuses a shared pool, which holds one image for each server and nothing else.
     pub(in crate::decide::compute) fn require_local_pool(&self, place: &PoolRef) -> Result<(), Refused> {
         let advice = "is shared, and holds only servers; choose a local pool, or a repository for backups";
         if self.compute.is_shared(place) {

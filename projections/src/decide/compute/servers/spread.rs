@@ -44,7 +44,7 @@ pub(in crate::decide::compute) struct Loads {
     booked: BTreeMap<HostId, u64>,
     /// The memory of the first host's servers whose copies are on the second.
     standby: BTreeMap<(HostId, HostId), u64>,
-    /// Both hold each pair in both orders, whichever server has named the other.
+    /// `apart` and `together` hold each pair in both orders, whichever server has named the other.
     apart: BTreeSet<(ServerId, ServerId)>,
     together: BTreeSet<(ServerId, ServerId)>,
 }
@@ -54,7 +54,8 @@ fn paired_with(pairs: &BTreeSet<(ServerId, ServerId)>, id: ServerId) -> impl Ite
 }
 
 impl Loads {
-    /// The servers of a network that ends at each host count as asked to stay together.
+    /// Computes the present loads. The servers of a network that ends at each host count as asked
+    /// to stay together.
     pub(in crate::decide::compute) fn of(compute: &Compute) -> Self {
         let mut loads = Self::as_asked(compute);
         for network in compute.networks().filter(|network| compute.ends_at_each_host(network)) {
@@ -114,7 +115,8 @@ impl Loads {
         )
     }
 
-    /// The same after a failover to a host. Of servers that stay together, the first one chooses.
+    /// The affinity violations after a failover to this host. Among servers that stay together, the
+    /// first one chooses the host.
     pub(in crate::decide::compute) fn affinity_violations_of_copy(&self, server: &Server, host: HostId) -> (usize, usize) {
         let before = paired_with(&self.together, server.id).filter(|other| *other < server.id);
         let beside = before.filter(|other| self.hosts.get(other) == Some(&server.place.host));
@@ -131,7 +133,7 @@ impl Loads {
 }
 
 impl Compute {
-    /// So many bytes in millionths of a host's memory.
+    /// Converts bytes into millionths of a host's memory.
     pub(in crate::decide::compute) fn share_of(&self, host: HostId, bytes: u64) -> u128 {
         let memory = self.capacity_of(host).map_or(ASSUMED_MEMORY_BYTES, |capacity| capacity.memory_bytes);
         u128::from(bytes) * 1_000_000 / u128::from(memory.max(1))
@@ -186,8 +188,8 @@ impl Compute {
         moves
     }
 
-    /// What a move is good for, the weightiest first: fewer misfits, a less full host, and a target
-    /// that has most of the data. `None`: it is no good.
+    /// The benefits of a move, the most important first: fewer affinity violations, a less full
+    /// host, and a target that has most of the data. `None`: the move has no benefit.
     fn gain_of_move(
         &self,
         server: &Server,
@@ -209,8 +211,8 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    /// Chooses the host of a new server: first as its settings ask, then by room in the pool, and
-    /// then the one whose memory is least full with it.
+    /// Chooses the host of a new server: first as its settings ask, then by free space in the pool,
+    /// and then the one whose memory is least full with it.
     pub(super) fn place_for_spread(&self, needs: Requirements<'_>) -> Option<PoolRef> {
         let mut loads = Loads::of(self.compute);
         let id = self.new_id();

@@ -19,15 +19,14 @@ use crate::decide::compute::state::{Compute, Server, ServerPhase};
 
 /// How long after a failover or a rollback the call waits. Servers that still boot come first.
 const SETTLING_TIME: Duration = Duration::from_secs(15);
-/// How long after a failed call it is tried again, so that its alert ends by itself.
+/// The delay before a failed call is retried, so that its alert ends by itself.
 pub const TEST_CALL_RETRY: Duration = Duration::from_secs(15 * 60);
-/// Calls that nobody watches must not go to these.
+/// Unattended test calls must never go to these numbers.
 const EMERGENCY_NUMBERS: [&str; 5] = ["000", "110", "112", "911", "999"];
 
 /// A server's account for test calls, and the calls that were made with it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TestCalls {
-    /// The account.
     pub setting: TestCallSetting,
     set_at: Timestamp,
     /// The last call to the server itself.
@@ -36,18 +35,15 @@ pub struct TestCalls {
     pub last_of_copy: Option<RecordedTestCall>,
     /// Whether any call to the server itself has worked.
     pub has_worked: bool,
-    /// The update before whose command the call has worked.
+    /// The update before whose command the test call worked.
     worked_before: Option<TaskId>,
 }
 
 /// A test call in the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordedTestCall {
-    /// When it was recorded.
     pub at: Timestamp,
-    /// Why it was made.
     pub occasion: TestCallOccasion,
-    /// What it has found.
     pub call: TestCall,
 }
 
@@ -61,12 +57,14 @@ static NO_CALLS: TestCalls = TestCalls {
 };
 
 impl TestCalls {
-    /// The failed call that needs attention, that to the server first.
+    /// The failed call that needs attention. A call to the server itself comes before one to a
+    /// copy.
     pub fn failure(&self) -> Option<&RecordedTestCall> {
         self.last.iter().chain(&self.last_of_copy).find(|recorded| self.is_trouble(&recorded.call))
     }
 
-    /// A PBX that has never answered a test call may just drop strangers.
+    /// Whether a failed call is a problem. A PBX that has never answered a test call may just drop
+    /// unknown sources.
     fn is_trouble(&self, call: &TestCall) -> bool {
         let is_expected = self.has_worked || self.setting != TestCallSetting::Template;
         call.fault.is_some_and(|fault| is_expected || fault != TestCallFault::RegistrationUnanswered)
@@ -128,9 +126,12 @@ impl Compute {
 
     /// Fails a call whose audio a phone outside could not send. The host's own packets pass no forward.
     pub fn judged_by_forwards(&self, id: ServerId, call: TestCall) -> TestCall {
-        let Some(port) = call.audio_port.filter(|_| call.works()) else { return call };
-        let own = self.forwards().filter(|(server, _)| server.id == id).flat_map(|(_, forwards)| &forwards.outside.forwards);
-        let over_udp = Vec::from_iter(own.filter(|forward| forward.protocol == Protocol::Udp));
+        if !call.works() {
+            return call;
+        }
+        let Some(port) = call.audio_port else { return call };
+        let server_forwards = self.forwards().filter(|(server, _)| server.id == id).flat_map(|(_, forwards)| &forwards.outside.forwards);
+        let over_udp = Vec::from_iter(server_forwards.filter(|forward| forward.protocol == Protocol::Udp));
         let has = |forward: &Forward, port| (forward.ports.first..=forward.ports.last).contains(&port);
         let is_for_audio =
             |forward: &Forward| forward.ports.first < forward.ports.last && !has(forward, DEFAULT_SIP_PORT);
@@ -175,7 +176,8 @@ impl Compute {
             || self.task_without_test_call(server, now).is_some()
     }
 
-    /// The calls with another account say nothing about this one, so they are forgotten.
+    /// Applies a new account for test calls. Calls with the former account say nothing about it, so
+    /// they are forgotten.
     pub(in crate::decide::compute) fn apply_test_call_set(&mut self, set: &TestCallSet, at: Timestamp) {
         self.service_facts.entry(set.subject.id).or_default().test_calls =
             TestCalls { setting: set.setting.clone(), set_at: at, ..TestCalls::default() };
@@ -191,12 +193,12 @@ impl Compute {
         calls.last = recorded;
         calls.has_worked |= made.call.works();
         if made.occasion == TestCallOccasion::BeforeUpdate {
-            calls.worked_before = made.task.filter(|_| made.call.works());
+            calls.worked_before = if made.call.works() { made.task } else { None };
         }
     }
 }
 
-/// What a user is told about a server without an account for test calls.
+/// The message for a user about a server without an account for test calls.
 pub fn no_test_account_text(name: &str) -> String {
     format!(
         "{name} has no account for test calls; give it one with \

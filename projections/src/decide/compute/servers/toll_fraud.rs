@@ -42,7 +42,7 @@ impl TollGap {
         }
     }
 
-    /// What is missing, and what mends it.
+    /// What is missing, and the remedy.
     pub const fn reason(self) -> &'static str {
         match self {
             Self::Off => "the rule account-fraud is off",
@@ -65,13 +65,13 @@ impl Compute {
 
     /// The mode of the rule `account-fraud`: the server's, else its customer's, else the cluster's.
     pub fn fraud_mode(&self, spec: &ServerSpec, settings: &Settings) -> RuleMode {
-        let own =
+        let server_mode =
             spec.rules.modes.iter().find(|(rule, _)| *rule == Rule::AccountFraud).map(|(_, mode)| *mode);
-        own.or_else(|| self.toll_fraud_settings_of(&spec.customer)?.mode)
+        server_mode.or_else(|| self.toll_fraud_settings_of(&spec.customer)?.mode)
             .unwrap_or(settings.mode_of(Rule::AccountFraud))
     }
 
-    /// The countries of a server and of its customer, sorted.
+    /// The countries that a server may always call: its own list and that of its customer, sorted.
     pub fn always_called(&self, spec: &ServerSpec) -> Vec<Country> {
         let of_customer = self.toll_fraud_settings_of(&spec.customer).map_or(&[][..], |fraud_set| &fraud_set.always_call.0);
         let mut all = [spec.always_call(), of_customer].concat();
@@ -80,7 +80,7 @@ impl Compute {
         all
     }
 
-    /// What its hosts have learned of a server's calls.
+    /// The usual calls of a server, as its hosts have learned them.
     pub fn call_baseline(&self, server: ServerId) -> Option<&CallBaseline> {
         self.service_facts.get(&server)?.baseline.as_ref()
     }
@@ -95,7 +95,7 @@ impl Compute {
         self.service_facts.get(&server).map(|facts| facts.toll_calls_allowed_at).unwrap_or_default()
     }
 
-    /// `None` if a burst of the server's calls would be stopped.
+    /// Why a burst of the server's calls would not be stopped; `None` if it would be.
     pub fn toll_gap(&self, server: &Server, settings: &Settings) -> Option<TollGap> {
         let mode = self.fraud_mode(&server.profile, settings);
         let gaps = [
@@ -129,12 +129,15 @@ impl Compute {
         options
     }
 
-    /// The settings that fraud leads to at a server; `None`: it is only told.
+    /// The settings that a server gets after toll fraud; `None`: the fraud is only reported.
     pub fn restriction(&self, server: &Server, settings: &Settings) -> Option<ServerSpec> {
         let is_enforced = settings.mode == EnforcementMode::Block
             && self.fraud_mode(&server.profile, settings) == RuleMode::Enforce;
         let is_open = server.profile.trunks() == Trunks::On && !server.profile.is_home_only();
-        let home = self.home_country(server).filter(|_| is_enforced && is_open)?;
+        if !is_enforced || !is_open {
+            return None;
+        }
+        let home = self.home_country(server)?;
         let mut after = server.profile.clone();
         after.set(ServerOption::HomeOnly(true));
         after.set(ServerOption::HomeCountry(HomeCountry(Some(home))));
@@ -159,11 +162,11 @@ impl Compute {
         baseline.usual.sort_by_key(|usual| std::cmp::Reverse(usual.at));
         baseline.usual.truncate(CallBaseline::MAX_USUAL);
         baseline.usual.sort_by_key(|usual| usual.toll);
-        // A host takes habits over only if they are later than its own, whatever its clock says.
+        // A host adopts a baseline only if that is newer than its own, whatever its clock says.
         baseline.at = at.max(baseline.at.after(std::time::Duration::from_nanos(1)));
     }
 
-    /// Has the hosts write the filters of these servers again, as far as they stop calls.
+    /// Makes the hosts rewrite the filters of these servers, if those stop calls.
     pub(super) fn renew_toll_filters(&mut self, is_concerned: impl Fn(&Server) -> bool) {
         let is_due = |server: &&Server| server.is_on && server.profile.stops_toll_fraud() && is_concerned(server);
         for id in Vec::from_iter(self.servers().filter(is_due).map(|server| server.id)) {
@@ -178,10 +181,13 @@ impl Rules<'_> {
         id: ServerId,
         baseline: CallBaseline,
     ) -> Option<Vec<Event>> {
-        let is_news = self.compute.call_baseline(id).is_none_or(|known| known.at < baseline.at);
+        let is_newer = self.compute.call_baseline(id).is_none_or(|known| known.at < baseline.at);
         let is_sound =
             baseline.usual.len() <= CallBaseline::MAX_USUAL && baseline.usual.is_sorted_by_key(|usual| usual.toll);
-        let server = self.server_of_reporter(id).filter(|_| is_news && is_sound)?;
+        if !is_newer || !is_sound {
+            return None;
+        }
+        let server = self.server_of_reporter(id)?;
         Some(vec![CallBaselineLearned { subject: server.subject(), baseline }.into()])
     }
 
@@ -191,7 +197,8 @@ impl Rules<'_> {
         Some(vec![ServerChanged { server: id, before: server.profile.clone(), after, is_live: false }.into()])
     }
 
-    /// A stop that only narrows is taken in any mode, and one that grows only without a gap.
+    /// Records the destinations that a burst of calls closes. A stop that only narrows is accepted
+    /// in any mode, and one that grows only without a [`TollGap`].
     pub(in crate::decide::compute) fn stop_burst(&self, id: ServerId, stop: TollStop) -> Option<Vec<Event>> {
         let server = self.server_of_reporter(id)?;
         let before = server.profile.toll_stop();

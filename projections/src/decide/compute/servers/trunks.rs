@@ -28,8 +28,8 @@ impl Compute {
     }
 
     /// Whether the server `of`, or another one with its data and its trunks, exists here or in a
-    /// paired cluster. The server `own` does not count.
-    pub(in crate::decide::compute) fn has_twin(&self, of: ServerId, own: Option<ServerId>) -> bool {
+    /// paired cluster. The server `except` does not count.
+    pub(in crate::decide::compute) fn has_twin(&self, of: ServerId, except: Option<ServerId>) -> bool {
         let ancestor = self.ancestor_of(of);
         let is_twin = |server: &Server| {
             let has_trunks = !server.profile.nics.is_empty() && server.profile.trunks() == Trunks::On;
@@ -40,8 +40,8 @@ impl Compute {
                 && self.reported_state_of(*id).is_none_or(|reported| reported.state != SourceState::Deleted)
         };
         let mut of_sources = self.sites.servers.keys().chain(self.sites.reported.keys());
-        self.servers().any(|server| Some(server.id) != own && is_twin(server))
-            || of_sources.any(|id| Some(*id) != own && is_at_source(id))
+        self.servers().any(|server| Some(server.id) != except && is_twin(server))
+            || of_sources.any(|id| Some(*id) != except && is_at_source(id))
             || self.deleted.values().any(|gone| gone.is_at_site && gone.history.ancestor == ancestor)
     }
 
@@ -56,7 +56,7 @@ impl Compute {
     }
 
     /// Whether this cluster would know it if the server `id` still ran: it has had that server, or
-    /// its source has told of the deletion. A recovered cluster has only found the backups.
+    /// its source has reported the deletion. A recovered cluster has only found the backups.
     fn is_accounted_for(&self, id: ServerId) -> bool {
         let is_taken_here = |point: &RecoveryPoint| {
             !matches!(point.purpose, SnapshotPurpose::FromSite(_))
@@ -77,8 +77,8 @@ impl Compute {
         }
     }
 
-    /// Lets the settings of a copy of the server `of` share no address and no trunk with another
-    /// server. `with_trunks`: a person wants its trunks on all the same.
+    /// Makes the settings of a copy of the server `of` share no address and no trunk with another
+    /// server. With `with_trunks`, a person wants its trunks on nevertheless.
     pub(in crate::decide::compute) fn set_apart(&self, spec: &mut ServerSpec, of: ServerId, with_trunks: bool) {
         self.drop_held_addresses(spec);
         #[cfg(bug = "copy_keeps_trunks")]

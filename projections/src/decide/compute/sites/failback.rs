@@ -30,31 +30,33 @@ const MAX_TAKEOVERS_PER_ENTRY: usize = 256;
 const BASES_PER_SITE: usize = 2;
 
 impl Task {
-    /// Whether the job fetches its server back from a site.
+    /// Whether the task fetches its server back from a site.
     pub fn is_failback(&self) -> bool {
         matches!(self.work, TaskKind::Rollback { .. }) && self.steps().contains(&Step::Fetch)
     }
 
-    /// Whether the job fetches its server back to another host than the server's own.
+    /// Whether the task fetches its server back to another host than the server's own.
     pub fn is_failback_to_another_host(&self) -> bool {
         self.is_failback() && !self.steps().contains(&Step::Stop)
     }
 }
 
 impl Compute {
-    /// The servers that jobs are fetching back from a site.
+    /// The servers that tasks are fetching back from a site.
     pub fn failbacks_from(&self, site: &str) -> Vec<ServerId> {
-        let own = self.open_tasks().filter(|task| task.is_failback() && task.site.as_deref() == Some(site));
-        own.filter_map(Task::server).collect()
+        let failbacks = self.open_tasks().filter(|task| task.is_failback() && task.site.as_deref() == Some(site));
+        failbacks.filter_map(Task::server).collect()
     }
 
-    /// The site with which a new job may have to speak.
+    /// The site that a new task may have to contact.
     pub(in crate::decide::compute) fn site_used_by(&self, task: &Task) -> Option<String> {
         if let TaskKind::Copy { purpose: SnapshotPurpose::SentToSite(site), .. } = &task.work {
             return Some(site.clone());
         }
-        let away = self.taken_over_by(task.server()?).filter(|_| matches!(task.work, TaskKind::Rollback { .. }));
-        away.map(|away| away.site.clone())
+        if !matches!(task.work, TaskKind::Rollback { .. }) {
+            return None;
+        }
+        self.taken_over_by(task.server()?).map(|away| away.site.clone())
     }
 }
 
@@ -109,7 +111,7 @@ impl Rules<'_> {
     ) -> Vec<Event> {
         let away = self.compute.sites.away.get(&server.id);
         // A site can name only the servers that were sent to it. An answer says nothing about a
-        // failback that its question did not name.
+        // failback that the request did not name.
         let is_concerned = match away {
             Some(away) => {
                 away.site == site && away.returned.is_none_or(|last| reported.contains(&(server.id, last)))
@@ -161,12 +163,12 @@ impl Rules<'_> {
     /// The pool to which a server comes back: its own, unless another host is named or its own does
     /// not answer. A host that has recovery points of the server then comes first.
     fn place_for_failback(&self, server: &Server, to: Option<HostId>) -> Result<PoolRef, Refused> {
-        let own = self.capabilities_of_active_host(server.place.host).map(|_| server.place.clone());
-        let is_bound = to.map_or(own.is_ok(), |to| to == server.place.host);
+        let present_place = self.capabilities_of_active_host(server.place.host).map(|_| server.place.clone());
+        let is_bound = to.map_or(present_place.is_ok(), |to| to == server.place.host);
         #[cfg(bug = "failback_needs_its_host")]
         let is_bound = is_bound || log_format::planted::is_on("failback_needs_its_host");
         if is_bound {
-            return own;
+            return present_place;
         }
         let store = self.compute.store_of(server);
         let with_room = Requirements { store, ..Requirements::with_capacity(&server.profile) };
@@ -177,7 +179,7 @@ impl Rules<'_> {
         let has_points = |host| self.compute.replicas(server).any(|point| point.place.host == host);
         let other =
             self.place_anywhere(with_room, has_points).or_else(|| self.place_anywhere(with_room, |_| true));
-        other.or_else(|| self.place_anywhere(any, |_| true)).map_or(own, Ok)
+        other.or_else(|| self.place_anywhere(any, |_| true)).map_or(present_place, Ok)
     }
 
     /// Adds what follows from the end of a failback. Its last snapshot is the base of the next copy.
@@ -188,7 +190,10 @@ impl Rules<'_> {
         events: &mut Vec<Event>,
         leftovers: &mut Vec<Leftover>,
     ) {
-        let server = task.server().and_then(|id| self.compute.server(id)).filter(|_| task.is_failback());
+        if !task.is_failback() {
+            return;
+        }
+        let server = task.server().and_then(|id| self.compute.server(id));
         let (Some(server), Some(site), Some(last)) = (server, task.site.clone(), task.source_point()) else { return };
         let fetched = |point| leftover_in(&task.at, server.id, LeftoverKind::Snapshot(point));
         leftovers.push(fetched(task.second_point()));

@@ -1,5 +1,6 @@
-//! Keeps a manifest from loosening a guard. It is the customer's word, even from the provider:
-//! in an archive, a pool, a repository, or the message of a site.
+//! Keeps a manifest from loosening a guard, that is, a restriction which only the provider may
+//! lift. A manifest counts as the customer's input even if the provider submits it, be it in an
+//! archive, a pool, a repository, or the message of a site.
 
 use log_format::event::{
     AddressFilter, AllowedAddress, AllowedAddresses, Event, OwnRules, RecoveryPoint, ServerRemembered, ServerOption,
@@ -29,23 +30,23 @@ impl Compute {
         ids.dedup();
         let event = |id: &ServerId| {
             let mut profile = self.granted_to(*id)?.clone();
-            let own = self.last_granted(*id).map(|spec| spec.reachability().clone());
-            profile.set(ServerOption::Reachability(own.unwrap_or_default()));
+            let reachability = self.last_granted(*id).map(|spec| spec.reachability().clone());
+            profile.set(ServerOption::Reachability(reachability.unwrap_or_default()));
             Some(ServerRemembered { server: *id, profile }.into())
         };
         ids.into_iter().filter_map(event).collect()
     }
 
-    /// Settings from outside, without what would loosen a guard. They keep what the same partition
+    /// Settings from outside, without what would loosen a guard. They keep what the same customer
     /// was `granted`, and the allowed addresses in a customer's own networks.
     pub(in crate::decide::compute) fn guarded(&self, given: &ServerSpec, granted: Option<&ServerSpec>) -> ServerSpec {
         let granted = granted.filter(|granted| granted.customer == given.customer);
         let mut usual = ServerSpec { options: Vec::new(), rules: OwnRules::default(), ..given.clone() };
         usual.set(ServerOption::AddressFilter(AddressFilter::On));
         let is_in_own_network = |address: &AllowedAddress| {
-            let mut own =
+            let mut networks =
                 self.networks().filter(|network| network.customer == given.customer && network.customer != SYSTEM);
-            matches!(address, AllowedAddress::Range(range) if own.any(|network| network.range.contains(range)))
+            matches!(address, AllowedAddress::Range(range) if networks.any(|network| network.range.contains(range)))
         };
         let mut allowed = given.allowed_addresses().to_vec();
         allowed.retain(|address| {

@@ -23,7 +23,8 @@ use crate::decide::{Refused, SYSTEM};
 
 /// The most snapshots and backups of one server that the cluster takes from outside.
 pub(super) const MAX_FOUND_POINTS: usize = 1_024;
-/// No engine service has counted this far, and the epochs above it are enough for ever.
+/// The highest epoch of an adopted server. No engine service has counted this far, and the epochs
+/// above it never run out.
 const MAX_ADOPTED_EPOCH: Epoch = Epoch::new(1 << 48);
 
 impl Compute {
@@ -89,7 +90,7 @@ impl Rules<'_> {
         Ok(spec)
     }
 
-    /// The same for the settings of another cluster, which loosen no guard here.
+    /// Validates the settings of a source's server, which may loosen no guard here.
     pub(super) fn checked_spec_of_source(
         &self,
         given: &ServerSpec,
@@ -105,10 +106,11 @@ impl Rules<'_> {
         self.compute.granted_to(original).filter(|spec| self.rights.reaches(&spec.customer))
     }
 
-    /// The partition of a newcomer for which the caller names none. A manifest chooses only among a
-    /// customer's own, or if the provider vouches for it.
+    /// The customer of an incoming server for which the caller names none. A manifest chooses only
+    /// among the caller's own customers, or if the provider vouches for it.
     fn customer_for<'b>(&'b self, brought: &'b str, granted: Option<&'b ServerSpec>) -> &'b str {
-        let brought = Some(brought).filter(|_| self.keeps_settings || !self.is_provider());
+        let may_choose = self.keeps_settings || !self.is_provider();
+        let brought = may_choose.then_some(brought);
         let mut known = granted.map(|spec| spec.customer.as_str()).into_iter().chain(brought);
         known.find(|name| self.check_customer(name).is_ok()).unwrap_or_else(|| self.usual_customer())
     }
@@ -130,7 +132,7 @@ impl Rules<'_> {
         Ok(spec)
     }
 
-    /// The settings of a newcomer: its own, with the addresses and MAC addresses that are free.
+    /// The settings of an incoming server: its own, with the IP and MAC addresses that are free.
     fn spec_of(&self, new: IncomingServer, original: Option<ServerId>) -> Result<ServerSpec, Refused> {
         let IncomingServer { spec: given, name, customer, nic, is_on: _ } = new;
         let granted = self.granted_to_original(original);
@@ -191,7 +193,7 @@ impl Rules<'_> {
             _ => self.place_on(host.unwrap_or(self.command.origin.host), needs),
         }?;
         self.check_imported_limits(&place, &spec)?;
-        // A customer's manifest must not make his server the twin of somebody else's.
+        // A customer's manifest must not make the new server the twin of another customer's.
         let is_own = |original: &ServerId| {
             let ancestor = self.compute.ancestor_of(*original);
             let mut related = self.compute.servers().filter(|server| server.history.ancestor == ancestor);
@@ -316,8 +318,8 @@ impl Rules<'_> {
         if self.compute.is_point_of_another(copy.point, copy.server) {
             return Err(Refused::Exists("recovery point", copy.point.to_string()));
         }
-        // A manifest must not hand the copies of a known server to another partition. And a copy
-        // that is older than its partition is of a removed customer of the same name.
+        // A manifest must not hand the copies of a known server to another customer. And a copy
+        // that is older than its customer belongs to a removed customer of the same name.
         let accounts = &self.model.accounts;
         let named = &copy.spec.customer;
         let is_of_named = accounts.has_customer(named) && accounts.customer_since(named) <= copy.taken_at;

@@ -70,10 +70,10 @@ impl Compute {
         self.sites.away.get(&server).filter(|away| away.returned.is_none())
     }
 
-    /// The finished failbacks of which a site has yet to hear.
+    /// The finished failbacks that have yet to be reported to a site.
     pub fn returned_from(&self, site: &str) -> Vec<(ServerId, RecoveryPointId)> {
-        let own = self.sites.away.iter().filter(|(_, away)| away.site == site);
-        own.filter_map(|(id, away)| Some((*id, away.returned?))).collect()
+        let at_site = self.sites.away.iter().filter(|(_, away)| away.site == site);
+        at_site.filter_map(|(id, away)| Some((*id, away.returned?))).collect()
     }
 
     pub(in crate::decide::compute) fn apply_site_defined(&mut self, site: &Site) {
@@ -113,9 +113,9 @@ impl Compute {
             returning: None,
             was_off: false,
         };
-        let own = self.sites.servers.entry(*server).or_insert_with(new);
-        own.expected = Some((*point, place.clone()));
-        own.offered_at = at;
+        let known = self.sites.servers.entry(*server).or_insert_with(new);
+        known.expected = Some((*point, place.clone()));
+        known.offered_at = at;
     }
 
     pub(in crate::decide::compute) fn change_source_server(
@@ -151,7 +151,7 @@ impl Compute {
 }
 
 impl<'a> Rules<'a> {
-    /// Refuses a caller who does not reach every partition.
+    /// Refuses a caller who does not reach every customer.
     pub(in crate::decide::compute) fn require_all_customers(&self) -> Result<(), Refused> {
         allow(self.rights.reaches_all(), "that concerns all customers; ask an administrator of all")
     }
@@ -222,7 +222,7 @@ impl<'a> Rules<'a> {
         Ok(vec![SiteDefined { site: Site { name, id, key, pin: None, role } }.into()])
     }
 
-    /// Uses an invitation up. The same key may ask again, since it may have missed the answer.
+    /// Redeems an invitation. The same key may ask again, since it may have missed the answer.
     pub(in crate::decide::compute) fn record_pairing(
         &self,
         name: &str,
@@ -271,7 +271,7 @@ impl<'a> Rules<'a> {
         &self,
         name: &str,
         theirs: &str,
-        own: Option<&str>,
+        local_name: Option<&str>,
     ) -> Decided {
         self.rights.require(Privilege::ReplicationEdit)?;
         self.require_all_customers()?;
@@ -279,15 +279,15 @@ impl<'a> Rules<'a> {
         let mut policy = policy.clone();
         check_name("network", &theirs.to_ascii_lowercase())?;
         policy.networks.retain(|(other, _)| !other.eq_ignore_ascii_case(theirs));
-        if let Some(candidate) = own {
+        if let Some(candidate) = local_name {
             let advice = "is no network that this site's servers can use; `palisade network list` shows them";
-            let own = self
+            let local = self
                 .former_network(candidate, &policy.customer)
                 .ok_or_else(|| Refused::invalid("to", candidate, advice))?;
             if MAX_MAPPED_NETWORKS <= policy.networks.len() {
                 return Err(Refused::Full("mapped networks", MAX_MAPPED_NETWORKS));
             }
-            policy.networks.push((theirs.to_owned(), own.name.clone()));
+            policy.networks.push((theirs.to_owned(), local.name.clone()));
             policy.networks.sort();
         }
         Ok(with_policy(site, policy))
@@ -298,7 +298,7 @@ impl<'a> Rules<'a> {
         let site = self.site(name)?;
         let is_own = |point: &&RecoveryPoint| matches!(&point.purpose, SnapshotPurpose::FromSite(candidate) | SnapshotPurpose::SentToSite(candidate) if candidate == name);
         let points = Vec::from_iter(self.compute.points().filter(is_own));
-        if let Some(policy) = site.policy().filter(|_| !points.is_empty() && !with_points) {
+        if !points.is_empty() && !with_points && let Some(policy) = site.policy() {
             let role = SiteRole::Source(SourcePolicy { invitation: None, ..policy.clone() });
             return Ok(vec![SiteDefined { site: Site { pin: None, role, ..site.clone() } }.into()]);
         }

@@ -35,7 +35,7 @@ const HOUR: Duration = Duration::from_secs(3_600);
 const DAY: Duration = Duration::from_secs(86_400);
 
 impl SourceServer {
-    /// What may lie in a pool of a recovery point that has not arrived whole.
+    /// The leftover for a recovery point that has not arrived whole.
     pub(super) fn unfinished_point(&self, server: ServerId) -> Option<Leftover> {
         self.expected.as_ref().map(|(point, place)| leftover_in(place, server, LeftoverKind::Snapshot(*point)))
     }
@@ -89,8 +89,8 @@ impl Compute {
     /// and the streams of the later ones.
     pub fn bytes_of_source(&self, site: &str) -> u64 {
         let of_server = |(server, _)| {
-            self.points_from_site(server).enumerate().map(|(place, point)| {
-                let whole = self.facts(point).and_then(|facts| facts.bytes).filter(|_| place == 0);
+            self.points_from_site(server).enumerate().map(|(position, point)| {
+                let whole = if position == 0 { self.facts(point).and_then(|facts| facts.bytes) } else { None };
                 self.arrival_of(point).1.max(whole.unwrap_or(0))
             })
         };
@@ -103,7 +103,7 @@ impl Compute {
         Some(quota.saturating_sub(self.bytes_of_source(site)))
     }
 
-    /// Whether an id is that of a snapshot or a job of another server, or of an image.
+    /// Whether an id is that of a snapshot or a task of another server, or of an image.
     pub(in crate::decide::compute) fn is_point_of_another(&self, id: RecoveryPointId, server: ServerId) -> bool {
         let is_own = self.points_of(server).iter().any(|point| point.id == id);
         (self.facts.contains_key(&id) && !is_own)
@@ -117,7 +117,7 @@ impl Compute {
         let Some(next) = later.next().map(|point| point.id) else { return };
         drop(later);
         let is_oldest = self.points_from_site(dropped.server).next().is_some_and(|point| point.id == dropped.id);
-        let whole = self.facts(dropped).and_then(|facts| facts.bytes).filter(|_| is_oldest);
+        let whole = if is_oldest { self.facts(dropped).and_then(|facts| facts.bytes) } else { None };
         let bytes = self.arrival_of(dropped).1.max(whole.unwrap_or(0));
         if let Some(facts) = self.facts.get_mut(&next)
             && let Some((_, candidate)) = &mut facts.arrival
@@ -177,7 +177,9 @@ impl Rules<'_> {
         let place = self.pool_for_source(policy, copy.server, store)?;
         let known = self.compute.source_server(copy.server);
         let is_expected = known.is_some_and(|server| server.expected == Some((copy.point, place.clone())));
-        leftovers.extend(known.filter(|_| !is_expected).and_then(|server| server.unfinished_point(copy.server)));
+        if !is_expected {
+            leftovers.extend(known.and_then(|server| server.unfinished_point(copy.server)));
+        }
         let others = self
             .compute
             .servers_of_source(name)
@@ -188,7 +190,9 @@ impl Rules<'_> {
             .extend(others.into_iter().skip(MAX_OFFERS - 1).filter_map(|(id, server)| server.unfinished_point(id)));
         let expected = SitePointExpected { site: name.to_owned(), server: copy.server, point: copy.point, place };
         let mut events = self.mark_for_removal(None, leftovers);
-        events.extend((!is_expected).then(|| expected.into()));
+        if !is_expected {
+            events.push(expected.into());
+        }
         Ok(events)
     }
 
@@ -196,9 +200,11 @@ impl Rules<'_> {
         if MAX_FOUND_POINTS <= self.compute.points_of(server).len() {
             return Err(Refused::Full("recovery points of one server", MAX_FOUND_POINTS));
         }
-        match policy.quota_bytes.filter(|_| self.compute.room_of_source(name) == Some(0)) {
-            Some(quota) => Err(Refused::Conflict("quota_exceeded", quota_text(name, quota))),
-            None => Ok(()),
+        match policy.quota_bytes {
+            Some(quota) if self.compute.room_of_source(name) == Some(0) => {
+                Err(Refused::Conflict("quota_exceeded", quota_text(name, quota)))
+            }
+            _ => Ok(()),
         }
     }
 
@@ -217,7 +223,8 @@ impl Rules<'_> {
         Ok(PoolRef { host: policy.host, pool: pool.name.clone() })
     }
 
-    /// Holds the point that a stream does not build on. To keep a point again says that.
+    /// Holds the point that a stream does not build on. The log records that by keeping the point a
+    /// second time.
     pub(in crate::decide::compute) fn hold_bypassed_point(
         &self,
         name: &str,
@@ -252,8 +259,8 @@ impl Rules<'_> {
         let server = copy.server;
         let at = self.now.clock;
         let bytes = copy.bytes.unwrap_or(0);
-        // Transfers side by side have each had all the room that was left when they began.
-        if let Some(quota) = policy.quota_bytes.filter(|_| self.compute.room_of_source(name) < Some(bytes)) {
+        // Parallel transfers were each allowed all the quota that was left when they began.
+        if let Some(quota) = policy.quota_bytes && self.compute.room_of_source(name) < Some(bytes) {
             return Err(Refused::Conflict("quota_exceeded", quota_text(name, quota)));
         }
         let received = SitePointReceived { server, point: copy.point, at, bytes, answers_sip };

@@ -1,7 +1,7 @@
-//! What a source and its site tell each other of their servers between two copies.
+//! What a source and its site report to each other about their servers between two copies.
 //!
-//! A deleted server is named as such, and is never merely missing. So a new cluster that is paired
-//! in a lost source's place stops nothing at the site.
+//! A deleted server is reported as such, and is never merely missing. So a new cluster that is
+//! paired in a lost source's place stops nothing at the site.
 
 use log_format::event::{
     Event, TaskKind, PowerAtSiteSet, SettingsAtSource, SnapshotPurpose, SourceServerSet, SourceState,
@@ -18,7 +18,7 @@ use crate::decide::compute::state::sites::ReportedState;
 use crate::decide::compute::state::{Compute, ServerPhase};
 use crate::decide::compute::values::check_name;
 
-/// The most servers of which a source tells one site, deleted ones included.
+/// The most servers that a source reports to one site, deleted ones included.
 const MAX_REPORTED: usize = 2 * MAX_SERVERS;
 /// The most servers whose state one log entry records.
 const MAX_REPORTED_PER_ENTRY: usize = 64;
@@ -33,7 +33,9 @@ impl Compute {
         };
         let Some(pairing) = self.site(site).map(|state| state.site.id) else { return };
         let sent = self.sites.sent.entry(pairing).or_default();
-        sent.extend((!sent.contains(&id)).then_some(id));
+        if !sent.contains(&id) {
+            sent.push(id);
+        }
         if MAX_REPORTED < sent.len()
             && let Some(oldest) = sent.iter().position(|id| !self.servers.contains_key(id))
         {
@@ -46,7 +48,7 @@ impl Compute {
         self.site(site).and_then(|state| self.sites.sent.get(&state.site.id)).map_or(&[], Vec::as_slice)
     }
 
-    /// What this cluster tells its sites of a server.
+    /// What this cluster reports to its sites about a server.
     pub fn report_for_sites(&self, accounts: &Accounts, id: ServerId) -> ReportedServer {
         let Some(server) = self.server(id).filter(|server| self.state_of(server) != ServerPhase::Deleting) else {
             return ReportedServer { server: id, state: SourceState::Deleted, settings: None };
@@ -68,8 +70,8 @@ impl Compute {
         ReportedServer { server: id, state, settings: Some(settings) }
     }
 
-    /// Those of a site's servers, each with whether it is switched on there, for which the log has
-    /// the opposite.
+    /// The servers whose power state at a site differs from the log's, each with whether it is
+    /// switched on there.
     pub fn unrecorded_from_site(&self, site: &str, servers: &[(ServerId, bool)]) -> Vec<(ServerId, bool)> {
         let is_unrecorded = |(id, is_on): &(ServerId, bool)| {
             self.taken_over_by(*id).is_some_and(|away| away.site == site && away.is_off == *is_on)
@@ -80,7 +82,8 @@ impl Compute {
 
 /// The site's side.
 impl Compute {
-    /// What a source has told of its server; `None`: nothing, as a source of version 0.1.0.
+    /// What a source has reported about its server; `None`: nothing, as with a source of version
+    /// 0.1.0.
     pub fn reported_state_of(&self, server: ServerId) -> Option<&ReportedState> {
         self.sites.reported.get(&server)
     }
@@ -115,21 +118,22 @@ impl Compute {
         taken.map(|server| (state.site.other_id(server.id), !self.is_off_here(server.id))).collect()
     }
 
-    /// What a source has told and the log lacks, with the ids of this cluster, in parts that fit a
-    /// log entry.
+    /// What a source has reported and the log lacks, with the ids of this cluster, in parts that
+    /// fit a log entry.
     pub fn unrecorded_from_source(&self, site: &str, reported: Vec<ReportedServer>) -> Vec<Vec<ReportedServer>> {
         let Some(pairing) = self.site(site).map(|state| &state.site) else { return Vec::new() };
-        let own = reported.into_iter().take(MAX_REPORTED).map(|ReportedServer { server, state, settings }| {
+        let translated = reported.into_iter().take(MAX_REPORTED).map(|ReportedServer { server, state, settings }| {
             let settings = settings.filter(is_valid);
             let settings =
                 settings.map(|source| SettingsAtSource { ancestor: pairing.other_id(source.ancestor), ..source });
             ReportedServer { server: pairing.other_id(server), state, settings }
         });
-        let news = Vec::from_iter(own.filter(|reported| self.is_unrecorded(site, reported)));
-        news.chunks(MAX_REPORTED_PER_ENTRY).map(<[ReportedServer]>::to_vec).collect()
+        let unrecorded = Vec::from_iter(translated.filter(|reported| self.is_unrecorded(site, reported)));
+        unrecorded.chunks(MAX_REPORTED_PER_ENTRY).map(<[ReportedServer]>::to_vec).collect()
     }
 
-    /// A source can speak only of its own servers, and of those that it has yet to send.
+    /// Whether the log lacks a report. A source can report only its own servers, and those that it
+    /// has yet to send.
     fn is_unrecorded(&self, site: &str, reported: &ReportedServer) -> bool {
         match (self.reported_state_of(reported.server), self.source_server(reported.server)) {
             (Some(known), _) => {
@@ -188,7 +192,8 @@ impl Rules<'_> {
         let server = self.compute.server(id);
         let is_on = server.is_some_and(|server| server.is_on || (is_returning && !self.compute.is_off_here(id)));
         let is_stopped_here = is_barred && (was_stopped || (has_changed && is_on));
-        let power = server.filter(|_| is_stopped_here != was_stopped && !is_returning).map(|server| {
+        let to_switch = if is_stopped_here != was_stopped && !is_returning { server } else { None };
+        let power = to_switch.map(|server| {
             let subject = server.subject();
             let grace_seconds = server.profile.grace_seconds;
             ServerPowerSet { subject, is_on: !is_stopped_here, grace_seconds }.into()

@@ -20,7 +20,7 @@ use crate::decide::compute::state::{Compute, Server, ServerPhase};
 use crate::decide::compute::values::LONGEST_NAME;
 use crate::decide::{MAX_FEED_NAME, MAX_FEED_SECONDS, MAX_FEEDS, Refused};
 
-/// What the URL of a feed begins with if a source sends its entries.
+/// The prefix of a feed's URL if a source sends its entries.
 pub const SITE_FEED_SCHEME: &str = "site:";
 /// The most servers that one log entry starts again after a failed failback.
 const MAX_RESTARTS_PER_ENTRY: usize = 256;
@@ -50,7 +50,7 @@ impl Compute {
         here.filter(|server| !matches!(self.state_of(server), ServerPhase::Creating | ServerPhase::Deleting))
     }
 
-    /// The networks of a source's server for which none stands here.
+    /// The networks of a source's server that are not mapped to a local one.
     pub fn unmapped_networks<'a>(&self, spec: &'a ServerSpec, policy: &SourcePolicy) -> Vec<&'a str> {
         let names = spec.addresses().map(|address| address.network.as_str());
         let mut unmapped = Vec::from_iter(names.filter(|name| self.mapped_range(name, policy).is_none()));
@@ -59,13 +59,13 @@ impl Compute {
     }
 
     fn mapped_range(&self, theirs: &str, policy: &SourcePolicy) -> Option<(&String, IpNet)> {
-        let (_, own) = policy.networks.iter().find(|(name, _)| name.eq_ignore_ascii_case(theirs))?;
-        self.network(own).map(|network| (&network.name, network.range))
+        let (_, local) = policy.networks.iter().find(|(name, _)| name.eq_ignore_ascii_case(theirs))?;
+        self.network(local).map(|network| (&network.name, network.range))
     }
 
-    /// The settings that the source has last sent for a server, with the name, the addresses and the
-    /// trunks that it has told since. A card keeps the MAC address of the recovery point. A snapshot
-    /// for a failback has the settings of this cluster, so these do not count.
+    /// The settings that the source has last sent for a server, with the name, the addresses and
+    /// the trunks that it has reported since. A NIC keeps the MAC address of the recovery point. A
+    /// snapshot for a failback has the settings of this cluster, so these do not count.
     pub fn spec_at_source(&self, point: &RecoveryPoint) -> ServerSpec {
         let is_sent = |point: &&RecoveryPoint| self.facts(point).is_some_and(|facts| facts.arrival.is_some());
         let sent = Some(point).filter(is_sent).or_else(|| self.points_from_site(point.server).rfind(is_sent));
@@ -106,15 +106,15 @@ impl Compute {
         })
     }
 
-    /// Whether an address waits for the takeover of a server other than `own`. A deleted server may
-    /// have the address of one that was restored from it.
+    /// Whether an address is reserved for the takeover of a server other than `except`. A deleted
+    /// server may have the address of one that was restored from it.
     pub(in crate::decide::compute) fn is_kept_for_another(
         &self,
         address: IpAddr,
-        own: Option<ServerId>,
+        except: Option<ServerId>,
     ) -> bool {
         let is_own = |id| {
-            own.is_some_and(|server| {
+            except.is_some_and(|server| {
                 server == id || (self.ancestor_of(server) == self.ancestor_of(id) && self.points_of(id).is_empty())
             })
         };
@@ -165,7 +165,7 @@ impl<'a> Rules<'a> {
     }
 
     /// The settings of a source's server here. An address keeps its host part if that is free, and
-    /// a card its MAC address. A name that is taken gets the source's name behind it.
+    /// a NIC its MAC address. A name that is taken gets the source's name as a suffix.
     fn spec_at_site(
         &self,
         site: &str, policy: &SourcePolicy,
@@ -201,7 +201,9 @@ impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn record_lists(
         &self,
         site: &str,
-        file: SharedFile, (entries, left_out): (u32, u32),
+        file: SharedFile,
+        entries: u32,
+        left_out: u32,
         mut allowed: Vec<IpNet>,
     ) -> Decided {
         self.source(site)?;
@@ -244,8 +246,8 @@ impl<'a> Rules<'a> {
         self.compute.taken_from(site).find(|server| server.id == id)
     }
 
-    /// Does the next thing for a snapshot that a source wants for its failback: stops the server
-    /// if it is the last one, and then starts the job that takes it.
+    /// Does the next thing for a snapshot that a source wants for its failback: stops the server if
+    /// it is the last one, and then starts the task that takes it.
     pub(in crate::decide::compute) fn snapshot_for_source(
         &self,
         name: &str,
@@ -254,46 +256,45 @@ impl<'a> Rules<'a> {
     ) -> Decided {
         let (site, policy) = self.source(name)?;
         let refuse = |detail: String| Err(Refused::Conflict("cannot_fail_back", detail));
-        let Some(server_record) = self.taken_server(&site.name, id) else {
+        let Some(server) = self.taken_server(&site.name, id) else {
             return refuse("the site does not have this server any more".to_owned());
         };
-        let server = &server_record.profile.name;
+        let server_name = &server.profile.name;
         let task = TaskId::new(point.get());
-        if server_record.place.host != policy.host {
+        if server.place.host != policy.host {
             let host = self.host_name(policy.host);
             return refuse(format!(
-                "{server} has moved at the site; run `palisade server move {server} --to {host}` there"
-            ));
-        }
-        if self.compute.is_point_of_another(point, id) || MAX_FOUND_POINTS <= self.compute.points_of(id).len()
-        {
-            return Err(Refused::Exists("recovery point", point.to_string()));
-        }
-        let is_held = self.compute.source_server(id).is_some_and(|source_server| source_server.returning == Some(point));
-        match self.compute.task(task).map(|task| (task, task.end.as_ref().map(|(_, outcome)| outcome))) {
-            Some(_) if is_last && !is_held => refuse(format!("{server} was started again at the site")),
-            Some((_, Some(TaskOutcome::Failed(problem)))) => {
-                refuse(format!("the site cannot take a snapshot of {server}: {problem}"))
-            }
-            Some((_, Some(TaskOutcome::Cancelled(_)))) => {
-                refuse(format!("another task at the site has cancelled the snapshot of {server}"))
+                "{server_name} has moved at the site; run `palisade server move {server_name} --to {host}` there"
+                ));
+                }
+                if self.compute.is_point_of_another(point, id) || MAX_FOUND_POINTS <= self.compute.points_of(id).len() {
+                return Err(Refused::Exists("recovery point", point.to_string()));
+                }
+                let is_held = self.compute.source_server(id).is_some_and(|source_server| source_server.returning == Some(point));
+                match self.compute.task(task).map(|task| (task, task.end.as_ref().map(|(_, outcome)| outcome))) {
+                Some(_) if is_last && !is_held => refuse(format!("{server_name} was started again at the site")),
+                Some((_, Some(TaskOutcome::Failed(problem)))) => {
+                refuse(format!("the site cannot take a snapshot of {server_name}: {problem}"))
+                }
+                Some((_, Some(TaskOutcome::Cancelled(_)))) => {
+                refuse(format!("another task at the site has cancelled the snapshot of {server_name}"))
             }
             Some(_) => Ok(Vec::new()),
             None if is_last && !is_held => {
-                let subject = server_record.subject();
-                let grace_seconds = server_record.profile.grace_seconds;
+                let subject = server.subject();
+                let grace_seconds = server.profile.grace_seconds;
                 let stop = ServerPowerSet { subject: subject.clone(), is_on: false, grace_seconds };
                 let location = ServerLocation::Returning(point);
                 Ok(vec![ServerLocationSet { site: name.to_owned(), subject, location }.into(), stop.into()])
             }
-            None if is_last && self.compute.state_of(server_record) != ServerPhase::Stopped => Ok(Vec::new()),
+            None if is_last && self.compute.state_of(server) != ServerPhase::Stopped => Ok(Vec::new()),
             None => {
-                self.refuse_if_busy(server_record, |task| task.controls_start_and_stop() || task.has_own_epoch())?;
-                let at = server_record.place.clone();
+                self.refuse_if_busy(server, |task| task.controls_start_and_stop() || task.has_own_epoch())?;
+                let at = server.place.clone();
                 let purpose = SnapshotPurpose::FromSite(name.to_owned());
                 let work =
                     TaskKind::Copy { run: RunId::new(point.get()), to: at.clone(), purpose, limit_mbps: None };
-                Ok(vec![TaskStarted { task, subject: Some(server_record.subject()), at, work, by: self.actor() }.into()])
+                Ok(vec![TaskStarted { task, subject: Some(server.subject()), at, work, by: self.actor() }.into()])
             }
         }
     }
@@ -321,7 +322,7 @@ impl<'a> Rules<'a> {
         };
         if let Some((server, _)) = stopped().find(is_back) {
             let is_last = self.compute.taken_from(&site.name).count() == 1;
-            let lists = self.switch_lists(name, RuleMode::Off).filter(|_| is_last);
+            let lists = if is_last { self.switch_lists(name, RuleMode::Off) } else { None };
             return Ok([
                 vec![set(server, ServerLocation::AtSource).into()],
                 self.delete(server.id, true)?,

@@ -1,4 +1,4 @@
-//! The state of batches: which servers wait, which are at work, and how the others have ended.
+//! The state of batches: which servers wait, which are running, and how the others have ended.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,8 @@ use serde::{Deserialize, Serialize};
 
 use super::Compute;
 
-/// The most ended batches that the state keeps, and the most servers in all of them.
+/// The most ended batches that the state keeps. The next constant limits the servers in all of
+/// them.
 const MAX_ENDED_BATCHES: usize = 64;
 const MAX_ENDED_ITEMS: usize = 9_000;
 
@@ -20,25 +21,24 @@ const MAX_ENDED_ITEMS: usize = 9_000;
 pub struct Batch {
     /// The work, its servers and its author.
     pub order: BatchOrdered,
-    /// The command that asked.
+    /// The command that ordered the batch.
     pub command: CommandId,
-    /// The servers, with the names and partitions that they had then.
+    /// The servers, with the names and customers that they had then.
     pub subjects: Vec<Subject>,
-    /// The turns that have come.
+    /// The servers whose work has begun, and how far each is.
     #[serde(rename = "turns")]
     pub items: BTreeMap<ServerId, BatchItem>,
-    /// Whether the other servers get none.
+    /// Whether the waiting servers are skipped.
     pub is_cancelled: bool,
     /// The waiting servers that a later order has switched the other way.
     pub(in crate::decide::compute) overruled: BTreeSet<ServerId>,
-    /// When it was asked for.
     pub started_at: Timestamp,
-    /// When its last turn ended.
+    /// When its last item ended.
     pub ended_at: Option<Timestamp>,
-    /// What it runs, if it is an update.
+    /// The command that the batch runs, if it is an update.
     #[serde(default)]
     pub update: Option<UpdateCommand>,
-    /// The job that has updated each server. Its turn may have gone on with a rollback.
+    /// The task that has updated each server. The server's item may have gone on with a rollback.
     #[serde(default)]
     pub updated_by: BTreeMap<ServerId, TaskId>,
 }
@@ -53,9 +53,10 @@ const fn power_of(action: BatchAction) -> Option<bool> {
 }
 
 impl Batch {
-    /// The servers whose turns are still to come, the next one first.
+    /// The servers whose work has yet to begin, the next one first.
     pub(in crate::decide::compute) fn waiting(&self) -> impl Iterator<Item = ServerId> {
-        self.order.servers.iter().copied().skip(self.items.len()).take_while(|_| !self.is_cancelled)
+        let servers: &[ServerId] = if self.is_cancelled { &[] } else { &self.order.servers };
+        servers.iter().copied().skip(self.items.len())
     }
 
     pub(in crate::decide::compute) fn running(&self) -> impl Iterator<Item = &BatchItem> {
@@ -84,13 +85,14 @@ impl Compute {
         alike.any(|batch| !batch.overruled.contains(&id) && batch.waiting().any(|server| server == id))
     }
 
-    /// The newer order counts, so no earlier batch switches these servers the other way.
+    /// Keeps earlier batches from switching these servers the other way, since the newer command
+    /// wins.
     pub(super) fn overrule_batches(&mut self, servers: &[ServerId], is_on: bool) {
         for batch in self.batches.iter_mut().filter(|batch| power_of(batch.order.work.action) == Some(!is_on))
         {
             let servers = BTreeSet::from_iter(servers.iter().copied());
-            let own = Vec::from_iter(batch.waiting().filter(|id| servers.contains(id)));
-            batch.overruled.extend(own);
+            let overruled = Vec::from_iter(batch.waiting().filter(|id| servers.contains(id)));
+            batch.overruled.extend(overruled);
         }
     }
 
@@ -120,7 +122,9 @@ impl Compute {
 
     pub(super) fn note_update(&mut self, started: &TaskStarted, at: Timestamp) {
         if let (TaskKind::Update { batch, .. }, Some(subject)) = (&started.work, &started.subject) {
-            self.change_batch(*batch, at, |batch| _ = batch.updated_by.insert(subject.id, started.task));
+            self.change_batch(*batch, at, |batch| {
+                batch.updated_by.insert(subject.id, started.task);
+            });
         }
     }
 

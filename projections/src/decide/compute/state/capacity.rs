@@ -27,7 +27,7 @@ impl Capacities {
 
     pub(super) fn apply_pool_judged(&mut self, judged: &PoolJudged, at: Timestamp) {
         let last = self.warnings.get(&judged.place).map(|warning| warning.mailed_at);
-        let mailed_at = last.filter(|_| !self.is_mail_due(judged, at)).unwrap_or(at);
+        let mailed_at = if self.is_mail_due(judged, at) { at } else { last.unwrap_or(at) };
         self.warnings
             .insert(judged.place.clone(), PoolWarning { is_nearly_full: judged.is_nearly_full, mailed_at });
     }

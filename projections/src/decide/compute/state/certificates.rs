@@ -18,8 +18,8 @@ use self::exposure::Placed;
 use super::{Compute, Server};
 use crate::decide::SYSTEM;
 
-/// The pause after a first failure doubles up to the second one. Let's Encrypt allows five failed
-/// proofs of a name in an hour.
+/// The first and the longest pause after a failed order; it doubles in between. Let's Encrypt
+/// allows five failed validations of a name in an hour.
 const PAUSES: (Duration, Duration) = (Duration::from_secs(120), Duration::from_secs(6 * 3_600));
 /// For how long an order counts against the customer who has caused it.
 const CHARGED_FOR: Duration = Duration::from_secs(7 * 86_400);
@@ -50,7 +50,7 @@ impl Owner {
 /// What the log knows of one certificate.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct CertificateRecord {
-    /// The newest one that an authority has issued.
+    /// The newest certificate that was issued.
     pub issued: Option<CertificateIssued>,
     /// The last order, if it has failed.
     pub failed: Option<CertificateFailed>,
@@ -64,7 +64,7 @@ pub struct CertificateRecord {
     /// When `issued` is to be replaced, because its key has left the server.
     #[serde(default)]
     replace_at: Option<Timestamp>,
-    /// That time for the last certificate which had one.
+    /// The `replace_at` of the last certificate that had one.
     #[serde(default)]
     last_replace_at: Option<Timestamp>,
 }
@@ -72,7 +72,7 @@ pub struct CertificateRecord {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(in crate::decide::compute) struct Certificates {
     account: Option<AcmeSet>,
-    /// A server's names are in its settings.
+    /// The records by owner. A server's names are in its settings.
     all: BTreeMap<Owner, CertificateRecord>,
     given: BTreeMap<String, Vec<String>>,
     /// When each customer has caused orders.
@@ -85,7 +85,7 @@ pub(in crate::decide::compute) struct Certificates {
     placed: BTreeMap<ServerId, Vec<Placed>>,
 }
 
-/// The names that a customer was given, and the times of the orders that count against him.
+/// The names that a customer was given, and the times of the orders that count against it.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct CustomerCertificates {
     names: Vec<String>,
@@ -99,14 +99,15 @@ pub struct Certificate<'a> {
     pub server: Option<&'a Server>,
     /// The names that it should have.
     pub names: &'a [String],
-    /// Its orders.
+    /// The results of its orders.
     pub record: &'a CertificateRecord,
     directory: &'a str,
     limited: &'a BTreeMap<String, Timestamp>,
 }
 
 impl<'a> Certificate<'a> {
-    /// Whether its server runs. Another one can neither prove a name nor take a certificate.
+    /// Whether its server runs. A stopped server can neither validate a name nor take a
+    /// certificate.
     pub fn is_running(self) -> bool {
         self.server.is_none_or(|server| server.is_on && matches!(server.condition.0, Condition::Running(_)))
     }
@@ -136,10 +137,13 @@ impl<'a> Certificate<'a> {
         issued.is_some_and(|issued| self.names.iter().all(|name| issued.names.contains(name)))
     }
 
-    /// Until when a rate limit, which any order for the same domain has met, holds it up.
+    /// Until when a rate limit of the authority holds this certificate up. Any order for the same
+    /// domain may have hit that limit.
     pub fn limited_until(self) -> Option<Timestamp> {
-        let limits = self.names.iter().filter_map(|name| self.limited.get(domain_of(name)));
-        limits.max().copied().filter(|_| !self.is_renewal())
+        if self.is_renewal() {
+            return None;
+        }
+        self.names.iter().filter_map(|name| self.limited.get(domain_of(name))).max().copied()
     }
 
     /// What the server's host has reported about the newest certificate in the present run.
@@ -171,7 +175,8 @@ impl Certificates {
         }
     }
 
-    /// A name that another customer was given meanwhile stays his.
+    /// Gives a returning customer the former names, except those that another customer was given
+    /// meanwhile.
     pub(super) fn give_back(&mut self, customer: &str, had: CustomerCertificates) {
         let CustomerCertificates { mut names, orders } = had;
         for (_, theirs) in self.given.iter().filter(|(to, _)| *to != SYSTEM) {
@@ -201,29 +206,31 @@ impl Certificates {
         self.given.insert(given.customer.clone(), given.names.clone());
     }
 
-    /// `has_names`: whether its owner has any afterwards.
+    /// `has_names` says whether the certificate's owner has any names after the change.
     fn apply_changed(&mut self, changed: &CertificateChanged, has_names: bool, at: Timestamp) {
         let CertificateChanged { server, name, change, is_charged } = changed;
-        if let Some(server) = server.as_ref().filter(|_| *is_charged) {
+        if *is_charged && let Some(server) = server {
             let times = self.charged.entry(server.customer.clone()).or_default();
             times.retain(|earlier| at.since(*earlier) < CHARGED_FOR);
             times.push(at);
         }
         let owner = Owner::of(server.as_ref(), std::slice::from_ref(name));
-        let mut own = self.all.remove(&owner).unwrap_or_default();
-        own.failures = 0;
+        let mut record = self.all.remove(&owner).unwrap_or_default();
+        record.failures = 0;
         match change {
             CertificateChange::Add => {}
-            CertificateChange::Renew => own.wants_renewal = true,
-            // That name may be the one that has failed.
-            CertificateChange::Remove => own.failed = None,
+            CertificateChange::Renew => record.wants_renewal = true,
+            // The removed name may be the one that has failed.
+            CertificateChange::Remove => record.failed = None,
         }
-        self.all.extend(has_names.then_some((owner, own)));
+        if has_names {
+            self.all.insert(owner, record);
+        }
     }
 
     pub(super) fn apply_rescheduled(&mut self, new: &RenewalRescheduled) {
-        let own = self.all.get_mut(&Owner::of(new.server.as_ref(), &new.names));
-        if let Some(issued) = own.and_then(|record| record.issued.as_mut()).filter(|certificate_issued| certificate_issued.serial == new.serial) {
+        let record = self.all.get_mut(&Owner::of(new.server.as_ref(), &new.names));
+        if let Some(issued) = record.and_then(|record| record.issued.as_mut()) && issued.serial == new.serial {
             issued.renew_at = new.renew_at;
         }
     }
@@ -240,7 +247,7 @@ impl Certificates {
 
     pub(super) fn apply_failed(&mut self, failed: &CertificateFailed) {
         self.limited.retain(|_, until| failed.at < *until);
-        if let Some(until) = failed.not_before.filter(|_| failed.is_rate_limited()) {
+        if failed.is_rate_limited() && let Some(until) = failed.not_before {
             self.limited.extend(failed.names.iter().map(|name| (domain_of(name).to_owned(), until)));
         }
         self.all.entry(Owner::of(failed.server.as_ref(), &failed.names)).and_modify(|record| {
@@ -357,7 +364,10 @@ impl Compute {
         let is_old = !self.has(Feature::Reachability);
         #[cfg(bug = "trial_takes_name")]
         let is_old = is_old || log_format::planted::is_on("trial_takes_name");
-        let had = deleted.reachability().names.iter().filter(|_| is_old);
+        if !is_old {
+            return;
+        }
+        let had = deleted.reachability().names.iter();
         let names = Vec::from_iter(had.filter(|name| self.certificate(name).is_none()).cloned());
         if names.is_empty() {
             return;

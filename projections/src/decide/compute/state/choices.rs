@@ -30,12 +30,13 @@ impl Choice {
     }
 }
 
-/// It begins at level 18, since the saved states before that do not say what was chosen.
+/// The settings that no person has chosen. Tracking begins at level 18, since earlier saved states
+/// do not record choices.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(in crate::decide::compute) struct Choices {
     /// The settings that no event is known to have set. It only shrinks.
     pub(in crate::decide::compute) open: BTreeSet<Choice>,
-    /// Whether that also holds for the events before level 18.
+    /// Whether `open` also accounts for the events before level 18.
     pub(in crate::decide::compute) knows_earlier: bool,
 }
 

@@ -8,13 +8,12 @@ use log_format::ids::{RecoveryPointId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-/// The result of the last test boot of a recovery point or backup.
+/// The result of the last restore test of a recovery point or backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Check")]
 pub struct RestoreTestResult {
-    /// When the test boot ended.
     pub at: Timestamp,
-    /// Why the test boot failed; `None`: it passed.
+    /// Why the restore test failed; `None`: it passed.
     pub problem: Option<Problem>,
 }
 
@@ -28,7 +27,7 @@ pub struct RecoveryPointFacts {
     pub answered_sip: bool,
     /// The snapshot's size in bytes, once it has been measured.
     pub bytes: Option<u64>,
-    /// The result of the snapshot's last test boot.
+    /// The result of the snapshot's last restore test.
     #[serde(rename = "check")]
     pub restore_test: Option<RestoreTestResult>,
     /// When a source's recovery point arrived, and the bytes that it counts against the quota.
@@ -45,10 +44,10 @@ pub struct RecoveryPointFacts {
     /// Whether it is kept because its server's disk may have gone back to a time before it.
     #[serde(default)]
     pub is_newer_than_disk: bool,
-    /// When a source has sent a point that does not build on this one, its newest until then.
+    /// When a source sent a point that does not build on this one, which was its newest until then.
     #[serde(default)]
     pub bypassed_at: Option<Timestamp>,
-    /// Whether the server answered on the phones' way when the snapshot was taken.
+    /// Whether the server answered on the route that phones use when the snapshot was taken.
     #[serde(default)]
     pub was_reached: bool,
 }
@@ -108,7 +107,7 @@ pub(in crate::decide::compute) struct Deleted {
 pub struct RepositoryState {
     /// The repository's address and secrets.
     pub repository: Repository,
-    /// Whether it was opened once. Until then it is made if there is none.
+    /// Whether the repository was ever opened. Until then it is created if it does not exist.
     pub is_open: bool,
     /// The backups that are to be removed from it, each with the time at which it expired.
     pub expired: BTreeMap<RecoveryPointId, Timestamp>,
@@ -127,7 +126,7 @@ pub struct RepositoryState {
     /// Whether its server has refused a removal since its settings were last saved.
     pub refuses_removal: bool,
     pub checks: RepositoryChecks,
-    /// The hosts that have its folder from another machine.
+    /// The hosts that have mounted its folder from another machine.
     pub mounted_at: Vec<log_format::ids::HostId>,
 }
 
@@ -143,11 +142,11 @@ impl RepositoryState {
     }
 }
 
-/// When something was proven: a server's backups in one dataset, or a repository.
+/// When something was tested: a server's backups in one dataset, or a repository.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename = "Proofs")]
 pub struct TestTimes {
-    /// Since when there is something to prove.
+    /// Since when there is something to test.
     pub(in crate::decide::compute) since: Timestamp,
     /// The last attempt.
     pub(in crate::decide::compute) tried_at: Option<Timestamp>,
@@ -162,13 +161,13 @@ pub struct RepositoryChecks {
     /// The checks that have read data.
     #[serde(rename = "proofs")]
     pub times: TestTimes,
-    /// What the task that is at work reads.
+    /// The share that the running task reads.
     pub reading: Option<DataShare>,
     /// A share that has damaged files, or may have. It is read again until it has none.
     pub(in crate::decide::compute) suspect: Option<DataShare>,
     /// The number of the last share that the daily checks have read.
     pub(in crate::decide::compute) last_share: u8,
-    /// The present finding; `None`: it was never checked.
+    /// The result of the last check; `None`: the repository was never checked.
     pub integrity: Option<Integrity>,
 }
 

@@ -42,11 +42,11 @@ impl Limits {
 
     /// Whether an option stays within these limits.
     pub(in crate::decide::compute) fn admit(&self, option: &ServerOption) -> bool {
-        let own = self.0.iter().find(|vps_option| vps_option.name() == option.name()).and_then(amount_of);
-        own.is_none_or(|most| amount_of(option).is_some_and(|amount| amount <= most))
+        let limit = self.0.iter().find(|limit| limit.name() == option.name()).and_then(amount_of);
+        limit.is_none_or(|most| amount_of(option).is_some_and(|amount| amount <= most))
     }
 
-    /// Of each limit, the lower one of these and the others.
+    /// Combines two sets of limits, taking the lower value of each.
     #[must_use]
     pub(in crate::decide::compute) fn and(mut self, others: Option<&Self>) -> Self {
         for limit in others.iter().flat_map(|others| &others.0) {
@@ -75,17 +75,17 @@ pub(in crate::decide::compute) struct Imposed {
     pub(in crate::decide::compute) grace_seconds: u32,
 }
 
-/// Each map has at most one entry for a partition, or for a server.
+/// Each map has at most one entry for a customer, or for a server.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(rename = "Terms")]
 pub(in crate::decide::compute) struct CustomerLimits {
-    /// The limits for all servers of a partition.
+    /// The limits for all servers of a customer.
     #[serde(rename = "of_partitions")]
     pub(in crate::decide::compute) of_customers: BTreeMap<String, Limits>,
     pub(in crate::decide::compute) of_servers: BTreeMap<ServerId, Imposed>,
-    /// The lowest limits that the deleted servers of a partition had from the provider.
+    /// The lowest limits that the deleted servers of a customer had from the provider.
     pub(in crate::decide::compute) of_deleted: BTreeMap<String, Limits>,
-    /// The partitions whose default quota of memory is a share of the cluster.
+    /// The customers whose default quota of memory is a share of the cluster.
     pub(in crate::decide::compute) with_share: BTreeSet<String>,
     pub(in crate::decide::compute) suspended: BTreeSet<String>,
     /// The last measured size of the volumes that were larger than their settings say.

@@ -1,4 +1,4 @@
-//! The lists, unblocks and countries of each partition.
+//! The lists, unblocks and countries of each customer.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -17,12 +17,11 @@ pub(in crate::decide::compute) static NO_LISTS: CustomerLists = CustomerLists {
     geo: GeoProtection { is_on: false, policy: GeoPolicy::Deny, countries: Vec::new() },
 };
 
-/// An entry on one of a partition's lists.
+/// An entry on one of a customer's lists.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "PartitionEntry")]
 pub struct CustomerEntry {
     pub list: AddressList,
-    /// When it was made.
     pub since: Timestamp,
     /// When it ends; `None`: when a user removes it.
     pub until: Option<Timestamp>,
@@ -30,16 +29,15 @@ pub struct CustomerEntry {
     pub note: Text,
 }
 
-/// The time in which an address's blocks do not apply at a partition's systems.
+/// The time in which an address's blocks do not apply at a customer's systems.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Unblock {
-    /// Its start.
     pub since: Timestamp,
-    /// Its end at the latest.
+    /// When the unblock ends at the latest.
     pub until: Timestamp,
 }
 
-/// What a partition has decided for its systems. What has ended stays until its next change.
+/// What a customer has decided for its systems. What has ended stays until its next change.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "PartitionLists")]
 pub struct CustomerLists {
@@ -78,17 +76,17 @@ impl CustomerLists {
     }
 }
 
-/// The lists of all partitions that have any.
+/// The lists of all customers that have any.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(in crate::decide::compute) struct AllLists {
     #[serde(rename = "by_partition")]
     pub(in crate::decide::compute) by_customer: BTreeMap<String, CustomerLists>,
-    /// The partitions that have unblocked each address; derived from `by_partition`.
+    /// The customers that have unblocked each address; derived from the lists.
     pub(in crate::decide::compute) by_address: BTreeMap<IpAddr, Vec<String>>,
 }
 
 impl AllLists {
-    /// Changes the lists of a partition, and forgets what has ended in them.
+    /// Changes the lists of a customer, and forgets what has ended in them.
     fn change(&mut self, customer: &str, at: Timestamp, change: impl FnOnce(&mut CustomerLists)) {
         let mut lists = self.take(customer);
         change(&mut lists);
@@ -102,18 +100,20 @@ impl AllLists {
         }
     }
 
-    /// Removes the lists of a partition.
+    /// Removes the lists of a customer.
     pub(in crate::decide::compute) fn take(&mut self, customer: &str) -> CustomerLists {
         let lists = self.by_customer.remove(customer).unwrap_or_default();
         for address in lists.unblocks.keys() {
             let mut others = self.by_address.remove(address).unwrap_or_default();
             others.retain(|other| other != customer);
-            self.by_address.extend((!others.is_empty()).then_some((*address, others)));
+            if !others.is_empty() {
+                self.by_address.insert(*address, others);
+            }
         }
         lists
     }
 
-    /// Gives a partition that comes back its lists and countries. Its unblocks are decided again.
+    /// Gives a customer that comes back its lists and countries. Its unblocks are decided again.
     pub(super) fn give_back(&mut self, customer: &str, old: CustomerLists) {
         self.change(customer, Timestamp::ZERO, |lists| (lists.entries, lists.geo) = (old.entries, old.geo));
     }
@@ -121,16 +121,22 @@ impl AllLists {
     pub(super) fn apply_listed(&mut self, event: &CustomerListed, at: Timestamp) {
         let entry =
             CustomerEntry { list: event.list, since: at, until: event.until, note: event.note.clone() };
-        self.change(&event.customer, at, |lists| _ = lists.entries.insert(event.network, entry));
+        self.change(&event.customer, at, |lists| {
+            lists.entries.insert(event.network, entry);
+        });
     }
 
     pub(super) fn apply_delisted(&mut self, event: &CustomerDelisted, at: Timestamp) {
-        self.change(&event.customer, at, |lists| _ = lists.entries.remove(&event.network));
+        self.change(&event.customer, at, |lists| {
+            lists.entries.remove(&event.network);
+        });
     }
 
     pub(super) fn apply_unblocked(&mut self, event: &CustomerUnblocked, at: Timestamp) {
         let unblock = Unblock { since: at, until: event.until };
-        self.change(&event.customer, at, |lists| _ = lists.unblocks.insert(event.source, unblock));
+        self.change(&event.customer, at, |lists| {
+            lists.unblocks.insert(event.source, unblock);
+        });
     }
 
     pub(super) fn apply_unblock_ended(
@@ -140,7 +146,9 @@ impl AllLists {
     ) {
         let all = self.by_address.get(source).cloned().unwrap_or_default();
         for name in all.iter().filter(|name| customer.as_ref().is_none_or(|meant| meant == *name)) {
-            self.change(name, at, |lists| _ = lists.unblocks.remove(source));
+            self.change(name, at, |lists| {
+                lists.unblocks.remove(source);
+            });
         }
     }
 

@@ -15,10 +15,12 @@ use crate::decide::Calendar;
 pub const DEFAULT_COPIES: &str = "default_copies";
 /// The cluster's own backup job.
 pub const DEFAULT_BACKUPS: &str = "default_backups";
-/// What stands before a dataset's name in that of the job for servers that name it themselves.
+/// The prefix of the job for servers that choose a dataset themselves. The dataset's name follows
+/// it.
 pub(in crate::decide::compute) const BACKUPS_IN: &str = "backups_";
 
-/// What the defaults and a server's own settings make of it. The jobs may not exist yet.
+/// The protection that follows from the defaults and a server's own settings. The jobs may not
+/// exist yet.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename = "Safety")]
 pub struct EffectiveDefaults {
@@ -41,15 +43,15 @@ impl EffectiveDefaults {
 }
 
 impl ScheduleState {
-    /// Whether the cluster has made this job for its defaults, and no person.
+    /// Whether the cluster, and not a person, has made this job for the defaults.
     pub fn is_of_cluster(&self) -> bool {
         self.schedule.name.contains('_')
     }
 
     /// The minutes between two copies of a server.
     pub fn cycle_of(&self, server: &Server) -> u16 {
-        let own = server.safety.copies.as_ref().filter(|(schedule, _)| *schedule == self.schedule.name);
-        own.map_or(self.schedule.cycle_minutes, |(_, minutes)| *minutes)
+        let copies = server.safety.copies.as_ref().filter(|(schedule, _)| *schedule == self.schedule.name);
+        copies.map_or(self.schedule.cycle_minutes, |(_, minutes)| *minutes)
     }
 
     /// Who takes a server over from this job's recovery points.
@@ -69,7 +71,7 @@ impl ScheduleState {
         if self.is_replication() {
             self.schedule.cycle_minutes = defaults.copy_minutes.unwrap_or(Defaults::COPY_MINUTES);
             self.failover.mode = defaults.failover;
-        } else if let Some(dataset) = defaults.backup.dataset().filter(|_| !has_own_dataset) {
+        } else if !has_own_dataset && let Some(dataset) = defaults.backup.dataset() {
             let destination = Destination::Dataset(dataset.clone());
             // Another dataset gets its first backups at once.
             self.copied_to.retain(|_, _| self.schedule.destination == destination);
@@ -107,8 +109,8 @@ impl Compute {
         self.time_zone = Some(zone.to_owned());
         let after = self.calendar().name();
         let follows = self.has(Feature::NightWork);
-        let own = self.plans.values_mut().filter(|plan| plan.is_of_cluster() && !plan.is_replication());
-        for plan in own.filter(|plan| follows && plan.schedule.time_zone == before) {
+        let backup_schedules = self.plans.values_mut().filter(|plan| plan.is_of_cluster() && !plan.is_replication());
+        for plan in backup_schedules.filter(|plan| follows && plan.schedule.time_zone == before) {
             after.clone_into(&mut plan.schedule.time_zone);
         }
     }
@@ -132,15 +134,21 @@ impl Compute {
         self.follow_defaults();
     }
 
-    /// Call it after a change of the defaults, of a job or of the datasets.
+    /// Applies the defaults to all jobs and servers. Call this after a change of the defaults, of a
+    /// job or of the datasets.
     pub(in crate::decide::compute) fn follow_defaults(&mut self) {
         let defaults = self.defaults.clone().unwrap_or_default();
         let following = self.plans.values_mut().filter(|plan| plan.follows_defaults);
-        following.for_each(|plan| plan.take_defaults(&defaults));
-        Vec::from_iter(self.servers.keys().copied()).into_iter().for_each(|id| self.update_safety(id));
+        for plan in following {
+            plan.take_defaults(&defaults);
+        }
+        for id in Vec::from_iter(self.servers.keys().copied()) {
+            self.update_safety(id);
+        }
     }
 
-    /// Call it after a change of a server's settings or host.
+    /// Recomputes a server's [`EffectiveDefaults`]. Call this after a change of its settings or
+    /// host.
     pub(super) fn update_safety(&mut self, id: ServerId) {
         let Some(server) = self.server(id) else { return };
         let safety = self.safety_under(&self.defaults.clone().unwrap_or_default(), server);
@@ -151,8 +159,8 @@ impl Compute {
         });
     }
 
-    /// What these defaults would make of a server. Its own settings come before them. A person's
-    /// job takes nothing away, and can make the failover automatic.
+    /// The protection that a server would have under these defaults. Its own settings override
+    /// them. A person's job takes nothing away, and can make the failover automatic.
     pub fn safety_under(&self, defaults: &Defaults, server: &Server) -> EffectiveDefaults {
         let selecting = self.plans().filter(|plan| server.is_in(&plan.schedule.selection));
         let (following, explicit): (Vec<_>, Vec<_>) = selecting.partition(|plan| plan.follows_defaults);

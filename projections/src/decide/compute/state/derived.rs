@@ -1,4 +1,5 @@
-//! What readers ask about each of many servers, and would otherwise search the whole state for.
+//! Indexes for questions that are asked about each of many servers, and would otherwise search the
+//! whole state.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
@@ -51,7 +52,7 @@ impl Compute {
         self.task(*failed.get(&server)?)
     }
 
-    /// Whether a host can run servers, and Palisade has not stopped there in order.
+    /// Whether a host can run servers, and Palisade has not stopped there cleanly.
     pub(in crate::decide::compute) fn should_answer(&self, host: HostId) -> bool {
         self.host(host).is_some() && !matches!(self.leases_of(host).policy.absence, Some(LeaseAbsence::Stopped(_)))
     }
@@ -81,7 +82,9 @@ impl Compute {
     pub fn servers_at(&self, host: HostId) -> impl Iterator<Item = &Server> {
         let by_host = self.derived.by_host.get_or_init(|| {
             let mut by_host = BTreeMap::<_, Vec<_>>::new();
-            self.servers().for_each(|server| by_host.entry(server.place.host).or_default().push(server.id));
+            for server in self.servers() {
+                by_host.entry(server.place.host).or_default().push(server.id);
+            }
             by_host
         });
         by_host.get(&host).into_iter().flatten().filter_map(|id| self.server(*id))
@@ -95,8 +98,8 @@ impl Compute {
             let addresses = BTreeSet::from_iter(addresses);
             let inside = |ServerNetwork { name, range, .. }: &ServerNetwork| {
                 let from_first = addresses.range((range.network(), ServerId::new([0; 16]))..);
-                let own = from_first.take_while(|(address, _)| range.contains(address));
-                (name.clone(), own.map(|(_, id)| *id).collect())
+                let in_range = from_first.take_while(|(address, _)| range.contains(address));
+                (name.clone(), in_range.map(|(_, id)| *id).collect())
             };
             self.networks.values().map(inside).collect()
         });

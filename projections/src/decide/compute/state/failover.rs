@@ -14,7 +14,7 @@ pub struct Drain {
     /// Whether the host is being emptied, and takes no new servers. If not, it gets its servers
     /// back.
     pub is_draining: bool,
-    /// When a person last asked for that.
+    /// When a person last asked for the drain or the return.
     pub since: Timestamp,
     /// When the servers move even if they have calls.
     pub deadline: Timestamp,
@@ -31,18 +31,18 @@ impl Drain {
     }
 }
 
-/// The terms of a host's leases.
+/// A host's lease policy, as the log has it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostLeases {
     /// What the host promises.
     #[serde(rename = "terms")]
     pub policy: LeasePolicy,
-    /// Since when the log has these terms.
+    /// Since when the log has this policy.
     pub since: Timestamp,
 }
 
 impl HostLeases {
-    /// The lease that the host took when Palisade stopped in order; zero if it took none.
+    /// The lease that the host took when Palisade stopped cleanly; zero if it took none.
     pub fn long_lease(&self) -> Duration {
         match self.policy.absence {
             Some(LeaseAbsence::Stopped(seconds)) => Duration::from_secs(seconds.into()),

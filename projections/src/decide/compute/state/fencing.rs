@@ -29,7 +29,7 @@ pub struct GatewayFence {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(in crate::decide::compute) struct ProbedNetwork {
     pub(in crate::decide::compute) fence: NetworkFence,
-    /// Whether an event has set that, which an upgrade then leaves as it is.
+    /// Whether an event has set the fence, which an upgrade then leaves as it is.
     pub(in crate::decide::compute) is_chosen: bool,
     /// Whether its gateway has ever answered a host. One that has not may only ignore probes.
     pub(in crate::decide::compute) has_answered: bool,
@@ -43,7 +43,7 @@ pub(in crate::decide::compute) struct Fencing {
     /// By the network's name in lower case.
     pub(in crate::decide::compute) networks: BTreeMap<String, ProbedNetwork>,
     pub(in crate::decide::compute) servers: BTreeMap<ServerId, GatewayFence>,
-    /// Whether a server answers each host that asks for it, and since when.
+    /// Whether a server answers each host that probes it, and since when.
     pub(in crate::decide::compute) answers: BTreeMap<ServerId, BTreeMap<HostId, (bool, Timestamp)>>,
     /// When a host last got a lost uplink back.
     pub(in crate::decide::compute) uplink_back_at: Timestamp,
@@ -87,8 +87,12 @@ impl Fencing {
     }
 
     pub(in crate::decide::compute) fn forget_host(&mut self, host: HostId) {
-        self.networks.values_mut().for_each(|network| _ = network.paths.remove(&host));
-        self.answers.values_mut().for_each(|answers| _ = answers.remove(&host));
+        for network in self.networks.values_mut() {
+            network.paths.remove(&host);
+        }
+        for answers in self.answers.values_mut() {
+            answers.remove(&host);
+        }
         self.answers.retain(|_, answers| !answers.is_empty());
     }
 }
@@ -133,7 +137,8 @@ impl Compute {
         }
     }
 
-    /// A server's new host may have either kind of lease for it, as when a move turns back.
+    /// Restarts the fence stage on a server's new host, which may have either kind of lease for it,
+    /// as when a move turns back.
     pub(super) fn move_fence(&mut self, id: ServerId, to: HostId, at: Timestamp) {
         self.fencing.answers.remove(&id);
         let Some(fence) = self.fencing.servers.get(&id) else { return };

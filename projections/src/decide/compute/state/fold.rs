@@ -1,4 +1,4 @@
-//! Applies events to the state of virtual servers. No decisions are made here.
+//! Applies events to the state of servers. No decisions are made here.
 
 use std::net::IpAddr;
 
@@ -75,9 +75,9 @@ impl Compute {
             }
             self.fence_first_networks(had_customer_limits);
             if !had_customer_limits && self.has(Feature::CustomerLimits) {
-                Vec::from_iter(self.servers.keys().copied())
-                    .into_iter()
-                    .for_each(|id| self.take_limits_as_imposed(id));
+                for id in Vec::from_iter(self.servers.keys().copied()) {
+                    self.take_limits_as_imposed(id);
+                }
             }
         } else if let Event::Account(event) = event {
             // A suspension unplugs servers.
@@ -95,7 +95,9 @@ impl Compute {
         if let MailEvent::AlertDismissed(dismissed) = event {
             self.apply_dismissal(AlertKind::from_name(&dismissed.kind), &dismissed.alert);
         } else if let MailEvent::AlertsRaised(raised) = event {
-            raised.alerts.iter().for_each(|alert| _ = self.follow_alert(alert));
+            for alert in &raised.alerts {
+                self.follow_alert(alert);
+            }
         } else if let MailEvent::NotificationsSet(set) = event {
             self.follow_time_zone(&set.after.time_zone);
         }
@@ -110,7 +112,7 @@ impl Compute {
         }
     }
 
-    /// Follows a change on which it depends what the defaults make of servers.
+    /// Recomputes what follows from the defaults, if this event affects that.
     #[expect(clippy::wildcard_enum_match_arm, reason = "few events change that")]
     fn follow_change(&mut self, event: &ComputeEvent) {
         match event {
@@ -169,7 +171,9 @@ impl Compute {
             }
             ComputeEvent::RepositoryLocated(found) => self.change_repository(&found.dataset, |state| {
                 state.mounted_at.retain(|host| *host != found.host);
-                state.mounted_at.extend(found.is_remote.then_some(found.host));
+                if found.is_remote {
+                    state.mounted_at.push(found.host);
+                }
             }),
             ComputeEvent::RepositoryExamined(found) => self.apply_repository_examined(found, at),
             ComputeEvent::StateRestored(_) => {
@@ -333,7 +337,9 @@ impl Compute {
             ComputeEvent::ScheduleDefined(defined) => self.apply_schedule_defined(&defined.schedule, at),
             ComputeEvent::ScheduleRemoved(removed) => {
                 self.plans.remove(&removed.schedule);
-                self.deleted.values_mut().for_each(|gone| gone.schedules.retain(|schedule| *schedule != removed.schedule));
+                for gone in self.deleted.values_mut() {
+                    gone.schedules.retain(|schedule| *schedule != removed.schedule);
+                }
             }
             ComputeEvent::SlotsReset(reset) => {
                 if let Some(plan) = self.plans.get_mut(&reset.schedule) {
@@ -533,11 +539,9 @@ impl Compute {
         self.move_image(subject.id, to);
         self.move_fence(subject.id, to.host, at);
         self.set_new_host(subject.id, to, at);
-        // Only a takeover sets `mac_held_by`, and its job has just ended, so it is the last ended
-        // job.
-        if let Some(task) =
-            self.ended.back().and_then(|task| self.tasks.get_mut(task)).filter(|_| mac_held_by.is_some())
-        {
+        // Only a takeover sets `mac_held_by`, and its task has just ended, so it is the last ended
+        // task.
+        if mac_held_by.is_some() && let Some(task) = self.ended.back().and_then(|task| self.tasks.get_mut(task)) {
             task.mac_held_by.clone_from(mac_held_by);
         }
     }
@@ -589,10 +593,14 @@ impl Compute {
             server.waived_at = None;
             server.former_addresses.clear();
         });
-        self.plans.values_mut().for_each(|plan| _ = plan.copied_to.remove(&id));
+        for plan in self.plans.values_mut() {
+            plan.copied_to.remove(&id);
+        }
         // No server is replicated to its own host.
         let is_there = |plan: &&mut ScheduleState| matches!(plan.schedule.destination, Destination::Host(host, _) if host == to.host);
-        self.plans.values_mut().filter(is_there).for_each(|plan| plan.remove_server_from_runs(id, at));
+        for plan in self.plans.values_mut().filter(is_there) {
+            plan.remove_server_from_runs(id, at);
+        }
     }
 
     fn apply_server_removed(&mut self, id: ServerId, at: Timestamp) {
@@ -604,12 +612,16 @@ impl Compute {
         self.fencing.forget_server(id);
         self.filtered.remove(&id);
         self.service_facts.remove(&id);
-        self.drains.values_mut().for_each(|drain| drain.forget_server(id));
+        for drain in self.drains.values_mut() {
+            drain.forget_server(id);
+        }
         let gone = self.servers.remove(&id);
         self.forget_tasks_of_gone_servers();
-        gone.iter().for_each(|server| self.forget_certificate(server));
-        gone.iter().for_each(|server| self.pass_image_on(id, &server.place));
-        gone.iter().for_each(|server| self.forget_server_in_sites(id, server.epoch));
+        if let Some(server) = &gone {
+            self.forget_certificate(server);
+            self.pass_image_on(id, &server.place);
+            self.forget_server_in_sites(id, server.epoch);
+        }
         self.retire_addresses(gone.iter().flat_map(|server| server.profile.addresses()).map(|address| address.address));
         for plan in self.plans.values_mut() {
             if let Selection::Listed(servers) = &mut plan.schedule.selection {

@@ -12,11 +12,11 @@ use log_format::time::Timestamp;
 use super::task::{Task, Run, Tally};
 use super::{Compute, ScheduleState};
 
-/// The most ended jobs that the state keeps. The log has all of them.
+/// The most ended tasks that the state keeps. The log has all of them.
 const MAX_ENDED_TASKS: usize = 5_000;
-/// So many of them stay whatever they are.
+/// This many of the newest ended tasks stay, whatever their kind.
 const NEWEST_ENDED_TASKS: usize = 2_000;
-/// The most ended jobs of servers that are gone, beside those that have failed or were takeovers.
+/// The most ended tasks of servers that are gone, beside those that have failed or were takeovers.
 const MAX_TASKS_OF_GONE_SERVERS: usize = 1_000;
 /// The most runs that the state keeps for each schedule.
 const MAX_RUNS: usize = 50;
@@ -58,11 +58,12 @@ impl Compute {
         }
     }
 
-    /// Gives the server the new epoch of its move or takeover once that job reaches its stop step.
+    /// Gives the server the new epoch of its move or takeover once that task reaches its stop step.
     /// The stop request then invalidates every earlier start request.
     pub(super) fn enter_epoch(&mut self, id: TaskId) {
         #[cfg(bug = "start_overtakes_stop")]
-        if let Some(task) = self.tasks.get(&id).filter(|_| log_format::planted::is_on("start_overtakes_stop"))
+        if log_format::planted::is_on("start_overtakes_stop")
+            && let Some(task) = self.tasks.get(&id)
             && let Some(server) = task.server().and_then(|id| self.servers.get_mut(&id))
         {
             server.epoch = task.epoch;
@@ -75,7 +76,7 @@ impl Compute {
         }
     }
 
-    /// Builds the initial state of a job from its `TaskStarted` event.
+    /// Builds the initial state of a task from its `TaskStarted` event.
     pub(in crate::decide::compute) fn task_from_start_event(
         &self,
         started: &TaskStarted,
@@ -113,8 +114,8 @@ impl Compute {
         if task.has_own_epoch() { Task { epoch: task.epoch.next(), ..task } } else { task }
     }
 
-    /// Keeps the ended jobs within their bound. Scheduled copies and test boots go first, so that they
-    /// push out no failover.
+    /// Keeps the ended tasks within their bound. Scheduled copies and restore tests go first, so
+    /// that they push out no failover.
     fn forget_ended_task(&mut self) {
         if self.ended.len() <= MAX_ENDED_TASKS {
             return;
@@ -129,7 +130,8 @@ impl Compute {
         }
     }
 
-    /// Servers that come and go would otherwise fill the list, and the memory of every host.
+    /// Bounds the ended tasks of deleted servers. Servers that come and go would otherwise fill the
+    /// list, and the memory of every host.
     pub(super) fn forget_tasks_of_gone_servers(&mut self) {
         let is_spare = |task: &&Task| {
             task.server().is_some_and(|id| !self.servers.contains_key(&id))
@@ -139,7 +141,9 @@ impl Compute {
         let ended = self.ended.iter().rev().filter_map(|id| self.tasks.get(id));
         let spare = Vec::from_iter(ended.filter(is_spare).skip(MAX_TASKS_OF_GONE_SERVERS).map(|task| task.id));
         if self.has(Feature::Expiry) && !spare.is_empty() {
-            spare.iter().for_each(|id| drop(self.tasks.remove(id)));
+            for id in spare.iter() {
+                self.tasks.remove(id);
+            }
             self.ended.retain(|id| self.tasks.contains_key(id));
         }
     }
@@ -160,10 +164,10 @@ impl Compute {
         self.forget_ended_task();
         let Some(server) = task.server() else { return };
         if task.has_own_epoch() && !self.waits_for_failover(&task) {
-            // Raise the epoch again: the job's own epoch is used up by the clean-up on the host
+            // Raise the epoch again: the task's own epoch is used up by the clean-up on the host
             // that does not keep the server.
             self.change_desired_state(server, |server| server.epoch = task.epoch.next());
-            // A move that has waited for this job needs a later one still.
+            // A move that has waited for this task needs a later one still.
             let waiting = self.open_tasks().find(|other| other.server() == Some(server) && other.has_own_epoch());
             if let Some(id) = waiting.map(|other| other.id) {
                 self.tasks.entry(id).and_modify(|other| other.epoch = task.epoch.next().next());
@@ -224,7 +228,9 @@ impl Compute {
                 });
                 let point = self.point(leftover.server, id, &leftover.place).cloned();
                 let is_in_repository = self.expire(point.as_ref(), at);
-                point.iter().for_each(|point| self.pass_bytes_on(point));
+                if let Some(point) = &point {
+                    self.pass_bytes_on(point);
+                }
                 self.forget_points(leftover.server, |point| point.id == id && point.place == leftover.place);
                 if is_in_repository {
                     continue;
@@ -246,17 +252,16 @@ impl Compute {
             is_slow: false,
             slow_at: Timestamp::ZERO,
             failover: FailoverPolicy::default(),
-            // Only the event after this one says so of a customer's job.
+            // For a customer's schedule, the next event says that it follows the defaults.
             follows_defaults: schedule.name.contains('_'),
             copied_to: BTreeMap::new(),
             replaced: BTreeSet::new(),
         });
         plan.schedule = schedule.clone();
         plan.claimed_until = at;
-        self.servers
-            .values_mut()
-            .filter(|server| !plan.follows_defaults && plan.copies_to_destination(server))
-            .for_each(|server| server.history.had_schedule = true);
+        for server in self.servers.values_mut().filter(|server| !plan.follows_defaults && plan.copies_to_destination(server)) {
+            server.history.had_schedule = true;
+        }
     }
 
     pub(super) fn apply_run_claimed(&mut self, claimed: &RunClaimed, command: CommandId, at: Timestamp) {

@@ -44,16 +44,22 @@ pub struct KeptServer {
     service: Option<ServiceFacts>,
 }
 
-/// How far the removal of a customer has come.
+/// How far the removal of a customer has come. The record is dropped when the return or the erasure
+/// is complete.
+///
+/// ```text
+/// Removing ──> Removed ──undelete──> Returning
+///                 └─────purge─────> Purging
+/// ```
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CustomerStage {
-    /// His partition is being emptied.
+    /// The customer's servers and other objects are being removed.
     Removing,
-    /// His partition is gone, and the provider has his data.
+    /// The customer is gone, and the provider holds the data.
     Removed,
-    /// He has a partition again, and gets back what he had.
+    /// The customer exists again, and is getting everything back.
     Returning,
-    /// His data is being erased.
+    /// The customer's data is being erased.
     Purging,
 }
 
@@ -90,14 +96,14 @@ struct Settings {
     #[serde(default)]
     home: Option<log_format::event::Country>,
     lists: CustomerLists,
-    /// The networks that were offered to him, and those that his servers could reach.
+    /// The networks that were offered to the customer, and those that its servers could reach.
     offered: Vec<String>,
     open: Vec<String>,
     #[serde(default)]
     grants: Option<CustomerGrants>,
 }
 
-/// The further terms that the provider has made with a customer.
+/// The further settings that the provider has granted to a customer.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct CustomerGrants {
     certificates: CustomerCertificates,
@@ -109,20 +115,19 @@ struct CustomerGrants {
 /// A removed customer whose data is kept.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct KeptCustomer {
-    /// The name that he had.
+    /// The customer's name before the removal.
     pub name: String,
-    /// When his removal began. It tells him from others of that name.
+    /// When the removal began. This distinguishes customers of the same name.
     pub removed_at: Timestamp,
-    /// When his data is erased at the latest.
+    /// When the data is erased at the latest.
     pub until: Timestamp,
-    /// How far his removal has come.
     pub stage: CustomerStage,
-    /// The servers that he had at his removal and that have yet to come back, and whether each ran.
+    /// The servers at the time of the removal that have yet to come back, and whether each ran.
     pub servers: BTreeMap<ServerId, bool>,
-    /// His partition while he returns.
+    /// The name under which the customer returns.
     #[serde(rename = "partition")]
     pub(in crate::decide::compute) customer: String,
-    /// All servers of which he has data, also those that he had deleted before.
+    /// All servers of which the customer has data, also those that were deleted earlier.
     pub(in crate::decide::compute) owned: BTreeSet<ServerId>,
     pub(in crate::decide::compute) networks: Vec<KeptNetwork>,
     #[serde(rename = "jobs")]
@@ -130,7 +135,7 @@ pub struct KeptCustomer {
     pub(in crate::decide::compute) roles: Vec<Role>,
     pub(in crate::decide::compute) users: Vec<KeptUser>,
     settings: Settings,
-    /// The reason of the suspension with which he returns, if he was suspended; it may be empty.
+    /// The reason of the suspension that the customer returns with, if any; it may be empty.
     #[serde(default)]
     pub suspension: Option<String>,
     #[serde(default)]
@@ -166,9 +171,12 @@ impl Compute {
         self.kept.servers.values().filter(|server| self.server(server.server.id).is_none())
     }
 
-    /// One of them.
+    /// A deleted server that can be undeleted.
     pub fn kept_server(&self, id: ServerId) -> Option<&KeptServer> {
-        self.kept.servers.get(&id).filter(|_| self.server(id).is_none())
+        if self.server(id).is_some() {
+            return None;
+        }
+        self.kept.servers.get(&id)
     }
 
     /// Whether a deleted server would come back under its id, since no site is known to run it.
@@ -188,7 +196,7 @@ impl Compute {
         self.kept.customers.iter()
     }
 
-    /// The removed customer whose data that of a server is.
+    /// The removed customer to which a server's data belongs.
     pub fn removed_owner_of(&self, id: ServerId) -> Option<&KeptCustomer> {
         self.kept_customers().find(|customer| customer.stage != CustomerStage::Returning && customer.owned.contains(&id))
     }
@@ -234,7 +242,9 @@ impl Compute {
 
     pub(super) fn apply_server_undeleted(&mut self, ServerUndeleted { subject, epoch }: &ServerUndeleted) {
         let id = subject.id;
-        self.kept.customers.iter_mut().for_each(|customer| _ = customer.servers.remove(&id));
+        for customer in &mut self.kept.customers {
+            customer.servers.remove(&id);
+        }
         let Some((kept, server)) = self.kept.servers.get_mut(&id).zip(self.servers.get_mut(&id)) else { return };
         // An attempt that fails has used its epoch up.
         kept.server.epoch = *epoch;
@@ -250,7 +260,7 @@ impl Compute {
         }
     }
 
-    /// Whether a job brings a deleted server back under its id. A site's takeover looks the same.
+    /// Whether a task brings a deleted server back under its id. A site's takeover looks the same.
     pub(in crate::decide::compute) fn is_undelete(&self, task: &Task) -> bool {
         matches!(task.work, TaskKind::Restore { of, .. }
             if task.server() == Some(of) && self.kept.servers.get(&of).is_some_and(|kept| !kept.is_of_two_clusters))
@@ -258,7 +268,7 @@ impl Compute {
 
     /// A server that is back is not kept any more.
     pub(super) fn note_undeleted(&mut self, task: &Task) {
-        if let Some(id) = task.server().filter(|_| self.is_undelete(task)) {
+        if self.is_undelete(task) && let Some(id) = task.server() {
             self.kept.servers.remove(&id);
         }
     }
@@ -286,13 +296,13 @@ impl Compute {
         let schedules = self.plans().filter(|plan| plan.schedule.selection == Selection::Customer(name.clone()));
         let offered = self.offers.iter().filter(|(_, to)| to.contains(&Some(name.clone())));
         let open = self.policies.iter().filter(|(_, policy)| policy.open_to.contains(name));
-        let own = self.servers().filter(|server| server.profile.customer == *name);
+        let servers = self.servers().filter(|server| server.profile.customer == *name);
         let kept = KeptCustomer {
             name: name.clone(),
             removed_at: at,
             until: event.until,
             stage: CustomerStage::Removing,
-            servers: own.map(|server| (server.id, server.is_on)).collect(),
+            servers: servers.map(|server| (server.id, server.is_on)).collect(),
             customer: name.clone(),
             owned: BTreeSet::new(),
             networks: self.networks().filter(|server_network| server_network.customer == *name).map(network).collect(),
@@ -349,19 +359,22 @@ impl Compute {
     }
 
     pub(in crate::decide::compute) fn keep_role(&mut self, role: &Role) {
-        let is_his =
+        let is_meant =
             |customer: &&mut KeptCustomer| customer.stage == CustomerStage::Removing && customer.name == role.customer;
-        self.kept.customers.iter_mut().filter(is_his).for_each(|customer| customer.roles.push(role.clone()));
+        for customer in self.kept.customers.iter_mut().filter(is_meant) {
+            customer.roles.push(role.clone());
+        }
     }
 
-    /// The removal of a partition is over, is called off, or overtakes its return.
+    /// Forgets a customer's removal, which is over, is called off, or overtakes the customer's
+    /// return.
     pub(in crate::decide::compute) fn drop_removal(&mut self, customer: &str) {
         self.kept.customers.retain(|kept_customer| {
             kept_customer.customer != customer || matches!(kept_customer.stage, CustomerStage::Removed | CustomerStage::Purging)
         });
     }
 
-    /// Gives the provider what is left of a partition that goes, so that no later customer of that
+    /// Gives the provider what is left of a removed customer, so that no later customer of that
     /// name sees it.
     pub(in crate::decide::compute) fn set_data_aside(&mut self, customer: &str) {
         let copies = self.points().map(|point| (point.server, &point.profile));
@@ -369,8 +382,8 @@ impl Compute {
         let abandoned = self.abandoned.values().map(|(id, spec)| (*id, spec));
         let all = copies.chain(kept).chain(abandoned);
         let owned = BTreeSet::from_iter(all.filter(|(_, spec)| spec.customer == customer).map(|entry| entry.0));
-        let is_his = |kept_customer: &&mut KeptCustomer| kept_customer.stage == CustomerStage::Removing && kept_customer.name == customer;
-        if let Some(customer) = self.kept.customers.iter_mut().find(is_his) {
+        let is_meant = |kept_customer: &&mut KeptCustomer| kept_customer.stage == CustomerStage::Removing && kept_customer.name == customer;
+        if let Some(customer) = self.kept.customers.iter_mut().find(is_meant) {
             customer.stage = CustomerStage::Removed;
             customer.owned = owned.clone();
             self.give_data(&owned, SYSTEM);
@@ -379,14 +392,13 @@ impl Compute {
     }
 
     fn give_data(&mut self, servers: &BTreeSet<ServerId>, customer: &str) {
-        let is_his = |id: &ServerId| servers.contains(id) && !self.servers.contains_key(id);
-        let copies = self.points.iter_mut().filter(|(id, _)| is_his(id)).flat_map(|(_, all)| all);
-        let kept = self.kept.servers.iter_mut().filter(|(id, _)| is_his(id));
-        let abandoned = self.abandoned.values_mut().filter(|(id, _)| is_his(id));
-        (copies.map(|point| &mut point.profile))
-            .chain(kept.map(|(_, kept)| &mut kept.server.profile))
-            .chain(abandoned.map(|(_, spec)| spec))
-            .for_each(|spec| customer.clone_into(&mut spec.customer));
+        let is_meant = |id: &ServerId| servers.contains(id) && !self.servers.contains_key(id);
+        let copies = self.points.iter_mut().filter(|(id, _)| is_meant(id)).flat_map(|(_, all)| all);
+        let kept = self.kept.servers.iter_mut().filter(|(id, _)| is_meant(id));
+        let abandoned = self.abandoned.values_mut().filter(|(id, _)| is_meant(id));
+        for spec in (copies.map(|point| &mut point.profile)).chain(kept.map(|(_, kept)| &mut kept.server.profile)).chain(abandoned.map(|(_, spec)| spec)) {
+            customer.clone_into(&mut spec.customer);
+        }
     }
 
     pub(super) fn apply_customer_undeleted(&mut self, event: &CustomerUndeleted) {
@@ -419,7 +431,9 @@ impl Compute {
         // Another customer's network may have got one of these names.
         let is_providers = |key: &String| self.networks.get(key).is_some_and(|network| network.customer == SYSTEM);
         for key in offered.into_iter().filter(is_providers) {
-            self.offers.entry(key).and_modify(|to| _ = to.insert(Some(name.clone())));
+            if let Some(offers) = self.offers.get_mut(&key) {
+                offers.insert(Some(name.clone()));
+            }
         }
         for key in open.into_iter().filter(is_providers) {
             self.policies.entry(key).and_modify(|policy| policy.open_to.push(name.clone()));

@@ -22,7 +22,7 @@ pub(in crate::decide::compute) struct Bridges {
 pub(in crate::decide::compute) struct Routes {
     /// By the network's name in lower case. The networks of 0.1.0 have no entry.
     pub(in crate::decide::compute) networks: BTreeMap<String, NetworkRouting>,
-    /// The requests an hour that each hook names, as each host has it.
+    /// The rate limit of each hook, in requests an hour, as each host declares it.
     #[serde(default)]
     pub(in crate::decide::compute) limits: BTreeMap<String, BTreeMap<HostId, u32>>,
     /// The addresses in use of the networks that are routed or have a hook.
@@ -41,7 +41,7 @@ pub struct Holder {
     /// The server there that has the address, or one with forwards at it.
     #[serde(rename = "vps")]
     pub server: ServerId,
-    /// Tells this stay from earlier ones.
+    /// Distinguishes this stay at the host from earlier ones.
     #[serde(rename = "turn")]
     pub generation: u64,
     /// How the hook has ended there; `None`: it has not yet.

@@ -22,7 +22,7 @@ use crate::decide::compute::failover::faults::OutageReason;
 
 /// The most ended outages that the state keeps. The sums of the months count those that are gone.
 const MAX_ENDED_OUTAGES: usize = 20_000;
-/// The same for one server, so that a guest cannot push out the records of others.
+/// The most ended outages of one server, so that a guest cannot push out the records of others.
 const MAX_OUTAGES_OF_A_SERVER: usize = 200;
 /// Phones do not notice a shorter pause of a live move.
 const NOTICED_PAUSE: Duration = Duration::from_secs(1);
@@ -74,7 +74,6 @@ impl Downtime {
         *sum += length;
     }
 
-    /// The sum of two.
     #[must_use]
     pub fn and(self, other: Self) -> Self {
         Self {
@@ -105,12 +104,12 @@ pub struct Outages {
 }
 
 impl Outages {
-    /// Those that last, and then the ended ones, the newest first.
+    /// The open outages, and then the ended ones, the newest first.
     pub fn all(&self) -> impl Iterator<Item = &OutageRecord> {
         self.open.values().chain(self.ended.iter().rev())
     }
 
-    /// The outage of a server that lasts.
+    /// A server's open outage.
     pub fn open_of(&self, server: ServerId) -> Option<&ServerOutage> {
         self.open.get(&server).map(|record| &record.outage)
     }
@@ -125,7 +124,7 @@ impl Outages {
         self.ends.get(&server).copied().unwrap_or_default()
     }
 
-    /// Moves the sums of a customer who comes back to his new name, which his bills have too.
+    /// Moves the sums of a customer who comes back to its new name, which its bills have too.
     pub(super) fn rename_customer(&mut self, id: u32, name: &str, usage: &UsageBook) {
         let is_his = |(customer, server): &(String, ServerId), _: &mut Downtime| {
             usage.payer_for(customer, *server).is_some_and(|payer| payer.id == id)
@@ -138,7 +137,8 @@ impl Outages {
         }
     }
 
-    /// Of a server that is gone for good, only the outages that nobody has planned are of interest.
+    /// Forgets the planned outages of a server that is gone for good. Only its unplanned ones are
+    /// still of interest.
     fn forget_planned(&mut self, id: ServerId) {
         self.ended.retain(|record| record.outage.subject.id != id || !record.outage.cause.is_planned());
     }
@@ -182,7 +182,7 @@ impl Compute {
         &self.outages
     }
 
-    /// The outages of a server within a month in which a partition had it, with the one that lasts.
+    /// The outages of a server within a month in which a customer had it, with the one that lasts.
     pub fn downtime(&self, month: Month, customer: &str, server: ServerId, now: Timestamp) -> Downtime {
         let recorded = self.outages.months.get(&month).and_then(|all| all.get(&(customer.to_owned(), server)));
         let mut sums = recorded.copied().unwrap_or_default();
@@ -215,10 +215,14 @@ impl Compute {
     #[expect(clippy::wildcard_enum_match_arm, reason = "few events begin or end an outage")]
     pub(super) fn follow_outages(&mut self, event: &ComputeEvent, at: Timestamp) {
         match event {
-            ComputeEvent::TaskStarted(started) => _ = self.follow_takeover_at_site(started, at),
-            ComputeEvent::TaskStepDone(done) => _ = self.follow_step(done, at),
+            ComputeEvent::TaskStarted(started) => {
+self.follow_takeover_at_site(started, at);
+}
+            ComputeEvent::TaskStepDone(done) => {
+self.follow_step(done, at);
+}
             ComputeEvent::TaskEnded(ended) if ended.ending == TaskOutcome::Completed => {
-                _ = self.note_loss(ended.task)
+                self.note_loss(ended.task);
             }
             ComputeEvent::ServerPowerSet(set) if !set.is_on => self.follow_stop(set.subject.id, at),
             ComputeEvent::ServerObserved(observed)
@@ -278,7 +282,8 @@ impl Compute {
         }
     }
 
-    /// Each customer has the part of it in which the server was his.
+    /// Splits an open outage when its server changes owner, so that each customer has the part in
+    /// which it owned the server.
     fn hand_outage_over(&mut self, id: ServerId, customer: &str, at: Timestamp) {
         let Some(mut record) = self.outages.open.get(&id).cloned() else { return };
         self.outages.end(id, at, &self.usage);
@@ -334,7 +339,7 @@ impl Compute {
         }
     }
 
-    /// A failback brings all writes along.
+    /// Records the writes that a takeover has lost. A failback brings all writes along.
     fn note_loss(&mut self, task: TaskId) -> Option<()> {
         let task = self.task(task).filter(|task| task.result_of(Step::LastFetch).is_none())?;
         let id = task.server()?;
@@ -353,7 +358,9 @@ impl Compute {
         } else if let ComputeEvent::HostCapabilitiesReported(reported) = event {
             self.follow_host(reported.host, at);
         } else if let ComputeEvent::ServersAsked(asked) = event {
-            asked.servers.iter().for_each(|id| _ = self.follow_fault(*id, Some(at), at));
+            for id in &asked.servers {
+                self.follow_fault(*id, Some(at), at);
+            }
         }
     }
 
@@ -393,7 +400,10 @@ impl Compute {
 
     /// An alert of a server's host shows an outage while it lasts.
     pub(super) fn follow_alert(&mut self, alert: &Alert) -> Option<()> {
-        let cause = AlertKind::of(alert)?.outage().filter(|_| self.has(Feature::Observations))?;
+        if !self.has(Feature::Observations) {
+            return None;
+        }
+        let cause = AlertKind::of(alert)?.outage()?;
         let id = self.server(alert.servers.first()?.id).filter(|server| server.is_on)?.id;
         self.observe_outage(id, cause, alert.since, None);
         Some(())

@@ -1,7 +1,7 @@
-//! Whose the records of the past are, after a server has changed hands or a customer has come back.
+//! Who owns the records of the past, after a server has changed hands or a customer has come back.
 //!
-//! Records name a partition. But a name can pass to another customer, and a customer can come back
-//! under another name. So the state says which of today's partitions an old name stands for.
+//! Records name a customer. But a name can pass to another customer, and a customer can come back
+//! under another name. So the state says which of today's customers an old name stands for.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -25,7 +25,7 @@ const CALLS_EXPIRE_WITHIN: Duration =
 enum Tenant {
     #[serde(rename = "Partition")]
     Customer(String),
-    /// A customer who can come back, by the time of his removal.
+    /// A removed customer that can come back, identified by the time of the removal.
     Removed(Timestamp),
 }
 
@@ -34,9 +34,9 @@ enum Tenant {
 #[serde(rename = "Tenure")]
 struct OwnershipPeriod {
     tenant: Tenant,
-    /// What the hosts call the folder of these calls. It stays when the owner's name changes.
+    /// The name of the hosts' folder for these calls. It stays when the owner's name changes.
     folder: String,
-    /// When he gave the server away, and its name then.
+    /// When the owner gave the server away, and the server's name at that time.
     ended: Option<(Timestamp, String)>,
 }
 
@@ -48,14 +48,14 @@ struct FormerName {
     until: Timestamp,
 }
 
-/// What ties a removed customer to his records.
+/// What ties a removed customer to its records.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct CustomerIdentity {
-    /// His number on bills.
+    /// The customer's number on bills.
     id: u32,
     /// The oldest first.
     names: Vec<FormerName>,
-    /// How often a partition of his last name was made since.
+    /// How many customers were created under the same name since the removal.
     namesakes: u32,
 }
 
@@ -74,12 +74,12 @@ pub struct FormerCalls<'a> {
     pub server: ServerId,
     /// Its name when it was given away.
     pub name: &'a str,
-    /// The partition that has kept the calls.
+    /// The customer that has kept the calls.
     pub customer: &'a str,
 }
 
 impl Compute {
-    /// The present name of the customer who had a name at some time, if he has come back since.
+    /// The present name of the customer who had a name at some time, if it has come back since.
     pub fn returned_as(&self, name: &str, at: Timestamp) -> Option<&str> {
         let fits = |former: &FormerName| former.name == name && (former.from..=former.until).contains(&at);
         let mut all = self.kept.owners.former_names.iter();
@@ -103,7 +103,7 @@ impl Compute {
         self.kept.owners.periods.contains_key(&server)
     }
 
-    /// What the hosts call the folder with a partition's calls of a server; `None`: it has none.
+    /// What the hosts call the folder with a customer's calls of a server; `None`: it has none.
     pub fn call_folder(&self, server: ServerId, customer: &str) -> Option<&str> {
         let Some(periods) = self.kept.owners.periods.get(&server) else {
             let owner = self.server(server)?.profile.customer.as_str();
@@ -181,8 +181,9 @@ impl Compute {
         self.kept.owners.periods.entry(server).or_insert_with(|| vec![first]);
     }
 
-    /// An owner who has had the server before goes on with his folder. A new folder has the time in
-    /// its name, since a host that was away may still have that of an earlier customer of this name.
+    /// An owner who has had the server before goes on with the same folder. A new folder has the
+    /// time in its name, since a host that was away may still have that of an earlier customer of
+    /// this name.
     fn pass_calls_on(&mut self, server: ServerId, name: &str, customer: &str, at: Timestamp) {
         let tenant = Tenant::Customer(customer.to_owned());
         let periods = self.kept.owners.periods.entry(server).or_default();
@@ -215,10 +216,12 @@ impl Compute {
 
     fn change_tenant(&mut self, from: &Tenant, to: &Tenant) {
         let all = self.kept.owners.periods.values_mut().flatten();
-        all.filter(|period| period.tenant == *from).for_each(|period| period.tenant = to.clone());
+        for period in all.filter(|period| period.tenant == *from) {
+            period.tenant = to.clone();
+        }
     }
 
-    /// Takes a partition's records from its name, so that no later customer of that name gets them.
+    /// Takes a customer's records from its name, so that no later customer of that name gets them.
     fn set_records_aside(&mut self, customer_name: &str, accounts: &Accounts, at: Timestamp) {
         let from = accounts.customer_since(customer_name);
         let mut names = self.kept.owners.former_names.remove(customer_name).unwrap_or_default();
@@ -251,7 +254,8 @@ impl Compute {
         self.change_tenant(&Tenant::Removed(back.removed_at), &Tenant::Customer(customer_name.clone()));
         self.outages.rename_customer(id, customer_name, &self.usage);
         self.usage.continue_customer(id, customer_name, at);
-        // If only his return has taken the name, all that has named it since he began is his.
+        // If only this customer's return has taken the name, all records with that name since the
+        // customer began are its own.
         if let Some(last) = names.pop_if(|last| last.name == *customer_name && namesakes == 1) {
             accounts.backdate_customer(customer_name, last.from);
         }

@@ -9,7 +9,8 @@ use log_format::ids::{HostId, ServerId};
 use super::{Compute, Server};
 use crate::alert_kinds::AlertKind;
 
-/// What a source says of its server is not this cluster's to change, nor its word.
+/// Whether a point belongs to a source's server. This cluster neither changes its forwards and
+/// names nor vouches for them.
 const fn is_of_source(point: &RecoveryPoint) -> bool {
     matches!(point.purpose, SnapshotPurpose::FromSite(_))
 }
@@ -38,7 +39,8 @@ impl Compute {
         match &mut **event {
             ComputeEvent::ServerAdded(added) => added.profile.drop_reachability(),
             ComputeEvent::ServerChanged(changed) => {
-                [&mut changed.before, &mut changed.after].into_iter().for_each(ServerSpec::drop_reachability);
+                changed.before.drop_reachability();
+                changed.after.drop_reachability();
             }
             ComputeEvent::RecoveryPointKept(kept) if self.shown_by(&kept.point).is_some() => {
                 kept.point.profile.drop_reachability();
@@ -48,7 +50,10 @@ impl Compute {
     }
 
     fn shown_by(&self, point: &RecoveryPoint) -> Option<&Reachability> {
-        self.server(point.server).filter(|_| !is_of_source(point)).map(|server| server.profile.reachability())
+        if is_of_source(point) {
+            return None;
+        }
+        self.server(point.server).map(|server| server.profile.reachability())
     }
 
     /// A new snapshot, with the forwards and names that its server has.
@@ -60,7 +65,8 @@ impl Compute {
         point
     }
 
-    /// Changes them for a server and its copies, so that a restore brings what was last granted.
+    /// Changes the forwards and names of a server and its copies, so that a restore brings what was
+    /// last granted.
     pub(in crate::decide::compute) fn change_reachability(
         &mut self,
         id: ServerId,
@@ -71,18 +77,18 @@ impl Compute {
         spec.change_reachability(change);
         let option = ServerOption::Reachability(spec.reachability().clone());
         let copies = self.points.get_mut(&id).into_iter().flatten().filter(|point| !is_of_source(point));
-        copies.for_each(|point| point.profile.set(option.clone()));
+        for point in copies {
+            point.profile.set(option.clone());
+        }
     }
 
     /// What the provider takes back must not return with a deleted server.
     fn withdraw_from_deleted(&mut self, withdraw: impl Fn(&mut Reachability)) {
         let gone = self.points.iter_mut().filter(|(id, _)| !self.servers.contains_key(id));
         let copies = gone.flat_map(|(_, all)| all).filter(|point| !is_of_source(point));
-        (copies.map(|point| &mut point.profile))
-            .chain(self.kept.servers.values_mut().map(|kept| &mut kept.server.profile))
-            .chain(self.customer_limits.remembered.values_mut())
-            .filter(|spec| !spec.reachability().is_empty())
-            .for_each(|spec| spec.change_reachability(&withdraw));
+        for spec in (copies.map(|point| &mut point.profile)).chain(self.kept.servers.values_mut().map(|kept| &mut kept.server.profile)).chain(self.customer_limits.remembered.values_mut()).filter(|spec| !spec.reachability().is_empty()) {
+            spec.change_reachability(&withdraw);
+        }
     }
 
     pub(super) fn apply_forward(&mut self, set: &ForwardSet) {
@@ -90,7 +96,9 @@ impl Compute {
         self.change_reachability(subject.id, |reachability| {
             let mut forwards = reachability.forwards.take().map(|other_forwards| other_forwards.outside.forwards).unwrap_or_default();
             forwards.retain(|other| other != forward);
-            forwards.extend(is_added.then_some(*forward));
+            if *is_added {
+                forwards.push(*forward);
+            }
             forwards.sort();
             let outside = OutsideAddress { address: *at, forwards };
             reachability.forwards = (!outside.forwards.is_empty()).then_some(Forwards { outside, host: *host });
@@ -104,7 +112,7 @@ impl Compute {
                 lost.protocol != forward.protocol || !lost.to_ports().overlaps(forward.to_ports())
             });
         }
-        // A container is told its outside address, and the host confirms the change.
+        // A container is given its outside address, and the host confirms the change.
         if self.server(subject.id).is_some_and(|server| server.is_on) {
             self.change_desired_state(subject.id, |server| server.is_outdated = true);
         }
@@ -136,20 +144,25 @@ impl Compute {
         {
             self.withdraw_from_deleted(withdraw);
         }
-        let Some(id) = id.filter(|_| *change != CertificateChange::Renew) else { return };
+        if *change == CertificateChange::Renew {
+            return;
+        }
+        let Some(id) = id else { return };
         self.change_reachability(id, |reachability| {
             withdraw(reachability);
-            reachability.names.extend((*change == CertificateChange::Add).then(|| name.clone()));
+            if *change == CertificateChange::Add {
+                reachability.names.push(name.clone());
+            }
         });
         self.servers.entry(id).and_modify(|server| withdraw(&mut server.lost));
     }
 
     pub(super) fn apply_lost(&mut self, ReachabilityLost { subject, lost }: &ReachabilityLost) {
-        let Some(own) = self.servers.get_mut(&subject.id).map(|server| &mut server.lost) else { return };
-        own.forwards = lost.forwards.clone().or(own.forwards.take());
-        own.names.retain(|name| !lost.names.contains(name));
-        own.names.splice(..0, lost.names.iter().cloned());
-        own.names.truncate(Reachability::MAX_NAMES);
+        let Some(all_lost) = self.servers.get_mut(&subject.id).map(|server| &mut server.lost) else { return };
+        all_lost.forwards = lost.forwards.clone().or(all_lost.forwards.take());
+        all_lost.names.retain(|name| !lost.names.contains(name));
+        all_lost.names.splice(..0, lost.names.iter().cloned());
+        all_lost.names.truncate(Reachability::MAX_NAMES);
     }
 
     /// A person gives up what the alert with this id names.

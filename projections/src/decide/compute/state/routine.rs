@@ -79,8 +79,8 @@ impl Compute {
 
     /// The first spent snapshot of each server on a host.
     pub(in crate::decide::compute) fn first_spent(&self, host: HostId) -> BTreeMap<ServerId, &Leftover> {
-        let own = self.routines.spent.iter().rev().filter(|spent| spent.place.host == host);
-        own.map(|spent| (spent.server, spent)).collect()
+        let on_host = self.routines.spent.iter().rev().filter(|spent| spent.place.host == host);
+        on_host.map(|spent| (spent.server, spent)).collect()
     }
 
     pub(super) fn apply_round_claimed(&mut self, round: &RoundClaimed, command: CommandId, at: Timestamp) {
@@ -96,10 +96,9 @@ impl Compute {
             let claimed = RunClaimed { run, schedule, slot: Some(round.at), missed: 0, skip: None, servers };
             self.apply_run_claimed(&claimed, command, at);
         }
-        self.plans
-            .values_mut()
-            .filter(|plan| plan.runs_in_rounds())
-            .for_each(|plan| plan.claimed_until = round.at);
+        for plan in self.plans.values_mut().filter(|plan| plan.runs_in_rounds()) {
+            plan.claimed_until = round.at;
+        }
     }
 
     pub(super) fn apply_routines_begun(&mut self, begun: &RoutinesBegun) {
@@ -136,7 +135,9 @@ impl Compute {
         for id in unchanged {
             let Some(routine) = self.complete_routine(*id, 0, at) else { continue };
             let copies = self.points.get_mut(id).into_iter().flatten();
-            copies.filter(|point| point.id == routine.base).for_each(|point| point.taken_at = routine.at);
+            for point in copies.filter(|point| point.id == routine.base) {
+                point.taken_at = routine.at;
+            }
             self.make_newest_replica(*id, &routine);
         }
         for (id, bytes) in copied.iter().zip(bytes) {
@@ -145,8 +146,9 @@ impl Compute {
         }
     }
 
-    /// The point of a server that has not changed holds all that other jobs have copied since. It
-    /// comes after their points, or the server would seem to lose what was written since those.
+    /// Moves the point of an unchanged server behind those of other jobs. It holds all that they
+    /// have copied since, and otherwise the server would seem to lose what was written after
+    /// theirs.
     fn make_newest_replica(&mut self, id: ServerId, routine: &Routine) {
         if !self.has(Feature::SchedulesOnlyAdd) {
             return;
@@ -207,6 +209,8 @@ impl Compute {
     pub(super) fn apply_spent_points_removed(&mut self, removed: &SpentPointsRemoved) {
         let first = self.first_spent(removed.host);
         let gone = Vec::from_iter(removed.servers.iter().filter_map(|id| first.get(id).copied().cloned()));
-        gone.iter().for_each(|leftover| self.forget_leftover(leftover));
+        for leftover in gone.iter() {
+            self.forget_leftover(leftover);
+        }
     }
 }

@@ -12,14 +12,14 @@ use crate::decide::compute::servers::test_calls::TestCalls;
 /// An image of the cluster, with the pools that hold it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AddedImage {
-    /// The image's name, its source, and the partitions that may use it.
+    /// The image's name, its source, and the customers that may use it.
     pub image: Image,
     /// The pools into which the image was unpacked.
     pub places: BTreeSet<PoolRef>,
 }
 
 impl AddedImage {
-    /// Whether servers of this partition may be made from the image.
+    /// Whether servers of this customer may be made from the image.
     pub fn is_offered_to(&self, customer: &str) -> bool {
         match &self.image.offer {
             ImageOffer::All => true,
@@ -37,7 +37,7 @@ pub(in crate::decide::compute) struct ServiceFacts {
     pub(in crate::decide::compute) sip_port: Option<u16>,
     /// When the cluster has restarted it for its silence.
     pub(in crate::decide::compute) restarts: Vec<Timestamp>,
-    /// What is usual of its calls.
+    /// The server's usual calls.
     #[serde(rename = "habits", default)]
     pub(in crate::decide::compute) baseline: Option<log_format::event::CallBaseline>,
     #[serde(default)]

@@ -36,7 +36,7 @@ pub struct SourceServer {
     pub was_off: bool,
 }
 
-/// What a source has told of one of its servers.
+/// What a source has reported about one of its servers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "ToldState")]
 pub struct ReportedState {
@@ -55,7 +55,7 @@ pub struct ReportedState {
 pub struct ServerAtSite {
     /// The name of the site.
     pub site: String,
-    /// Since when this cluster knows it.
+    /// Since when this cluster knows of the takeover.
     pub since: Timestamp,
     /// The last snapshot of a finished failback. The site has yet to remove its server.
     pub returned: Option<RecoveryPointId>,

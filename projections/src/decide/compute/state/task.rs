@@ -1,4 +1,4 @@
-//! The state of jobs and of schedule runs, computed from the log.
+//! The state of tasks and of schedule runs, computed from the log.
 
 use std::time::Duration;
 
@@ -20,31 +20,31 @@ pub struct StepResult {
     pub output: Output,
 }
 
-/// Multi-step work on a virtual server or a pool. The next step follows from this state alone.
+/// Multi-step work on a server or a pool. The next step follows from this state alone.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Job")]
 pub struct Task {
     pub id: TaskId,
-    /// The command that started the job.
+    /// The command that started the task.
     pub command: CommandId,
-    /// The virtual server that the job works on; `None` if the job creates a pool.
+    /// The server that the task works on; `None` if the task creates a pool.
     pub subject: Option<Subject>,
-    /// The server's settings when the job started.
+    /// The server's settings when the task started.
     pub profile: Option<ServerSpec>,
-    /// The server's epoch (its counter of changes of host) during the job. For a move, it applies
+    /// The server's epoch (its counter of changes of host) during the task. For a move, it applies
     /// from the stop step on.
     pub epoch: Epoch,
     /// The pool that holds the server, is being created, or holds the snapshot to test-boot.
     pub at: PoolRef,
-    /// What the job does.
+    /// What the task does.
     pub work: TaskKind,
-    /// The SSH keys, variables and SIP accounts of the server that the job creates, encrypted.
+    /// The SSH keys, variables and SIP accounts of the server that the task creates, encrypted.
     pub setup: Option<Sealed>,
-    /// The user or component that requested the job.
+    /// The user or component that requested the task.
     pub by: Actor,
-    /// When the job started.
+    /// When the task started.
     pub started_at: Timestamp,
-    /// The steps from a `TaskPlanned` event; `None`: the default steps for this kind of job.
+    /// The steps from a `TaskPlanned` event; `None`: the default steps for this kind of task.
     pub planned: Option<Vec<Step>>,
     /// The failure that makes a move roll back to its source host.
     pub cause: Option<Problem>,
@@ -56,34 +56,37 @@ pub struct Task {
     pub problem: Option<Problem>,
     /// If a takeover had to assign a new MAC address: the name of the server that uses the old one.
     pub mac_held_by: Option<String>,
-    /// When the job stops waiting for a moment without a call.
+    /// When the task stops waiting for a moment without a call.
     pub deadline: Option<Timestamp>,
-    /// The dataset whose repository the job uses.
+    /// The dataset whose repository the task uses.
     pub repository: Option<String>,
-    /// The site that the job copies to, or that has taken its server over.
+    /// The site that the task copies to, or that has taken its server over.
     pub site: Option<String>,
-    /// Whether the server was switched off while the job was at work.
+    /// Whether the server was switched off while the task was running.
     pub is_switched_off: bool,
-    /// Whether what the job takes counts for the quotas of the customer who has asked for it.
+    /// Whether what the task takes counts for the quotas of the customer who has asked for it.
     pub is_charged: bool,
-    /// How many phones came back after the job had interrupted its server.
+    /// How many phones came back after the task had interrupted its server.
     pub phones: Option<PhonesBack>,
-    /// When and how the job ended; `None`: it is still running.
+    /// When and how the task ended; `None`: it is still running.
     pub end: Option<(Timestamp, TaskOutcome)>,
 }
 
 impl Task {
-    /// All steps of the job, in order.
+    /// All steps of the task, in order.
     pub fn steps(&self) -> &[Step] {
         self.planned.as_deref().unwrap_or_else(|| default_steps(&self.work, &self.at))
     }
 
-    /// The job's current step; `None` once the job has ended.
+    /// The task's current step; `None` once the task has ended.
     pub fn step(&self) -> Option<Step> {
-        self.remaining_steps().next().filter(|_| self.end.is_none())
+        if self.end.is_some() {
+            return None;
+        }
+        self.remaining_steps().next()
     }
 
-    /// Whether `step` comes after the job's current step.
+    /// Whether `step` comes after the task's current step.
     pub fn is_before(&self, step: Step) -> bool {
         self.remaining_steps().skip(1).any(|later| later == step)
     }
@@ -102,7 +105,7 @@ impl Task {
         self.result_of(step).map(|done| &done.output)
     }
 
-    /// Whether the job is a move whose target host already owns the server.
+    /// Whether the task is a move whose target host already owns the server.
     pub fn has_switched(&self) -> bool {
         matches!(self.work, TaskKind::Move { .. })
             && self.planned.is_some()
@@ -139,12 +142,12 @@ impl Task {
         }
     }
 
-    /// The id of the virtual server that the job works on.
+    /// The id of the server that the task works on.
     pub fn server(&self) -> Option<ServerId> {
         self.subject.as_ref().map(|subject| subject.id)
     }
 
-    /// The virtual server whose volume or snapshots the job reads.
+    /// The server whose volume or snapshots the task reads.
     pub fn reads(&self) -> Option<ServerId> {
         if let TaskKind::Clone { original: of } | TaskKind::Restore { of, .. } = self.work {
             Some(of)
@@ -153,7 +156,7 @@ impl Task {
         }
     }
 
-    /// The recovery point or backup from which the job creates a volume.
+    /// The recovery point or backup from which the task creates a volume.
     pub fn source_point(&self) -> Option<RecoveryPointId> {
         if let TaskKind::Takeover { point, .. }
         | TaskKind::Restore { point, .. }
@@ -166,7 +169,7 @@ impl Task {
         }
     }
 
-    /// The id of the job's first snapshot.
+    /// The id of the task's first snapshot.
     pub const fn point(&self) -> RecoveryPointId {
         RecoveryPointId::new(self.id.get())
     }
@@ -187,17 +190,17 @@ impl Task {
         RecoveryPointId::new(self.id.get().map(|byte| !byte))
     }
 
-    /// The server id of the temporary copy that a drill test-boots.
+    /// The server id of the temporary copy that a restore restore tests.
     pub const fn restore_test_copy_id(&self) -> ServerId {
         ServerId::new(self.id.get())
     }
 
-    /// The run of a schedule that started this job, if any.
+    /// The run of a schedule that started this task, if any.
     pub const fn run(&self) -> Option<RunId> {
         if let TaskKind::Copy { run, .. } = self.work { Some(run) } else { None }
     }
 
-    /// Whether the job creates its virtual server: a create, a clone, a restore or an import.
+    /// Whether the task creates its server: a create, a clone, a restore or an import.
     pub const fn creates_server(&self) -> bool {
         matches!(
             self.work,
@@ -205,17 +208,17 @@ impl Task {
         )
     }
 
-    /// Whether the job is a move or a takeover, which give the server another host.
+    /// Whether the task is a move or a takeover, which give the server another host.
     pub const fn changes_host(&self) -> bool {
         matches!(self.work, TaskKind::Move { .. } | TaskKind::Takeover { .. })
     }
 
-    /// Whether the job has yet to reach the step that stops its server, or that moves it live.
+    /// Whether the task has yet to reach the step that stops its server, or that moves it live.
     pub fn is_before_interruption(&self) -> bool {
         self.is_before(Step::Stop) || self.is_before(Step::Migrate)
     }
 
-    /// Whether only this job may start or stop its virtual server now.
+    /// Whether only this task may start or stop its server now.
     pub fn controls_start_and_stop(&self) -> bool {
         let is_before_stop =
             matches!(self.work, TaskKind::Move { .. } | TaskKind::Rollback { .. } | TaskKind::Restart)
@@ -225,31 +228,31 @@ impl Task {
             || ((self.has_own_epoch() || self.work == TaskKind::Restart) && !is_before_stop)
     }
 
-    /// Whether the job is waiting for a moment at which its server has no call.
+    /// Whether the task is waiting for a moment at which its server has no call.
     pub fn awaits_idle(&self) -> bool {
         matches!(self.step(), Some(Step::AwaitIdle | Step::AwaitIdleAgain | Step::AwaitRollback))
     }
 
-    /// Whether the job is a takeover that has reached its stop. Its server's lease is not renewed
+    /// Whether the task is a takeover that has reached its stop. Its server's lease is not renewed
     /// from then on, so a failed check of the target leaves the server running.
     pub fn ends_lease(&self) -> bool {
         matches!(self.work, TaskKind::Takeover { .. }) && !self.is_before(Step::Stop)
     }
 
-    /// Whether the job gives its server another volume. Such a job stops the server in a new epoch,
-    /// so that no late request can start it on the former volume.
+    /// Whether the task gives its server another volume. Such a task stops the server in a new
+    /// epoch, so that no late request can start it on the former volume.
     pub const fn has_own_epoch(&self) -> bool {
         self.changes_host() || matches!(self.work, TaskKind::Rollback { .. })
     }
 
-    /// Whether the job is a rollback that may have removed its server's volume. Such a job cannot
+    /// Whether the task is a rollback that may have removed its server's volume. Such a task cannot
     /// be cancelled, since that would leave the server without a volume.
     pub fn is_replacing_volume(&self) -> bool {
         matches!(self.step(), Some(Step::ReplaceVolume | Step::RecoverVolume))
             && !self.is_failback_to_another_host()
     }
 
-    /// The label under which the job keeps its snapshot.
+    /// The label under which the task keeps its snapshot.
     pub fn label(&self) -> Option<&str> {
         if let TaskKind::Snapshot { label } | TaskKind::Rollback { label, .. } | TaskKind::Update { label, .. } =
             &self.work
@@ -260,29 +263,29 @@ impl Task {
         }
     }
 
-    /// The name of the image that the job adds.
+    /// The name of the image that the task adds.
     pub fn image_name(&self) -> Option<&str> {
         if let TaskKind::AddImage { name, .. } = &self.work { Some(name) } else { None }
     }
 
-    /// The id that the job's image gets, if the job adds one.
+    /// The id that the task's image gets, if the task adds one.
     pub const fn added_image_id(&self) -> ImageId {
         ImageId::new(self.id.get())
     }
 
-    /// The added image from which the job creates its server.
+    /// The added image from which the task creates its server.
     pub const fn source_image(&self) -> Option<ImageId> {
         if let TaskKind::Create { source: Source::Added(image), .. } = self.work { Some(image) } else { None }
     }
 
-    /// The job's completed transfers.
+    /// The task's completed transfers.
     pub fn transfers(&self) -> impl Iterator<Item = &Transfer> {
         self.done
             .iter()
             .filter_map(|done| if let Output::Sent(sent) = &done.output { Some(sent) } else { None })
     }
 
-    /// How long the job took, or has taken until now.
+    /// How long the task took, or has taken until now.
     pub fn duration(&self, now: Timestamp) -> Duration {
         self.end.as_ref().map_or(now, |(at, _)| *at).since(self.started_at)
     }
@@ -304,36 +307,36 @@ pub struct Run {
     pub settings: (Destination, Option<u32>),
     /// When the run started.
     pub started_at: Timestamp,
-    /// The virtual servers that have yet to be copied.
+    /// The servers that have yet to be copied.
     pub waiting: Vec<ServerId>,
-    /// The run's copy jobs, in order. In a large cluster a job may be dropped from the state before
-    /// its run is.
+    /// The run's copy tasks, in order. In a large cluster a task may be dropped from the state
+    /// before its run is.
     #[serde(rename = "jobs")]
     pub tasks: Vec<TaskId>,
-    /// The totals over the run's ended jobs.
+    /// The totals over the run's ended tasks.
     pub tally: Tally,
     /// When the run ended; `None`: it is still running.
     pub ended_at: Option<Timestamp>,
 }
 
-/// The totals over the ended copy jobs of a run.
+/// The totals over the ended copy tasks of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Tally {
-    /// The number of jobs that completed their copy.
+    /// The number of tasks that completed their copy.
     pub completed: usize,
-    /// The number of jobs that failed.
+    /// The number of tasks that failed.
     pub failed: usize,
-    /// The number of jobs that were cancelled.
+    /// The number of tasks that were cancelled.
     pub cancelled: usize,
-    /// The number of jobs whose copy failed its first test boot.
+    /// The number of tasks whose copy failed its first restore test.
     #[serde(rename = "failed_checks")]
     pub failed_restore_tests: usize,
-    /// The sum of all the jobs' transfers, with the bottleneck of the largest transfer.
+    /// The sum of all the tasks' transfers, with the bottleneck of the largest transfer.
     pub rate: Option<Rate>,
     largest: u64,
-    /// The number of servers that were copied without a job.
+    /// The number of servers that were copied without a task.
     pub routine: usize,
-    /// The size of the jobs' backups in a repository, and of the copies without a job.
+    /// The size of the tasks' backups in a repository, and of the copies without a task.
     pub uploaded_bytes: u64,
 }
 
@@ -372,11 +375,11 @@ pub enum RunState {
     Running,
     /// Every server was copied.
     Completed,
-    /// Only some servers were copied, or a copy failed its test boot.
+    /// Only some servers were copied, or a copy failed its restore test.
     CompletedWithErrors,
     /// No server was copied, and at least one copy failed.
     Failed,
-    /// The run's jobs were cancelled.
+    /// The run's tasks were cancelled.
     Cancelled,
     /// The run was skipped.
     Skipped,
@@ -409,7 +412,7 @@ impl Run {
         }
     }
 
-    /// Whether none of the run's jobs is in progress.
+    /// Whether none of the run's tasks is in progress.
     pub const fn is_idle(&self) -> bool {
         self.tasks.len() <= self.tally.ended()
     }
@@ -421,8 +424,8 @@ impl Run {
     }
 }
 
-/// The steps of a job whose log has no `TaskPlanned`. These lists are part of the log's format, and
-/// never change.
+/// The steps of a task whose log has no `TaskPlanned`. These lists are part of the log's format,
+/// and never change.
 pub(in crate::decide::compute) fn default_steps(work: &TaskKind, at: &PoolRef) -> &'static [Step] {
     use Step::{LastSend, LastSnapshot, MakePool, MakeVolume, Send, Snapshot, Stop, Try, Wipe};
     match work {

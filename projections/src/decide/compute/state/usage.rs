@@ -54,32 +54,33 @@ impl fmt::Display for Month {
     }
 }
 
-/// How far a host's days are in the log.
+/// How far a host's days are recorded in the log.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
 struct Progress {
-    /// Its first day that is not whole there.
+    /// The host's first day that is not recorded completely.
     pub(in crate::decide::compute) next_day: u32,
-    /// The day of which some servers are there, and their number.
+    /// The day that is partly recorded, and the number of its servers so far.
     begun: Option<(u32, u32)>,
     is_removed: bool,
 }
 
-/// A partition from its creation to its removal. A later one of the same name is another customer.
+/// A customer from its creation to its removal. A later one of the same name is another customer.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename = "Customer")]
 pub struct CustomerUsage {
-    /// Counts the partitions that were ever made, from 1.
+    /// Counts the customers that were ever made, from 1.
     pub id: u32,
-    /// Whether the partition was removed.
+    /// Whether the customer was removed.
     pub is_removed: bool,
     /// The servers that it has had, each with the last month in which it is known to have had it.
     servers: BTreeMap<ServerId, Month>,
-    /// The name under which he has last come back. It gets the rows that have this entry's name.
+    /// The name under which the customer has last come back. It gets the rows that have this
+    /// entry's name.
     #[serde(default)]
     returned_as: Option<String>,
 }
 
-/// The recorded usage, by month, partition and server.
+/// The recorded usage, by month, customer and server.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct UsageBook {
     months: BTreeMap<Month, BTreeMap<(String, ServerId), ServerUsage>>,
@@ -96,7 +97,10 @@ pub struct UsageBook {
 impl UsageBook {
     /// The time zone in which days and months begin.
     pub fn calendar(&self) -> Calendar {
-        Calendar::named(&self.time_zone).filter(|_| !self.time_zone.is_empty()).unwrap_or(Calendar::UTC)
+        if self.time_zone.is_empty() {
+            return Calendar::UTC;
+        }
+        Calendar::named(&self.time_zone).unwrap_or(Calendar::UTC)
     }
 
     /// The month of a moment.
@@ -115,7 +119,7 @@ impl UsageBook {
         self.first_unrecorded.max(self.month_at(now.before(CLOSES_AFTER)))
     }
 
-    /// The last customer who has had this name; `None` for the partition system.
+    /// The last customer who has had this name; `None` for the customer `system`.
     pub fn customer_named(&self, customer: &str) -> Option<&CustomerUsage> {
         self.customers.get(customer)?.last()
     }
@@ -130,12 +134,12 @@ impl UsageBook {
         named.iter().rfind(|customer| customer.servers.contains_key(&server)).or(named.last())
     }
 
-    /// Makes a partition that was just added the customer with this id, who was removed.
+    /// Lets a customer that was just added continue the removed customer with this id.
     pub(super) fn continue_customer(&mut self, id: u32, customer: &str, at: Timestamp) {
         let mut servers = BTreeMap::new();
         for earlier in self.customers.values_mut().flatten().filter(|customer| customer.id == id) {
             earlier.returned_as = Some(customer.to_owned());
-            // A host may record his last day in the next month.
+            // A host may record the customer's last day in the next month.
             servers.extend(earlier.servers.keys().map(|server| (*server, Month::at(at).next())));
         }
         if let Some(added) = self.customers.get_mut(customer).and_then(|named| named.last_mut()) {
@@ -160,11 +164,9 @@ impl UsageBook {
     }
 
     pub(in crate::decide::compute) fn remove_customer(&mut self, customer: &str) {
-        self.customers
-            .get_mut(customer)
-            .into_iter()
-            .flatten()
-            .for_each(|customer| customer.is_removed = true);
+        for customer in self.customers.get_mut(customer).into_iter().flatten() {
+            customer.is_removed = true;
+        }
     }
 
     pub(in crate::decide::compute) fn note_server(&mut self, customer: &str, server: ServerId, at: Timestamp) {
@@ -173,7 +175,8 @@ impl UsageBook {
         }
     }
 
-    /// A recovered cluster learns only from their usage whose the lost one's servers were.
+    /// Notes the owner of a lost cluster's server. A recovered cluster learns that only from the
+    /// usage.
     fn note_lost_server(&mut self, server: &Subject, month: Month) {
         let Some(named) = self.customers.get_mut(&server.customer) else { return };
         if named.iter().all(|customer| !customer.servers.contains_key(&server.id))
@@ -187,7 +190,9 @@ impl UsageBook {
     fn forget_first_month(&mut self) {
         let Some((gone, _)) = self.months.pop_first() else { return };
         self.customers.retain(|_, named| {
-            named.iter_mut().for_each(|customer| customer.servers.retain(|_, last| gone < *last));
+            for customer in named.iter_mut() {
+                customer.servers.retain(|_, last| gone < *last);
+            }
             named.retain(|customer| !customer.is_removed || !customer.servers.is_empty());
             !named.is_empty()
         });
@@ -236,7 +241,7 @@ impl UsageBook {
             && self.months.first_key_value().is_some_and(|(first, _)| month < *first)
     }
 
-    /// From now on a month waits for this host.
+    /// Makes each month from now on wait for this host's usage.
     pub(in crate::decide::compute) fn expect(&mut self, host: HostId) {
         self.hosts.entry(host).or_default();
     }
@@ -248,14 +253,18 @@ impl UsageBook {
     pub(super) fn apply(&mut self, UsageRecorded { host, day, month, is_last, servers }: &UsageRecorded) {
         let before = self.servers_recorded(*host, Day(*day));
         let rows = self.months.entry(Month(*month)).or_default();
-        servers.iter().for_each(|row| add(rows, row.clone()));
+        for row in servers.iter() {
+            add(rows, row.clone());
+        }
         for ServerUsage { subject, .. } in servers {
             if *host == LOST_HOST {
                 self.note_lost_server(subject, Month(*month));
             }
             let named = self.customers.get_mut(&subject.customer).into_iter().flatten();
             let last = named.rev().find_map(|customer| customer.servers.get_mut(&subject.id));
-            last.into_iter().for_each(|last| *last = Month(*month).max(*last));
+            if let Some(last) = last {
+                *last = Month(*month).max(*last);
+            }
         }
         if MAX_MONTHS < self.months.len() {
             self.forget_first_month();

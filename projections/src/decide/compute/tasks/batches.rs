@@ -1,5 +1,5 @@
-//! The rules for batches. Each server's turn is decided by the rule for that server alone, with the
-//! rights that the batch's author has by then.
+//! The rules for batches. Each server's item is decided by the rule for that server alone, with the
+//! rights that the batch's author has at that time.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,16 +22,17 @@ use crate::decide::{Caller, Command, Refused, Rights, SYSTEM};
 pub const MAX_BATCH_SERVERS: usize = 3_000;
 /// The most open batches. Customers get none once half of them are taken.
 const MAX_OPEN_BATCHES: usize = 64;
-/// The most open batches with servers of one customer, for him to get another.
+/// A customer gets no further batch while this many open ones have servers of that customer.
 const MAX_BATCHES_OF_CUSTOMER: usize = 2;
-/// The most turns of a batch at once, with those that wait for a moment without a call.
+/// The most running items of a batch, including those that wait for a moment without a call.
 pub(super) const MAX_ITEMS: usize = 64;
-/// Of those, the most that start or stop, and the most that move.
+/// The most running items that start or stop servers. The next constant does the same for moves.
 const MAX_POWER_ITEMS: usize = 16;
 const MAX_MOVING_ITEMS: usize = 4;
-/// The most turns that one log entry begins or ends.
+/// The most items that one log entry begins or ends.
 const MAX_ITEMS_PER_ENTRY: usize = 16;
-/// A batch adds no run to a job with so many open ones. The rest is for the job's own times.
+/// A batch adds no run to a schedule with this many open ones. The rest is for the schedule's own
+/// slots.
 const MAX_RUNS_BESIDE: usize = 8;
 /// The most characters that the log keeps of a refusal.
 const MAX_REFUSAL_CHARACTERS: usize = 500;
@@ -50,7 +51,7 @@ fn refused_item(server: ServerId, why: &Refused) -> BatchItem {
     BatchItem { server, task: None, state: BatchItemState::Refused(why.code().to_owned(), detail) }
 }
 
-/// `None` while the job is at work.
+/// The item's state after its task; `None` while the task is running.
 pub(super) fn end_of(task: &Task) -> Option<BatchItemState> {
     Some(match &task.end.as_ref()?.1 {
         TaskOutcome::Completed => BatchItemState::Done,
@@ -60,8 +61,8 @@ pub(super) fn end_of(task: &Task) -> Option<BatchItemState> {
 }
 
 impl Batch {
-    /// Whether a caller may know of it. Its refusals are worded for its author, so a customer sees
-    /// only his own batches.
+    /// Whether a caller may see the batch. Its refusals are worded for its author, so a customer
+    /// sees only its own batches.
     pub fn is_shown_to(&self, rights: &Rights) -> bool {
         (rights.reaches(SYSTEM) || rights.user == self.order.user)
             && self.subjects.iter().all(|subject| rights.reaches(&subject.customer))
@@ -136,7 +137,7 @@ impl Rules<'_> {
     }
 
     fn check_batch_work(&self, BatchWork { action, to, idle_seconds }: BatchWork) -> Result<(), Refused> {
-        if let Some(host) = to.filter(|_| action != BatchAction::Move) {
+        if action != BatchAction::Move && let Some(host) = to {
             return Err(Refused::invalid("to", &self.host_name(host), "is only for a move; leave it out"));
         }
         if idle_seconds.is_some()
@@ -158,19 +159,20 @@ impl Rules<'_> {
         Ok(Vec::from_iter(batch.waiting().next().map(|_| BatchCancelled { batch: id }.into())))
     }
 
-    /// Ends the turns of a batch that are over, or else begins its next ones.
+    /// Ends the items of a batch that are over, or else begins its next ones.
     pub(super) fn advance_batches(&self) -> Option<Vec<Event>> {
         self.compute.open_batches().find_map(|batch| {
             let BatchOrdered { batch: id, work, by, .. } = &batch.order;
             if let Some(events) = self.advance_update(batch) {
                 return Some(events);
             }
-            let ended = batch
-                .running()
-                .filter(|_| batch.update.is_none())
-                .filter_map(|item| self.end_of_item(work.action, item));
             let mut events = Vec::new();
-            let mut items = Vec::from_iter(ended.take(MAX_ITEMS_PER_ENTRY));
+            let mut items = if batch.update.is_none() {
+                let ended = batch.running().filter_map(|item| self.end_of_item(work.action, item));
+                Vec::from_iter(ended.take(MAX_ITEMS_PER_ENTRY))
+            } else {
+                Vec::new()
+            };
             if items.is_empty() && batch.waiting().next().is_some() {
                 let Some(rights) = self.rights_of_author(&batch.order) else {
                     return Some(vec![BatchCancelled { batch: *id }.into()]);
@@ -185,7 +187,8 @@ impl Rules<'_> {
         })
     }
 
-    /// `None` once the user is suspended or removed, or the token has ended.
+    /// The present rights of a batch's author; `None` once the user is suspended or removed, or the
+    /// token has ended.
     fn rights_of_author(&self, order: &BatchOrdered) -> Option<Rights> {
         let (Some(user), accounts) = (order.user, &self.model.accounts) else { return Some(Rights::all()) };
         let token = match order.token {
@@ -250,7 +253,8 @@ impl Rules<'_> {
         }
     }
 
-    /// Several servers share a run of each job, which keeps to the hosts' bounds on copies.
+    /// Begins the next copies. Several servers share a run of each schedule, which keeps to the
+    /// hosts' bounds on copies.
     fn next_copies(&self, batch: &Batch) -> (Vec<Event>, Vec<BatchItem>) {
         let mut by_schedule = BTreeMap::<&String, (&ScheduleState, Vec<ServerId>)>::new();
         let mut items = Vec::new();
@@ -266,7 +270,7 @@ impl Rules<'_> {
                 }
                 Err(why) => items.push(refused_item(server, &why)),
             }
-            // Each turn names its runs, and all must fit into one event.
+            // Each item names its runs, and all must fit into one event.
             if MAX_ITEMS <= by_schedule.len() {
                 break;
             }
@@ -274,7 +278,7 @@ impl Rules<'_> {
         (by_schedule.into_values().map(|(plan, servers)| self.run_for(plan, servers)).collect(), items)
     }
 
-    /// `None` while the turn lasts.
+    /// The final state of an item; `None` while it is running.
     fn end_of_item(&self, action: BatchAction, item: &BatchItem) -> Option<BatchItem> {
         if let BatchItemState::Running(runs) = &item.state
             && !runs.is_empty()

@@ -1,4 +1,4 @@
-//! The events that follow from the end of a job. They share one log entry, so a job completes or
+//! The events that follow from the end of a task. They share one log entry, so a task completes or
 //! rolls back atomically. Data that hosts must then remove is recorded as leftovers.
 
 use std::collections::BTreeSet;
@@ -72,7 +72,7 @@ impl Rules<'_> {
         }
     }
 
-    /// The events that end a job with this outcome, including clean-up and mails.
+    /// The events that end a task with this outcome, including clean-up and mails.
     pub(in crate::decide::compute) fn end(&self, task: &Task, ending: TaskOutcome) -> Vec<Event> {
         let mut events =
             vec![TaskEnded { task: task.id, subject: task.subject.clone(), ending: ending.clone() }.into()];
@@ -115,7 +115,9 @@ impl Rules<'_> {
             TaskKind::Stop { grace_seconds } => {
                 let subject = server.subject();
                 let grace_seconds = *grace_seconds;
-                events.extend(server.is_on.then(|| ServerPowerSet { subject, is_on: false, grace_seconds }.into()));
+                if server.is_on {
+                    events.push(ServerPowerSet { subject, is_on: false, grace_seconds }.into());
+                }
             }
             TaskKind::Create { .. } | TaskKind::Clone { .. } | TaskKind::Import => {
                 events.extend(name_all_endpoints(&server.profile));
@@ -146,7 +148,9 @@ impl Rules<'_> {
                 let grace_seconds = server.profile.grace_seconds;
                 let is_started =
                     !server.is_on && !task.is_switched_off && self.compute.taken_over_by(server.id).is_none();
-                events.extend(is_started.then(|| ServerPowerSet { subject, is_on: true, grace_seconds }.into()));
+                if is_started {
+                    events.push(ServerPowerSet { subject, is_on: true, grace_seconds }.into());
+                }
             }
         }
     }
@@ -179,7 +183,7 @@ impl Rules<'_> {
         }
     }
 
-    /// The events that move a server to the host of a recovery point. Each card gets back the MAC
+    /// The events that move a server to the host of a recovery point. Each NIC gets back the MAC
     /// address stored in that point, since software licences are bound to it, unless another server
     /// has taken it. The IP addresses stay as they are.
     fn takeover_events(&self, server: &Server, to: &PoolRef, point: RecoveryPointId) -> Vec<Event> {
@@ -224,7 +228,7 @@ impl Rules<'_> {
                 events.push(ServerRemoved { subject: server.subject() }.into());
                 leftovers.push(leftover_in(&task.at, server.id, LeftoverKind::Volume(task.epoch)));
             }
-            // A job that ends in the log entry that starts it never reached a host, so nothing is
+            // A task that ends in the log entry that starts it never reached a host, so nothing is
             // left.
             TaskKind::Copy { .. } if self.compute.task(task.id).is_none() || task.repository.is_some() => {}
             TaskKind::Copy { to, .. } => {
@@ -234,15 +238,17 @@ impl Rules<'_> {
                     places.map(|place| leftover_in(place, server.id, LeftoverKind::Snapshot(task.point()))),
                 );
             }
-            // It has made no volume, and a wipe in its epoch could hit that of the failover.
+            // The move has made no volume, and a wipe in its epoch could hit that of the failover.
             TaskKind::Move { .. } if self.compute.waits_for_failover(task) => {}
             TaskKind::Move { to } | TaskKind::Takeover { to, .. } => {
-                events.extend(task.has_switched().then(|| server_moved_event(server, &task.at)));
-                // While the target still has an older volume to remove, this job has created no
+                if task.has_switched() {
+                    events.push(server_moved_event(server, &task.at));
+                }
+                // While the target still has an older volume to remove, this task has created no
                 // volume there.
                 if self.compute.host_with_blocking_leftover(task).is_none() {
-                    // The server may have run on a target that has tried to start it, or that
-                    // was outwaited.
+                    // The server may have run on a target that has tried to start it, or whose
+                    // lease was waited out.
                     let may_have_run = task.has_switched();
                     #[cfg(bug = "turned_back_move_wipes")]
                     let may_have_run = may_have_run && !log_format::planted::is_on("turned_back_move_wipes");
@@ -261,7 +267,7 @@ impl Rules<'_> {
     }
 
     /// Records a new snapshot, and marks those beyond the retention limit for removal. A backup
-    /// that gets a test boot displaces older ones only after that check.
+    /// that gets a restore test displaces older ones only after that check.
     fn keep_point_and_prune(
         &self,
         task: &Task,
@@ -325,7 +331,7 @@ impl Rules<'_> {
     }
 }
 
-/// The temporary snapshots and volumes of a job, which are removed when it ends.
+/// The temporary snapshots and volumes of a task, which are removed when it ends.
 fn temporary_data_of(task: &Task) -> Vec<Leftover> {
     let Some(server) = task.reads() else { return Vec::new() };
     match &task.work {

@@ -82,7 +82,7 @@ impl Rules<'_> {
         self.start(Some(server.subject()), server.place.clone(), TaskKind::Stop { grace_seconds })
     }
 
-    /// Lets the job that these events start wait before its stop, for so many seconds at most.
+    /// Lets the task that these events start wait before its stop, for `seconds` at most.
     pub(super) fn with_wait_for_idle(&self, mut events: Vec<Event>, seconds: u32) -> Vec<Event> {
         let task = self.new_task_id();
         let compute =
@@ -105,7 +105,7 @@ impl Rules<'_> {
         events
     }
 
-    /// Lets a job go on whose deadline has come while its server still has calls.
+    /// Lets a task go on whose deadline has come while its server still has calls.
     pub(super) fn end_overdue_wait(&self, task: &Task) -> Option<Vec<Event>> {
         if self.compute.waits_for_failover(task) {
             return None;
@@ -115,6 +115,9 @@ impl Rules<'_> {
         let is_overdue = is_overdue || (task.awaits_idle() && log_format::planted::is_on("idle_not_awaited"));
         let may_have_calls = task.server().and_then(|id| self.compute.server(id)).is_some_and(|server| server.is_on);
         let output = if may_have_calls { Output::Overdue } else { Output::Done };
-        task.step().filter(|_| is_overdue).map(|step| self.step_done_events(task, step, output))
+        if !is_overdue {
+            return None;
+        }
+        task.step().map(|step| self.step_done_events(task, step, output))
     }
 }

@@ -23,24 +23,29 @@ use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, Server};
 
-/// The steps until the machine has arrived. `is_asked`: the move finds out whether phones reach it.
-fn first_steps(is_asked: bool) -> Vec<Step> {
+/// The steps until the machine has arrived. With `checks_service`, the move finds out whether
+/// phones reach it.
+fn first_steps(checks_service: bool) -> Vec<Step> {
     let mut steps = vec![Step::CheckTarget, Step::CheckHardware];
-    steps.extend(is_asked.then_some(Step::CheckService));
+    if checks_service {
+        steps.push(Step::CheckService);
+    }
     steps.push(Step::Migrate);
     steps
 }
 
 /// The steps after the machine has arrived.
-fn last_steps(keeps_volume: bool, is_asked: bool) -> Vec<Step> {
+fn last_steps(keeps_volume: bool, checks_service: bool) -> Vec<Step> {
     let mut steps = Vec::from_iter(keeps_volume.then_some(Step::Detach));
     steps.push(Step::Start);
-    steps.extend(is_asked.then_some(Step::AwaitService));
+    if checks_service {
+        steps.push(Step::AwaitService);
+    }
     steps
 }
 
 impl Task {
-    /// Whether the job moves a machine while it runs.
+    /// Whether the task moves a machine while it runs.
     pub fn is_live(&self) -> bool {
         self.steps().contains(&Step::CheckHardware)
     }
@@ -118,12 +123,11 @@ impl Rules<'_> {
         to: HostId,
         seconds: u32,
     ) -> Decided {
-        match self.move_live(server.id, to).ok().filter(|_| self.compute.suits_live_move(server, to)) {
-            Some(events) => {
-                Ok([events, vec![TaskDeadlineSet { task: self.new_task_id(), seconds }.into()]].concat())
-            }
-            None => Ok(self.with_wait_for_idle(self.move_server(server.id, Some(to))?, seconds)),
+        if self.compute.suits_live_move(server, to) && let Ok(mut events) = self.move_live(server.id, to) {
+            events.push(TaskDeadlineSet { task: self.new_task_id(), seconds }.into());
+            return Ok(events);
         }
+        Ok(self.with_wait_for_idle(self.move_server(server.id, Some(to))?, seconds))
     }
 
     /// Handles a target whose QEMU, processor or pool does not fit the machine.
@@ -163,7 +167,8 @@ impl Rules<'_> {
                 Some(self.step_done_events(task, step, output))
             }
             (Step::Migrate, Err(problem)) => Some(vec![check_arrival(task, &[], problem)]),
-            // The target asks its engine service again, until the other hosts have outwaited it.
+            // The target asks its engine service again, until the other hosts have waited out its
+            // lease.
             _ => None,
         }
     }
@@ -189,9 +194,12 @@ impl Rules<'_> {
         vec![cancelled.into(), check_arrival(task, &[Step::Migrate], cause)]
     }
 
-    /// How a live move ends whose machine has not arrived; `None`: the job goes on.
+    /// How a live move ends whose machine has not arrived; `None`: the task goes on.
     pub(super) fn outcome_without_arrival(&self, task: &Task) -> Option<TaskOutcome> {
-        task.output_of(Step::CheckArrival).filter(|_| task.arrival().is_none())?;
+        task.output_of(Step::CheckArrival)?;
+        if task.arrival().is_some() {
+            return None;
+        }
         if let Some(Output::Cancelled(by)) = task.output_of(Step::Migrate) {
             return Some(TaskOutcome::Cancelled(by.clone()));
         }

@@ -1,4 +1,4 @@
-//! The decisions between the steps of moving a virtual server to another host.
+//! The decisions between the steps of moving a server to another host.
 //!
 //! ```text
 //! check ─ copy twice ─ check ─ ask ─ stop ─ copy ─ volume ─ start ─ wait until it is reached
@@ -33,7 +33,8 @@ impl Task {
 }
 
 impl Compute {
-    /// Whether all hosts know if a server has answered on the phones' way, or only from nearby.
+    /// Whether all hosts know if a server has answered on the route that phones use, or only from
+    /// nearby.
     pub fn knows_phones_way(&self) -> bool {
         self.has(Feature::PhonesWay)
     }
@@ -64,7 +65,10 @@ impl Compute {
             return None;
         }
         let to = task.work.target()?;
-        let server = self.server(task.server()?).filter(|_| self.is_between_local_pools(task))?;
+        if !self.is_between_local_pools(task) {
+            return None;
+        }
+        let server = self.server(task.server()?)?;
         let there = self.points_of(server.id).iter().filter(|point| point.place.host == to.host);
         let of_tasks = there.filter_map(|point| {
             let SnapshotPurpose::Replica(name) = &point.purpose else { return None };
@@ -110,7 +114,8 @@ impl Rules<'_> {
                 );
                 Some(Problem::new(ProblemCode::EngineFailed, detail))
             }
-            // It was of no use there. What it has written is kept as a snapshot.
+            // The server did not serve at the target. What it has written there is kept as a
+            // snapshot.
             (Step::StopAtTarget, _, Some(cause))
                 if task.output_of(Step::Start).is_some() && self.silent_since(task.at.host).is_none() =>
             {
@@ -147,7 +152,9 @@ impl Rules<'_> {
         events: &mut Vec<Event>,
         leftovers: &mut Vec<Leftover>,
     ) {
-        events.extend((!task.has_switched()).then(|| server_moved_event(server, to)));
+        if !task.has_switched() {
+            events.push(server_moved_event(server, to));
+        }
         leftovers.push(leftover_in(&task.at, server.id, self.remains_at_source(task)));
         if task.keeps_volume() {
             return;
@@ -197,7 +204,10 @@ impl Rules<'_> {
     /// Adds the names of host and server to a problem found by a check of the target host.
     pub(super) fn explain_target_problem(&self, task: &Task, problem: Problem) -> Problem {
         let is_check = matches!(task.step(), Some(Step::CheckTarget | Step::RecheckTarget));
-        let Some(subject) = task.subject.as_ref().filter(|_| is_check) else { return problem };
+        if !is_check {
+            return problem;
+        }
+        let Some(subject) = &task.subject else { return problem };
         let host = self.host_name(task.host());
         let name = &subject.name;
         let verb = if task.repository.is_some() { "restore" } else { "run" };

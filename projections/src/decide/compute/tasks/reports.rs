@@ -19,8 +19,8 @@ use crate::decide::compute::state::task::{Task, StepResult};
 
 /// How often a step is retried after a transient failure.
 const RETRIES: u8 = 3;
-/// How long a job waits for a host that does not answer. A host that merely restarts resumes the
-/// job.
+/// How long a task waits for a host that does not answer. A host that merely restarts resumes the
+/// task.
 const INACTIVE_HOST_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl Rules<'_> {
@@ -98,7 +98,7 @@ impl Rules<'_> {
         lease_seconds: u32,
     ) -> Option<Vec<Event>> {
         let host = self.command.origin.host;
-        // Without a survey a host gets no pool, and so no server.
+        // Without reported capabilities a host gets no pool, and so no server.
         let is_new =
             !self.model.is_witness(host) && !self.compute.has_capabilities(host, capabilities.as_ref(), lease_seconds);
         is_new.then(|| vec![HostCapabilitiesReported { host, capabilities, lease_seconds }.into()])
@@ -137,9 +137,8 @@ impl Rules<'_> {
             return self.record_live_step(task, step, result);
         }
         if result == Ok(Output::Lapsed) {
-            return self
-                .record_lapse(task)
-                .filter(|_| task.work.target().is_some_and(|to| to.host == reporter));
+            let is_from_target = task.work.target().is_some_and(|to| to.host == reporter);
+            return if is_from_target { self.record_lapse(task) } else { None };
         }
         // The kernel unplugs a server that its engine service fails to stop, so the takeover waits
         // for the end of the lease instead.
@@ -179,7 +178,8 @@ impl Rules<'_> {
         })
     }
 
-    /// The target of a job is fit, but has an old volume of the server. That is left behind first.
+    /// Handles a task whose target is fit but has an old volume of the server. That volume is kept
+    /// as data left behind first.
     fn make_way(&self, task: &Task, step: Step, problem: Problem) -> Option<Vec<Event>> {
         let Some(to) = task.work.target().filter(|to| to.host != task.at.host) else {
             return Some(self.step_done_events(task, step, Output::Done));
@@ -188,7 +188,7 @@ impl Rules<'_> {
         if log_format::planted::is_on("old_volume_fails_failover") {
             return Some(self.after_failed_step(task, problem));
         }
-        // The target refuses the epoch of a wipe from then on, and the job needs its own.
+        // The target refuses the epoch of a wipe from then on, and the task needs its own.
         let earlier = Epoch::new(task.epoch.get().saturating_sub(1));
         let failed = TaskStepFailed { task: task.id, step, problem };
         Some([vec![failed.into()], self.set_aside(to, task.server()?, earlier)].concat())
@@ -232,7 +232,7 @@ impl Rules<'_> {
         events
     }
 
-    /// Ends a job whose step has failed for good. A rollback may instead go on with other steps.
+    /// Ends a task whose step has failed for good. A rollback may instead go on with other steps.
     fn after_failed_step(&self, task: &Task, problem: Problem) -> Vec<Event> {
         if let Some(planned) = self.replan_rollback(task, &problem) {
             return vec![planned];
@@ -244,7 +244,7 @@ impl Rules<'_> {
         self.end(task, ending.unwrap_or_else(|| TaskOutcome::Failed(self.explain_target_problem(task, problem))))
     }
 
-    /// How a job ends now that this step is done; `None`: it goes on.
+    /// How a task ends now that this step is done; `None`: it goes on.
     fn outcome_after_step(&self, task: &Task, step: Step) -> Option<TaskOutcome> {
         let problem = self
             .missing_sip_answer(task)
@@ -258,18 +258,18 @@ impl Rules<'_> {
     }
 
     fn record_leftover_removed(&self, leftover: Leftover, is_kept: bool) -> Option<Vec<Event>> {
-        let task = *self
-            .compute
-            .leftovers
-            .get(&leftover)
-            .filter(|_| leftover.place.host == self.command.origin.host)?;
+        if leftover.place.host != self.command.origin.host {
+            return None;
+        }
+        let task = *self.compute.leftovers.get(&leftover)?;
         let mut events = vec![LeftoverRemoved { leftover: leftover.clone() }.into()];
         if let Some(id) = leftover.remains.kept_as() {
             let mut rest = Vec::new();
             if let LeftoverKind::Diverged(epoch, _) = leftover.remains {
                 rest.push(LeftoverKind::Volume(epoch));
             }
-            match self.keep_left_behind(&leftover, id, task).filter(|_| is_kept) {
+            let kept = if is_kept { self.keep_left_behind(&leftover, id, task) } else { None };
+            match kept {
                 Some(kept) => events.push(kept),
                 None => rest.push(LeftoverKind::Snapshot(id)),
             }
@@ -281,12 +281,12 @@ impl Rules<'_> {
         Some(events)
     }
 
-    /// The target host of a job, if that host has been removed from the cluster.
+    /// The target host of a task, if that host has been removed from the cluster.
     fn removed_target(&self, task: &Task) -> Option<HostId> {
         task.work.target().map(|to| to.host).filter(|host| self.model.host_is_active(*host).is_none())
     }
 
-    /// Why a job cannot continue: a host that it needs has not answered for too long.
+    /// Why a task cannot continue: a host that it needs has not answered for too long.
     fn reason_task_is_stuck(&self, task: &Task) -> Option<Problem> {
         // Its source fell silent after the takeover was accepted, and has no lease to wait for.
         if task.ends_lease()
@@ -306,7 +306,8 @@ impl Rules<'_> {
             );
             return Some(Problem::new(ProblemCode::TargetUnreachable, detail));
         }
-        let (to, doer) = match task.work.target().filter(|_| matches!(task.work, TaskKind::Takeover { .. })) {
+        let takeover_target = if matches!(task.work, TaskKind::Takeover { .. }) { task.work.target() } else { None };
+        let (to, doer) = match takeover_target {
             // A takeover does not need its source host, unless that host has reported a failed
             // stop.
             Some(to) => (Some(to.host), (0 < task.failures).then(|| task.host())),
@@ -318,14 +319,17 @@ impl Rules<'_> {
         if let Some(lost) = needed.find(|host| self.silent_since(*host).is_some_and(is_long_ago)) {
             return Some(self.host_inactive_problem(lost));
         }
-        let host = awaited.filter(|_| is_long_ago(task.started_at))?;
+        if !is_long_ago(task.started_at) {
+            return None;
+        }
+        let host = awaited?;
         let missing = self.compute.capabilities_of(host).err()?;
         Some(Problem::new(ProblemCode::EnginesUnreachable, self.host_not_ready_error(host, &missing)))
     }
 
-    /// Handles a job that is stuck on an unresponsive host: hands it to another host, or ends it.
+    /// Handles a task that is stuck on an unresponsive host: hands it to another host, or ends it.
     fn hand_over_or_end_stuck_task(&self, task: &Task) -> Option<Vec<Event>> {
-        // The server may have no volume now, so the job waits for its host while that is a member.
+        // The server may have no volume now, so the task waits for its host while that is a member.
         if task.is_replacing_volume() && self.model.host_is_active(task.at.host).is_some() {
             return None;
         }

@@ -1,7 +1,7 @@
-//! The steps of each kind of job.
+//! The steps of each kind of task.
 //!
-//! To change the steps of a job, edit `current_steps` only. The rules then write them into the
-//! log as `TaskPlanned`, so old logs replay as before, and hosts of two versions agree on the next
+//! To change the steps of a task, edit `current_steps` only. The rules then write them into the log
+//! as `TaskPlanned`, so old logs replay as before, and hosts of two versions agree on the next
 //! step.
 
 use log_format::event::{Event, TaskKind, TaskPlanned, TaskStarted, PoolRef, SnapshotPurpose, Step};
@@ -12,7 +12,7 @@ use crate::decide::compute::state::Compute;
 use crate::decide::compute::state::task::default_steps;
 
 impl Compute {
-    /// The steps of a job that starts now. A step occurs once in a job.
+    /// The steps of a task that starts now. A step occurs once in a task.
     pub(super) fn current_steps(&self, work: &TaskKind, at: &PoolRef, server: Option<ServerId>) -> Vec<Step> {
         use TaskKind::{Clone, Create, RestoreTest, Import, Move, Restore, Takeover};
         let to = work.target().unwrap_or(at);
@@ -80,7 +80,7 @@ fn local_steps(work: &TaskKind, at: &PoolRef) -> &'static [Step] {
 }
 
 impl Rules<'_> {
-    /// The event that lists the steps of a new job, if they differ from [`default_steps`].
+    /// The event that lists the steps of a new task, if they differ from [`default_steps`].
     pub(in crate::decide::compute) fn task_planned_event(
         &self,
         TaskStarted { task, subject, work, at, .. }: &TaskStarted,

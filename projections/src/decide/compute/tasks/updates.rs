@@ -29,11 +29,11 @@ use crate::decide::{Caller, Command, Refused, Rights};
 
 /// How many servers are updated at once, unless a person sets another number.
 pub const DEFAULT_AT_ONCE: u16 = 4;
-/// The most that a person may set.
+/// The most servers at once that a person may set.
 pub const MAX_AT_ONCE: u16 = 16;
 /// How long the command may take, unless a person sets another time.
 pub const DEFAULT_TIMEOUT_SECONDS: u32 = 30 * 60;
-/// The longest such time.
+/// The longest timeout that a person may set.
 pub const MAX_TIMEOUT_SECONDS: u32 = 6 * 3_600;
 /// How long the snapshot before an update is kept, and with it the command's output.
 const SNAPSHOT_LASTS: Duration = Duration::from_secs(7 * 86_400);
@@ -55,12 +55,12 @@ impl Task {
         matches!(self.output_of(Step::RunCommand), Some(Output::Unchanged(_)))
     }
 
-    /// Whether it has, and its server has then served as before.
+    /// Whether the command has failed without a change, and its server has then served as before.
     pub fn has_done_no_harm(&self) -> bool {
         self.has_changed_nothing() && self.result_of(Step::AwaitService).is_some()
     }
 
-    /// Whether the job is an update that has come as far as its command.
+    /// Whether the task is an update that has come as far as its command.
     pub fn may_have_updated(&self) -> bool {
         let has_ended_there = |at| self.end.as_ref().is_some_and(|(ended_at, _)| *ended_at == at);
         self.result_of(Step::AwaitIdleAgain).is_some_and(|wait| !has_ended_there(wait.at))
@@ -68,7 +68,8 @@ impl Task {
 }
 
 impl Batch {
-    /// One server goes first, until an update has succeeded.
+    /// How many servers may be updated at once. One server goes first, until an update has
+    /// succeeded.
     pub(super) fn most_items(&self) -> usize {
         let is_proven = || self.items.values().any(|item| item.state == BatchItemState::Done);
         self.update.as_ref().map_or(MAX_ITEMS, |update| if is_proven() { update.at_once.into() } else { 1 })
@@ -81,13 +82,13 @@ impl Compute {
         self.has(Feature::UnchangedUpdates)
     }
 
-    /// The command that a job runs.
+    /// The command that a task runs.
     pub fn update_of(&self, task: &Task) -> Option<&UpdateCommand> {
         let TaskKind::Update { batch, .. } = task.work else { return None };
         self.batch(batch)?.update.as_ref()
     }
 
-    /// The job that has updated a server in a batch, or has tried to.
+    /// The task that has updated a server in a batch, or has tried to.
     pub fn update_in(&self, batch: &Batch, server: ServerId) -> Option<&Task> {
         self.task(*batch.updated_by.get(&server)?)
     }
@@ -154,13 +155,13 @@ fn needs_rollback(task: &Task, server: &Server) -> bool {
         }
 }
 
-/// The failure of a turn: that of its update, and what has become of the server.
+/// The failure of a batch's item: that of its update, and what has become of the server.
 fn failed(task: &Task, follow_up: &str) -> BatchItemState {
-    let own = task
+    let failure = task
         .end
         .as_ref()
         .and_then(|(_, end)| if let TaskOutcome::Failed(problem) = end { Some(problem) } else { None });
-    BatchItemState::Failed(match own.or(task.cause.as_ref()) {
+    BatchItemState::Failed(match failure.or(task.cause.as_ref()) {
         Some(Problem { code, detail }) => Problem::new(*code, format!("{detail:.250}; {follow_up}")),
         None => Problem::new(ProblemCode::EngineFailed, format!("the update was interrupted; {follow_up}")),
     })
@@ -175,7 +176,7 @@ fn failure_of(run: &CommandRun) -> Option<String> {
     }
 }
 
-/// What follows for a turn whose update has ended.
+/// What follows for an item whose update has ended.
 enum UpdateFollowUp {
     End(BatchItemState),
     Rollback(Vec<Event>),
@@ -224,10 +225,10 @@ impl Rules<'_> {
 
     /// Why an update ends after a wait. It cuts no call, so a deadline leaves its server out.
     pub(super) fn reason_to_end_update(&self, task: &Task, step: Step) -> Option<Problem> {
-        let server = task
-            .server()
-            .filter(|_| matches!(task.work, TaskKind::Update { .. }))
-            .and_then(|id| self.compute.server(id))?;
+        if !matches!(task.work, TaskKind::Update { .. }) {
+            return None;
+        }
+        let server = self.compute.server(task.server()?)?;
         if step == Step::AwaitRollback {
             return task.cause.clone();
         }
@@ -237,8 +238,10 @@ impl Rules<'_> {
             let detail = format!("{failure}; it has changed nothing, so {name} runs on as it was");
             return Some(Problem::new(ProblemCode::EngineFailed, detail));
         }
-        let output =
-            task.output_of(step).filter(|_| matches!(step, Step::AwaitIdle | Step::AwaitIdleAgain))?;
+        if !matches!(step, Step::AwaitIdle | Step::AwaitIdleAgain) {
+            return None;
+        }
+        let output = task.output_of(step)?;
         let is_off = self.compute.state_of(server) != ServerPhase::Running;
         let why = if *output == Output::Overdue {
             "had calls until the deadline"
@@ -275,7 +278,7 @@ impl Rules<'_> {
         ]
     }
 
-    /// Stops a batch in which an update has failed, or else takes one of its turns further.
+    /// Stops a batch in which an update has failed, or else advances one of its items.
     pub(super) fn advance_update(&self, batch: &Batch) -> Option<Vec<Event>> {
         batch.update.as_ref()?;
         let id = batch.order.batch;
@@ -301,7 +304,7 @@ impl Rules<'_> {
         })
     }
 
-    /// `None` while the turn has to wait.
+    /// What follows for an item; `None` while it has to wait.
     fn follow_up_of(&self, batch: &Batch, item: &BatchItem) -> Option<UpdateFollowUp> {
         let Some((task, server)) = self.compute.update_in(batch, item.server).zip(self.compute.server(item.server)) else {
             return Some(UpdateFollowUp::End(BatchItemState::Cancelled));

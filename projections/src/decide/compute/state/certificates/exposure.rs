@@ -78,7 +78,7 @@ impl Certificates {
 }
 
 impl Compute {
-    /// Whether the log has the public part of a server's certificate, and no end of it.
+    /// Whether the log has the public part of a server's certificate, and that is still current.
     pub(in crate::decide::compute) fn has_noted(&self, server: ServerId, serial: &str) -> bool {
         self.certificates.placed_in(server).iter().any(|placed| placed.noted.serial == serial)
     }
@@ -102,8 +102,8 @@ impl Compute {
         valid.filter(|placed| self.is_to_be_revoked(placed)).map(|placed| &placed.noted)
     }
 
-    /// Phones may check a certificate, so it stays valid until the server has another. A new owner
-    /// gets no such time with a name that is not his.
+    /// Whether an exposed certificate can be revoked now. Phones may check it, so it stays valid
+    /// until the server has another. A new owner gets no such delay for a name of another customer.
     fn is_to_be_revoked(&self, Placed { noted, exposure }: &Placed) -> bool {
         let Some(exposure) = exposure else { return false };
         let Some(server) = self.server(noted.subject.id) else { return true };
@@ -128,7 +128,7 @@ impl Compute {
         (has_valid && self.has(Feature::Revocation)).then(|| KeysExposed { subject, has_new_owner }.into())
     }
 
-    /// The same for a copy of a server. That of a container gets other keys.
+    /// Like `keys_exposed`, for a copy of a server. The copy of a container gets other keys.
     pub(in crate::decide::compute) fn keys_copied(
         &self,
         subject: Subject,
@@ -141,7 +141,7 @@ impl Compute {
         }
     }
 
-    /// Whether a job restores a container for another customer than the one whose copy it reads.
+    /// Whether a task restores a container for another customer than the one whose copy it reads.
     pub(crate) fn restores_for_new_owner(&self, task: &Task) -> bool {
         let TaskKind::Restore { of, point } = task.work else { return false };
         let Some(server) = task.server().and_then(|id| self.server(id)) else { return false };
