@@ -281,13 +281,13 @@ pub(crate) fn mail(event: &Event) -> Option<&MailEvent> {
     if let Event::Mail(event) = event { Some(event) } else { None }
 }
 
-/// The partition of the virtual server or the quota that an event is about.
+/// The customer of the server or the quota that an event is about.
 #[expect(clippy::wildcard_enum_match_arm, reason = "the others belong to the partition system")]
 pub(crate) fn customer_of_server(event: &Event) -> Option<&String> {
     let Event::Compute(event) = event else { return None };
     match &**event {
         ComputeEvent::ServerAdded(added) => Some(&added.profile.customer),
-        // The record of a move to another partition names both, so it is the provider's.
+        // The record of a move to another customer names both, so it is the provider's.
         ComputeEvent::ServerChanged(changed) => {
             Some(&changed.after.customer).filter(|after| **after == changed.before.customer)
         }

@@ -145,7 +145,7 @@ fn is_working(shown: Hosting<'_>, host: HostId) -> bool {
         && shown.compute.fault_since(host, &HostFault::Stalled).is_none()
 }
 
-/// The host that alone can see an alert's trouble, and so ends it. The alerts about a server go
+/// The host that alone can see an alert's problem, and so ends it. The alerts about a server go
 /// with it to its next host.
 fn responsible_host(views: &ReadModels, alert: &Alert) -> Option<HostId> {
     let is_about_server = alert.subject.kind == SubjectKind::Server;
@@ -160,7 +160,7 @@ fn cut(text: &str) -> String {
     text.chars().take(MAX_TEXT_CHARACTERS).collect()
 }
 
-/// An alert's sentence with its error and its servers, for a reader who sees these partitions.
+/// An alert's sentence with its error and its servers, for a reader who sees these customers.
 pub fn sentence(alert: &Alert, sees: impl Fn(&str) -> bool) -> String {
     let mut sentence = alert.text.clone();
     let seen = Vec::from_iter(alert.servers.iter().filter(|server| sees(&server.customer)));

@@ -267,14 +267,14 @@ enum Replay {
     Erased,
 }
 
-/// A model with the hosts and lists of [`standing`], and without blocks for attacks. It stands in
-/// for the past state when two sets of settings are compared.
-pub fn model_of(known_sources: Vec<Event>) -> Model {
+/// A model with the hosts and lists of [`known_sources`], and without blocks for attacks. It
+/// stands in for the past state when two sets of settings are compared.
+pub fn model_of(hosts_and_lists: Vec<Event>) -> Model {
     let (host, incarnation, sequence) = Default::default();
     let command = CommandId::default();
     let origin = Origin { host, incarnation, sequence };
     let recorded = |event| Recorded { observed_at: Timestamp::default(), salt: Salt::default(), event };
-    let events = known_sources.into_iter().map(recorded).collect();
+    let events = hosts_and_lists.into_iter().map(recorded).collect();
     let mut model = Model::default();
     model.evolve(
         LogIndex::default(),

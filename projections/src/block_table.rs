@@ -18,7 +18,8 @@ use crate::digest::{Canonical, CanonicalHasher};
 /// slowing down, by measurement. A million distinct sources at once is a spoofed flood, and soft
 /// blocks would never keep up with it.
 pub(crate) const MAX_BLOCKED_ADDRESSES: usize = 1_048_576;
-/// Maximum blocks of one address: one of each sanction for the address, and some of its ports.
+/// The maximum number of blocks of one address: one of each sanction for the address, and some of
+/// its ports.
 pub(crate) const MAX_BLOCKS_OF_ADDRESS: usize = 8;
 /// The maximum number of blocks of one address that apply to a single system each. They are counted
 /// apart from the other blocks.

@@ -231,7 +231,7 @@ impl Canonical for Scope {
         match self {
             Self::Address | Self::AroundPhones => {}
             Self::AddressPort(port) => port.put(out),
-            // It has the name of a port's block.
+            // This variant is hashed like the block of a port, whose name it shares.
             Self::PortAtSystem(port) => (true, *port).put(out),
             Self::Prefix(length) => length.put(out),
         }

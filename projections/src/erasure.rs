@@ -9,9 +9,9 @@ use serde::{Deserialize, Serialize};
 /// The extent of erased attack data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Erasure {
-    /// The last entry.
+    /// The last entry whose attack data is erased.
     pub(crate) last: LogIndex,
-    /// The latest possible time of its entries.
+    /// The latest possible time of the erased entries.
     pub(crate) until: Timestamp,
 }
 
@@ -19,22 +19,21 @@ impl Erasure {
     /// All attack data that there is.
     pub(crate) const ALL: Self = Self { last: LogIndex::new(u64::MAX), until: Timestamp::MAX };
 
-    /// The last entry.
     pub const fn last(self) -> LogIndex {
         self.last
     }
 }
 
-/// What the present has erased, and an older state must not show.
+/// The data that has been erased by now, and that an older state must therefore not show.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Forgotten {
     /// The last erasure of attack data.
     pub erasure: Option<Erasure>,
-    /// Whether the routine of earlier versions expires too.
+    /// Whether the routine events that earlier versions wrote expire too.
     pub covers_old_events: bool,
-    /// The only customers whose contacts stay, each with the time at which he was added.
+    /// The only customers whose contacts are kept, each with the time at which it was added.
     pub(crate) customers: BTreeMap<String, Timestamp>,
-    /// The same for removed customers who can come back, by the time of their removal.
+    /// The times of removal of the customers that can come back. Their contacts are kept too.
     pub(crate) kept: BTreeSet<Timestamp>,
 }
 

@@ -22,44 +22,43 @@ pub struct HostStatus {
     pub enforced: LogIndex,
     pub firewall: FirewallStatus,
     pub sensor: SensorStatus,
-    /// Reports of telephone systems; `None`: it takes none.
+    /// The state of HEP mirroring; `None` if the host does not receive HEP.
     pub reports: Option<ReportsStatus>,
-    /// How soon it drops attackers that it sees itself; `None`: it has not dropped any since its start.
+    /// How soon the host drops attackers that it sees itself; `None` if it has dropped none since
+    /// its start.
     pub drop_delay: Option<DropDelay>,
-    /// Its country database.
     pub geo: GeoStatus,
-    /// Whether its disk has room for the log.
+    /// Whether the host's disk has space for the log.
     pub disk: DiskState,
     /// SHA-256 of the key of the authority that signed its certificate.
     pub authority: Option<[u8; 32]>,
-    /// Which kinds of events it reads.
+    /// Which kinds of events the host can read.
     pub level: Level,
-    /// Whether its disk will soon be nearly full.
     pub is_disk_filling: bool,
-    /// Whether it has needed a renewal of its leases for some seconds.
+    /// Whether the renewal of the host's leases has been overdue for some seconds.
     pub misses_renewals: bool,
-    /// Dangers that it has noticed.
     pub dangers: Vec<Danger>,
 }
 
 /// A danger that only an administrator can end.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Danger {
-    /// The host that it is about, which may be another than the one that noticed it.
+    /// The affected host, which may differ from the one that noticed the danger.
     pub host: HostId,
-    /// The alert that it causes.
+    /// The kind of alert that the danger causes.
     pub kind: AlertKind,
     /// What is wrong.
     pub trouble: String,
-    /// What to do; empty if the trouble says that.
+    /// What to do; empty if the problem says that.
     pub remedy: String,
 }
 
 impl Danger {
-    /// The most dangers that one host reports: one about each other member, and its own.
+    /// The maximum number of dangers that one host reports: one about each other member, and its
+    /// own.
     pub const MOST: usize = 40;
 
-    /// The trouble, followed by the remedy.
+    /// The problem, followed by the remedy.
     pub fn detail(&self) -> String {
         if self.remedy.is_empty() {
             self.trouble.clone()
@@ -74,7 +73,7 @@ impl Danger {
 pub struct FirewallStatus {
     /// Whether blocks reach the kernel.
     pub mode: FirewallMode,
-    /// Why, in a sentence for people; may be empty.
+    /// The reason for the mode, as a sentence for people; may be empty.
     pub reason: String,
     /// Provisional blocks in force.
     pub provisional: u64,
@@ -123,13 +122,13 @@ pub struct SensorStatus {
 /// The reports that telephone systems have sent to a host over HEP since its start.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReportsStatus {
-    /// Where it receives them.
     pub listen: SocketAddr,
-    /// Reports that it accepted.
+    /// The number of accepted reports.
     pub received: u64,
-    /// When the last one came.
+    /// When the last report arrived.
     pub last_at: Option<Timestamp>,
-    /// Systems with recent reports of requests over a connection. Another host may see their wire.
+    /// Systems with recent reports of requests over a connection. Another host may see their
+    /// packets.
     pub systems: Vec<IpAddr>,
 }
 
@@ -138,12 +137,11 @@ impl ReportsStatus {
     pub const MAX_SYSTEMS: usize = 256;
 }
 
-/// From the packet that tripped a rule until the kernel dropped its source: upper bounds.
+/// Upper bounds for the time from the packet that triggered a rule until the kernel dropped its
+/// source.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DropDelay {
-    /// Half of them took no longer.
     pub p50: Duration,
-    /// 99 of 100 took no longer.
     pub p99: Duration,
 }
 
@@ -158,20 +156,19 @@ pub struct GeoStatus {
     pub registered: BTreeMap<Country, u32>,
 }
 
-/// Whether a host's disk has room for the log.
+/// Whether a host's disk has space for the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum DiskState {
-    /// It has.
     #[default]
     Ample,
-    /// It is nearly full: a leader takes only what is necessary.
+    /// The disk is nearly full, so a leader accepts only necessary commands.
     Low,
 }
 
 /// Whether a host answers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Presence {
-    /// Its pings arrive.
+    /// The host's pings arrive.
     Active,
     /// No ping arrived for fifteen seconds.
     Inactive,
@@ -193,9 +190,8 @@ impl Presence {
 /// A host's test of its own protection.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ProtectionTest {
-    /// Whether the test goes on.
     pub is_running: bool,
-    /// When it began; `None`: there was none since the host's start.
+    /// When the test began; `None` if there was none since the host's start.
     pub started: Option<Timestamp>,
     /// The host that sends the test requests.
     pub tester: Option<HostId>,

@@ -14,13 +14,13 @@ use log_format::ids::HostId;
 pub enum IncidentKind {
     /// A host has not answered.
     HostInactive,
-    /// It answers again.
+    /// An inactive host answers again.
     HostActive,
     /// Blocks do not reach the kernel of a host.
     FirewallFailing,
     /// An order at the shell of a host stopped all blocking.
     HostOpened,
-    /// A self-test passed where the host should have dropped it.
+    /// A request of a self-test got through although the host should have dropped it.
     Unprotected,
     /// An attack seems to use an address as a forged source.
     SpoofSuspected,
@@ -162,13 +162,14 @@ pub(crate) const fn is_account_fraud(noted: &NoteObserved) -> bool {
     matches!((noted.kind, noted.rule), (NoteKind::RuleObserved, Some(Rule::AccountFraud)))
 }
 
-/// The calls of such a note. The line of one from a sensor of 0.2.0 is a SIP message.
+/// Describes the calls of a note about toll fraud. A sensor of version 0.2.0 puts a SIP message
+/// into `line` instead of a description.
 pub(crate) fn fraud_calls(noted: &NoteObserved) -> String {
-    let own = Some(noted.line.visible()).filter(|line| line.starts_with(&format!("{} call", noted.count)));
-    own.unwrap_or_else(|| format!("{} calls to countries that are new to it", noted.count))
+    let described = Some(noted.line.visible()).filter(|line| line.starts_with(&format!("{} call", noted.count)));
+    described.unwrap_or_else(|| format!("{} calls to countries that are new to it", noted.count))
 }
 
-/// Who has begun them.
+/// Describes who has made the calls of a note about toll fraud.
 pub(crate) fn fraud_origin(NoteObserved { source, victim, account, .. }: &NoteObserved) -> String {
     match (source == victim, account.is_empty()) {
         (true, _) => "the system itself".to_owned(),

@@ -30,14 +30,14 @@ use serde_json::{Value, json};
 
 pub use self::refused::LicenseRefused;
 
-/// Bytes of a file: room for a mail around the licence.
+/// The maximum size of a file, which leaves space for a mail around the licence.
 pub const MAX_FILE_BYTES: usize = 64 * 1_024;
-/// Characters between the marks: the longest customer fits, with every character escaped.
+/// The maximum number of characters between the markers. The longest customer name fits, even with
+/// every character escaped.
 const MAX_SIGNED: usize = 2_048;
-/// Bytes of a customer's name.
 const MAX_CUSTOMER_BYTES: usize = 200;
 const KEY_DIGITS: usize = 8;
-/// Characters of an input that an error quotes.
+/// The maximum number of characters of an input that an error quotes.
 const MAX_QUOTED: usize = 40;
 
 const BEGIN: &str = "-----BEGIN PALISADE LICENSE-----";
@@ -196,7 +196,8 @@ fn terms(claims: Claims, authority: [u8; 32]) -> Result<LicenseTerms, String> {
     })
 }
 
-/// Mail programs put `>` before the lines that they quote.
+/// Whether a byte belongs to the licence. `>` does not, since mail programs put it before quoted
+/// lines.
 fn is_kept(byte: u8) -> bool {
     byte.is_ascii_graphic() && byte != b'>'
 }

@@ -2,8 +2,8 @@
 
 use serde::Deserialize;
 
-/// The members of the file that get an access token. Its `token_uri` is not used: the settings
-/// name the endpoint, where the audit log shows it.
+/// The members of the file that are needed to get an access token. The file's `token_uri` is
+/// ignored: the settings name the endpoint, so that the audit log shows it.
 #[derive(Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub enum GoogleSecret {
@@ -18,7 +18,7 @@ pub enum GoogleSecret {
     AuthorizedUser {
         client_id: String,
         client_secret: String,
-        /// The token that the consent has brought.
+        /// The token that Google issued for that consent.
         refresh_token: String,
     },
 }

@@ -1,4 +1,4 @@
-//! Writes a time as it stands in a sentence.
+//! Formats a time for use in a sentence.
 
 use log_format::time::Timestamp;
 

@@ -27,7 +27,8 @@ pub(crate) trait Listed {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct NetworkList<T> {
     entries: BTreeMap<IpNet, T>,
-    /// The rest is derived from `entries`: their ends, and the number of networks by prefix length.
+    /// This field and the following ones are derived from `entries`: their ends, and the number of
+    /// networks by prefix length.
     ends: BTreeSet<(Timestamp, IpNet)>,
     v4_lengths: BTreeMap<u8, usize>,
     v6_lengths: BTreeMap<u8, usize>,

@@ -20,7 +20,6 @@ pub use crate::read::{Part, PartName};
 
 /// A named fold of the log. Raise the version when the fold or the state's fields change.
 pub trait Projection: Default + Clone + Send {
-    /// The name that people see.
     const NAME: &'static str;
     /// The version of fold and state.
     const VERSION: u32;
@@ -42,8 +41,8 @@ pub trait Projection: Default + Clone + Send {
     /// The rest of the state as bytes.
     fn encode(&self) -> Result<Vec<u8>, StateError>;
 
-    /// Reads [`Projection::encode`]. Any bytes give a state or an error. Only a [`Checkpoint`]
-    /// proves that a fold can reach the state, so continue no other one.
+    /// Reads [`Projection::encode`]. Any bytes give a state or an error. Continue folding only a
+    /// state from a [`Checkpoint`], since nothing else proves that a fold can reach it.
     fn decode(bytes: &[u8], find: FindPart<'_>) -> Result<Self, CheckpointError>;
 }
 
@@ -107,7 +106,6 @@ impl Projection for ReadModels {
 /// The progress of a projection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Progress {
-    /// The projection.
     pub name: &'static str,
     pub version: u32,
     /// The last entry folded.
@@ -135,9 +133,9 @@ impl fmt::Display for Progress {
 /// The projections of a host; they may be at different entries.
 #[derive(Debug, Clone, Default)]
 pub struct Folded {
-    /// The state for decisions.
+    /// The decision model.
     pub model: Model,
-    /// The state for queries.
+    /// The read models.
     pub views: ReadModels,
 }
 
@@ -171,17 +169,17 @@ impl Folded {
 /// Why a checkpoint cannot be restored.
 #[derive(Debug, Error, PartialEq, Eq)]
 pub enum CheckpointError {
-    /// It was truncated or changed.
+    /// The checkpoint was truncated or changed.
     #[error("checkpoint is damaged: its checksum differs")]
     Damaged,
-    /// It belongs to another projection or version.
+    /// The checkpoint belongs to another projection or version.
     #[error("checkpoint is of {name}@{version}")]
     Foreign {
-        /// The projection.
+        /// The name of that projection.
         name: String,
         version: u32,
     },
-    /// A part of it is missing or damaged.
+    /// A part of the checkpoint is missing or damaged.
     #[error("checkpoint lacks the part {}", log_format::seal::hex(&.0.0))]
     Incomplete(PartName),
     /// The state in it cannot be read or written.
@@ -192,7 +190,7 @@ pub enum CheckpointError {
 /// A projection's saved state at an entry of the log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Checkpoint {
-    /// The projection.
+    /// The name of the projection.
     pub name: String,
     pub version: u32,
     /// The last entry folded.

@@ -3,8 +3,8 @@
 
 use std::fmt;
 
-/// Items of a chunk at most: inserting moves a few kilobytes, and finding a position in a list of a
-/// million items adds up a few thousand lengths.
+/// The maximum number of items in a chunk. Inserting moves a few kilobytes, and finding a position
+/// in a list of a million items adds up a few thousand lengths.
 const MAX_CHUNK: usize = 512;
 
 /// A sorted set in chunks; none is empty.
@@ -62,7 +62,7 @@ impl<T: Ord + Copy> Ranked<T> {
         let len = |number: usize| self.chunks.get(number).map_or(MAX_CHUNK, Vec::len);
         if len(number) + len(number + 1) <= MAX_CHUNK / 2 {
             let next = self.chunks.remove(number + 1);
-            self.chunks.get_mut(number).into_iter().for_each(|chunk| chunk.extend(&next));
+            if let Some(chunk) = self.chunks.get_mut(number) { chunk.extend(&next); }
         }
     }
 
@@ -100,7 +100,7 @@ impl<T: Ord + Copy> FromIterator<T> for Ranked<T> {
     }
 }
 
-/// The items alone: how they are cut into chunks depends on their history.
+/// Shows only the items, since their division into chunks depends on their history.
 impl<T: fmt::Debug> fmt::Debug for Ranked<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_set().entries(self.chunks.iter().flatten()).finish()

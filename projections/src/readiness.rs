@@ -14,10 +14,10 @@ use crate::cluster_view::ClusterView;
 use crate::decide::{Channel, Compute, FailoverHold, AddressFailover, ManualReason, Survival, Server};
 use crate::read::{Hosting, MajorityReason, hosts_for_servers};
 
-/// Below so many voters, the cluster has no leases and does not outlast its first host.
+/// With fewer voters, the cluster has no leases and does not survive the loss of a host.
 const VOTERS_FOR_FAILOVER: usize = 3;
 
-/// Why the answer is not "yes".
+/// A reason why the answer is not "yes".
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum GapKind {
     /// No other host has a pool for a server's copies.
@@ -30,41 +30,41 @@ pub enum GapKind {
     PoolNotShared,
     /// No job copies a server to another host.
     NotReplicated,
-    /// A job copies it, and no other host could start it yet.
+    /// A job copies the server, but no other host could start it yet.
     NoReplica,
     /// The cluster has fewer than three hosts that vote.
     TooFewHosts,
     /// Another host is out, so that the rest would have no majority.
     NoMajority,
-    /// Its failover is not automatic.
+    /// The server's failover is not automatic.
     Manual,
-    /// Its host gives it no lease.
+    /// The server's host gives it no lease.
     NoLease,
-    /// Its recovery point is too old, or from before it got other data.
+    /// The server's recovery point is too old, or predates a replacement of its data.
     OldReplica,
-    /// The hosts with its recovery points lack the room.
+    /// The hosts with the server's recovery points lack the capacity to run it.
     NoRoom,
-    /// Its failover would be held because of what has just happened.
+    /// The server's failover would be held because of recent events.
     Held,
-    /// Its address would not follow it to another host.
+    /// The server's address would not follow it to another host.
     AddressStays,
-    /// Its forwards are at an address of a host, and end with that host.
+    /// The server's forwards are at an address of a host, and end with that host.
     ForwardAtHost,
-    /// Its host has more addresses than the provider behind a hook switches in an hour.
+    /// The server's host has more addresses than the provider behind a hook switches in an hour.
     HookLimit,
-    /// It is not apart from another server, or together with one, as its settings ask.
+    /// The server is not apart from another one, or together with one, as its settings ask.
     Misplaced,
-    /// No job backs it up.
+    /// No job backs the server up.
     NotBackedUp,
-    /// A job backs it up, and it has no backup, or none that is fresh.
+    /// A job backs the server up, but it has no backup, or none that is fresh.
     NoFreshBackup,
-    /// Its backups would be lost with the cluster.
+    /// The server's backups would be lost with the cluster.
     BackupInside,
-    /// Its backups are never restored and booted.
+    /// The server's backups get no restore tests.
     NotRestoreTested,
-    /// A proof of its backups is late.
+    /// A restore test of the server's backups is late.
     RestoreTestLate,
-    /// A proof has failed, or the repository with its backups is damaged.
+    /// A restore test has failed, or the repository with the server's backups is damaged.
     RestoreTestFailed,
     /// There is neither a mail server nor a webhook.
     NoMailServer,
@@ -114,7 +114,6 @@ impl GapKind {
 /// One reason, with the servers that it concerns, by name.
 #[derive(Debug, Clone)]
 pub struct Gap<'a> {
-    /// The reason.
     pub kind: GapKind,
     /// The servers; none for a gap of the alerts.
     pub servers: Vec<&'a Server>,
@@ -128,7 +127,7 @@ pub struct HostForecast<'a> {
     pub keeps_majority: bool,
     /// Its servers, in the order of a failover.
     pub outcomes: Vec<(&'a Server, Survival<'a>)>,
-    /// Those that would fail over to a host that lacks the memory which they use.
+    /// The servers that would fail over to a host that lacks the memory which they use.
     pub short_of_memory: Vec<ServerId>,
 }
 
@@ -149,11 +148,9 @@ impl HostForecast<'_> {
 /// How a server is backed up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BackupState {
-    /// It has no backup.
     None,
-    /// Its newest one is older than its jobs allow, or no job makes another.
+    /// The newest backup is older than the server's jobs allow, or no job makes another.
     Late,
-    /// Its newest one is fresh.
     Fresh,
 }
 
@@ -161,26 +158,23 @@ pub enum BackupState {
 #[derive(Debug, Clone, Copy)]
 pub struct BackedUp<'a> {
     pub server: &'a Server,
-    /// Whether they are fresh.
     pub state: BackupState,
     /// Whether a site or a repository on another machine has a copy, and gets the next ones.
     pub is_outside: bool,
-    /// What is wrong with their proofs.
+    /// What is wrong with the restore tests of the backups.
     pub restore_test_gap: Option<GapKind>,
 }
 
 /// Where alerts go.
 #[derive(Debug, Clone, Default)]
 pub struct AlertReach {
-    /// The provider's addresses that get them.
+    /// The provider's addresses that get alerts.
     pub addresses: Vec<String>,
-    /// Whether a mail server is set.
     pub has_mail_server: bool,
-    /// When it last accepted a mail, unless one has failed since.
+    /// When the mail server last accepted a mail, unless one has failed since.
     pub accepted_at: Option<Timestamp>,
-    /// Whether a webhook is set.
     pub has_webhook: bool,
-    /// When it last took a message, unless one has failed since.
+    /// When the webhook last accepted a message, unless one has failed since.
     pub webhook_accepted_at: Option<Timestamp>,
     /// The messages that wait because the mail server or the webhook takes none.
     pub waiting: usize,
@@ -201,7 +195,7 @@ impl AlertReach {
         }
     }
 
-    /// Why they reach no person.
+    /// Why alerts reach no person.
     pub const fn gap(&self) -> Option<GapKind> {
         match self {
             Self { has_webhook: true, webhook_accepted_at: Some(_), .. } => None,
@@ -216,7 +210,7 @@ impl AlertReach {
     }
 }
 
-/// The whole answer.
+/// Whether the cluster would survive a failure, and what is missing for that.
 #[derive(Debug, Clone)]
 pub struct Readiness<'a> {
     /// Each host that may run servers.
@@ -235,7 +229,7 @@ impl<'a> Readiness<'a> {
         Self::measured(shown, cluster, &MemoryInUse::new(), sees)
     }
 
-    /// The same, which also judges each failover by the memory in use.
+    /// Like [`Self::of`], but also judges each failover by the memory in use.
     pub fn measured(
         shown: Hosting<'a>,
         cluster: &ClusterView,
@@ -293,7 +287,7 @@ pub fn forecast<'a>(shown: Hosting<'a>, cluster: &ClusterView, host: HostId) -> 
     HostForecast { host, keeps_majority, outcomes, short_of_memory: Vec::new() }
 }
 
-/// Why a server with this fate would not be back by itself.
+/// Why a server with this failover outcome would not be back by itself.
 pub fn gap_of_outcome(
     shown: Hosting<'_>,
     cluster: &ClusterView,
@@ -325,7 +319,7 @@ pub fn gap_of_outcome(
             GapKind::PoolNotShared
         }
         Survival::NoReplica if is_copied() => GapKind::NoReplica,
-        // That is how a person says that a server needs no copy of any kind.
+        // With this setting a person says that the server needs no copy of any kind.
         Survival::NoReplica
             if server.profile.exclusion == BackupExclusion::Always && server.safety.copies.is_none() =>
         {

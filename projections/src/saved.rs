@@ -12,7 +12,7 @@ pub use crate::erasure::Forgotten;
 use crate::projection::{Folded, Part};
 use crate::read::ReadModels;
 
-/// The form of saved states. All changes of one release share the next form.
+/// The format version ("form") of saved states. All changes of one release share the next version.
 pub const FORM: u32 = 2;
 
 impl ReadModels {
@@ -74,7 +74,8 @@ impl Folded {
         if self.views.attacks_hash() == hash { Ok(()) } else { Err(StateError::Damaged { detail }.into()) }
     }
 
-    /// Turns it into a state of the past: without the attack log, and without what was erased since.
+    /// Turns this state into one of the past: without the attack log, and without what was erased
+    /// since.
     pub fn forget(&mut self, forgotten: &Forgotten) {
         drop(self.views.take_attacks());
         self.views.forget(forgotten);

@@ -10,14 +10,11 @@ use serde::{Deserialize, Serialize};
 /// The addresses between two of one family, both included.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct AddressRange {
-    /// The lowest address.
     pub first: IpAddr,
-    /// The highest address.
     pub last: IpAddr,
 }
 
 impl AddressRange {
-    /// Whether it holds the address.
     pub fn contains(&self, address: IpAddr) -> bool {
         (self.first..=self.last).contains(&address)
     }
@@ -49,7 +46,7 @@ pub(crate) fn flatten<T: Copy>(networks: &BTreeMap<IpNet, T>) -> Vec<(AddressRan
     ranges
 }
 
-/// The address so many places further; `None` beyond the ends of its family.
+/// The address at this offset; `None` beyond the ends of its family.
 fn beside(address: IpAddr, places: i8) -> Option<IpAddr> {
     Some(match address {
         IpAddr::V4(v4) => Ipv4Addr::from_bits(v4.to_bits().checked_add_signed(places.into())?).into(),

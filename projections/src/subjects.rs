@@ -17,7 +17,7 @@ use crate::block_table::network_of;
 /// Something that an event is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum EventSubject<'a> {
-    /// A virtual server, with its name at that time if the event has it.
+    /// A server, with its name at that time if the event has it.
     Server(ServerId, Option<&'a str>),
     /// A customer, or `system`.
     Customer(&'a str),
@@ -50,7 +50,7 @@ pub enum WantedSubject {
 }
 
 impl WantedSubject {
-    /// Whether an event is about it.
+    /// Whether an event is about this subject.
     pub fn is_in(&self, event: &Event) -> bool {
         subjects(event).into_iter().any(|subject| match (self, subject) {
             (Self::Server(wanted), EventSubject::Server(id, _)) => *wanted == id,
@@ -156,7 +156,7 @@ impl<'a> Subjects<'a> {
         self.and([EventSubject::User(id, &profile.email)]).named_customers(&profile.customers)
     }
 
-    /// What a user does need not concern all customers that he reaches.
+    /// Adds the caller. A user's action need not concern all customers that the user reaches.
     fn caller(&mut self, caller: &'a CallerIdentified) -> &mut Self {
         self.and(caller.user.iter().map(|user| EventSubject::User(user.id, &user.email)))
     }

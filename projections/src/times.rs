@@ -21,16 +21,14 @@ use thiserror::Error;
 /// The length of a day in UTC.
 pub const DAY: Duration = Duration::from_secs(86_400);
 const DATES: [&str; 3] = ["%Y-%m-%d", "%A, %d %B %Y", "%d %B %Y"];
-/// Bytes that are examined: twice the longest form.
+/// The maximum number of bytes that are examined: twice the longest form.
 const LONGEST: usize = 100;
 
-/// The instants that a written time stands for, both included. Printed times are cut, so what
+/// The instants that a written time stands for, both included. Printed times are truncated, so what
 /// happened "at 03:04:05" happened up to a second later.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Span {
-    /// Where it begins.
     pub first: Timestamp,
-    /// Where it ends.
     pub last: Timestamp,
 }
 
@@ -44,7 +42,7 @@ impl Span {
 /// Why a text names no time.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum NotATime {
-    /// It has none of the forms.
+    /// The text has none of the known forms.
     #[error("not a time such as 2026-01-02, \"2026-01-02 03:04:05 UTC\" or 2026-01-02T03:04:05Z")]
     Form,
     /// The zone's name stands for no offset at that time, or for several, as IST does.
@@ -96,11 +94,10 @@ fn offset(zone: &str, local: NaiveDateTime) -> Result<i32, NotATime> {
             let offsets = readings.flat_map(|reading| [reading.earliest(), reading.latest()]).flatten();
             let named = offsets.filter(|offset| offset.to_string().eq_ignore_ascii_case(&name));
             let seconds: BTreeSet<i32> = named.map(|offset| offset.fix().local_minus_utc()).collect();
-            seconds
-                .first()
-                .copied()
-                .filter(|_| seconds.len() == 1)
-                .ok_or_else(|| NotATime::Zone(zone.to_owned()))
+            match seconds.first() {
+            Some(offset) if seconds.len() == 1 => Ok(*offset),
+            Some(_) | None => Err(NotATime::Zone(zone.to_owned())),
+            }
         }
         _ => Err(NotATime::Form),
     }

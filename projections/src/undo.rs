@@ -1,22 +1,22 @@
 //! What the undo of a removal does with the effects of each kind of event.
 //!
 //! The match has no wildcard, so a new kind does not compile until it has its answer here. A test
-//! removes a customer, brings him back, and compares what each [`Undo::Restored`] kind had set.
+//! removes a customer, brings it back, and compares what each [`Undo::Restored`] kind had set.
 
 use log_format::event::Kind;
 
 /// What becomes of an event's effects on a server or a customer that is removed and brought back.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Undo {
-    /// The state keeps them with the removed server or customer, and gives them back.
+    /// The state keeps the effects with the removed server or customer, and restores them.
     Restored,
     /// The undo writes such an event again, unless another has got the name or address meanwhile.
     Repeated,
-    /// The removal leaves them alone, and the customer who comes back is their owner again.
+    /// The removal leaves the effects alone, and the customer that comes back owns them again.
     Remains,
-    /// The hosts find or make them again.
+    /// The hosts detect or create the effects again.
     Renewed,
-    /// They do not come back, for this reason. `docs/customers.md` names them.
+    /// The effects do not come back, for this reason. `docs/customers.md` names them.
     Lost(&'static str),
     /// The event sets nothing that a removal takes away.
     Unconcerned,
@@ -87,7 +87,7 @@ impl Undo {
             | Kind::UserSignedIn
             | Kind::AlertsRaised
             | Kind::AlertsEnded => Self::Remains,
-            // What these have taken away stays away.
+            // What these events have removed is not restored.
             Kind::CustomerResumed
             | Kind::CustomerDelisted
             | Kind::UnblockEnded
@@ -164,7 +164,7 @@ impl Undo {
             | Kind::CustomerKept
             | Kind::CustomerUndeleted
             | Kind::UpdateDefined => Self::Unconcerned,
-            // Those of the cluster, its hosts, its sites and its protection.
+            // Events of the cluster, its hosts, its sites and its protection.
             Kind::AuthFailuresCounted
             | Kind::AddressReleased
             | Kind::AddressDenied

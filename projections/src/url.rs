@@ -1,30 +1,28 @@
-//! The one check of URLs, for feeds, the webhook and downloads: a URL that the log accepts can be
-//! fetched. Also the part of a URL that is no secret.
+//! The single validation of URLs for feeds, the webhook and downloads, so that a URL which the log
+//! accepts can be fetched. This module also strips the secret parts of URLs.
 
 use http::Uri;
 use log_format::event::Text;
 use log_format::readers::{self, LEFT_OUT};
 use thiserror::Error;
 
-/// A shorter word of a URL is no key.
+/// A shorter word of a URL is not treated as a secret key.
 const SHORTEST_KEY: usize = 8;
 
 /// An `https` or `http` URL with a host and without a password.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WebUrl {
-    /// The whole URL.
     pub uri: Uri,
     /// Its host in lower case, without the brackets of IPv6.
     pub host: String,
 }
 
-/// Why a text is no such URL. It is not quoted, since it may hold a password.
+/// Why a text is not a valid URL. The text is not quoted, since it may hold a password.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum UrlError {
-    /// It has another form.
     #[error("not a URL of fewer than 256 bytes, such as https://example.net/path")]
     Malformed,
-    /// It has a user or a password.
+    /// The URL has a user or a password.
     #[error("a URL must not hold a user or password; leave out the part up to the @")]
     HasPassword,
 }

@@ -93,7 +93,7 @@ pub struct Affected<'a> {
     pub hold: Option<FailoverHold>,
 }
 
-/// The servers that an alert affects, in the order of their fates.
+/// The servers that an alert affects, in the order of their failover outcomes.
 pub fn affected<'a>(shown: Hosting<'_>, alert: &'a Alert, is_open: bool) -> Vec<Affected<'a>> {
     let host =
         if is_open && AlertKind::of(alert).is_some_and(|kind| OUTAGES.contains(&kind)) { alert.host } else { None };
@@ -131,7 +131,8 @@ pub fn headline(alert: &Alert, rows: &[Affected<'_>]) -> String {
     if groups.is_empty() { trouble } else { format!("{trouble}. {groups}") }
 }
 
-/// The fate of a server of this host, with the recovery point from which it would start.
+/// The failover outcome of a server of this host, with the recovery point from which it would
+/// start.
 pub(super) fn outcome_of<'a>(shown: Hosting<'a>, server: &'a Server, host: HostId) -> (FailoverOutcome, Option<&'a RecoveryPoint>) {
     let compute = shown.compute;
     if server.place.host != host {

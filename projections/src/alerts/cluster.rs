@@ -1,4 +1,4 @@
-//! The troubles of the whole cluster: its leader, settings, feeds, outbox and licence.
+//! The problems of the whole cluster: its leader, settings, feeds, outbox and licence.
 
 use super::{AlertTarget, AlertKind};
 use crate::decide::{ALERT_MAILS_PER_CUSTOMER, Channel, Feed, LicenseState};

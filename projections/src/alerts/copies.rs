@@ -1,4 +1,4 @@
-//! The troubles of replication and backups: jobs that fail, and servers without a fresh copy.
+//! The problems of replication and backups: jobs that fail, and servers without a fresh copy.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -18,7 +18,7 @@ use crate::decide::{Channel, MAX_DEFERRAL};
 const NO_LEADER_PATIENCE: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(90));
 /// How long the other hosts stay ready to send an alert that is due, in case its sender has died.
 const STANDBY: Duration = Duration::from_secs(30);
-/// How long a trouble must be gone before its alert ends.
+/// How long a problem must be gone before its alert ends.
 const CALM: Duration = Duration::from_secs(3);
 /// The longest pause between two attempts; pauses double up to it.
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(300);
@@ -66,9 +66,9 @@ pub struct DirectOutbox {
 pub struct DirectAlerts {
     outbox: DirectOutbox,
     patience: Duration,
-    /// Since when each trouble has been found without a break.
+    /// Since when each problem has been found without a break.
     found: BTreeMap<String, Timestamp>,
-    /// Since when the trouble of each open alert has been gone.
+    /// Since when the problem of each open alert has been gone.
     gone: BTreeMap<String, Timestamp>,
     /// The pause that the webhook has asked for.
     deferral: Range<Timestamp>,
@@ -119,7 +119,7 @@ impl DirectAlerts {
     }
 
     /// The messages for the next attempt: one for the webhook, or those that share a mail. A
-    /// beginning is sent only while its trouble is found.
+    /// beginning is sent only while its problem is found.
     pub fn next(&self, channel: Channel, now: Timestamp) -> Vec<DirectMessage> {
         if channel == Channel::Webhook && self.deferral.contains(&now) {
             return Vec::new();

@@ -1,4 +1,4 @@
-//! The troubles of the disks below a pool that still works.
+//! The problems of the disks below a pool that still works.
 
 use engine_protocol::{DamagedFile, MISSING_DISK, PoolFlaw, PoolLiveness};
 use log_format::event::{Alert, PoolRef};

@@ -1,4 +1,4 @@
-//! The troubles of hosts that answer, and have stalled or lost an uplink.
+//! The problems of hosts that answer, and have stalled or lost an uplink.
 
 use log_format::event::{Alert, HostFault};
 use log_format::ids::HostId;

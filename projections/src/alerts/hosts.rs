@@ -1,4 +1,4 @@
-//! The troubles of hosts: those that do not answer, and what the others report of themselves.
+//! The problems of hosts: those that do not answer, and what the others report of themselves.
 
 use super::{AlertTarget, AlertKind, Findings, with_servers};
 use crate::alert_kinds::TEST_AGAIN;

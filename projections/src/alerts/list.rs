@@ -1,7 +1,7 @@
 //! The one list of alerts, which `status`, the dashboard, the metrics, mail and the webhook show.
 //!
-//! Every host can see most troubles, in the log and in the hosts' pings. Those are listed as soon
-//! as they are found, and the leader records them once they have lasted. Troubles that only one
+//! Every host can see most problems, in the log and in the hosts' pings. Those are listed as soon
+//! as they are found, and the leader records them once they have lasted. Problems that only one
 //! host can see, such as a silent server, are listed once that host has recorded them.
 
 use std::collections::BTreeSet;
@@ -19,7 +19,7 @@ use crate::cluster_view::ClusterView;
 use crate::decide::HostState;
 use crate::read::{Hosting, ReadModels};
 
-/// The troubles that every host can see. The leader turns them into alerts.
+/// The problems that every host can see. The leader turns them into alerts.
 pub fn findings(views: &ReadModels, cluster: &ClusterView, now: Timestamp) -> Findings {
     findings_about(views, cluster, None, now)
 }
@@ -59,7 +59,7 @@ pub fn is_orphan(views: &ReadModels, alert: &Alert) -> bool {
     alert.reporter.is_some() && !responsible_host(views, alert).is_some_and(is_member)
 }
 
-/// The open alerts, the gravest first. One whose beginning is not known has the time zero.
+/// The open alerts, the most severe first. One whose beginning is not known has the time zero.
 pub fn open(views: &ReadModels, cluster: &ClusterView, background_tasks: &[FailingBackgroundTask], now: Timestamp) -> Vec<Alert> {
     open_about(views, cluster, background_tasks, None, now)
 }

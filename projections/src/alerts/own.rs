@@ -140,7 +140,7 @@ pub fn off_network(compute: &Compute, server: &Server, seen: Option<Connection>)
     (compute.state_of(server) == ServerPhase::Running).then_some(cause)
 }
 
-/// The troubles that only this host can see. An open alert that it cannot judge now stays open.
+/// The problems that only this host can see. An open alert that it cannot judge now stays open.
 pub fn own_findings(shown: Hosting<'_>, cluster: &ClusterView, facts: &OwnFacts) -> Findings {
     let this = cluster.this;
     let mut findings = Findings::default();
@@ -200,13 +200,13 @@ fn authority(shown: Hosting<'_>, cluster: &ClusterView, ends: Timestamp) -> Opti
     is_near.then(|| AlertTarget::host(first.id, &first.name).alert(AlertKind::AuthorityEnding, &text, remedy))
 }
 
-/// Whether this host has no facts about an alert's subject, although that may still be in trouble.
+/// Whether this host has no facts about an alert's subject, although that may still be in problem.
 fn is_out_of_sight(shown: Hosting<'_>, this: HostId, facts: &OwnFacts, alert: &Alert) -> bool {
     match alert.subject.kind {
         SubjectKind::Pool => facts.pools.is_none(),
         SubjectKind::Server => {
             alert.servers.first().and_then(|subject| shown.compute.server(subject.id)).is_some_and(|server| {
-                // A task may start it again, with the same troubles.
+                // A task may start it again, with the same problems.
                 let may_run = server.is_on || shown.compute.open_tasks().any(|task| task.server() == Some(server.id));
                 server.place.host != this || (may_run && facts.servers.iter().all(|server_facts| server_facts.id != server.id))
             })
@@ -224,7 +224,7 @@ fn is_out_of_sight(shown: Hosting<'_>, this: HostId, facts: &OwnFacts, alert: &A
     }
 }
 
-/// The troubles of the background tasks of the host that runs them.
+/// The problems of the background tasks of the host that runs them.
 pub(super) fn failing_background_tasks(cluster: &ClusterView, background_tasks: &[FailingBackgroundTask]) -> Vec<Alert> {
     let name = cluster.hosts.iter().find(|host| host.id == cluster.this).map_or("", |host| &host.name);
     // Feeds, countries and the outbox have alerts of their own, and a single host has no peer that

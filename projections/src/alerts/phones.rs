@@ -1,4 +1,4 @@
-//! The troubles of a telephone system's phones, calls and trunks, each with the side at fault.
+//! The problems of a telephone system's phones, calls and trunks, each with the side at fault.
 
 use std::time::Duration;
 
@@ -78,7 +78,7 @@ impl PhoneFacts {
         }
     }
 
-    /// The sides at fault, without those whose trouble follows from another's.
+    /// The sides at fault, without those whose problem follows from another's.
     pub fn sides(&self) -> Vec<Side> {
         let Outcomes { responses, registrations, calls, carriers, trunks, offices } = &self.outcomes;
         let is_blocked = self.passage.failure().is_some();

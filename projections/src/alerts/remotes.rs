@@ -1,4 +1,4 @@
-//! The troubles of what lies outside the cluster: sites and repositories.
+//! The problems of what lies outside the cluster: sites and repositories.
 
 use std::time::Duration;
 

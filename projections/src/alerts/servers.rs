@@ -1,4 +1,4 @@
-//! The troubles of virtual servers and pools that the log shows.
+//! The problems of servers and pools that the log shows.
 
 use super::{AlertTarget, AlertKind, Findings, with_error, with_servers};
 use crate::decide::{Server, ServerPhase};

@@ -11,14 +11,14 @@ use log_format::time::Timestamp;
 use super::{AlertKind, fits_an_event};
 use crate::decide::Alerts;
 
-/// How long a trouble must outlast the alert that explained it. Servers need time to start once
+/// How long a problem must outlast the alert that explained it. Servers need time to start once
 /// their host is back.
 const PATIENCE_AFTER_CAUSE: Duration = Duration::from_secs(90);
 /// How much sooner an alert begins if another of its kind does.
 const TOGETHER: Duration = Duration::from_secs(30);
 /// An alert counts as flapping once it has ended this many times within this period.
 pub(super) const FLAPPING: (usize, Duration) = (4, Duration::from_secs(3_600));
-/// How long the trouble of a flapping alert must be gone before it ends. This bounds its mails.
+/// How long the problem of a flapping alert must be gone before it ends. This bounds its mails.
 pub(super) const CALM_AFTER_FLAPPING: Duration = Duration::from_secs(900);
 
 /// The usage of a limit, in percent, at which the warning begins, and below which it ends.
@@ -30,16 +30,16 @@ pub(super) const AT_LIMIT_PERCENT: u8 = 98;
 #[derive(Debug, Clone, Default)]
 pub struct Findings {
     pub found: Vec<Alert>,
-    /// The ids of the troubles that follow from another alert. They get no messages of their own.
+    /// The ids of the problems that follow from another alert. They get no messages of their own.
     pub explained: BTreeSet<String>,
-    /// The ids of the troubles that it cannot judge now. Their alerts neither begin nor end.
+    /// The ids of the problems that it cannot judge now. Their alerts neither begin nor end.
     pub undecided: BTreeSet<String>,
     /// The ids of the alerts that another host has raised, and that this one has to end.
     pub adopted: BTreeSet<String>,
 }
 
 impl Findings {
-    /// Adds a trouble, which may follow from another alert.
+    /// Adds a problem, which may follow from another alert.
     pub fn add(&mut self, alert: Alert, is_explained: bool) {
         if is_explained { self.explained.insert(alert.id.clone()); }
         self.found.push(alert);
@@ -71,13 +71,13 @@ pub struct Changes {
     pub ended: Vec<Alert>,
 }
 
-/// Remembers since when each trouble has been found, or gone.
+/// Remembers since when each problem has been found, or gone.
 #[derive(Debug)]
 pub struct Tracker {
     /// The host whose own alerts these are; `None` for those of the leader.
     reporter: Option<HostId>,
     set_up_patience: Duration,
-    /// When each trouble was first found, and when its alert is due.
+    /// When each problem was first found, and when its alert is due.
     found: BTreeMap<String, (Timestamp, Timestamp)>,
     gone: BTreeMap<String, Timestamp>,
 }
@@ -106,7 +106,7 @@ impl Tracker {
         let due = BTreeSet::from_iter(
             waiting.iter().filter(|(.., due)| *due <= now).map(|(alert, ..)| &alert.kind),
         );
-        // Troubles of one kind that are due soon after each other mostly have one cause, so they
+        // Problems of one kind that are due soon after each other mostly have one cause, so they
         // share a mail.
         let begin = |(alert, first, time): &(&Alert, Timestamp, Timestamp)| {
             let since = if alert.since == Timestamp::ZERO { *first } else { alert.since };

@@ -43,13 +43,13 @@ pub struct Filter {
     pub recovered_at: Timestamp,
 }
 
-/// A reader's partitions, each with the time at which it was added. Earlier records with its name
-/// belong to a removed partition.
+/// A reader's customers, each with the time at which it was added. Earlier records with its name
+/// belong to a removed customer.
 #[derive(Debug, Clone)]
 pub struct Reader(BTreeMap<String, Timestamp>);
 
 impl Reader {
-    /// `None` if the rights reach all partitions.
+    /// `None` if the rights reach all customers.
     pub fn of(rights: &Rights, accounts: &Accounts) -> Option<Self> {
         if rights.reaches_all() { return None; }
         let customers = accounts.customers().filter(|name| rights.reaches(name));
@@ -163,7 +163,7 @@ impl Filter {
         self.since <= last && self.until.is_none_or(|until| first <= until)
     }
 
-    /// The cluster acts by itself only in the partition `system`.
+    /// The cluster acts by itself only in the customer `system`.
     pub(super) fn wants_automatic(&self) -> bool {
         !self.is_without_automatic && self.reader.as_ref().is_none_or(|reader| reader.0.contains_key(SYSTEM))
     }

@@ -101,7 +101,7 @@ impl Outcome {
             return Self::Error;
         }
         match (main.kind(), note(main).map(|noted| noted.status)) {
-            // Outside its partitions a caller gets 404.
+            // Outside its customers a caller gets 404.
             (Kind::SignInsFailed | Kind::TotpFailed, _) | (_, Some(401 | 403 | 404 | 409 | 429)) => {
                 Self::Denied
             }

@@ -55,9 +55,9 @@ impl Summary {
             last = last.max(envelope.accepted_at);
             let author = Author::of(envelope, main);
             hashes.extend([Key::Record, Key::Result(Outcome::of(main).name())].map(hash));
-            if author.kind != WhoKind::System { hashes.extend([hash(Key::NotAutomatic)]); }
+            if author.kind != WhoKind::System { hashes.insert(hash(Key::NotAutomatic)); }
             hashes.extend(names(author.who()).map(|name| hash(Key::User(&name))));
-            // A reader needs all partitions of a record, so the first one is enough.
+            // A reader needs all customers of a record, so the first one is enough.
             hashes.extend(customers(envelope, main, &author).first().map(|name| hash(Key::Customer(name))));
             for network in networks(envelope, &author) {
                 lengths.insert(network.prefix_len());

@@ -57,7 +57,7 @@ impl Values {
         // A removal ends the quotas of a customer.
         let noted =
             events(&envelope).filter(|event| is_followed(event) || event.kind() == Kind::CustomerRemoved);
-        noted.for_each(|event| self.note_event(index, event));
+        for event in noted { self.note_event(index, event); }
     }
 
     /// Like [`Self::note`], for an entry as it is stored. All readers of a search share the values.

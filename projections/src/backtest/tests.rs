@@ -73,7 +73,7 @@ impl Log {
     fn with(&self, changes: Vec<SettingChange>) -> Vec<(String, Change)> {
         let settings = Settings::default().after(changes, START).unwrap();
         let mut backtest = Backtest::new(Model::default(), settings);
-        (1..).zip(&self.entries).for_each(|(index, entry)| backtest.fold(LogIndex::new(index), entry));
+        for (index, entry) in (1..).zip(&self.entries) { backtest.fold(LogIndex::new(index), entry); }
         let differences = self.penalties().compare(backtest.penalties());
         differences.into_iter().map(|found| (found.source.addr().to_string(), found.change)).collect()
     }
@@ -159,7 +159,7 @@ fn two_settings_can_be_compared_with_the_lists_of_today() {
         let changes = vec![SettingChange::BadRegistrationsPerMinute(limit)];
         let settings = Settings::default().after(changes, START).unwrap();
         let mut backtest = Backtest::new(model_of(known_sources(&log.views, now)), settings);
-        (1..).zip(&log.entries).for_each(|(index, entry)| backtest.fold(LogIndex::new(index), entry));
+        for (index, entry) in (1..).zip(&log.entries) { backtest.fold(LogIndex::new(index), entry); }
         assert_eq!((backtest.observations(), backtest.erased()), (5, 0));
         backtest
     };

@@ -43,8 +43,8 @@ pub struct Command {
     pub body: CommandBody,
 }
 
-/// Maximum blocks of one [`CommandBody::BlockAddresses`]. The entry stays below 64 KiB even with
-/// the longest notes, so it hardly delays others, and a larger batch gains nothing.
+/// The maximum number of blocks of one [`CommandBody::BlockAddresses`]. The entry stays below 64
+/// KiB even with the longest notes, so it hardly delays others, and a larger batch gains nothing.
 pub const MAX_BATCH: usize = 64;
 
 /// One block of a batch.
@@ -57,11 +57,11 @@ pub struct BlockItem {
     pub note: Text,
 }
 
-/// Maximum networks of one [`CommandBody::ListNetworks`]. With short notes the entry stays below 64
-/// KiB, and even long ones are far from the limit of an entry.
+/// The maximum number of networks of one [`CommandBody::ListNetworks`]. With short notes the entry
+/// stays below 64 KiB, and even long ones are far from the limit of an entry.
 pub const MAX_LISTED: usize = 256;
 
-/// Maximum addresses of one [`CommandBody::UnblockAddresses`]: a page of the API.
+/// The maximum number of addresses of one [`CommandBody::UnblockAddresses`]: a page of the API.
 pub const MAX_UNBLOCKED: usize = 200;
 
 /// A network for one of the two lists.
@@ -141,7 +141,8 @@ pub enum CommandBody {
         /// 1 to [`MAX_LISTED`] networks, none twice.
         networks: Vec<IpNet>,
     },
-    /// End all blocks of an address, remove it from the denylist, and forget its strikes.
+    /// End all blocks of an address, remove it from the denylist, and forget its failed
+    /// authentications.
     UnblockAddress {
         source: IpAddr,
         /// Then allow it for this long.
@@ -292,11 +293,11 @@ pub enum CommandBody {
     RecordFailedSignIns(SignInsFailed),
     /// End sessions, of any host.
     EndSessions(SessionsEnded),
-    /// Change users, roles, partitions or tokens, or record their use.
+    /// Change users, roles, customers or tokens, or record their use.
     Account(Box<AccountEvent>),
     /// Change the settings of mail, or move a message through the outbox.
     Mail(Box<MailEvent>),
-    /// Make, change, copy or move virtual servers, or report on that.
+    /// Make, change, copy or move servers, or report on that.
     Compute(Box<ComputeCommand>),
     /// Allow newer kinds of events. Only the leader does so, once all members read them.
     RaiseLevel(LevelRaised),
@@ -330,7 +331,7 @@ const fn is_about_an_attempt(event: &MailEvent) -> bool {
 }
 
 impl CommandBody {
-    /// The command that asks for an event about users, roles, partitions or tokens.
+    /// The command that asks for an event about users, roles, customers or tokens.
     pub fn account(wanted: impl Into<AccountEvent>) -> Self {
         Self::Account(Box::new(wanted.into()))
     }
@@ -520,7 +521,7 @@ pub fn block_id(command: CommandId, position: u16) -> BlockId {
     let mut id = command.get();
     if 0 < position {
         let hash = Sha256::new().chain_update(id).chain_update(position.to_be_bytes()).finalize();
-        id.iter_mut().zip(hash).for_each(|(byte, hashed)| *byte = hashed);
+        for (byte, hashed) in id.iter_mut().zip(hash) { *byte = hashed; }
     }
     BlockId::new(id)
 }
@@ -538,9 +539,9 @@ impl Command {
         let by = self.by.actor.clone();
         let at = now.log;
         match self.body.clone() {
-            CommandBody::Observe(event) => Ok(denylist::observe(model, event, (id, seen), at)),
+            CommandBody::Observe(event) => Ok(denylist::observe(model, event, id, seen, at)),
             CommandBody::BlockAddress { source, seconds, note } => {
-                denylist::block(model, BlockItem { source, seconds, note }, (id, 0), by, at)
+                denylist::block(model, BlockItem { source, seconds, note }, id, 0, by, at)
             }
             CommandBody::BlockAddresses { items } => denylist::block_all(model, items, self.id, &by, at),
             CommandBody::ListNetworks { list, items } => lists::list(model, list, items, &by, at),

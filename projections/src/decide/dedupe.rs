@@ -24,8 +24,8 @@ pub const REMEMBERED_FOR: Duration = Duration::from_secs(86_400);
 /// The maximum number of remembered ids. Administrators send some thousands a day; a client in a
 /// loop must not fill the memory.
 pub const MAX_REMEMBERED: usize = 65_536;
-/// Maximum host incarnations, far more than a cluster ever has. The least recently active one is
-/// dropped.
+/// The maximum number of host incarnations, far more than a cluster ever has. The least recently
+/// active one is dropped.
 pub const MAX_ORIGINS: usize = 4_096;
 
 /// The last applied observation of a host.

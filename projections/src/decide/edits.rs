@@ -1,7 +1,8 @@
-//! When people last changed each thing, so that an edit of an older reading undoes no other edit.
+//! Optimistic concurrency: records when each resource was last changed, so that an edit based on a
+//! stale read undoes no other edit.
 //!
-//! A caller names the entry at which he has read. The leader refuses his command if its events are
-//! about something that another request has changed since. So no command needs a rule of its own.
+//! A caller names the entry at which it read. The leader refuses the command if its events are
+//! about a resource that another request has changed since. So no command needs a rule of its own.
 
 use std::collections::BTreeMap;
 
@@ -16,10 +17,11 @@ use crate::action::main_target;
 use crate::digest::{Canonical, CanonicalHasher};
 use crate::subjects::{EventSubject, subjects};
 
-/// The most things whose last change is kept. An older reading than the forgotten ones is refused.
+/// The maximum number of resources whose last change is kept. A read from before the evicted
+/// changes counts as stale.
 const MAX_EDITED: usize = 16_384;
 
-/// Actions that change nothing which a caller could have read and would write back.
+/// Actions that change nothing that a caller could have read and would write back.
 const NO_EDITS: [Kind; 16] = [
     Kind::ChangeRequested,
     Kind::RequestNoted,
@@ -39,23 +41,24 @@ const NO_EDITS: [Kind; 16] = [
     Kind::BatchOrdered,
 ];
 
-/// The last change of each thing, with the id of its request.
+/// The last change of each resource, with the id of its request.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Edits {
     last: BTreeMap<String, (LogIndex, Text)>,
     forgotten_upto: LogIndex,
 }
 
-/// The thing that an event changes. A list of addresses counts as one.
+/// The resource that an event changes. A list of addresses counts as one resource.
 fn edited_resource(event: &Event) -> Option<String> {
-    let target = main_target(event).filter(|_| !NO_EDITS.contains(&event.kind()))?;
+    if NO_EDITS.contains(&event.kind()) { return None; }
+    let target = main_target(event)?;
     let named = |kind: &str| Some(format!("{kind} {}", target.name));
     match (subjects(event).first(), target.kind) {
         (_, "address") if matches!(event, Event::Denylist(_)) => Some("lists".to_owned()),
         (Some(EventSubject::Address(_)), _) => {
             crate::subjects::named_customers(event).next().map(|customer| format!("lists {customer}"))
         }
-        // The audit log calls the network of a fence or a route so.
+        // In the audit log, the network of a fence or a route has the target kind `name`.
         (_, "name") => named("network"),
         (_, kind @ ("network" | "role" | "schedule")) => named(kind),
         (Some(EventSubject::Server(id, _)), _) => Some(format!("server {id}")),
@@ -94,10 +97,10 @@ impl Edits {
     /// Refuses events about something that has changed since the caller read it.
     pub(super) fn check(&self, by: &Caller, events: &[Event]) -> Result<(), Refused> {
         let Some(read) = by.read_at else { return Ok(()) };
-        // One request may need several commands.
-        let is_own = |id: &Text| by.request.as_ref().is_some_and(|request| request.id == *id);
+        // One request may need several commands, and must not conflict with itself.
+        let is_same_request = |id: &Text| by.request.as_ref().is_some_and(|request| request.id == *id);
         let is_changed = |edited_resource: String| {
-            self.last.get(&edited_resource).map_or(read < self.forgotten_upto, |(at, id)| read < *at && !is_own(id))
+            self.last.get(&edited_resource).map_or(read < self.forgotten_upto, |(at, id)| read < *at && !is_same_request(id))
         };
         if events.iter().filter_map(edited_resource).any(is_changed) {
             let advice =

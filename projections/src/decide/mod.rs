@@ -98,7 +98,7 @@ pub fn decide(model: &Model, command: &Command, now: Timestamp) -> Result<Decisi
     decide_at(model, command, Times { log: now, clock: now })
 }
 
-/// The same for a leader whose log may be ahead of its clock.
+/// Like [`decide`], for a leader whose log may be ahead of its clock.
 pub fn decide_at(model: &Model, command: &Command, now: Times) -> Result<Decision, Rejection> {
     if let Some(index) = model.dedupe.applied_at(command.id, &command.origin) {
         return Ok(Decision::AlreadyApplied { index });
@@ -107,7 +107,7 @@ pub fn decide_at(model: &Model, command: &Command, now: Times) -> Result<Decisio
     let now = Times { log: model.next_accepted_at(now.log), ..now };
     let mut events = command.decide(model, now)?;
     model.edits.check(&command.by, &events)?;
-    // Each of several parts has its consequences already, since the next one builds on them.
+    // Each part has had its consequences added already, since the next part builds on them.
     if !matches!(command.body, CommandBody::Together(_)) {
         add_consequences(model, &command.body, &mut events, now);
     }

@@ -62,31 +62,27 @@ pub struct Model {
 /// What applies to an address: the result of the first step of [`super::precedence`] that decides.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verdict {
-    /// It is never blocked, whatever the lists say.
+    /// The address is never blocked, whatever the lists say.
     NeverBlocked(NeverBlocked),
-    /// An administrator allowed it. Among administrators' list entries the longest prefix wins; of
-    /// equals, the allowance.
+    /// An administrator has allowed the address. Among administrators' list entries the longest
+    /// prefix wins, and the allowance wins a tie.
     Allowed {
-        /// The allowance.
         network: IpNet,
-        /// Its end; `None`: never.
+        /// `None` if the entry does not expire.
         until: Option<Timestamp>,
     },
-    /// It is on the denylist.
+    /// The address is on the denylist.
     Denied {
-        /// The denylist's network.
         network: IpNet,
-        /// Its end; `None`: never.
+        /// `None` if the entry does not expire.
         until: Option<Timestamp>,
     },
-    /// It is blocked for a time.
+    /// The address is blocked for a time.
     Blocked {
-        /// The end.
         until: Timestamp,
     },
-    /// It is blocked on SIP ports for minutes.
+    /// The address is blocked on SIP ports for some minutes.
     SoftBlocked {
-        /// The end.
         until: Timestamp,
     },
     /// No rule applies.
@@ -94,7 +90,7 @@ pub enum Verdict {
 }
 
 impl Verdict {
-    /// Whether it is blocked, at least on SIP ports.
+    /// Whether the address is blocked, at least on SIP ports.
     pub const fn drops(&self) -> bool {
         match self {
             Self::Denied { .. } | Self::Blocked { .. } | Self::SoftBlocked { .. } => true,
@@ -108,12 +104,13 @@ impl Verdict {
 pub struct Overflows {
     /// Blocks that were dropped for others.
     pub blocks_evicted: u64,
-    /// Sources whose strikes were dropped or not recorded, since attack data was last erased.
+    /// Sources whose failed authentications were dropped or not recorded, since attack data was
+    /// last erased.
     pub sources_evicted: u64,
 }
 
 impl Model {
-    /// The version of fold and state: raise it when either changes.
+    /// The version of the state and of the code that folds it. Raise it when either changes.
     pub(crate) const STATE_VERSION: u32 = 49;
 
     /// Folds one committed entry. Entries come in log order, each once.
@@ -129,7 +126,7 @@ impl Model {
                 Event::Mail(_)
                 | Event::Attack(AttackEvent::KnownSourcesSeen(_) | AttackEvent::PhonesSpared(_)) => {}
                 Event::Compute(event) => {
-                    // Else the next strike would end the unblock.
+                    // Otherwise the next failed authentication would end the unblock.
                     if let log_format::event::ComputeEvent::CustomerUnblocked(unblocked) = &**event {
                         self.auth_failures.forget(unblocked.source);
                     }
@@ -137,15 +134,14 @@ impl Model {
                 // A note blocks no address, and the block for an attack is an event of its own.
                 Event::Attack(AttackEvent::Noted(_) | AttackEvent::Observed(_)) | Event::Erased(_) => {}
                 Event::Attack(AttackEvent::AuthFailuresCounted(AuthFailuresCounted { deltas })) => {
-                    let times = (*observed_at, at);
-                    let sums = denylist::countable(&self.addresses, deltas, envelope.origin.host, times);
+                    let sums = denylist::countable(&self.addresses, deltas, envelope.origin.host, *observed_at, at);
                     self.auth_failures.add(sums, at);
                 }
                 Event::Denylist(event) => self.evolve_denylist(event, envelope.origin.host, at),
                 Event::Settings(event) => {
                     self.settings.evolve(&Settings::as_meant(event, self.level));
                     self.feeds.take_sealed_url(event);
-                    self.endpoints.evolve(event, (index, at));
+                    self.endpoints.evolve(event, index, at);
                 }
                 Event::Host(event) => {
                     let speaker = envelope.origin.incarnation;
@@ -185,7 +181,7 @@ impl Model {
             DenylistEvent::AddressAllowed(event) => self.addresses.allow(event),
             DenylistEvent::AddressDelisted(event) => {
                 let fresh = self.addresses.delist(event, at);
-                fresh.into_iter().for_each(|source| self.auth_failures.forget(source));
+                if let Some(source) = fresh { self.auth_failures.forget(source); }
             }
         }
     }
@@ -201,7 +197,8 @@ impl Model {
     fn evolve_chapter(&mut self, event: &ChapterEvent, at: Timestamp) {
         self.chapters.evolve(event, at);
         let ChapterEvent::Erased(cut) = event else { return };
-        // A host that folds the log without the erased strikes must get the same state.
+        // A host that folds the log without the erased failed authentications must get the same
+        // state.
         self.auth_failures.forget_old(at);
         if Feature::Expiry.is_in(self.level) {
             let until = self.chapters.get(cut.chapter).map(|held| held.cut_at).unwrap_or_default();
@@ -250,14 +247,14 @@ impl Model {
         let address = canonical(address);
         let owner = self.hosts.owner(address).map(NeverBlocked::Host);
         #[cfg(bug = "untouchable_blocked")]
-        let owner = owner.filter(|_| !log_format::planted::is_on("untouchable_blocked"));
+        let owner = if log_format::planted::is_on("untouchable_blocked") { None } else { owner };
         let never = special(address).or(owner);
         if never.is_some() {
             return AddressRules { never, ..AddressRules::default() };
         }
         let allowed = self.addresses.allowance(address, now);
         #[cfg(bug = "allowance_ignored")]
-        let allowed = allowed.filter(|_| !log_format::planted::is_on("allowance_ignored"));
+        let allowed = if log_format::planted::is_on("allowance_ignored") { None } else { allowed };
         AddressRules {
             never,
             allowed,
@@ -307,22 +304,21 @@ impl Model {
         self.hosts.role(host) == Some(HostRole::Witness)
     }
 
-    /// The users, roles and partitions.
+    /// The users, roles and customers.
     pub fn accounts(&self) -> &Accounts {
         &self.accounts
     }
 
-    /// The virtual servers.
     pub fn compute(&self) -> &Compute {
         &self.compute
     }
 
-    /// Which sources have standing at which telephone system.
+    /// The known sources of each telephone system.
     pub fn known_sources(&self) -> &KnownSources {
         &self.known_sources
     }
 
-    /// Which partition has which telephone system.
+    /// Which customer has which telephone system.
     pub const fn owners(&self) -> super::Owners<'_> {
         super::Owners { compute: &self.compute, endpoints: &self.endpoints, accounts: &self.accounts }
     }
@@ -397,7 +393,7 @@ impl Model {
         self.authorities.retired()
     }
 
-    /// Grows with every change of the authorities; restarts with another cluster.
+    /// A counter that grows with every change of the CAs. It restarts with another cluster.
     pub fn authority_changes(&self) -> usize {
         self.authorities.changes()
     }
@@ -407,7 +403,6 @@ impl Model {
         self.authorities.is_retired(key_hash)
     }
 
-    /// The log's chapters.
     pub fn chapters(&self) -> &Chapters {
         &self.chapters
     }

@@ -115,7 +115,7 @@ fn a_full_denylist_takes_no_permanent_block_but_the_entries_of_people() {
     let events = take(&mut model, 2, attack(1, Evidence::Proven)).unwrap();
     assert!(matches!(events.last(), Some(Event::Denylist(DenylistEvent::AddressBlocked(_)))), "{events:?}");
 
-    // A person's entries take the place of the oldest automatic ones, which also end after a year.
+    // Manual entries evict the oldest automatic ones, which also end after a year.
     let item = |network| ListItem { network, expiry: Expiry::Never, note: Text::default() };
     let items = vec![item(IpNet::from(source(9))), item(denied(0))];
     take(&mut model, 3, CommandBody::ListNetworks { list: AddressList::Deny, items }).unwrap();

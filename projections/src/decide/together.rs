@@ -6,7 +6,7 @@ use log_format::ids::{CommandId, Salt};
 use super::access::rights;
 use super::{Command, CommandBody, Model, Part, Refused, Rejection, Times, block_id};
 
-/// More than any request has: a new customer, the largest one, has seven.
+/// More parts than any request has. The largest one, for a new customer, has seven.
 const MAX_PARTS: usize = 16;
 
 /// The events of all parts, or the refusal of the first part that is refused.

@@ -1,4 +1,4 @@
-//! What must hold for any bytes. The fuzzer and the tests call it.
+//! The properties that must hold for any input. The fuzzer and the tests check them.
 
 use log_format::event::AddressList;
 

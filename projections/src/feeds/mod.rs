@@ -1,7 +1,8 @@
 //! Feeds: read from any format, stored in one form, and combined.
 //!
 //! ```text
-//!  what a server sent ──read──> Named ──write──> shared file ──read──> Named ──union, quorum──> Dropped ──> kernel
+//! download ──read──> FeedEntries ──write──> shared file
+//! shared files ──read──> FeedEntries ──union, quorum──> Dropped ──> kernel
 //! ```
 //!
 //! Feeds alone do not decide about an address: allowances and all rules of this cluster come first

@@ -11,21 +11,23 @@ use thiserror::Error;
 use crate::address::canonical_network;
 use crate::lists::{self, AddressRange, End, Entry, Skip, Summary, Unreadable, Wanted};
 
-/// Maximum single addresses of a family: the longest blocklists have some hundred thousand, and the
-/// kernel's set has room for this many.
+/// The maximum number of single addresses of a family: the longest blocklists have some hundred
+/// thousand, and the kernel's set has room for this many.
 pub const MAX_ADDRESSES: usize = 1_048_576;
-/// Maximum networks. They go into an interval set, which gets slower with its size; lists of
-/// networks have a few thousand.
+/// The maximum number of networks. They go into an interval set, which gets slower with its size;
+/// lists of networks have a few thousand.
 pub const MAX_NETWORKS: usize = 16_384;
 /// The shortest prefix of IPv4: lists of hijacked networks have /11 and longer.
 pub const SHORTEST_V4: u8 = 10;
 /// The shortest prefix of IPv6: registries give /29 and longer even to abusers.
 pub const SHORTEST_V6: u8 = 24;
 
-/// The maximum part of each address family that one feed's networks may cover, as a shift: a 32nd.
-/// The largest lists of hijacked networks cover a 200th of IPv4, so more is a mistake or sabotage.
+/// One feed's networks may cover at most a 32nd of an address family; this is that fraction as a
+/// shift. The largest lists of hijacked networks cover a 200th of IPv4, so more is a mistake or
+/// sabotage.
 const MOST_HELD: u32 = 5;
-/// Maximum networks before duplicates are removed: a range may become several hundred.
+/// The maximum number of networks before duplicates are removed: a range may become several
+/// hundred.
 const MOST_UNSETTLED: usize = 1 << 20;
 
 /// IPv4 addresses without an owner on the Internet: private, shared, special. Documentation
@@ -66,19 +68,19 @@ pub struct Read {
 /// Why a file is not accepted as a feed.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum FeedFileError {
-    /// It is a list in a form that cannot be read.
+    /// The file is a list in a format that cannot be read.
     #[error(transparent)]
     Unreadable(Unreadable),
     /// An error page, a login page, or something else.
     #[error("most of its lines contain no address; check the contents of the URL")]
     NoList,
-    /// It has no usable entry.
+    /// The file has no usable entry.
     #[error("it contains no address that can be blocked")]
     Empty,
-    /// It is longer than any real list.
+    /// The file is longer than any real list.
     #[error("it has more than {MAX_ADDRESSES} addresses or {MAX_NETWORKS} networks")]
     TooLong,
-    /// It covers too much of the Internet.
+    /// The file covers too much of the Internet.
     #[error("its networks cover more than a 32nd of all addresses; no real list does")]
     TooWide,
 }
@@ -116,7 +118,7 @@ impl Pages {
                 _ if is_too_long => {}
                 Ok(entry) if has_ended(&entry, now) => self.leave_out(line, None, "it has ended"),
                 Ok(entry) if is_plausible(entry.range, spared) => {
-                    entry.range.networks().for_each(|network| self.named.push(network));
+                    for network in entry.range.networks() { self.named.push(network); }
                     self.taken += 1;
                 }
                 Ok(_) => self.leave_out(line, None, "it is too wide, private or never blocked"),
@@ -207,13 +209,12 @@ impl FeedEntries {
         named
     }
 
-    /// Addresses and networks.
+    /// The number of addresses and networks.
     pub fn len(&self) -> usize {
         let Self { v4, v6, networks } = self;
         v4.len() + v6.len() + networks.len()
     }
 
-    /// Whether nothing is named.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
@@ -282,8 +283,8 @@ impl FeedEntries {
 
     fn holds_too_much(&self) -> bool {
         let held = |bits: u8, is_of: fn(&IpNet) -> bool| -> u128 {
-            let own = self.networks.iter().filter(|network| is_of(network));
-            own.map(|network| 1_u128 << bits.saturating_sub(network.prefix_len()).min(127)).sum()
+            let of_family = self.networks.iter().filter(|network| is_of(network));
+            of_family.map(|network| 1_u128 << bits.saturating_sub(network.prefix_len()).min(127)).sum()
         };
         let v4 = held(32, |network| matches!(network, IpNet::V4(_)));
         let v6 = held(128, |network| matches!(network, IpNet::V6(_)));

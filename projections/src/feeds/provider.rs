@@ -8,7 +8,7 @@ use log_format::time::Timestamp;
 
 use crate::url::WebUrl;
 
-/// Stands in a URL where the server wants its key.
+/// The placeholder in a URL for the provider's API key.
 pub const KEY: &str = "{key}";
 
 const HOUR: Duration = Duration::from_secs(3_600);
@@ -17,8 +17,8 @@ const HOUR: Duration = Duration::from_secs(3_600);
 const SLOWER: [(&str, Duration); 1] = [("abuseipdb.com", Duration::from_secs(6 * 3_600))];
 /// The longest `Retry-After` that is followed: a mistaken one must not end a feed.
 const LONGEST_WAIT: Duration = Duration::from_secs(7 * 86_400);
-/// Precedes the time in the reason of a failure. That reason is in the log, so a new leader waits
-/// as well.
+/// The text that precedes the requested time in the reason of a failure. That reason is in the log,
+/// so a new leader waits as well.
 const ASKS_TO_WAIT: &str = "; it asks to wait until ";
 
 /// The shortest pause between two fetches: an hour, since Spamhaus and others ban faster clients.
@@ -48,7 +48,7 @@ pub fn retry_after(header: &str, now: Timestamp) -> Option<Timestamp> {
     after.or_else(|| date().map(Timestamp::from_seconds)).map(|until| until.min(now.after(LONGEST_WAIT)))
 }
 
-/// The reason of a failure with the provider's wish.
+/// Appends the provider's requested pause to the reason of a failure.
 pub fn with_wait(reason: &str, until: Timestamp) -> String {
     format!("{reason}{ASKS_TO_WAIT}{until}")
 }

@@ -19,15 +19,13 @@ pub struct Span {
 /// The addresses that feeds block, sorted and without overlaps.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Dropped {
-    /// Single addresses.
+    /// Single IPv4 addresses.
     pub v4: Vec<u32>,
-    /// Single addresses.
+    /// Single IPv6 addresses.
     pub v6: Vec<u128>,
-    /// Ranges of IPv4.
     pub spans_v4: Vec<Span>,
-    /// Ranges of IPv6.
     pub spans_v6: Vec<Span>,
-    /// Addresses and ranges beyond the limits.
+    /// The number of addresses and ranges that exceeded the limits.
     pub left_out: usize,
 }
 
@@ -82,7 +80,7 @@ fn singles<'a, N: Copy + Ord + Into<u128> + 'a>(
     quorum: usize,
 ) -> Vec<N> {
     let mut all: Vec<N> = Vec::new();
-    feeds.for_each(|feed| all.extend_from_slice(feed));
+    for feed in feeds { all.extend_from_slice(feed); }
     all.sort_unstable();
     let mut steps = depths.0.iter().peekable();
     let mut depth = 0;

@@ -1,4 +1,4 @@
-//! Cuts the rows of a table into cells.
+//! Splits the rows of a table into cells.
 
 use std::borrow::Cow;
 use std::ops::Range;
@@ -6,20 +6,21 @@ use std::ops::Range;
 use super::columns::MOST_COLUMNS;
 use super::words::{head, offset};
 
-/// Maximum bytes of a quoted cell. A quote that is not closed by then is part of the text.
+/// The maximum number of bytes of a quoted cell. A quote that is not closed by then is part of the
+/// text.
 const LONGEST_QUOTED: usize = 32 << 10;
 
 /// The trimmed cells of a row.
 pub(super) type Row<'a> = Vec<Cow<'a, str>>;
 
-/// How a table's rows are cut.
+/// How a table's rows are split into cells.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Cut {
     /// At this character, with quotes as in RFC 4180.
     At(char),
     /// At spaces.
     Spaces,
-    /// Below the names of the columns, which cover these characters of their line.
+    /// At fixed positions: each range is the span of a column's name in the header line.
     Aligned(Vec<Range<usize>>),
 }
 
@@ -56,7 +57,7 @@ fn separated(text: &str, separator: char) -> (Row<'_>, &str) {
             let (cell, behind) = rest.split_at(rest.find([separator, '\n']).unwrap_or(rest.len()));
             (cell.trim().into(), behind)
         });
-        row.extend((row.len() < MOST_COLUMNS).then_some(cell));
+        if row.len() < MOST_COLUMNS { row.push(cell); }
         match behind.strip_prefix(separator) {
             Some(next) => rest = next,
             None => return (row, behind.strip_prefix('\n').unwrap_or(behind)),
@@ -79,7 +80,8 @@ fn in_quotes(text: &str, separator: char) -> Option<(Cow<'_, str>, &str)> {
     (behind.is_empty() || behind.starts_with([separator, '\n'])).then_some((cell, behind))
 }
 
-/// A word belongs to the last column that begins before its end, so numbers may be set right.
+/// Splits a row of an aligned table. A word belongs to the last column that begins before its end,
+/// so numbers may be right-aligned.
 fn aligned<'a>(line: &'a str, columns: &[Range<usize>]) -> Row<'a> {
     let mut cells: Vec<Option<Range<usize>>> = vec![None; columns.len()];
     for word in line.split_whitespace() {

@@ -1,4 +1,4 @@
-//! What the columns of a table mean: by their names, and by what stands below them.
+//! Infers the meaning of a table's columns from their names and their cells.
 
 use std::borrow::Cow;
 
@@ -10,7 +10,7 @@ use super::verdict::{Verdict, is_among};
 use super::words::{head, quoted};
 use super::{End, Unreadable};
 
-/// Columns that are looked at.
+/// The maximum number of columns that are read.
 pub(super) const MOST_COLUMNS: usize = 64;
 
 // Names are compared in lower case, with letters and digits only. `*` stands for any text.
@@ -37,7 +37,8 @@ const NO: &str = "false no n 0 nein falsch off";
 /// What a column holds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Role {
-    /// Addresses; the lowest rank is meant. Rank 4 is an unknown name.
+    /// Addresses. Of several such columns the one with the lowest rank is read; an unknown name has
+    /// rank 4.
     Address(usize),
     Destination,
     First,
@@ -48,7 +49,7 @@ pub(super) enum Role {
     Lasts,
     Note,
     Action,
-    /// Whether the row counts.
+    /// Whether the row is enabled.
     On,
     Off,
     /// Whether the row is on an allowlist.
@@ -120,7 +121,7 @@ pub(super) struct Columns {
 }
 
 impl Columns {
-    /// The order without names: network, end, note.
+    /// The columns of a table without a header: network, end, note.
     pub(super) fn unnamed(rows: &[Row<'_>]) -> Self {
         let roles = vec![Role::Address(0), Role::Until, Role::Note];
         Self { roles, addresses: vec![(0, None)], order: order_of(cells(rows, 1)), doubts: Vec::new() }
@@ -139,7 +140,7 @@ impl Columns {
             ["start", "first"].iter().any(|word| name(*column).to_lowercase().contains(word))
         };
         let has_size = columns.find(Role::Last).or(columns.find(Role::Mask)).is_some();
-        if let Some(first) = columns.find(Role::First).filter(is_start).filter(|_| !has_size) {
+        if !has_size && let Some(first) = columns.find(Role::First).filter(is_start) {
             return Err(Unreadable::Columns(format!(
                 "the ranges that begin in {} have no end or netmask",
                 name(first)
@@ -194,7 +195,7 @@ impl Columns {
         Ok(Some(columns))
     }
 
-    /// `From` and `To` are the ends of ranges, or sources and destinations.
+    /// Decides whether `From` and `To` are the ends of ranges, or sources and destinations.
     fn settle_range(&mut self, names: &[Cow<'_, str>], rows: &[Row<'_>]) {
         let range = |row: &Row<'_>, (first, last): (usize, usize)| {
             Some(AddressRange::new(address(row.get(first)?)?, address(row.get(last)?)?))
@@ -270,7 +271,7 @@ impl Columns {
         }
     }
 
-    /// Any column that speaks against a denial decides.
+    /// The verdict of a row. Any column that contradicts a denial takes precedence.
     fn verdict(&self, row: &Row<'_>) -> Option<Verdict> {
         let verdicts = self.roles.iter().zip(row).filter_map(|(role, cell)| {
             let is_off =
@@ -281,17 +282,19 @@ impl Columns {
             if *role == Role::Allows && is_among(cell, YES) {
                 return Some(Verdict::Allow);
             }
-            cell.split(' ').next().filter(|_| *role == Role::Action).and_then(Verdict::of_action)
+            if *role != Role::Action { return None; }
+            cell.split(' ').next().and_then(Verdict::of_action)
         });
         verdicts.min_by_key(|verdict| (*verdict != Verdict::Disabled, *verdict == Verdict::Deny))
     }
 
-    /// The first filled note. In the last column it includes the cells behind it, which a separator
-    /// without quotes has made.
+    /// The first note that is not empty. A note in the last column includes the cells after it,
+    /// which come from separators in an unquoted note.
     fn note<'a>(&self, row: &'a Row<'_>) -> Option<Cow<'a, str>> {
         let notes = (0..row.len()).filter(|column| self.roles.get(*column) == Some(&Role::Note));
         let column = notes.min_by_key(|column| row.get(*column).is_none_or(|cell| cell.is_empty()))?;
-        let more = row.get(self.roles.len()..).filter(|_| column + 1 == self.roles.len()).unwrap_or_default();
+        let is_last_column = column + 1 == self.roles.len();
+        let more = if is_last_column { row.get(self.roles.len()..).unwrap_or_default() } else { &[] };
         let note = unguarded(row.get(column)?);
         let more = more.iter().filter(|cell| !cell.is_empty());
         Some(more.fold(note.into(), |note, cell| format!("{note}, {cell}").into()))
@@ -302,7 +305,8 @@ fn are_actions(rows: &[Row<'_>], column: usize) -> bool {
     cells(rows, column).next().is_some() && cells(rows, column).all(|cell| Verdict::of_action(cell).is_some())
 }
 
-/// An export puts an apostrophe before what a spreadsheet would take for a formula.
+/// Removes the apostrophe that an export puts before text that a spreadsheet would take for a
+/// formula.
 fn unguarded(note: &str) -> &str {
     note.strip_prefix('\'').filter(|rest| rest.starts_with(['=', '+', '-', '@', '\''])).unwrap_or(note)
 }

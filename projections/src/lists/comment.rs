@@ -6,7 +6,7 @@ use log_format::time::Timestamp;
 use super::time::End;
 
 const OPENING: &str = "[until ";
-/// Written only before a note that begins like an end itself.
+/// The word for "no end". It is written only before a note that could itself be read as an end.
 const NEVER: &str = "removed";
 
 /// The comment for an entry; empty if it has neither an end nor a note.

@@ -4,7 +4,7 @@ use user_text::Decoded;
 
 use super::Unreadable;
 
-/// How files begin that are not text, and what to do about each.
+/// The magic bytes of files that are not text, each with its advice.
 const NOT_TEXT: [(&[u8], &str); 8] = [
     (b"PK\x03\x04", "a workbook or a ZIP archive; save the sheet as CSV, or unpack the archive"),
     (b"\xd0\xcf\x11\xe0", "an Office document; save the sheet as CSV"),
@@ -18,7 +18,7 @@ const NOT_TEXT: [(&[u8], &str); 8] = [
 /// Characters at the start of a file among which control characters are counted.
 const PROBE: usize = 512;
 
-/// The text of a file. Bad bytes do not refuse it: they are in notes as a rule, and the addresses
+/// The text of a file. Invalid bytes are tolerated: they are usually in notes, and the addresses
 /// beside them are still wanted.
 pub(super) fn text(file: &[u8]) -> Result<Decoded<'_>, Unreadable> {
     if let Some((_, what)) = NOT_TEXT.iter().find(|(start, _)| file.starts_with(start)) {
@@ -35,7 +35,8 @@ pub(super) fn text(file: &[u8]) -> Result<Decoded<'_>, Unreadable> {
     Ok(decoded)
 }
 
-/// Invisible characters and fixed spaces that come with copied text. Notes need their joiners.
+/// Whether this is an invisible character or a non-breaking space, as copied text has them. Joiners
+/// are kept, since notes need them.
 const fn needs_cleaning(character: char) -> bool {
     matches!(character, '\0' | '\u{1a}' | '\u{1b}' | '\u{a0}' | '\u{ad}' | '\u{200b}' | '\u{200e}' | '\u{200f}'
         | '\u{202a}'..='\u{202f}' | '\u{2060}' | '\u{2066}'..='\u{2069}' | '\u{feff}')
@@ -53,7 +54,8 @@ fn cleaned(text: &str) -> String {
                 characters.next_if(char::is_ascii_alphabetic);
             }
             '\u{a0}' | '\u{202f}' => clean.push(' '),
-            // A fixed space or a quote of Windows must not spoil the address that it touches.
+            // A non-breaking space or a quote in a Windows encoding must not spoil the adjacent
+            // address.
             char::REPLACEMENT_CHARACTER
                 if is_digit(clean.chars().next_back()) != is_digit(characters.peek().copied()) =>
             {

@@ -26,10 +26,10 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
         } else if let Some((word, end)) = with_time(line) {
             sink.word(line, word, Facts { end: End::parse(end, None), ..facts });
         } else if let Some((_, list)) = line.split_once(LIST) {
-            list.split_whitespace().for_each(|word| sink.word(word, word, facts.clone()));
+            for word in list.split_whitespace() { sink.word(word, word, facts.clone()); }
         } else if line.starts_with(|first: char| first.is_ascii_hexdigit()) {
             // A terminal has wrapped the list.
-            split(line, "").for_each(|word| sink.word(word, word, facts.clone()));
+            for word in split(line, "") { sink.word(word, word, facts.clone()); }
         }
     }
 }

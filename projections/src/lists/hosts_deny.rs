@@ -29,7 +29,8 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
             is_bracketed = character == '[' || (is_bracketed && character != ']');
             character == ':' && !is_bracketed
         });
-        let Some(clients) = fields.nth(1).filter(|_| !begins_with_range(line)) else {
+        let clients = if begins_with_range(line) { None } else { fields.nth(1) };
+        let Some(clients) = clients else {
             sink.skip(line, Skip::Stray);
             continue;
         };

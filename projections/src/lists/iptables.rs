@@ -55,7 +55,7 @@ fn rule(line: &str, words: &[&str], sink: &mut Sink<'_>) {
         note: value(words, &["--comment"]).map(unquoted),
         ..Facts::default()
     };
-    sources.split(',').for_each(|source| sink.word(line, source, facts.clone()));
+    for source in sources.split(',') { sink.word(line, source, facts.clone()); }
 }
 
 /// A row of a listing, from its target on.

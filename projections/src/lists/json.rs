@@ -25,7 +25,7 @@ const LISTS: &str = "data items results entries list new";
 /// Members that describe a list, and are not part of it.
 const ABOUT: &str = "meta metadata links";
 
-/// `[2001:db8::7]:5060`, `[ 1] …` and `[blocked]` are no JSON.
+/// Whether a text begins like JSON. `[2001:db8::7]:5060`, `[ 1] …` and `[blocked]` do not.
 pub(super) fn is_start(head: &str) -> bool {
     let mut start = content(head).flat_map(str::chars).filter(|character| !character.is_whitespace());
     matches!(
@@ -68,7 +68,8 @@ struct Reader<'s, 'a> {
 }
 
 impl Reader<'_, '_> {
-    /// A page of APIBan. Behind the last one the ID is `none`; errors are a text, not an array.
+    /// Reads a page of APIBan. After the last page the ID is `none`; errors are a text, not an
+    /// array.
     fn page(&mut self, addresses: Value<'_>, id: &str) -> Result<(), Unreadable> {
         if addresses.text().is_some() || id == "unauthorized" {
             return Err(Unreadable::Message);
@@ -99,7 +100,7 @@ impl Reader<'_, '_> {
                 None => self.value(item, facts)?,
             }
         }
-        value.text().into_iter().for_each(|text| self.sink.word(value.raw(), &text, facts.clone()));
+        if let Some(text) = value.text() { self.sink.word(value.raw(), &text, facts.clone()); }
         Ok(())
     }
 
@@ -139,7 +140,7 @@ impl Reader<'_, '_> {
         let keys: Vec<_> = names.iter().zip(&row).map(key).collect();
         if self.known.as_ref().is_none_or(|(known, _)| *known != keys) {
             let columns = Columns::named(&names, std::slice::from_ref(&row))?;
-            columns.iter().flat_map(|columns| &columns.doubts).for_each(|doubt| self.sink.remark(doubt));
+            for doubt in columns.iter().flat_map(|columns| &columns.doubts) { self.sink.remark(doubt); }
             self.known = Some((keys, columns));
         }
         if let Some((_, Some(columns))) = &self.known {
@@ -148,7 +149,7 @@ impl Reader<'_, '_> {
         }
         let is_meant = |name: &str| name == "value" || is_address_key(name);
         let wrong = names.iter().zip(&row).find(|(name, _)| is_meant(name));
-        wrong.into_iter().for_each(|(_, cell)| self.sink.unread(object.raw(), cell));
+        if let Some((_, cell)) = wrong { self.sink.unread(object.raw(), cell); }
         Ok(wrong.is_some())
     }
 }
@@ -165,7 +166,8 @@ fn is_address_key(name: &str) -> bool {
     matches!(Role::of(name, true), Role::Address(0..=2))
 }
 
-/// The facts below a key: `allow` and a jail are sets, `data` is none.
+/// The facts for the values under a key. `allow` or the name of a jail names a set; `data` does
+/// not.
 fn within<'a>(name: &'a str, facts: &Facts<'a>) -> Facts<'a> {
     let role = Role::of(name, true);
     let is_generic = is_among(name, LISTS) || matches!(role, Role::Address(0..=3));

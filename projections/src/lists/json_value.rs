@@ -41,7 +41,8 @@ fn length(text: &str) -> Option<usize> {
         match (quote, byte) {
             (Some(_), _) if is_escaped => is_escaped = false,
             (Some(_), b'\\') => is_escaped = true,
-            (Some(mark), _) => quote = quote.filter(|_| byte != mark),
+            (Some(mark), _) if byte == mark => quote = None,
+            (Some(_), _) => {}
             (None, b'"' | b'\'') => quote = Some(byte),
             (None, b'{' | b'[') if open.len() == DEEPEST => return None,
             (None, b'{') => open.push(b'}'),

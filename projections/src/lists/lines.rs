@@ -24,7 +24,7 @@ const SEPARATORS: &str = ",;|\"'`[]{}()<>=";
 /// More words than this in front of an address make a sentence, such as a line of a log.
 const MOST_IN_FRONT: usize = 4;
 
-/// What the first lines say about a second column.
+/// The meaning of a second column, inferred from the first lines.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Second {
     /// An address there ends a range.

@@ -81,7 +81,8 @@ fn properties(at: &str, words: &[&str], facts: Facts<'_>, sink: &mut Sink<'_>) {
         return sink.word(at, &address, Facts { end, note, verdict, set: Some(list) });
     }
     let Some(chain) = get("chain") else { return };
-    match get("src-address").filter(|_| chain != "output") {
+    let source = if chain == "output" { None } else { get("src-address") };
+    match source {
         Some(source) if source.starts_with('!') => sink.skip(at, Skip::Excepted),
         Some(source) => {
             if get("dst-port").or(get("dst-address")).is_some() {

@@ -55,11 +55,10 @@ pub struct Wanted<'a> {
 /// Addresses that belong on the wanted list.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Entry<'a> {
-    /// The addresses.
     pub range: AddressRange,
     /// When the entry ends.
     pub end: End,
-    /// Whether that is from a column without a name, which may also say when it began.
+    /// Whether the end comes from an unnamed column, which might hold the start instead.
     pub is_end_assumed: bool,
     /// Its note, which may be too long; `None` if the file has no place for one.
     pub note: Option<&'a str>,
@@ -87,10 +86,10 @@ pub struct Summary {
 pub enum Unreadable {
     #[error("the file is {0}")]
     NotText(&'static str),
-    /// It is HTML or XML.
+    /// The file is HTML or XML.
     #[error("the file is a web page or XML; save the list itself as text, CSV or JSON")]
     Markup,
-    /// It is a server's error message.
+    /// The file is a server's error message.
     #[error("the file is an error message, not a list; download it again")]
     Message,
     /// No line has an address; this is the first of them.

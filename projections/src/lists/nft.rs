@@ -11,9 +11,9 @@ use super::sink::{Facts, PORTS, Sink};
 use super::verdict::Verdict;
 use super::words::{behind, head, offset, split, unquoted, value};
 
-/// Sets whose rules are remembered; real rule sets have some dozens.
+/// The maximum number of sets whose rules are remembered. Real rule sets have some dozens.
 const MOST_SETS: usize = 4_096;
-/// Words of an element: an address with its timeout, counter and comment.
+/// The maximum number of words in an element: an address with its timeout, counter and comment.
 const MOST_OPTIONS: usize = 32;
 const SIGNS: &str = "{},";
 const BLOCKS: [&str; 4] = ["table", "set", "map", "chain"];
@@ -24,7 +24,8 @@ struct Uses(BTreeMap<String, Verdict>);
 
 impl Uses {
     fn add(&mut self, operand: &str, verdict: Verdict) {
-        let Some(set) = operand.strip_prefix(['@', '$']).filter(|_| self.0.len() < MOST_SETS) else { return };
+        if MOST_SETS <= self.0.len() { return; }
+        let Some(set) = operand.strip_prefix(['@', '$']) else { return };
         // "Drop all others" allows the set.
         let verdict = if verdict == Verdict::Excepted { Verdict::Allow } else { verdict };
         if verdict != Verdict::Neither {
@@ -123,7 +124,7 @@ fn statements(text: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-/// A rule from the addresses on that it compares, and what it does with them.
+/// Parses a rule. Returns its text from the compared addresses on, and what it does with them.
 fn rule(statement: &str) -> Option<(&str, Facts<'_>)> {
     let words = split(statement, SIGNS);
     let find = |name: &str| words.clone().find(|word| *word == name);
@@ -136,14 +137,12 @@ fn rule(statement: &str) -> Option<(&str, Facts<'_>)> {
     let is_negated = rest.next_if_eq(&"!=").is_some();
     let first = rest.find(|word| !matches!(*word, "==" | "vmap"))?;
     let is_operand = first.starts_with(['@', '$', '{']) || first.contains(['.', ':']);
+    if !is_operand { return None; }
     let note = words.clone().skip_while(|word| *word != "comment").nth(1);
     let note = note.map(unquoted);
-    let verdict = Some(verdict(
-        field,
-        is_negated,
-        words.filter_map(action).last().filter(|_| !statement.contains("vmap")),
-    ));
-    let operand = statement.get(offset(statement, first)..).filter(|_| is_operand)?;
+    let last_action = if statement.contains("vmap") { None } else { words.filter_map(action).last() };
+    let verdict = Some(verdict(field, is_negated, last_action));
+    let operand = statement.get(offset(statement, first)..)?;
     Some((operand, Facts { verdict, note, ..Facts::default() }))
 }
 
@@ -152,7 +151,7 @@ fn elements(list: &str, facts: &Facts<'_>, sink: &mut Sink<'_>) {
     let mut element = Vec::new();
     for word in split(list, SIGNS).take_while(|word| *word != "}").chain([","]) {
         if word != "," {
-            element.extend((element.len() < MOST_OPTIONS).then_some(word));
+            if element.len() < MOST_OPTIONS { element.push(word); }
             continue;
         }
         if let Some(address) = element.first() {
@@ -187,11 +186,9 @@ pub(super) fn read_json(objects: Value<'_>, sink: &mut Sink<'_>) {
         if let Some(set) = object.get("set").or_else(|| object.get("map")).or_else(|| object.get("element")) {
             let name = set.get("name").and_then(Value::text).unwrap_or_default();
             let has_addresses = set.get("type").is_none_or(|kind| kind.raw().contains("ipv"));
-            let members = set.get("elem").filter(|_| has_addresses);
-            members
-                .into_iter()
-                .flat_map(Value::items)
-                .for_each(|one| json_element(one, uses.facts(&name), sink));
+            if has_addresses && let Some(members) = set.get("elem") {
+            for member in members.items() { json_element(member, uses.facts(&name), sink); }
+            }
         } else if let Some((operand, verdict)) = object.get("rule").and_then(json_rule) {
             let facts = Facts { verdict: Some(verdict), ..Facts::default() };
             match operand.get("set") {

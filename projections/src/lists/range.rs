@@ -12,9 +12,9 @@ use ipnet::{IpNet, IpSubnets, Ipv4Subnets, Ipv6Subnets};
 
 use crate::address::canonical_network;
 
-/// Maximum bytes of a range: two IPv6 addresses and a word before them.
+/// The maximum number of bytes of a range: two IPv6 addresses and a word before them.
 const LONGEST: usize = 128;
-/// The hyphen, and what word processors make of it.
+/// The hyphen, and the dashes with which word processors replace it.
 pub(super) const DASHES: [char; 4] = ['-', '\u{2013}', '\u{2014}', '\u{2212}'];
 
 /// Addresses from the first to the last, both included, of one family.
@@ -55,7 +55,7 @@ impl AddressRange {
         }
     }
 
-    /// Whether it has more addresses than a network with this prefix length of its family.
+    /// Whether the range has more addresses than a network with this prefix length of its family.
     pub fn is_wider_than(self, length_v4: u8, length_v6: u8) -> bool {
         let bits =
             if self.first.is_ipv4() { 32_u8.saturating_sub(length_v4) } else { 128 - length_v6.min(128) };
@@ -68,12 +68,13 @@ impl AddressRange {
         self.host
     }
 
-    /// The address, if it is only one.
+    /// The address, if the range has only one.
     pub(super) fn single(self) -> Option<IpAddr> {
         (self.first == self.last).then_some(self.first)
     }
 
-    /// Whether it begins and ends where networks do, which two unrelated addresses hardly ever do.
+    /// Whether the range begins and ends at network boundaries, which two unrelated addresses
+    /// hardly ever do.
     pub(super) fn is_aligned(self) -> bool {
         let first = number(self.first);
         let last = number(self.last);
@@ -132,16 +133,19 @@ fn address_as_written(text: &str) -> Option<IpAddr> {
     bare.parse().ok().or_else(|| padded(text).map(IpAddr::V4))
 }
 
-/// `198.051.100.007`: each number has three digits, so the zeros do not mean octal.
+/// Parses a zero-padded address such as `198.051.100.007`. Each number has three digits, so the
+/// zeros do not mean octal.
 fn padded(text: &str) -> Option<Ipv4Addr> {
     let is_padded = text.len() == 15
         && text.split('.').count() == 4
         && text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
+    if !is_padded { return None; }
     let mut octets = [0; 4];
-    for (octet, digits) in octets.iter_mut().zip(text.split('.').filter(|_| is_padded)) {
-        *octet = digits.parse().ok().filter(|_| digits.len() == 3)?;
+    for (octet, digits) in octets.iter_mut().zip(text.split('.')) {
+        if digits.len() != 3 { return None; }
+        *octet = digits.parse().ok()?;
     }
-    is_padded.then(|| octets.into())
+    Some(octets.into())
 }
 
 fn with_last_number(first: IpAddr, last: &str) -> Option<IpAddr> {
@@ -161,7 +165,8 @@ pub(super) fn starting_with(numbers: &str) -> Option<AddressRange> {
 pub(super) fn with_length(address: IpAddr, length: &str) -> Option<AddressRange> {
     match length.parse() {
         Ok(length) => IpNet::new(address, length).ok().map(AddressRange::of),
-        // Behind a slash this is the netmask of all addresses, not a router's mask of one.
+        // After a slash, 0.0.0.0 is the netmask of all addresses, not the inverse mask of a single
+        // one.
         Err(_) if length == "0.0.0.0" => IpNet::new(address, 0).ok().map(AddressRange::of),
         Err(_) => masked(address, address_as_written(length)?),
     }

@@ -11,9 +11,9 @@ use super::verdict::Verdict;
 use super::words::{LONGEST_NOTE, begins_with_range, head, offset, quoted};
 use super::{End, Entry, Found, Summary, Unreadable, Wanted};
 
-/// Sets that a remark names.
+/// The maximum number of sets that a remark names.
 const MOST_SETS: usize = 16;
-/// Remarks about one file.
+/// The maximum number of remarks about one file.
 const MOST_REMARKS: usize = 8;
 
 /// The remark for a rule that is narrower than an entry.
@@ -22,46 +22,47 @@ pub(super) const PORTS: &str = "some rules name a port or a destination; an entr
 /// Why a line gives no entry.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum Skip {
-    /// It has no address.
+    /// The line has no address.
     #[error("'{0}' is not an IP address, network or range, such as 192.0.2.0/24")]
     NoAddress(String),
-    /// It has two addresses without a recognisable relation.
+    /// The line has two addresses without a recognisable relation.
     #[error("two addresses that are not a range; write a range as '198.51.100.0 - 198.51.100.255'")]
     NoRange,
-    /// It mentions an address.
+    /// The line is a sentence that mentions an address.
     #[error("the address is part of other text; put it on a line of its own")]
     Sentence,
-    /// It is an address in a file of another form.
+    /// The line is a bare address in a file of another format.
     #[error("the line has another form than the rest of the file; import such lines separately")]
     Stray,
-    /// It belongs on the allowlist.
+    /// The address belongs on the allowlist.
     #[error("the file allows this address; `allow import` takes such lines")]
     Allows,
-    /// It belongs on the denylist.
+    /// The address belongs on the denylist.
     #[error("the file blocks this address; `deny import` takes such lines")]
     Denies,
-    /// The name of its set belongs to the other list.
+    /// The name of the address's set suggests the other list.
     #[error("by its name, '{0}' belongs on the other list; choose this set to import it anyway")]
     Named(String),
     /// Another set is wanted.
     #[error("it is not in the chosen set")]
     OtherSet,
-    /// Its rule does something else.
+    /// The rule neither allows nor denies.
     #[error("the rule neither blocks nor allows the address")]
     Neither,
-    /// Its rule is about packets to the address.
+    /// The rule is about packets to the address.
     #[error("the address is a destination, and lists hold sources")]
     Destination,
-    /// Its rule has an exception.
+    /// The rule has an exception.
     #[error("the rule makes an exception, which an entry cannot hold; add its networks by hand")]
     Excepted,
-    /// It is switched off.
+    /// The entry is disabled.
     #[error("the entry is disabled, simulated or ended")]
     Disabled,
 }
 
 impl Skip {
-    /// Whether the line was not understood; otherwise it was, and is not for this list.
+    /// Whether the line was not understood. Other skipped lines were understood, but are not for
+    /// this list.
     pub const fn is_unread(&self) -> bool {
         matches!(self, Self::NoAddress(_) | Self::NoRange | Self::Sentence | Self::Stray)
     }
@@ -90,7 +91,7 @@ pub(super) struct Sink<'a> {
     has_wanted_set: bool,
     first_unread: Option<(usize, String)>,
     remarks: Vec<String>,
-    /// Only the place of a column says that it has ends.
+    /// Whether a column is taken for the entries' ends only because of its position.
     pub(super) are_ends_assumed: bool,
     pub(super) is_sentence: bool,
     pub(super) next_page: Option<String>,
@@ -177,8 +178,8 @@ impl<'a> Sink<'a> {
     }
 
     pub(super) fn finish(mut self, form: String) -> Result<Summary, Unreadable> {
-        let unread = self.first_unread.take().filter(|_| !self.has_address && !self.wanted.is_plain);
-        if let Some((line, text)) = unread {
+        let unread = self.first_unread.take();
+        if !self.has_address && !self.wanted.is_plain && let Some((line, text)) = unread {
             return Err(Unreadable::NoAddress(line, text));
         }
         let sets: Vec<_> = self.sets.iter().map(|(name, (n, _))| format!("{} ({n})", quoted(name))).collect();
@@ -194,7 +195,7 @@ impl<'a> Sink<'a> {
 
     fn objection(&mut self, facts: &Facts<'_>) -> Option<Skip> {
         let suggested = facts.set.and_then(|set| self.count(set));
-        let own = match self.wanted.list {
+        let wanted_verdict = match self.wanted.list {
             AddressList::Allow => Verdict::Allow,
             AddressList::Deny => Verdict::Deny,
         };
@@ -203,7 +204,7 @@ impl<'a> Sink<'a> {
         }
         self.has_wanted_set = true;
         match facts.verdict {
-            Some(verdict) if verdict == own => None,
+            Some(verdict) if verdict == wanted_verdict => None,
             Some(Verdict::Allow) => Some(Skip::Allows),
             Some(Verdict::Deny) => Some(Skip::Denies),
             Some(Verdict::Neither) => Some(Skip::Neither),
@@ -211,7 +212,7 @@ impl<'a> Sink<'a> {
             Some(Verdict::Excepted) => Some(Skip::Excepted),
             Some(Verdict::Disabled) => Some(Skip::Disabled),
             None => {
-                let is_other = self.wanted.set.is_none() && suggested.is_some_and(|verdict| verdict != own);
+                let is_other = self.wanted.set.is_none() && suggested.is_some_and(|verdict| verdict != wanted_verdict);
                 is_other.then(|| Skip::Named(quoted(facts.set.unwrap_or_default())))
             }
         }

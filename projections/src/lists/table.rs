@@ -8,9 +8,9 @@ use super::sink::{Facts, Sink, Skip};
 use super::time::is_time;
 use super::words::{begins_with_range, content, head, is_comment, offset};
 
-/// Rows in which the names of the columns are looked for.
+/// The number of rows that are searched for the header.
 const MOST_ABOVE: usize = 48;
-/// Rows from which the content of a column is judged.
+/// The number of rows from which the content of a column is inferred.
 const SAMPLE: usize = 1_000;
 const SEPARATORS: [(char, &str); 5] =
     [(',', "CSV"), (';', "CSV with semicolons"), ('\t', "CSV with tabs"), ('|', "a table"), ('│', "a table")];
@@ -28,7 +28,7 @@ pub(super) struct Table {
 
 /// A row that may be the names of the columns.
 struct Heading<'a> {
-    /// Known names; of two headings the one with more is meant.
+    /// The number of known column names. Of two candidates, the one with more is the header.
     known: usize,
     line: &'a str,
     names: Row<'a>,
@@ -38,7 +38,8 @@ struct Heading<'a> {
 /// The table at the start of a text. Spaces count as separators only if `may_be_aligned`.
 pub(super) fn recognise(text: &str, may_be_aligned: bool) -> Result<Option<Table>, Unreadable> {
     let separated = SEPARATORS.map(|(separator, form)| (Cut::At(separator), form));
-    let aligned = aligned_cuts(text).into_iter().filter(|_| may_be_aligned).map(|cut| (cut, "a table"));
+    let aligned = if may_be_aligned { aligned_cuts(text) } else { Vec::new() };
+    let aligned = aligned.into_iter().map(|cut| (cut, "a table"));
     let mut best: Option<(Heading<'_>, Cut, &str)> = None;
     for (cut, form) in separated.into_iter().chain(aligned) {
         let is_better = |found: &Heading<'_>| {
@@ -138,7 +139,7 @@ impl Table {
     /// Reads the rows, and returns the name of the form.
     pub(super) fn read(&self, text: &str, sink: &mut Sink<'_>) -> &'static str {
         let (above, rows) = text.split_at_checked(self.start).unwrap_or_default();
-        content(above).filter(|line| has_address(line)).for_each(|line| sink.skip(line, Skip::Sentence));
+        for line in content(above).filter(|line| has_address(line)) { sink.skip(line, Skip::Sentence); }
         self.columns.doubts.iter().for_each(|doubt| sink.remark(doubt));
         if self.names.is_empty() {
             sink.remark("the columns have no names, and are read as network, expires, note");

@@ -8,7 +8,7 @@ use log_format::time::Timestamp;
 use super::verdict::is_among;
 use super::words::quoted;
 
-/// Maximum bytes of a time.
+/// The maximum number of bytes of a time.
 const LONGEST: usize = 64;
 const NEVER: &str =
     "never none null permanent forever indefinite unlimited - 0 -1 0s nie dauerhaft unbefristet immer";
@@ -30,13 +30,12 @@ pub enum End {
     /// The file does not say.
     #[default]
     Unsaid,
-    /// It does not end.
     Never,
     /// At this time.
     At(Timestamp),
     /// At this time, which had no zone and is read as UTC.
     Local(Timestamp),
-    /// This long from now.
+    /// After this duration, counted from now.
     After(Duration),
     /// The text is no time, for this reason.
     Unreadable(String),
@@ -71,7 +70,7 @@ impl End {
         }
     }
 
-    /// The same where a bare number counts seconds, as behind `timeout`.
+    /// Like [`Self::parse`], but a bare number counts seconds, as after `timeout`.
     pub(super) fn lasting(text: &str, order: Option<Order>) -> Self {
         let seconds = text.trim().parse().ok().filter(|seconds| 0 < *seconds);
         seconds.map_or_else(|| Self::parse(text, order), |seconds| Self::After(Duration::from_secs(seconds)))
@@ -173,10 +172,12 @@ fn clock_time(text: &str) -> Option<(NaiveTime, Option<i64>)> {
     Some((NaiveTime::from_hms_opt(hour, minute, second)?, east))
 }
 
-/// `7 days`, `3h59m50.9s` or `1w2d03:04:05`. CrowdSec's negative ones are over.
+/// Parses `7 days`, `3h59m50.9s` or `1w2d03:04:05`. CrowdSec writes an expired duration as a
+/// negative one.
 fn duration(text: &str) -> Option<Duration> {
     let is_number = |character: char| character.is_ascii_digit() || ":.".contains(character);
-    let mut rest = Some(text.trim_start_matches('-')).filter(|_| text.len() <= LONGEST)?;
+    if LONGEST < text.len() { return None; }
+    let mut rest = text.trim_start_matches('-');
     let mut seconds = 0.0;
     while !rest.is_empty() {
         let (number, behind) =

@@ -5,13 +5,13 @@
 pub(super) enum Verdict {
     Allow,
     Deny,
-    /// It logs, limits or passes the packet on.
+    /// The rule logs, limits or passes the packet on.
     Neither,
-    /// It matches packets to the address.
+    /// The rule matches packets to the address.
     Destination,
-    /// It matches all other addresses.
+    /// The rule matches all other addresses.
     Excepted,
-    /// It is switched off.
+    /// The rule is disabled.
     Disabled,
 }
 
@@ -31,7 +31,7 @@ const NAMED_DENY: &str =
 const NAMED_OWN: &str = "friend admin office mgmt manage good safe trunk carrier partner customer support \
     monitoring local internal vpn";
 
-/// Whether a word is among these, which spaces separate.
+/// Whether `word` is in the space-separated list `words`.
 pub(super) fn is_among(word: &str, words: &str) -> bool {
     words.split(' ').any(|known| known.eq_ignore_ascii_case(word))
 }

@@ -4,11 +4,12 @@ use std::borrow::Cow;
 
 use super::range::AddressRange;
 
-/// Words of a rule that are looked at; the longest real ones have some forty.
+/// The maximum number of words that are read of a rule. The longest real rules have some forty.
 pub(super) const MOST_WORDS: usize = 128;
-/// Bytes of a note that are looked at. Many addresses may share one, and each must cost little.
+/// The maximum number of bytes that are read of a note. Many addresses may share one note, and each
+/// must cost little.
 pub(super) const LONGEST_NOTE: usize = 2_048;
-/// Characters of a file that a message quotes.
+/// The maximum number of characters of a file that a message quotes.
 const QUOTED: usize = 48;
 
 /// At most this many bytes from the start of a text.

@@ -1,5 +1,5 @@
 //! Mails about abuse that blocking cannot stop: a stolen account, password guessing from an
-//! address that legitimate phones also use, and a virtual server that attacks the outside.
+//! address that legitimate phones also use, and a server that attacks the outside.
 
 use std::net::IpAddr;
 

@@ -50,7 +50,7 @@ impl Writer<'_> {
         let lead =
             format!("An API token was created for your Palisade account {}.", visible(&created.user.email));
         let mail =
-            self.token_mail("API Token Created", (created.token, &created.name), lead, entry.accepted_at);
+            self.token_mail("API Token Created", created.token, &created.name, lead, entry.accepted_at);
         let until =
             created.restrictions.until.map_or_else(|| "never".to_owned(), |at| self.calendar.describe(at));
         let rights = if created.restrictions.is_read_only { "read only" } else { "read and write" };
@@ -61,19 +61,19 @@ impl Writer<'_> {
 
     pub(super) fn token_ends(
         &self,
-        token: (ApiTokenId, &str),
+        id: ApiTokenId, name: &str,
         until: Timestamp,
         at: Timestamp,
     ) -> RenderedMail {
         let lead = format!("One of your API tokens stops working on {}.", self.calendar.describe(until));
-        self.token_mail("API Token Expires Soon", token, lead, at)
+        self.token_mail("API Token Expires Soon", id, name, lead, at)
             .note("If a script still uses it, create a new token and replace this one.")
     }
 
     fn token_mail(
         &self,
         title: &str,
-        (id, name): (ApiTokenId, &str),
+        id: ApiTokenId, name: &str,
         lead: String,
         at: Timestamp,
     ) -> RenderedMail {

@@ -7,9 +7,9 @@ use super::{RenderedMail, Writer, visible};
 use crate::alerts::{Affected, AlertKind, FailoverOutcome, affected, headline, sentence};
 use crate::read::Hosting;
 
-/// The most alerts that a mail spells out.
+/// The maximum number of alerts that a mail describes in full.
 const MAX_ALERTS_IN_A_MAIL: usize = 30;
-/// The most servers in its table.
+/// The maximum number of servers in a mail's table.
 const MAX_ROWS: usize = 40;
 
 impl Writer<'_> {
@@ -19,8 +19,8 @@ impl Writer<'_> {
         self.alerts(alerts, is_over, at)
     }
 
-    /// The same for a customer. It names no server of another, and gives no advice that is for the
-    /// provider.
+    /// The mail about the alerts of an event for a customer. It names no server of another
+    /// customer, and omits advice that is meant for the provider.
     pub(super) fn alerts_for_customer(
         &self,
         event: &Event,
@@ -32,21 +32,23 @@ impl Writer<'_> {
             return Some(self.server_back(ended, at));
         }
         let (alerts, is_over) = alerts_in(event)?;
-        let own = alerts.iter().cloned().filter_map(|mut alert| {
+        let customer_alerts = alerts.iter().cloned().filter_map(|mut alert| {
             alert.servers.retain(|server| server.customer == customer);
             (!alert.servers.is_empty()).then_some(alert)
         });
         let (of_servers, of_hosts): (Vec<_>, Vec<_>) =
-            own.partition(|alert| alert.subject.kind == SubjectKind::Server);
+            customer_alerts.partition(|alert| alert.subject.kind == SubjectKind::Server);
         let outages = self.views.compute.outages();
         let is_down = |alert: &&Alert| alert.servers.iter().any(|subject| outages.open_of(subject.id).is_some());
-        match of_hosts.iter().find(is_down).or(of_hosts.first().filter(|_| of_servers.is_empty())) {
+        let fallback = if of_servers.is_empty() { of_hosts.first() } else { None };
+        match of_hosts.iter().find(is_down).or(fallback) {
             Some(alert) if !is_over => self.servers_down(&Vec::from_iter(&alert.servers), alert.since, at),
             Some(_) | None => self.alerts(&of_servers, is_over, at),
         }
     }
 
-    /// The mail about alerts. The gravest gives the mail its subject, and the others follow it.
+    /// The mail about alerts. The most severe one gives the mail its subject, and the others follow
+    /// it.
     pub fn alerts(&self, alerts: &[Alert], is_over: bool, at: Timestamp) -> Option<RenderedMail> {
         let mut alerts = Vec::from_iter(alerts);
         alerts.sort_by_key(|alert| AlertKind::rank(alert));
@@ -55,7 +57,8 @@ impl Writer<'_> {
             let sentence = plain(&sentence(alert, |_| true));
             if is_over { format!("This is over: {sentence}.") } else { format!("{sentence}.") }
         };
-        // A sentence would name each server twice, so an alert with fates has a table instead.
+        // A sentence would name each server twice, so an alert with failover outcomes has a table
+        // instead.
         let rows = affected(Hosting::new(self.views, at), first, !is_over);
         let has_outcomes = rows.iter().any(|row| row.outcome.is_some());
         let lead = if has_outcomes { format!("{}.", plain(&headline(first, &rows))) } else { words(first) };
@@ -66,7 +69,8 @@ impl Writer<'_> {
         if let Some(detail) = subject_detail(first, others.len()) {
             mail = mail.with_subject_detail(&detail);
         }
-        let customer = first.servers.first().filter(|_| first.subject.kind == SubjectKind::Server);
+        let is_about_server = first.subject.kind == SubjectKind::Server;
+        let customer = if is_about_server { first.servers.first() } else { None };
         mail = mail
             .fact("Customer", customer.map(|server| visible(&server.customer)).unwrap_or_default())
             .fact("Host", first.host.map(|host| self.host_name(host)).unwrap_or_default())
@@ -136,7 +140,8 @@ fn alerts_in(event: &Event) -> Option<(&[Alert], bool)> {
     }
 }
 
-/// Mail filters know the titles of the mails about copies, so their ends have titles of their own.
+/// The title of an alert's mail. Mail filters match the titles of the mails about failed copies, so
+/// the ends of those alerts have different titles.
 fn title(alert: &Alert, is_over: bool) -> String {
     let kind = AlertKind::of(alert);
     let title = kind.map_or("Alert", AlertKind::title);

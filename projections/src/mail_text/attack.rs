@@ -61,13 +61,13 @@ impl Writer<'_> {
             (Facts::of_attack(observed?), action_texts_without_block(observed?))
         };
         let Facts { source, victim, attack, rule, count } = observed.map_or(facts, Facts::of_attack);
-        let own = self.views.hosts.get(entry.origin.host).and_then(|host| host.addresses.first());
-        let own = own.map(|address| format!(" ({address})")).unwrap_or_default();
+        let host_address = self.views.hosts.get(entry.origin.host).and_then(|host| host.addresses.first());
+        let host_address = host_address.map(|address| format!(" ({address})")).unwrap_or_default();
         // A block for failures at several hosts has no single victim.
         let target = if victim.is_unspecified() { "several systems".to_owned() } else { victim.to_string() };
         let host = self.host_of(entry);
         let lead =
-            format!("Palisade{own} running on host {host} has detected an attack from {source} to {target}!");
+            format!("Palisade{host_address} running on host {host} has detected an attack from {source} to {target}!");
         let is_sip = !matches!(attack, AttackKind::Tftp | AttackKind::Dns);
         let title = if is_sip { "SIP Attack Notification" } else { "Attack Notification" };
         let mail = self

@@ -86,7 +86,7 @@ impl Writer<'_> {
                 let restrictions = TokenRestrictions::default();
                 of_account(ApiTokenCreated { user, token, name, hash: [0; 32], restrictions }.into())?
             }
-            "token-ends" => self.token_ends((token, token_name), now.after(72 * HOUR), now),
+            "token-ends" => self.token_ends(token, token_name, now.after(72 * HOUR), now),
             "login-details" => self.login(&user, Some("example"), now),
             "security-change" => of_account(TotpRemoved { user }.into())?,
             "replication-failed" => self.replication([&server, &target], Some(&reason), now),

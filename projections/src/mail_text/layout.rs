@@ -72,7 +72,7 @@ impl RenderedMail {
     fn text_table(&self) -> String {
         let mut widths = [0; 5];
         for row in &self.table {
-            widths.iter_mut().zip(row).for_each(|(width, cell)| *width = cell.chars().count().max(*width));
+            for (width, cell) in widths.iter_mut().zip(row) { *width = cell.chars().count().max(*width); }
         }
         let line = |row: &[String; 5]| {
             let cells: String =

@@ -82,7 +82,7 @@ impl<'a> Writer<'a> {
                 self.summary(Day(*day), context.attacks.as_ref()?, at).fact("Customer", visible(customer)),
             ),
             Topic::Summary { day } => Some(self.summary(Day(*day), context.attacks.as_ref()?, at)),
-            Topic::TokenEnds { token, name, until, .. } => Some(self.token_ends((*token, name), *until, at)),
+            Topic::TokenEnds { token, name, until, .. } => Some(self.token_ends(*token, name, *until, at)),
             Topic::Login { ordinal, .. } => {
                 let Event::Mail(event) = cause(ordinal)?.1 else { return None };
                 self.login_mail_for_event(event, context.link.as_deref(), at)

@@ -8,16 +8,16 @@ use log_format::time::{Timestamp, format_seconds};
 use super::{RenderedMail, Writer, visible};
 use crate::decide::OutageRecord;
 
-/// The most servers in a table or a sentence.
+/// The maximum number of servers in a table or a sentence.
 const MAX_ROWS: usize = 40;
 
-/// The span of the writes that an outage has lost.
+/// The period whose writes were lost in an outage, as text.
 fn lost(outage: &ServerOutage) -> Option<String> {
     outage.lost_since.map(|since| format_seconds(outage.from.since(since).as_secs()))
 }
 
 impl Writer<'_> {
-    /// A server of a customer is down, and does not come back by itself.
+    /// The mail to a customer whose servers are down and do not come back automatically.
     pub(super) fn servers_down(
         &self,
         servers: &[&Subject],
@@ -35,7 +35,7 @@ impl Writer<'_> {
         Some(mail.link("Open the console", self.url("/servers")))
     }
 
-    /// A server of a customer is back.
+    /// The mail to a customer whose server is back.
     pub(super) fn server_back(&self, ended: &OutageEnded, at: Timestamp) -> RenderedMail {
         let OutageEnded { outage, until, calls_cut } = ended;
         let [from, to] = [outage.from, *until].map(|time| self.calendar.describe(time));

@@ -1,4 +1,4 @@
-//! Mails about the copies of virtual servers.
+//! Mails about the copies of servers.
 
 use engine_protocol::format_bytes;
 use log_format::envelope::Envelope;

@@ -6,12 +6,12 @@ use super::{RenderedMail, Writer, visible};
 use crate::decide::SYSTEM;
 use crate::read::{StaleDevice, counted};
 
-/// The most lines that one mail names.
+/// The maximum number of devices that one mail names.
 const MAX_NAMED: usize = 100;
 
 impl Writer<'_> {
-    /// The mail about a partition's lines that were first noted between two times; `None` if their
-    /// notes are gone.
+    /// The mail about a customer's stale devices that were first noted between two times; `None` if
+    /// their notes are gone.
     pub(super) fn stale_devices(
         &self,
         customer: &str,
@@ -46,7 +46,7 @@ impl Writer<'_> {
 
     fn stale_device_text(&self, line: &StaleDevice<'_>) -> String {
         let StaleDevice { customer, account, source, system, user_agent, .. } = *line;
-        // The provider's name for a system is not for its customer.
+        // The provider's name for a system is not shown to its customer.
         let system = if customer == SYSTEM { self.system_label(system) } else { system.to_string() };
         let agent =
             if user_agent.is_empty() { String::new() } else { format!(" ({})", user_agent.visible()) };

@@ -13,9 +13,9 @@ use crate::countries::country_name;
 use crate::decide::{Calendar, Day};
 use crate::read::{AttackFilter, AttackLog, AttackOrder, counted};
 
-/// The most rows in the mail's table. Gmail cuts a mail off at 102 kB.
+/// The maximum number of rows in the mail's table. Gmail cuts a mail off at 102 kB.
 const ROWS_SHOWN: usize = 100;
-/// The most rows that are counted in memory; further attacks count only in the total.
+/// The maximum number of rows that are counted in memory; further attacks count only in the total.
 const MAX_ROWS: usize = 500_000;
 
 /// The key of a table row: attacker's address, attack method and victim's address.
@@ -36,7 +36,7 @@ impl DayOfAttacks {
         Self::count_only(log, AttackFilter::default(), calendar, day)
     }
 
-    /// The same for the attacks that match a filter.
+    /// Counts only the attacks of a day that match a filter.
     pub fn count_only(log: AttackLog, filter: AttackFilter, calendar: Calendar, day: Day) -> Self {
         let since = calendar.start_of(day);
         let until = calendar.start_of(day.next());

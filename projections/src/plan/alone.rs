@@ -1,5 +1,5 @@
-//! What a host's engine service may start while the cluster cannot decide, and what the cluster
-//! is told of that afterwards.
+//! Which servers a host's engine service may start while the cluster has no quorum, and how such
+//! starts are reported to the cluster afterwards.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ use crate::decide::{Compute, DEFAULT_GRACE, FencingReport, Task, Report, SYSTEM,
 /// The servers that should run, and whose data a host has. One that is being made, moved, rolled
 /// back or deleted is left out: only the log knows which of its volumes counts.
 pub fn startable(compute: &Compute, host: HostId) -> Vec<Startable> {
-    // A failover may stay at its wait for good, as when the majority is lost meanwhile.
+    // A failover may wait for ever, as when the majority is lost in the meantime.
     let is_waiting = |task: &Task| task.is_failover() && task.result_of(Step::Stop).is_none();
     let is_in_doubt =
         |task: &&Task| task.controls_start_and_stop() && task.work != TaskKind::Restart && !is_waiting(task);
@@ -37,8 +37,8 @@ pub fn startable(compute: &Compute, host: HostId) -> Vec<Startable> {
     compute.servers().filter_map(entry).collect()
 }
 
-/// The report about a server that a person has started on a host from a recovery point; `None`:
-/// the log knows of that volume.
+/// The report about a server that a person has started on a host from a recovery point; `None` if
+/// the log already has that volume.
 pub fn report(compute: &Compute, host: HostId, started: &Startable) -> Option<Report> {
     let (Exclusivity::Standby(holder, _), server) = (started.exclusivity, started.epoch_token.server) else { return None };
     let pool = started.definition.pool.clone();
@@ -49,7 +49,7 @@ pub fn report(compute: &Compute, host: HostId, started: &Startable) -> Option<Re
     (!compute.knows_volume_at(server, host)).then_some(Report::Fencing(ran))
 }
 
-/// Enough to look at a server's data, without its network.
+/// Minimal settings: enough to inspect a server's data, without its network.
 fn settings_of(definition: &RunConfig) -> ServerSpec {
     ServerSpec {
         name: definition.name.clone(),

@@ -13,7 +13,7 @@ pub(super) const LONGEST_WAIT: Duration = Duration::from_secs(15);
 #[derive(Debug, Clone)]
 struct Batch<T> {
     items: Vec<T>,
-    /// When it is sent at the latest; `None` until the time of its first item is known.
+    /// When the batch is sent at the latest; `None` until the time of its first item is known.
     due: Option<Duration>,
 }
 
@@ -51,8 +51,8 @@ impl Batches {
         }
     }
 
-    /// The reports to send now. `is_complete`: no further result of a routine copy is coming.
-    /// Nothing waits for removals, so they always take their time.
+    /// The reports to send now. `is_complete` means that no further result of a routine copy is
+    /// expected. Nothing depends on reports of removals, so they always wait for the full time.
     pub(super) fn take(&mut self, now: Duration, is_complete: bool) -> impl Iterator<Item = Report> {
         let results = self.results.take(now, is_complete).map(Report::Routines);
         results.into_iter().chain(self.removed.take(now, false).map(Report::SpentRemoved))

@@ -1,5 +1,5 @@
-//! What a host asks before it starts a server for the first time. Its state may be weeks old: the
-//! server may be deleted, stopped or taken over by now.
+//! What a host checks before it first starts a server after its own start. Its state may be weeks
+//! old: the server may be deleted, stopped or taken over by now.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,22 +14,23 @@ use crate::decide::{Compute, Task};
 /// How long after its start a host waits for a majority. Then it starts the servers that need no
 /// lease from the state that it has.
 const MAJORITY_WAIT: Duration = Duration::from_secs(30);
-/// The pause before a site is asked again for a server that it runs, and of which the log knows
-/// nothing yet.
+/// The pause before a site is asked again about a server that runs there, while the log does not
+/// record that yet.
 const SITE_INTERVAL: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Clone)]
 enum SiteQuery {
     Open,
-    /// Since this time the site is known to run these servers. One that does not answer runs none.
+    /// Since this time the site is known to run these servers. A site that does not answer is
+    /// assumed to run none.
     Answered(Duration, Vec<ServerId>),
 }
 
-/// What one process of a host has heard since its start.
+/// What a host's process has learnt since its start.
 #[derive(Debug, Clone)]
 pub(super) struct Boot {
     started: Duration,
-    /// The question to each site that keeps copies; `None`: the process has not asked yet.
+    /// The query to each site that keeps replicas; `None` if the process has not asked yet.
     sites: Option<BTreeMap<String, SiteQuery>>,
     /// Whether another host has said that this one was removed from the cluster.
     pub(super) is_removed: bool,
@@ -93,7 +94,7 @@ impl Boot {
         self.sites.iter_mut().flatten().any(|(site, query)| match query {
             SiteQuery::Open => at.compute.sent_to(site).contains(&server),
             SiteQuery::Answered(_, taken_over) if !taken_over.contains(&server) => false,
-            // The site names a server until it has heard of its failback.
+            // The site lists a server until it has been notified of the failback.
             SiteQuery::Answered(..) if at.compute.returned_from(site).iter().any(|(id, _)| *id == server) => {
                 false
             }

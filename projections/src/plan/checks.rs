@@ -1,4 +1,5 @@
-//! What a host asks a server: in a health check, before a snapshot, and in a restore test.
+//! The probes that a host sends to a server: in a health check, before a snapshot, and in a restore
+//! test.
 
 use engine_protocol::{ImportResult, HealthProbe, EngineRequest, NicConfig, RunConfig};
 use ipnet::IpNet;
@@ -9,29 +10,29 @@ use crate::decide::{Compute, Task, Server};
 
 pub(super) fn probed_snapshot(compute: &Compute, task: &Task) -> Option<Action> {
     let server = compute.server(task.server()?)?;
-    // A question to a machine changes its port, so only one that has a check gets it.
-    let may_ask = server.profile.engine == EngineKind::Lxc || compute.required_check(server).is_some();
-    let probe = health_probe_of(compute, server, compute.health_check_of_copy(server.id, &server.profile)).filter(|_| may_ask);
+    // Probing a VM changes its port, so only a VM with a required health check is probed.
+    let may_probe = server.profile.engine == EngineKind::Lxc || compute.required_check(server).is_some();
+    let probe = if may_probe { health_probe_of(compute, server, compute.health_check_of_copy(server.id, &server.profile)) } else { None };
     Some(Action::Probed(server.id, probe, EngineRequest::Snapshot(epoch_token(compute, server.id)?, task.snapshot_point())))
 }
 
-/// What a host asks one of its servers for a check; `None` if that is none.
+/// The probe for a server's health check; `None` if there is no check.
 pub fn health_probe_of(compute: &Compute, server: &Server, check: HealthCheckSetting) -> Option<HealthProbe> {
     HealthProbe::of(check, run_config(compute, &server.profile, &server.place.pool).nic)
 }
 
-/// Asks whether a server has the gateway of its first card; `None` if it has no card.
+/// The probe whether a server has the gateway of its first NIC; `None` if it has no NIC.
 pub fn gateway_probe(compute: &Compute, server: &Server) -> Option<HealthProbe> {
     nic_of(compute, server).map(HealthProbe::Gateway)
 }
 
-/// The address at which a host calls one of its servers.
+/// The NIC at which a host reaches one of its servers.
 pub fn nic_of(compute: &Compute, server: &Server) -> Option<NicConfig> {
     run_config(compute, &server.profile, &server.place.pool).nic
 }
 
 pub(super) fn test_boot(compute: &Compute, task: &Task) -> Option<EngineRequest> {
-    // The snapshot's record is gone if its server was deleted meanwhile; then use the job's
+    // The snapshot's record is gone if its server was deleted meanwhile; then use the task's
     // settings.
     let point = compute.point_booted_by(task);
     let profile = point.map(|point| compute.guarded_settings_of(point)).or_else(|| task.profile.clone())?;
@@ -43,16 +44,16 @@ pub(super) fn test_boot(compute: &Compute, task: &Task) -> Option<EngineRequest>
     Some(EngineRequest::TestBoot(restore_test_epoch_token(task), definition))
 }
 
-/// A copy without a cable. It keeps its addresses also where their networks are unknown, as at a
-/// site, because a telephone system may listen on those alone.
+/// The settings of a copy that boots without a network. The copy keeps its addresses even where
+/// their networks are unknown, as at a site, because a telephone system may listen on those alone.
 fn test_boot_config(compute: &Compute, profile: &ServerSpec, pool: &str) -> RunConfig {
     let mut definition = run_config(compute, profile, pool);
-    let own = || profile.nics.iter().flat_map(|nic| nic.addresses.iter().map(move |address| (nic, address)));
+    let addresses = || profile.nics.iter().flat_map(|nic| nic.addresses.iter().map(move |address| (nic, address)));
     let is_known = |address: &NicAddress| {
         compute.network(&address.network).is_some_and(|known| known.range.contains(&address.address))
     };
-    if !own().all(|(_, address)| is_known(address)) {
-        let mut nics = own().filter_map(|(nic, nic_address)| {
+    if !addresses().all(|(_, address)| is_known(address)) {
+        let mut nics = addresses().filter_map(|(nic, nic_address)| {
             let address = IpNet::new(nic_address.address, if nic_address.address.is_ipv4() { 24 } else { 64 }).ok()?;
             let gateway = address.hosts().skip(1).find(|other| *other != nic_address.address)?;
             let Nic { mac, number, .. } = *nic;

@@ -1,4 +1,4 @@
-//! What the partitions have decided for their own systems, as the kernel and the sensors need it.
+//! What the customers have decided for their own systems, as the kernel and the sensors need it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -12,17 +12,17 @@ use crate::decide::precedence::names_one_address;
 use crate::decide::{Compute, Owners, CustomerLists, KnownSources};
 use crate::spans::{AddressRange, flatten};
 
-/// The rules for the packets to one partition's systems. No two ranges of sources overlap.
+/// The rules for the packets to one customer's systems. No two ranges of sources overlap.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CustomerRules {
-    /// The partition's name.
+    /// The customer's name.
     #[serde(rename = "partition")]
     pub customer: String,
     /// The addresses of its systems.
     pub systems: Vec<AddressRange>,
     /// Sources that pass whatever they do, unless the provider denies them.
     pub allowed: Vec<AddressRange>,
-    /// Sources that pass in the same way until they attack again.
+    /// Sources that pass like the allowed ones until they attack again.
     pub unblocked: Vec<IpAddr>,
     /// Sources that are dropped.
     pub denied: Vec<AddressRange>,
@@ -92,13 +92,13 @@ fn spared(
     spared
 }
 
-/// The rules of all partitions that have any, and systems for which they hold.
+/// The rules of all customers that have any, and systems for which they hold.
 pub fn rules(owners: Owners<'_>, known_sources: &KnownSources, now: Timestamp) -> Vec<CustomerRules> {
     if !owners.compute.has_customer_lists() {
         return Vec::new();
     }
     let mut systems: BTreeMap<&str, Vec<AddressRange>> = BTreeMap::new();
-    owners.all().for_each(|(range, (customer, _))| systems.entry(customer).or_default().push(range));
+    for (range, (customer, _)) in owners.all() { systems.entry(customer).or_default().push(range); }
     let rules = owners.compute.customer_lists().filter_map(|(customer, lists)| {
         Some(CustomerRules::new(customer, systems.remove(customer)?, lists, known_sources, now))
     });
@@ -108,10 +108,10 @@ pub fn rules(owners: Owners<'_>, known_sources: &KnownSources, now: Timestamp) -
 /// What an entry of the log changes of these rules.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct CustomersChange {
-    /// Whether the rules have to be planned again. That walks all systems, so it is left to the
+    /// Whether the rules have to be planned again. Planning walks all systems, so it is left to the
     /// next whole plan.
     pub is_outdated: bool,
-    /// Sources whose unblock has begun or ended. The sensors judge them as new ones, since they
+    /// Sources whose unblock has begun or ended. The sensors must treat them as new, since they
     /// report each source only once.
     pub forgotten: BTreeSet<IpAddr>,
 }

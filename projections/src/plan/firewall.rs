@@ -35,15 +35,15 @@ use crate::decide::{DeniedBy, Exclusion, Model, Pair, Verdict};
 /// The wanted state of the kernel.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FirewallPlan {
-    /// Blocked until then.
+    /// Blocked addresses, each with the end of its block.
     pub blocked: BTreeMap<IpAddr, Timestamp>,
-    /// Blocked on SIP ports until then.
+    /// Addresses that are blocked on SIP ports, each with the end of its block.
     pub soft_blocked: BTreeMap<IpAddr, Timestamp>,
-    /// Single ports of an address, blocked on SIP ports until then.
+    /// Single source ports that are blocked on SIP ports, each with the end of its block.
     pub port_blocks: BTreeMap<IpAddr, BTreeMap<u16, Timestamp>>,
     /// For each source, its blocks at single systems.
     pub at_systems: BTreeMap<IpAddr, SystemBlocks>,
-    /// Virtual servers that are blocked at other servers until then.
+    /// Servers that are blocked at other servers, each pair with the end of its block.
     pub pairs: BTreeMap<Pair, Timestamp>,
     /// IPv6 networks that are blocked for a time, until the plan removes them.
     pub blocked_nets: BTreeSet<IpNet>,
@@ -55,7 +55,7 @@ pub struct FirewallPlan {
     pub allowed: BTreeSet<IpNet>,
     /// Never blocked: the cluster's own hosts.
     pub never_block: BTreeSet<IpNet>,
-    /// What partitions have decided for their own systems.
+    /// What customers have decided for their own systems.
     pub customers: Vec<CustomerRules>,
     /// The cluster's settings for this host's kernel.
     pub settings: KernelSettings,
@@ -101,16 +101,12 @@ impl KernelSettings {
 /// The wanted state of one address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AddressPlan {
-    /// Nothing.
     Free,
-    /// Block it on SIP ports.
+    /// The address is blocked on SIP ports.
     SoftBlocked {
-        /// Until then.
         until: Timestamp,
     },
-    /// Block it.
     Blocked {
-        /// Until then.
         until: Timestamp,
     },
 }
@@ -118,9 +114,7 @@ pub enum AddressPlan {
 /// Whether a network belongs on a list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Membership {
-    /// It does.
     Listed,
-    /// It does not.
     Absent,
 }
 
@@ -144,7 +138,7 @@ pub struct FirewallChange {
     /// Addresses with working phones that a sensor has blocked at all systems, and the leader has
     /// not. Their provisional blocks end on every host.
     pub overruled: BTreeSet<IpAddr>,
-    /// All blocked pairs of virtual servers, if they may have changed.
+    /// All blocked pairs of servers, if they may have changed.
     pub pairs: Option<BTreeMap<Pair, Timestamp>>,
     /// Networks to block or unblock.
     pub blocked_nets: BTreeMap<IpNet, Membership>,
@@ -157,7 +151,7 @@ pub struct FirewallChange {
     pub allowed: BTreeMap<IpNet, Membership>,
     /// The whole never-block list, if it changed.
     pub never_block: Option<BTreeSet<IpNet>>,
-    /// What has changed of the partitions' rules. [`FirewallPlan::apply`] cannot follow it.
+    /// The changes of the customers' rules. [`FirewallPlan::apply`] does not apply them.
     pub customers: CustomersChange,
     /// The settings, if they changed.
     pub settings: Option<KernelSettings>,
@@ -235,7 +229,7 @@ impl FirewallPlan {
         }
         for (source, blocks) in at_systems {
             self.at_systems.remove(source);
-            self.at_systems.extend((!blocks.is_empty()).then(|| (*source, blocks.clone())));
+            if !blocks.is_empty() { self.at_systems.insert(*source, blocks.clone()); }
         }
         if let Some(pairs) = pairs {
             self.pairs.clone_from(pairs);
@@ -302,7 +296,7 @@ pub fn desired(model: &Model, host: HostId, now: Timestamp) -> FirewallPlan {
             plan.port_blocks.insert(address, ports);
         }
         let blocks = at_systems::of_source(model, address, now);
-        plan.at_systems.extend((!blocks.is_empty()).then_some((address, blocks)));
+        if !blocks.is_empty() { plan.at_systems.insert(address, blocks); }
     }
     plan
 }
@@ -457,9 +451,9 @@ impl FirewallChange {
 
     fn note_address(&mut self, address: IpAddr, model: &Model, now: Timestamp) {
         self.addresses.insert(address, address_plan(model, address, now));
-        let own = IpNet::from(address);
-        if model.addresses.denied.has_place(&own) {
-            self.note_denied(own, model, now);
+        let single = IpNet::from(address);
+        if model.addresses.denied.has_place(&single) {
+            self.note_denied(single, model, now);
         }
     }
 
@@ -515,10 +509,10 @@ impl FirewallChange {
 
 /// The wanted state of an address, apart from the networks around it.
 fn address_plan(model: &Model, address: IpAddr, now: Timestamp) -> AddressPlan {
-    let own = model.addresses.blocks.strongest(address, now);
+    let strongest = model.addresses.blocks.strongest(address, now);
     // Only an administrator can cut a server off.
-    let own = own.filter(|block| !(block.detail.is_dynamic && model.addresses.pairs.has(address)));
-    match (model.verdict(address, now), own) {
+    let strongest = strongest.filter(|block| !(block.detail.is_dynamic && model.addresses.pairs.has(address)));
+    match (model.verdict(address, now), strongest) {
         (Verdict::NeverBlocked(_) | Verdict::Allowed { .. } | Verdict::Denied { .. } | Verdict::Free, _)
         | (_, None) => AddressPlan::Free,
         (Verdict::SoftBlocked { .. } | Verdict::Blocked { .. }, Some(block)) => {

@@ -1,5 +1,5 @@
-//! What must hold for any manifest, and for any message of another cluster: each goes through the
-//! rules of a small cluster. The fuzzer and the tests call it.
+//! The properties that must hold for any manifest, and for any message of another cluster. Each
+//! input goes through the rules of a small cluster. The fuzzer and the tests call this module.
 
 use std::sync::LazyLock;
 
@@ -163,7 +163,7 @@ fn reports_for(model: &Model, request: SiteRequest) -> Vec<RemoteReport> {
         SiteRequest::Return { server, point, is_last } => {
             vec![RemoteReport::SnapshotWanted { site: site(), server, point, is_last }]
         }
-        // The list of blocks has the reader of feeds, and its own target.
+        // The list of blocks is parsed by the reader of feeds, which has its own fuzz target.
         SiteRequest::Pair(_) | SiteRequest::Points | SiteRequest::Lists { .. } | SiteRequest::Measure => {
             Vec::new()
         }

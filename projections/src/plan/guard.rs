@@ -7,8 +7,8 @@ use log_format::event::ServerNetwork;
 
 use crate::decide::Compute;
 
-/// Adds the guests to `hosts`, which says where the hosts are and what they serve. It adds none
-/// while a host is left with whose version nothing could be opened.
+/// Adds the guests to `hosts`, which says where the hosts are and what they serve. No guest is
+/// added while any host runs a version that could not open exceptions.
 pub fn guard(compute: &Compute, hosts: Guard) -> Guard {
     if !compute.guards_hosts() {
         return Guard::default();

@@ -1,4 +1,4 @@
-//! What the filter of a server needs beside its inbound rules: its ports of SIP, and its phones.
+//! What a server's filter needs besides its inbound rules: the server's SIP ports and phones.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -12,14 +12,14 @@ use crate::decide::{KnownSourceState, Server};
 
 /// A forward of these ports leads to SIP, whichever port that has at the server.
 const FORWARDED_SIP: PortRange = PortRange { first: 5_060, last: 5_061 };
-/// Sensors take an IPv6 network of this length for one source.
+/// Sensors treat an IPv6 network of this prefix length as one source.
 const IPV6_SOURCE_BITS: u8 = 64;
 
 /// The phones that a host knows to be registered at a server.
 #[derive(Debug, Clone, Default)]
 pub struct SeenPhones {
     pub addresses: BTreeSet<IpAddr>,
-    /// Whether the server has no others.
+    /// Whether the server is known to have no other phones.
     pub is_complete: bool,
 }
 
@@ -49,8 +49,8 @@ fn unusual(mut ports: Vec<PortRange>) -> Vec<PortRange> {
     ports
 }
 
-/// What the engine service needs for these servers. `sip_ports` are those of all servers, and
-/// `seen` tells the phones of the server with these addresses.
+/// What the engine service needs for these servers. `sip_ports` apply to all servers, and `seen`
+/// returns the phones of the server with the given addresses.
 pub fn inbound(
     servers: &[&Server],
     sip_ports: Vec<PortRange>,
@@ -74,13 +74,13 @@ pub fn inbound(
         admitted.push(Admitted { server: server.id, sip_ports: own_sip_ports(&server.profile), phones });
     }
     admitted.retain(|server| !server.sip_ports.is_empty() || !server.phones.is_empty());
-    share_places(&mut admitted);
+    limit_phones(&mut admitted);
     Inbound { sip_ports: unusual(sip_ports), servers: admitted }
 }
 
-/// The log says which sources have proven their return path, and the host which of them are still
-/// registered. While the host cannot tell, all count that are newer than the server: an older one
-/// may be of the address's former owner.
+/// The log says which sources have proven their return path, and the host says which of them are
+/// still registered. While the host does not know, all sources count that are newer than the
+/// server: an older one may belong to the address's former owner.
 fn phones_among(proven: &[KnownSourceState], seen: SeenPhones, created_at: Timestamp) -> Vec<IpAddr> {
     let sources = BTreeSet::from_iter(proven.iter().map(|pair| source_of(pair.source)));
     let mut phones = seen.addresses;
@@ -96,8 +96,8 @@ fn source_of(address: IpAddr) -> IpNet {
     IpNet::new(address, IPV6_SOURCE_BITS).map_or(IpNet::from(address), |network| network.trunc())
 }
 
-/// If the phones are too many, the servers that have most of them lose some.
-fn share_places(servers: &mut [Admitted]) {
+/// Enforces the limit on phones by truncating the lists of the servers that have the most.
+fn limit_phones(servers: &mut [Admitted]) {
     let mut smallest_first = Vec::from_iter(servers.iter_mut().map(|server| &mut server.phones));
     smallest_first.sort_by_key(|phones| phones.len());
     let mut places = Inbound::MAX_PHONES;
@@ -161,7 +161,7 @@ mod tests {
             phones: (0..count).map(|number| IpAddr::from(Ipv4Addr::from(number))).collect(),
         };
         let mut servers = [server(20_000), server(300), server(0)];
-        share_places(&mut servers);
+        limit_phones(&mut servers);
         assert_eq!(servers.map(|server| server.phones.len()), [Inbound::MAX_PHONES - 300, 300, 0]);
     }
 

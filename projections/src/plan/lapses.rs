@@ -1,9 +1,9 @@
 //! How the leader knows that the leases of a silent host have ended.
 //!
-//! A host renews its leases from the moment at which it asks the leader to confirm its state. That
-//! question has reached this leader, or an earlier one before this one was elected. So no lease
+//! A renewed lease counts from the moment at which its host asked the leader to confirm its state.
+//! That request has reached this leader, or an earlier one before this one was elected. So no lease
 //! counts from later than the host's last message or the election. A renewal that is confirmed
-//! after a takeover is committed leaves its server out.
+//! after a takeover is committed omits that server.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,29 +14,28 @@ use log_format::time::Timestamp;
 
 use crate::decide::{Compute, Task, OutageReason, Report, Server};
 
-/// How long a lost uplink or a broken pool lasts before servers leave. By then the other hosts have
-/// reported it too, if they share it.
+/// How long a lost uplink or a broken pool must last before servers leave. By then the other hosts
+/// have reported the fault too, if they share it.
 pub(crate) const FAULT_SETTLES: Duration = Duration::from_secs(8);
 
 /// A host that leads the cluster, at one moment. The durations are times of its monotonic clock.
 #[derive(Debug, Clone, Copy)]
 pub struct Leader {
     pub host: HostId,
-    /// When it began to lead.
+    /// When the host became the leader.
     pub since: Duration,
-    /// The present time.
     pub now: Duration,
     /// The present time of the log.
     pub log_now: Timestamp,
 }
 
-/// What a host has seen of the others. It has at most one entry for each host of the cluster.
+/// What a host has observed of the others, with at most one entry for each host of the cluster.
 #[derive(Debug, Clone, Default)]
 pub struct Lapses {
     /// When each host last sent a message that could ask for a confirmation.
     heard: BTreeMap<HostId, Duration>,
-    /// The terms of each host's leases by their time in the log, and when this host first saw them.
-    /// A long lease counts from before its entry, and so from before that.
+    /// For each host, the log time of its lease policy, and when this host first saw that policy. A
+    /// long lease counts from before its entry, and so from before this host saw it.
     seen: BTreeMap<HostId, (Timestamp, Duration)>,
 }
 
@@ -46,7 +45,8 @@ impl Lapses {
         self.heard.insert(host, now);
     }
 
-    /// Notes the terms in the committed state. Every host does so, since it may become the leader.
+    /// Records the lease policies in the committed state. Every host does so, since it may become
+    /// the leader.
     pub fn follow(&mut self, compute: &Compute, now: Duration) {
         let first_seen = |host| {
             let since = compute.leases_of(host).since;
@@ -67,7 +67,7 @@ impl Lapses {
                     .is_some_and(|server| !compute.needs_claims(server) && self.has_ended(compute, server, leader))
         };
         let lapsed = compute.open_tasks().filter(has_lapsed).map(|task| Report::Lapsed(task.id));
-        // A failover begins only once it need not wait, so a host that returns sooner keeps its
+        // A failover begins only once its wait is over, so a host that returns sooner keeps its
         // servers.
         let is_due = |server: &&Server| {
             let has_waited = match compute.outage_of(server) {
@@ -76,7 +76,8 @@ impl Lapses {
                         && compute.awaited_until(server.place.host).is_none_or(|end| end <= leader.log_now)
                 }
                 Some((OutageReason::Pool, since)) => FAULT_SETTLES <= leader.log_now.since(since),
-                // A switch or a router that returns does so for one host after the other.
+                // When a switch or a router comes back, the hosts regain their uplinks one after
+                // the other.
                 Some((OutageReason::Uplink, since)) => {
                     FAULT_SETTLES <= leader.log_now.since(since.max(compute.uplink_back_at()))
                 }
@@ -91,7 +92,8 @@ impl Lapses {
         lapsed.chain(failing.map(|server| Report::FailOver(server.id))).collect()
     }
 
-    /// Only a silent server fails over if its gateway may renew its lease. Its takeover then claims it.
+    /// If a server's gateway may renew its lease, it fails over only once it is silent. Its
+    /// takeover then claims it.
     fn is_off_network(&self, compute: &Compute, server: &Server, leader: Leader) -> bool {
         #[cfg(bug = "answering_server_fails_over")]
         if log_format::planted::is_on("answering_server_fails_over") && compute.needs_claims(server) {

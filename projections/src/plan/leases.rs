@@ -1,12 +1,13 @@
-//! When a host renews its leases, and what it tells the cluster about them. It does no IO, and its
-//! times are those of the machine's boot clock. See docs/internals/fencing.md.
+//! When a host renews its leases, and what it reports to the cluster about them. This module does
+//! no IO, and its times are those of the machine's boot clock. See docs/internals/fencing.md.
 //!
-//! ```text
-//! rest ──> a majority confirms the state ──> the engine service applies a grant ──> rest
-//! ```
+//! A *grant* is a request to the engine service that renews, releases or revokes leases. A *waiver*
+//! is the log's permission to release a server's lease. The *lease policy* in the log states how
+//! long the host's leases last. A host that stops in order takes a *long lease*, so that its
+//! servers stay on the network in the meantime.
 //!
-//! There is one grant at a time, so an older one cannot undo a newer one. The log learns of a
-//! stricter promise after the engine keeps it, and of a looser one before the engine uses it.
+//! There is one grant at a time, so an older one cannot undo a newer one. A stricter policy is
+//! logged after the engine keeps it, and a looser one before the engine uses it.
 
 mod grants;
 mod promises;
@@ -28,32 +29,45 @@ use crate::decide::{Compute, FencingReport, HostLeases, Report};
 /// How often leases are renewed. Several renewals may fail before the shortest lease ends, so a
 /// short outage unplugs no server.
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(2);
-/// The time after its last renewal from which a host says that it misses renewals.
+/// How long after its last renewal a host reports that it misses renewals.
 pub(super) const MISSED_AFTER: Duration = Duration::from_secs(5);
 /// How often a host that stops asks for a majority before it gives up its long lease.
 const MAX_ATTEMPTS_TO_LEAVE: u8 = 2;
-/// How often it sends the long lease to an engine service that does not confirm it, and the pause
-/// between two attempts. A restart of that service takes a second or two.
+/// How often a stopping host sends the long lease to an engine service that does not confirm it,
+/// and the pause between two attempts. A restart of that service takes a second or two.
 const LAST_GRANTS: (u8, Duration) = (20, Duration::from_millis(500));
 
 /// What a host knows at one moment.
 #[derive(Debug, Clone, Copy)]
 pub struct HostContext<'a> {
-    /// Its state of the log, which is never older than in an earlier call.
+    /// The host's state of the log, which is never older than in an earlier call.
     pub compute: &'a Compute,
-    /// The lease that it wants, in seconds; 0: none.
+    /// The length of lease that the host wants, in seconds; 0 for none.
     pub lease_seconds: u32,
-    /// The present time.
     pub now: Duration,
 }
 
+/// The progress of one renewal.
+///
+/// ```text
+///          a renewal is due               a majority confirms
+/// Resting ─────────────────> Confirming ──────────────────────> Granting ──> Resting
+///                                │ no majority                     ^      (the engine
+///                                └────────────> Asking ────────────┘       service answers)
+///                                                     the standbys promise
+/// ```
+///
+/// `Confirming` and `Asking` return to `Resting` if there is nothing to grant. Without a majority,
+/// `Asking` is skipped if no standby can be asked. The long lease of a stopping host goes from
+/// `Resting` directly to `Granting`.
 #[derive(Debug, Clone, Default)]
 enum Phase {
     #[default]
     Resting,
-    /// It waits for a majority, for which it asked at this time.
+    /// The host waits for a majority, for which it asked at this time.
     Confirming(Duration),
-    /// It waits for the standbys' promises of so many seconds, for which it asked at this time.
+    /// The host waits for the standbys' promises of so many seconds, for which it asked at this
+    /// time.
     Asking(Duration, u32),
     Granting(Sent),
 }
@@ -69,26 +83,27 @@ struct Sent {
 enum Purpose {
     Renewal {
         asked: Duration,
-        /// The terms in the confirmed state.
+        /// The lease policy in the confirmed state.
         known: HostLeases,
         /// The lease that the host wants to promise.
         seconds: u32,
         /// The waived servers that get a lease again.
         resumed: Vec<(ServerId, Timestamp)>,
-        /// The servers whose stage of fencing it completes.
+        /// The servers whose stage of fencing this grant completes.
         staged: Vec<(ServerId, Timestamp)>,
     },
-    /// It releases leases, or renews promised ones, which needs no majority.
+    /// The grant releases leases or renews promised ones, which needs no majority.
     Alone,
-    /// It is the last one of this process.
+    /// The grant is the last one of this process.
     Last,
 }
 
-/// A stop of the process in order.
+/// An orderly stop of the process.
 #[derive(Debug, Clone)]
 struct Leaving {
     absence: LeaseAbsence,
-    /// The terms that its report replaces, and when that report was first made.
+    /// The log time of the policy that the report of the stop replaces, and when that report was
+    /// first made.
     reported: Option<(Timestamp, Duration)>,
     failed_attempts: u8,
     failed_grants: u8,
@@ -112,7 +127,7 @@ impl Leaving {
 pub struct Leases {
     host: HostId,
     phase: Phase,
-    /// When the last attempt began, and the time of the terms that it saw.
+    /// When the last attempt began, and the log time of the policy that it saw.
     began: Option<(Duration, Timestamp)>,
     /// When the first attempt began that has not led to a renewal.
     unrenewed_since: Option<Duration>,
@@ -120,13 +135,14 @@ pub struct Leases {
     wanted: Option<Duration>,
     /// When the last attempt with an outcome began, and that outcome.
     outcome: Option<(Duration, Result<(), Problem>)>,
-    /// The time of the terms that a majority first confirmed to this process. While the log has
-    /// them, a report of an earlier process could still replace them.
+    /// The log time of the policy that a majority first confirmed to this process. While the log
+    /// has that policy, a report of an earlier process could still replace it.
     inherited: Option<Timestamp>,
     /// The waivers under which no lease may be released, since a report that ends them may be on
-    /// its way. It has at most one entry for each server of the host.
+    /// its way. There is at most one for each server of the host.
     spent: BTreeMap<ServerId, Timestamp>,
-    /// What the engine service last said of its kernel; `None`: it has not answered, or is older.
+    /// Whether the kernel can unplug a server, as the engine service last reported. `None` if the
+    /// service has not answered, or is too old to report it.
     unplugs: Option<bool>,
     releases: ConfirmedReleases,
     leaving: Option<Leaving>,
@@ -174,7 +190,7 @@ impl Leases {
         self.unrenewed_since.map(|since| since + MISSED_AFTER - RENEWAL_INTERVAL)
     }
 
-    /// Begins a stop of the process in order.
+    /// Begins an orderly stop of the process.
     pub(super) fn leave(&mut self, absence: LeaseAbsence) {
         self.leaving = Some(Leaving {
             absence,
@@ -225,7 +241,7 @@ impl Leases {
         }
     }
 
-    /// Whether a renewal would change anything. An idle host thus leaves the cluster in peace.
+    /// Whether a renewal would change anything. An idle host thus sends the cluster no requests.
     fn is_needed(&self, at: HostContext<'_>) -> bool {
         let known = at.compute.leases_of(self.host);
         let has_news = !self.owns_policy(at.compute)
@@ -248,8 +264,8 @@ impl Leases {
         compute.host(self.host).is_some()
     }
 
-    /// Whether no report of an earlier process can change the terms any more. One that said that
-    /// the machine shuts down would let a takeover skip its wait.
+    /// Whether no report of an earlier process can change the lease policy any more. A late report
+    /// that the machine shuts down would let a takeover skip its wait.
     fn owns_policy(&self, compute: &Compute) -> bool {
         self.inherited.is_some_and(|inherited| inherited != compute.leases_of(self.host).since)
     }
@@ -277,8 +293,8 @@ impl Leases {
         let known = at.compute.leases_of(self.host);
         if self.inherited.is_none() {
             self.inherited = Some(known.since);
-            let own = at.compute.servers().filter(|server| server.place.host == self.host);
-            self.spent = own.filter_map(|server| Some((server.id, server.waived_at?))).collect();
+            let servers = at.compute.servers().filter(|server| server.place.host == self.host);
+            self.spent = servers.filter_map(|server| Some((server.id, server.waived_at?))).collect();
         }
         self.spent.retain(|id, spent| at.compute.server(*id).is_some_and(|server| server.waived_at == Some(*spent)));
         self.report_absence(at, effects);
@@ -291,7 +307,8 @@ impl Leases {
         self.leaving.as_ref().map(|leaving| leaving.absence)
     }
 
-    /// Takes the terms over from an earlier process, or tells the cluster that this one stops.
+    /// Takes the lease policy over from an earlier process, or reports to the cluster that this one
+    /// stops.
     fn report_absence(&mut self, at: HostContext<'_>, effects: &mut Vec<Effect>) {
         let HostLeases { policy, since } = at.compute.leases_of(self.host);
         let seconds = self.seconds(at);
@@ -335,7 +352,8 @@ impl Leases {
         self.send(at, lists.into_grant(begin, promised), purpose, effects);
     }
 
-    /// Without a majority only promises renew a lease. Those that the log has waived are still released.
+    /// Continues without a majority, where only promises renew a lease. Leases that the log has
+    /// waived are still released.
     fn go_on_alone(&mut self, at: HostContext<'_>, asked: Duration, effects: &mut Vec<Effect>) {
         let problem = Problem::new(ProblemCode::TargetUnreachable, "no majority of the hosts answers");
         self.note_outcome(asked, Err(problem));
@@ -412,7 +430,7 @@ impl Leases {
     }
 
     fn end_leaving(&mut self) {
-        self.leaving.iter_mut().for_each(|leaving| leaving.has_left = true);
+        if let Some(leaving) = &mut self.leaving { leaving.has_left = true; }
     }
 
     fn send(
@@ -447,12 +465,12 @@ impl Leases {
         match (purpose, answer) {
             (Purpose::Alone, _) => {}
             (Purpose::Last, answer) => {
-                self.leaving.iter_mut().for_each(|leaving| leaving.note_grant(answer.is_ok(), at.now));
+                if let Some(leaving) = &mut self.leaving { leaving.note_grant(answer.is_ok(), at.now); }
             }
             (Purpose::Renewal { asked, .. }, Err(problem)) => self.note_outcome(asked, Err(problem)),
             (Purpose::Renewal { asked, known, seconds, mut resumed, mut staged }, Ok(_)) => {
                 self.unrenewed_since = None;
-                // A kernel that cannot unplug knows no gateway either.
+                // A kernel that cannot unplug a server does not support the gateway fence either.
                 let is_arming =
                     |id| at.compute.fence_of(id).is_some_and(|fence| fence.stage == FenceStage::Arming);
                 staged.retain(|(id, _)| self.unplugs == Some(true) || !is_arming(*id));
@@ -465,13 +483,13 @@ impl Leases {
                     effects.push(Effect::Report(Report::Leased(resumed)));
                 }
                 let policy = LeasePolicy { seconds, unplugs: self.unplugs == Some(true), absence: None };
-                let is_own = self.inherited != Some(known.since);
-                if self.has_policy(at.compute) && is_own && policy != known.policy && self.leaving.is_none() {
+                let owns_policy = self.inherited != Some(known.since);
+                if self.has_policy(at.compute) && owns_policy && policy != known.policy && self.leaving.is_none() {
                     effects.push(Effect::Report(Report::LeasePolicy { replaces_since: known.since, policy }));
                 }
                 // No server may start on a promise that an earlier process could still replace, or
                 // that this kernel does not keep.
-                if !self.has_policy(at.compute) || (is_own && (policy.unplugs || !known.policy.unplugs)) {
+                if !self.has_policy(at.compute) || (owns_policy && (policy.unplugs || !known.policy.unplugs)) {
                     self.note_outcome(asked, Ok(()));
                 }
             }

@@ -36,7 +36,7 @@ impl Manifests<'_> {
         }
     }
 
-    /// The manifest of the snapshot that a job has taken and is copying.
+    /// The manifest of the snapshot that a task has taken and is copying.
     pub fn of_copy(self, task: &Task) -> Option<Manifest> {
         let server = self.compute.server(task.server()?)?;
         let taken = task.result_of(Step::Snapshot)?;
@@ -47,7 +47,7 @@ impl Manifests<'_> {
         })
     }
 
-    /// The settings in a manifest that was found in a pool or a repository. The name of a partition
+    /// The settings in a manifest that was found in a pool or a repository. The name of a customer
     /// means nothing outside its own cluster.
     pub fn spec_in(self, manifest: &Manifest) -> ServerSpec {
         let spec = manifest.spec();
@@ -56,8 +56,8 @@ impl Manifests<'_> {
 
     /// The manifests of the volumes on a host, each with its pool and its server's epoch.
     pub fn of_volumes_on(self, host: HostId) -> impl Iterator<Item = (String, Epoch, Manifest)> {
-        let own = self.compute.servers().filter(move |server| server.place.host == host);
-        own.map(move |server| (server.place.pool.clone(), server.epoch, self.of_server(server)))
+        let servers = self.compute.servers().filter(move |server| server.place.host == host);
+        servers.map(move |server| (server.place.pool.clone(), server.epoch, self.of_server(server)))
     }
 
     /// The manifests of the copies that are on their way to a host, each with its pool. So a copy
@@ -88,12 +88,13 @@ impl Manifests<'_> {
             addresses: nic.addresses.iter().map(address).collect(),
         };
         let mut spec = spec.clone();
-        let own = spec.reachability().clone();
+        let reachability = spec.reachability().clone();
         spec.drop_reachability();
         let ports = ServerOption::ports(&spec.options).cloned();
         let trunk_prefixes = spec.trunk_prefixes().to_vec();
         spec.options.retain(|option| !matches!(option, ServerOption::Ports(_) | ServerOption::TrunkPrefixes(_)));
-        // A stop belongs to an alert of this cluster.
+        // A stop of calls for toll fraud belongs to an alert of this cluster, so it is not
+        // exported.
         spec.options.retain(|option| !matches!(option, ServerOption::TollStop(_)));
         Manifest {
             format: Manifest::FORMAT,
@@ -115,8 +116,8 @@ impl Manifests<'_> {
             rules: spec.rules.clone(),
             toll_options: spec.options.extract_if(.., |option| option.is_about_toll_fraud()).collect(),
             options: spec.options,
-            outside: own.outside().cloned(),
-            certificate_names: own.names,
+            outside: reachability.outside().cloned(),
+            certificate_names: reachability.names,
             ports,
             trunk_prefixes,
         }

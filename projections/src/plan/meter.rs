@@ -17,18 +17,17 @@ use serde::{Deserialize, Serialize};
 
 use crate::decide::{CLOCK_TOLERANCE, Calendar, Day, UsageBook, UsageReport};
 
-/// The usual time between two readings. That much is lost of a server whose host dies.
+/// The usual time between two readings. At most this much usage is lost when a host dies.
 pub const READ_EVERY: Duration = Duration::from_secs(5);
-/// The most days that wait for the log. Older ones are added to the oldest of these.
+/// The maximum number of days that wait for the log. Older days are added to the oldest of these.
 const MAX_DAYS: u32 = 40;
-/// A wall clock that has jumped ahead is believed after as long as its jump, and after this time at
-/// the latest.
+/// A wall clock that has jumped ahead is trusted once as much time has passed as it jumped, and
+/// after this time at the latest.
 const LONGEST_DOUBT: Duration = Duration::from_secs(86_400);
 
 /// The clocks of a host at one reading.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Clocks<'a> {
-    /// The wall clock.
     pub wall: Timestamp,
     /// The kernel's id of this boot.
     pub boot: &'a str,
@@ -39,17 +38,16 @@ pub struct Clocks<'a> {
 /// What a host knows of one server at one moment.
 #[derive(Debug, Clone)]
 pub struct Reading {
-    /// The server.
     pub subject: Subject,
     /// The kernel's counters; all unknown for a server of which the host has only backups.
     pub counters: Counters,
     /// The memory that the server is given.
     pub memory_limit_bytes: u64,
-    /// The data in its backups and labelled snapshots on this host.
+    /// The data in the server's backups and labelled snapshots on this host.
     pub backup_bytes: u64,
-    /// Its registered phones.
+    /// The number of registered phones.
     pub phones: Option<u32>,
-    /// Its calls in progress.
+    /// The number of calls in progress.
     pub calls: Option<u32>,
 }
 
@@ -58,7 +56,7 @@ pub struct Reading {
 pub struct OpenDays {
     /// The time of the last reading; zero before the first.
     pub until: Timestamp,
-    /// By day, each in order of the servers' ids and partitions.
+    /// By day, each in order of the servers' ids and customers.
     days: BTreeMap<u32, Vec<ServerUsage>>,
 }
 
@@ -96,7 +94,7 @@ impl OpenDays {
         })
     }
 
-    /// Gives today what a clock that was ahead has put into later days.
+    /// Moves usage back to today that a clock which was ahead has put into later days.
     fn take_back_after(&mut self, today: u32, now: Timestamp) {
         for row in self.days.split_off(&today.saturating_add(1)).into_values().flatten() {
             self.add(today, ServerUsage { until: now, ..row });
@@ -108,8 +106,7 @@ impl OpenDays {
         let key = |row: &ServerUsage| (row.subject.id, row.subject.customer.clone());
         match rows.binary_search_by_key(&key(&row), key) {
             Ok(place) => {
-                let held = rows.get_mut(place).into_iter();
-                held.for_each(|held| *held = ServerUsage { usage: held.usage.and(row.usage), ..row.clone() });
+                if let Some(held) = rows.get_mut(place) { *held = ServerUsage { usage: held.usage.and(row.usage), ..row.clone() }; }
             }
             Err(place) => rows.insert(place, row),
         }
@@ -119,7 +116,7 @@ impl OpenDays {
 /// The open days of this host, and the counters from which it goes on.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Meter {
-    /// What it has added up.
+    /// The usage that has been added up so far.
     pub open: OpenDays,
     last: Vec<(ServerId, Counters)>,
     /// The boot and the uptime of the last reading.
@@ -175,7 +172,8 @@ impl Meter {
             let before = if is_first { Some(&reading.counters) } else { last.get(&reading.subject.id) };
             let (usage, counters) = used_since(before.copied().unwrap_or_default(), reading, now.since(from));
             self.last.push((reading.subject.id, counters));
-            for (day, share) in shares.iter().filter(|_| usage != Usage::default()) {
+            if usage == Usage::default() { continue; }
+            for (day, share) in &shares {
                 let row =
                     ServerUsage { subject: reading.subject.clone(), until: now, usage: share.of(usage) };
                 self.open.add(*day, row);
@@ -190,7 +188,7 @@ fn used_since(before: Counters, reading: &Reading, elapsed: Duration) -> (Usage,
     let now = reading.counters;
     let is_same_run = before.cpu_micros.zip(now.cpu_micros).is_some_and(|(before, now)| before <= now);
     let start = if is_same_run { before } else { Counters::default() };
-    // A sum over cards shrinks when one is removed, which is no traffic.
+    // A sum over NICs shrinks when one is removed, which is not traffic.
     let growth =
         |of: fn(&Counters) -> Option<u64>| of(&now).unwrap_or(0).saturating_sub(of(&start).unwrap_or(0));
     let running = match now.cpu_micros {
@@ -229,7 +227,7 @@ struct Share {
 }
 
 impl Share {
-    /// The shares of one time add up to the whole amount.
+    /// This share of the usage. The shares of one period add up to the whole amount.
     fn of(self, usage: Usage) -> Usage {
         let upto = |amount: u64, nanos: u128| narrow(u128::from(amount) * nanos / self.whole);
         let part = |amount: u64| upto(amount, self.until) - upto(amount, self.from);

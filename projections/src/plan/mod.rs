@@ -1,4 +1,12 @@
-//! Plans: the wanted state of systems outside, for actuators to converge with.
+//! Plans: the wanted state of the kernel, the engine service and other systems outside the log.
+//!
+//! A plan is plain data that is computed from the log's state. An *actuator* in the host's process
+//! makes its system converge with the plan; nothing here does IO. The same state gives the same
+//! plan, so a host that has crashed simply plans again.
+//!
+//! `firewall` plans the blocks. `servers` plans a host's actions on servers, and `reconciler`
+//! decides when they run. `leases` and `watch` plan the fencing. A *leftover* is a volume or
+//! snapshot that is marked for removal.
 
 pub mod alone;
 mod batches;

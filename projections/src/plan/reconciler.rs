@@ -1,9 +1,5 @@
-//! Which of a host's planned actions run, which wait, and for what. It does no IO: the runtime and
-//! the simulator carry out its [`Effect`]s, and tell it the results.
-//!
-//! ```text
-//! planned ──> waits for its time ──> waits for a renewal ──> runs ──> has ended ──> rests
-//! ```
+//! Which of a host's planned actions run, which wait, and for what. The [`Reconciler`] does no IO:
+//! the runtime and the simulator carry out its [`Effect`]s, and report the results to it.
 
 use std::collections::BTreeMap;
 use std::mem::discriminant;
@@ -29,12 +25,14 @@ const RETRY_DELAY: Duration = Duration::from_secs(15);
 /// The shorter retry delay: after an attempt that reached no engine, found a bridge or a pool
 /// missing or a lease run out, and after a report that changed nothing.
 const SHORT_RETRY_DELAY: Duration = Duration::from_secs(1);
-/// The most actions of one kind at once, so a booting host starts its servers in batches.
+/// The maximum number of actions of one kind at once, so that a booting host starts its servers in
+/// batches.
 const MAX_ACTIONS_PER_KIND: usize = 16;
-/// The most routine copies at once. No order waits for them, and the servers need the disk.
+/// The maximum number of routine copies at once. No request of a person waits for them, and the
+/// servers need the disk.
 const MAX_ROUTINES: usize = 3;
 
-/// What the reconciler asks of its shell.
+/// What the reconciler asks the runtime or the simulator to do.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Effect {
     /// Ask the engine service which servers run, and call [`Reconciler::observed`].
@@ -56,16 +54,28 @@ pub enum Effect {
     AskStandbys(u32, Promised),
 }
 
+/// The progress of one planned action.
+///
+/// ```text
+/// (planned) ──> Waits ──> AwaitsRenewal ──> Runs ──> Ended ──> Rests ──> (forgotten)
+///                 ^          │     │                             ^
+///                 └──────────┘     └─────────────────────────────┘
+///            a promise still binds     the action cannot run now
+/// ```
+///
+/// An action that leaves the plan is forgotten while it waits, and aborted while it runs. A start or
+/// stop is aborted only by a stop with less grace.
 #[derive(Debug, Clone)]
 enum Stage {
-    /// It begins at this time.
+    /// The action begins at this time.
     Waits(Duration),
-    /// It needs a renewal that begins at this time or later.
+    /// The action needs a renewal that begins at this time or later.
     AwaitsRenewal(Duration),
     Runs,
-    /// Its effect may be missing from the last list of running servers. It then rests for so long.
+    /// The action's effect may be missing from the last list of running servers. It then rests for
+    /// this long.
     Ended(Duration),
-    /// It is not repeated for the same generation until this time.
+    /// The action is not repeated for the same generation until this time.
     Rests(Duration),
 }
 
@@ -74,10 +84,9 @@ enum Stage {
 pub struct Reconciler {
     host: HostId,
     boot: Boot,
-    /// The host's leases.
     pub leases: Leases,
     promises: Promises,
-    /// It has at most one entry for each action that is planned, or was a moment ago.
+    /// At most one entry for each action that is planned, or was a moment ago.
     actions: BTreeMap<ActionKey, (PlannedAction, Stage)>,
     /// The revision of the state that was last planned for, and when the engine service was last
     /// asked.
@@ -129,12 +138,13 @@ impl Reconciler {
 
     /// When there is something to do, unless the state changes or a result comes before.
     pub fn next_time(&self) -> Option<Duration> {
+        if self.is_stopping { return self.leases.next_time(); }
         let ends = self.actions.values().filter_map(|(_, stage)| match stage {
             Stage::Waits(until) => Some(*until),
             Stage::AwaitsRenewal(_) | Stage::Runs | Stage::Ended(_) | Stage::Rests(_) => None,
         });
-        let observe = self.observed.filter(|_| !self.is_observing).map(|(_, at)| at + OBSERVE_INTERVAL);
-        ends.chain(observe).filter(|_| !self.is_stopping).chain(self.leases.next_time()).min()
+        let observe = if self.is_observing { None } else { self.observed.map(|(_, at)| at + OBSERVE_INTERVAL) };
+        ends.chain(observe).chain(self.leases.next_time()).min()
     }
 
     /// Begins no further action, since the process stops. Leases are still renewed.
@@ -154,13 +164,14 @@ impl Reconciler {
         self.leases.leave(absence);
     }
 
-    /// A site runs these servers of this cluster; none if it does not answer.
+    /// Records which servers of this cluster a site runs; none if the site does not answer.
     pub fn site_answered(&mut self, at: HostContext<'_>, site: &str, taken_over: Vec<ServerId>) {
         self.boot.answered(site, taken_over, at.now);
     }
 
-    /// Promises a host to take none of these servers over for so many seconds, and returns those
-    /// for which it does. A state that no majority has confirmed may lack a takeover that has ended.
+    /// Promises a host not to take these servers over for so many seconds, and returns the servers
+    /// for which it could promise. It needs a confirmed state, since any other may lack a takeover
+    /// that has ended.
     pub fn promise(
         &mut self,
         at: HostContext<'_>,
@@ -205,9 +216,9 @@ impl Reconciler {
         effects.push(Effect::Observe);
     }
 
-    /// The planned actions and the time of the last question, if a new answer is not needed: no
-    /// server is to be started or stopped. An answer costs a look at every server, and a run
-    /// changes the state several times for each of them.
+    /// The planned actions and the time of the last query to the engine service, if no server is to
+    /// be started or stopped, so that no new query is needed. A query inspects every server, and a
+    /// job's run changes the state several times for each of them.
     fn plan_from_last_answer(&self, at: HostContext<'_>) -> Option<(Duration, Vec<PlannedAction>)> {
         let (_, asked) = self.observed.filter(|(_, asked)| at.now < *asked + OBSERVE_INTERVAL)?;
         let wanted = self.plan(at, Some(self.running.as_deref()?));
@@ -215,7 +226,7 @@ impl Reconciler {
         (self.only_copies() && !wanted.iter().any(is_power)).then_some((asked, wanted))
     }
 
-    /// Whether no action can have started or stopped a server since the last question.
+    /// Whether no action can have started or stopped a server since the last query.
     fn only_copies(&self) -> bool {
         self.actions
             .values()
@@ -224,7 +235,7 @@ impl Reconciler {
 
     /// The engine service runs these servers; `None`: it does not answer.
     pub fn observed(&mut self, at: HostContext<'_>, running: Option<&[Running]>, effects: &mut Vec<Effect>) {
-        self.running = running.filter(|_| self.only_copies()).map(<[Running]>::to_vec);
+        self.running = if self.only_copies() { running.map(<[Running]>::to_vec) } else { None };
         self.is_observing = false;
         self.follow_plan(at, self.plan(at, running), effects);
     }
@@ -265,7 +276,7 @@ impl Reconciler {
         });
         let mut full = Vec::new();
         for planned in wanted {
-            // A round has hundreds of actions, and each look at the room counts them all.
+            // A round has hundreds of actions, and each call of `has_room_for` counts them all.
             let kind = discriminant(&planned.name);
             if self.actions.contains_key(&planned.name) || (planned.name.is_batched() && full.contains(&kind))
             {
@@ -334,9 +345,10 @@ impl Reconciler {
             };
             let Some(renewal) = renewal else { continue };
             let is_wanted = !planned.is_start || is_still_wanted(at.compute, self.host, planned);
-            match action_after_renewal(planned, renewal, at, is_alone).filter(|_| is_wanted) {
+            let action = if is_wanted { action_after_renewal(planned, renewal, at, is_alone) } else { None };
+            match action {
                 Some(action) => {
-                    self.running.take_if(|_| !is_part_of_copy(&action));
+                    if !is_part_of_copy(&action) { self.running = None; }
                     planned.action = action;
                     *stage = Stage::Runs;
                     effects.push(Effect::Run(Box::new(planned.clone())));
@@ -349,7 +361,7 @@ impl Reconciler {
     /// An action has ended, with this report to the cluster.
     pub fn ended(&mut self, name: &ActionKey, report: Option<&Report>) {
         let Some((planned, stage @ Stage::Runs)) = self.actions.get_mut(name) else { return };
-        if let Some(report) = report.filter(|_| name.is_batched()) {
+        if name.is_batched() && let Some(report) = report {
             // If the batch is lost, the action is repeated.
             *stage = Stage::Ended(2 * LONGEST_WAIT);
             return self.batches.add(report);

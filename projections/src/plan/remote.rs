@@ -15,9 +15,8 @@ pub enum RemoteStep {
     InRepository(String, RepositoryRequest),
     /// A copy to a site.
     Send {
-        /// The site's name.
         site: String,
-        /// The transfer, as the own engine service knows it.
+        /// The transfer, as this host's engine service knows it.
         transfer: TransferRequest,
         /// The description of the snapshot.
         manifest: Box<Manifest>,
@@ -28,16 +27,15 @@ pub enum RemoteStep {
     },
     /// A copy from a site that runs the server.
     Fetch {
-        /// The site's name.
         site: String,
-        /// The transfer, as the own engine service knows it.
+        /// The transfer, as this host's engine service knows it.
         transfer: TransferRequest,
         /// Whether the site stops the server first.
         is_last: bool,
     },
 }
 
-/// The work of a job's current step; `None` if that needs neither a repository nor a site.
+/// The work of a task's current step; `None` if that needs neither a repository nor a site.
 pub fn remote_step(manifests: Manifests<'_>, task: &Task) -> Option<RemoteStep> {
     let compute = manifests.compute;
     let step = task.step()?;
@@ -109,7 +107,8 @@ fn repository_request(manifests: Manifests<'_>, task: &Task) -> Option<Repositor
     } else {
         let is_restore_test = matches!(task.work, TaskKind::RestoreTest { .. });
         let epoch_token = if is_restore_test { restore_test_epoch_token(task) } else { epoch_token(compute, task.server()?)? };
-        let point = task.source_point().filter(|_| step == Step::MakeVolume)?;
+        if step != Step::MakeVolume { return None; }
+        let point = task.source_point()?;
         Some(RepositoryRequest::Restore {
             epoch_token,
             pool,

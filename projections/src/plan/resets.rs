@@ -35,13 +35,13 @@ pub fn before(
     }
 }
 
-/// Whether phones may hold connections to a server that boots. Those of a restored one were made
-/// to another server, and so its host knows neither them nor that it speaks SIP.
+/// Whether phones may hold connections to a server that boots. The connections of a restored server
+/// were made to another one, so its host knows neither them nor that it speaks SIP.
 pub fn hides_boot(compute: &Compute, server: &Server, has_connections: bool) -> bool {
     has_connections || server.is_restored() || compute.is_telephone_system(server)
 }
 
-/// The request that ends this once the server answers.
+/// The request that stops hiding resets once the server answers.
 pub fn after_answer(server: &Server) -> EngineRequest {
     request(server, Vec::new(), 0)
 }

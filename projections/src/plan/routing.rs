@@ -43,8 +43,9 @@ pub fn routing(
 ) -> Routing {
     peers.retain(|(peer, _)| compute.host(*peer).is_some() && !compute.is_removed(*peer));
     let tunnelled = Vec::from_iter(compute.networks().filter(|network| compute.has_tunnel(network)));
-    let all = compute.servers_with_address().take_while(|_| !tunnelled.is_empty());
-    let hosts = BTreeMap::from_iter(all.map(|(address, server)| (address, server.place.host)));
+    let hosts = if tunnelled.is_empty() { BTreeMap::new() } else {
+    BTreeMap::from_iter(compute.servers_with_address().map(|(address, server)| (address, server.place.host)))
+    };
     let network = |network: &ServerNetwork| {
         let routing = compute.routing_of(network);
         let range = network.range;
@@ -93,7 +94,8 @@ fn is_public(address: IpAddr) -> bool {
     !ranges.any(|range| range.contains(&address.to_canonical()))
 }
 
-/// It is planned before any network needs a tunnel, so that the log knows what a host lacks.
+/// The plan for encrypting tunnels. It is made before any network needs a tunnel, so that the log
+/// knows what a host lacks.
 fn encryption(compute: &Compute, host: HostId, hosts: &[(HostId, IpAddr)]) -> Option<Encryption> {
     if !compute.has(Feature::EncryptedTunnels) {
         return None;
@@ -124,7 +126,7 @@ pub fn claims(compute: &Compute, host: HostId) -> Vec<Claim> {
         let server = compute.server(holder.server)?;
         let network = compute.network_with(address)?;
         let behind = compute.servers_behind(address).filter(|other| other.place.host == host);
-        let own = if server.profile.has_address(address) {
+        let server_network = if server.profile.has_address(address) {
             network
         } else {
             compute
@@ -145,8 +147,8 @@ pub fn claims(compute: &Compute, host: HostId) -> Vec<Claim> {
                 .map(|server| server.id)
                 .collect(),
             server_name: server.profile.name.clone(),
-            bridge: routing.is_routed.then(|| own.bridge.clone()),
-            hook: routing.on_move.filter(|_| holder.hook != Some(Ok(()))),
+            bridge: routing.is_routed.then(|| server_network.bridge.clone()),
+            hook: if holder.hook == Some(Ok(())) { None } else { routing.on_move },
             generation: holder.generation,
         })
     };
@@ -157,7 +159,7 @@ pub fn claims(compute: &Compute, host: HostId) -> Vec<Claim> {
     claims
 }
 
-/// What the log lacks of that which a host's engine service has seen.
+/// The reports about what a host's engine service has seen and the log does not record yet.
 pub fn unrecorded_reports(compute: &Compute, host: HostId, seen: RoutingReport) -> Vec<Report> {
     let lacks_route = |network: &&ServerNetwork| {
         let routing = compute.routing_of(network);

@@ -21,13 +21,13 @@ use engine_protocol::{
 const RETRY_DELAYS_SECONDS: [u64; 3] = [2, 5, 10];
 /// Seconds before each retry of a step of a scheduled copy; longer, since no person is waiting.
 const SCHEDULED_RETRY_DELAYS_SECONDS: [u64; 3] = [30, 120, 300];
-/// How long the copy that follows a server to its new host leaves disk and processors to its boot.
+/// How long a copy waits after its server has moved, so that the boot has the disk and the CPUs.
 const HEAD_START_SECONDS: u64 = 5;
 
 /// Identifies an action. A running action is cancelled once its key is no longer planned.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ActionKey {
-    /// An attempt at a step of a job, with the number of earlier failed attempts.
+    /// An attempt at a step of a task, with the number of earlier failed attempts.
     Step(TaskId, Step, u8),
     /// Starting, stopping or reconfiguring a server. Its answer says how a stop went, so only a
     /// stop with less grace cancels it.
@@ -43,7 +43,8 @@ pub enum ActionKey {
 }
 
 impl ActionKey {
-    /// Whether the reconciler submits its report together with others, and not the shell.
+    /// Whether the reconciler submits the action's report in a batch. The runtime submits the other
+    /// reports.
     pub const fn is_batched(&self) -> bool {
         matches!(self, Self::DetectChanges(..) | Self::Routine(..) | Self::Spent(_))
     }
@@ -60,8 +61,8 @@ pub enum Action {
     StartLeased(EngineRequest),
     /// Send two requests in order; the second is sent even if the first fails.
     Both(EngineRequest, EngineRequest),
-    /// Put the question of a server's check, if it has one, and send [`EngineRequest::Snapshot`].
-    /// The step's result says whether this server has answered.
+    /// Run the server's health check, if it has one, and send [`EngineRequest::Snapshot`]. The
+    /// step's result says whether the server has answered.
     Probed(ServerId, Option<HealthProbe>, EngineRequest),
     /// Transfer a snapshot, once the lease is renewed.
     Transfer(TransferRequest),
@@ -79,7 +80,7 @@ pub enum Action {
     AwaitArrival(TaskId),
     /// Submit this report to the cluster, without a request to the engine service.
     Report(Report),
-    /// Carry out this job's step with a repository or a site, which needs their secrets.
+    /// Carry out this task's step with a repository or a site, which needs their secrets.
     Remote(TaskId),
     /// Fetch the description of a running machine, and ask whether this host could continue it.
     CheckHardware(LiveMove),
@@ -101,11 +102,9 @@ pub struct LiveMove {
 /// Something that a host has to do.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PlannedAction {
-    /// The key that identifies the action.
     pub name: ActionKey,
     /// How long to wait before starting the action, by the host's own clock.
     pub after: Duration,
-    /// The requests or the report that make up the action.
     pub action: Action,
     /// For [`ActionKey::Power`]: the server's generation for which the action was planned.
     pub generation: u64,
@@ -207,10 +206,10 @@ impl PlannedAction {
 /// `None`: that is not known.
 pub fn planned_actions(compute: &Compute, host: HostId, running: Option<&[Running]>) -> Vec<PlannedAction> {
     let steps = compute.open_tasks().filter_map(|task| plan_task_step(compute, task, host));
-    let own = compute.servers_by_priority(host).into_iter();
-    let powers = own
+    let servers = compute.servers_by_priority(host).into_iter();
+    let powers = servers
         .filter_map(|server| plan_power_action(compute, server, running?.iter().find(|found| found.server == server.id)));
-    let own =
+    let leftovers =
         compute.leftovers().filter(|(leftover, _)| leftover.place.host == host && !compute.awaits_pool(&leftover.place));
     let routines = compute
         .routines()
@@ -218,7 +217,7 @@ pub fn planned_actions(compute: &Compute, host: HostId, running: Option<&[Runnin
     steps
         .chain(powers)
         .chain(routines.map(|(server, routine)| plan_routine(server, routine)))
-        .chain(own.filter_map(|(leftover, _)| plan_leftover_removal(compute, leftover, running)))
+        .chain(leftovers.filter_map(|(leftover, _)| plan_leftover_removal(compute, leftover, running)))
         .collect()
 }
 
@@ -243,17 +242,17 @@ pub fn may_start(compute: &Compute, start: &EngineRequest) -> bool {
 /// Whether a start that was planned from an older state is the one that this state asks of a host.
 pub(super) fn is_still_wanted(compute: &Compute, host: HostId, start: &PlannedAction) -> bool {
     let ActionKey::Power(id) = start.name else { return true };
-    let own = compute.server(id).filter(|server| server.place.host == host);
-    own.and_then(|server| plan_power_action(compute, server, None)).is_some_and(|now| now.action == start.action)
+    let server_here = compute.server(id).filter(|server| server.place.host == host);
+    server_here.and_then(|server| plan_power_action(compute, server, None)).is_some_and(|now| now.action == start.action)
 }
 
-/// How long the target of a takeover waits from the moment at which it sees the job. The leader
+/// How long the target of a takeover waits from the moment at which it sees the task. The leader
 /// often knows sooner that the lease has ended: see [`super::lapses`].
 pub fn takeover_wait(compute: &Compute, server: &Server) -> Duration {
     compute.wait_after_renewal(server).max(compute.wait_after_stop(server))
 }
 
-/// The transfer that a host may send to another one now, under this id of a job.
+/// The transfer that a host may send to another one now, under this task id.
 pub fn expected_transfer(
     compute: &Compute,
     from: HostId,
@@ -295,13 +294,14 @@ fn plan_routine(server: ServerId, routine: &Routine) -> PlannedAction {
     PlannedAction::new(ActionKey::DetectChanges(server, routine.run), Action::Request(question, None))
 }
 
-/// The snapshot transfer that a job's current step needs.
+/// The snapshot transfer that a task's current step needs.
 pub fn transfer_request(compute: &Compute, task: &Task) -> Option<TransferRequest> {
     if matches!(task.work, TaskKind::Rollback { .. }) {
         return returning_transfer(compute, task);
     }
     let server = task.server()?;
-    let to = task.work.target().filter(|_| compute.host_with_blocking_leftover(task).is_none())?;
+    let to = task.work.target()?;
+    if compute.host_with_blocking_leftover(task).is_some() { return None; }
     let common = || {
         let mut there = compute.points_of(server).iter().filter(|point| point.place == *to);
         there.rfind(|point| compute.point(server, point.id, &task.at).is_some()).map(|point| point.id)
@@ -348,7 +348,8 @@ fn returning_transfer(compute: &Compute, task: &Task) -> Option<TransferRequest>
 }
 
 fn plan_task_step(compute: &Compute, task: &Task, host: HostId) -> Option<PlannedAction> {
-    let step = task.step().filter(|_| compute.host_with_blocking_leftover(task).is_none())?;
+    let step = task.step()?;
+    if compute.host_with_blocking_leftover(task).is_some() { return None; }
     if (step != Step::Snapshot && compute.awaits_repository(task)) || compute.awaits_empty_pool(task) {
         return None;
     }
@@ -400,8 +401,8 @@ fn plan_task_step(compute: &Compute, task: &Task, host: HostId) -> Option<Planne
     Some(PlannedAction { after: Duration::from_secs(pause.unwrap_or(0)), ..PlannedAction::new(name, action) })
 }
 
-/// Whether a job is about to copy a telephone system that boots on its new host. Its phones come
-/// first.
+/// Whether a task is about to copy a telephone system that is booting on its new host. The boot
+/// takes precedence, since phones wait for it.
 fn would_delay_boot(compute: &Compute, task: &Task) -> bool {
     let is_unasked =
         task.run().and_then(|run| compute.run(run)).is_some_and(|(_, run)| run.command == HOUSEKEEPING);
@@ -422,7 +423,7 @@ fn repository_step(task: &Task, step: Step) -> Option<Action> {
 
 /// The action of a step that only a shared pool has, or that differs there.
 fn shared_step(compute: &Compute, task: &Task, step: Step) -> Option<Action> {
-    let own = || epoch_token(compute, task.server()?);
+    let token = || epoch_token(compute, task.server()?);
     let server = || compute.server(task.server()?);
     let order = match (step, &task.work) {
         (Step::MakePool, TaskKind::MakePool { site: PoolSite::Ceph(ceph), .. }) => {
@@ -431,8 +432,8 @@ fn shared_step(compute: &Compute, task: &Task, step: Step) -> Option<Action> {
         }
         // A source that answers needs no fence.
         (Step::Stop, TaskKind::Takeover { .. }) if task.keeps_volume() => {
-            let stop = EngineRequest::Stop(own()?, grace_in(compute, task, server()?));
-            return Some(Action::Both(stop, shared::detach(own()?, &task.at)));
+            let stop = EngineRequest::Stop(token()?, grace_in(compute, task, server()?));
+            return Some(Action::Both(stop, shared::detach(token()?, &task.at)));
         }
         // A deletion that loses its host after this step leaves only a wipe, which attaches nothing.
         (Step::Stop, TaskKind::Delete)
@@ -440,33 +441,33 @@ fn shared_step(compute: &Compute, task: &Task, step: Step) -> Option<Action> {
                 && shared::is_unconfirmed(server()?)
                 && compute.pool_broken_since(&task.at).is_none() =>
         {
-            let stop = EngineRequest::Stop(own()?, grace_in(compute, task, server()?));
+            let stop = EngineRequest::Stop(token()?, grace_in(compute, task, server()?));
             return Some(Action::Both(shared::attach_again(server()?), stop));
         }
         // A machine that is switched off during its live move gets no start that would attach it.
         (Step::Start, _) if task.is_live() && task.keeps_volume() && !server()?.is_on => {
             shared::attach_again(server()?)
         }
-        // This works in a full Ceph too, which takes no claim and no write.
+        // This works even in a full Ceph, which accepts no claim and no write.
         (Step::Wipe, _) if compute.is_shared(&task.at) && compute.empties_image(task) => {
-            return Some(Action::Both(shared::discard(own()?, &task.at), EngineRequest::Wipe(own()?)));
+            return Some(Action::Both(shared::discard(token()?, &task.at), EngineRequest::Wipe(token()?)));
         }
         (Step::Wipe, _) if compute.is_shared(&task.at) => {
-            return Some(Action::Both(shared::attach_again(server()?), EngineRequest::Wipe(own()?)));
+            return Some(Action::Both(shared::attach_again(server()?), EngineRequest::Wipe(token()?)));
         }
         (Step::Fence, work) => {
-            EngineRequest::Shared(SharedRequest::Fence(own()?, work.target()?.pool.clone()))
+            EngineRequest::Shared(SharedRequest::Fence(token()?, work.target()?.pool.clone()))
         }
         (Step::Attach, TaskKind::RestoreTest { .. }) => shared::attach_for(compute, task, restore_test_epoch_token(task))?,
-        (Step::Attach, _) => shared::attach_for(compute, task, own()?)?,
-        (Step::Detach, _) => shared::detach(own()?, &task.at),
+        (Step::Attach, _) => shared::attach_for(compute, task, token()?)?,
+        (Step::Detach, _) => shared::detach(token()?, &task.at),
         _ => return None,
     };
     Some(Action::Request(order, None))
 }
 
 fn action_for_step(compute: &Compute, task: &Task, step: Step) -> Option<Action> {
-    let own = || epoch_token(compute, task.server()?);
+    let token = || epoch_token(compute, task.server()?);
     let server = || compute.server(task.server()?);
     let order = match (step, &task.work) {
         (Step::MakePool, TaskKind::MakePool { kind, site }) => {
@@ -479,16 +480,16 @@ fn action_for_step(compute: &Compute, task: &Task, step: Step) -> Option<Action>
         (Step::Snapshot, _) | (Step::LastSnapshot, TaskKind::Rollback { .. }) => {
             EngineRequest::Snapshot(epoch_token(compute, task.reads()?)?, task.point())
         }
-        (Step::SecondSnapshot, _) => EngineRequest::Snapshot(own()?, task.second_point()),
+        (Step::SecondSnapshot, _) => EngineRequest::Snapshot(token()?, task.second_point()),
         (Step::LastSnapshot, TaskKind::Takeover { .. }) => return last_snapshot_of_takeover(compute, task),
-        (Step::LastSnapshot, _) => EngineRequest::Snapshot(own()?, task.last_point()),
+        (Step::LastSnapshot, _) => EngineRequest::Snapshot(token()?, task.last_point()),
         (Step::Send | Step::SecondSend | Step::LastSend, _) => {
             return transfer_request(compute, task).map(Action::Transfer);
         }
         (Step::CheckTarget | Step::RecheckTarget, _) => {
             EngineRequest::CheckRequirements(target_requirements(compute, task, server()?))
         }
-        (Step::Stop | Step::StopAtTarget, _) => EngineRequest::Stop(own()?, grace_in(compute, task, server()?)),
+        (Step::Stop | Step::StopAtTarget, _) => EngineRequest::Stop(token()?, grace_in(compute, task, server()?)),
         // Use `StartLeased` even if the server needs no lease: the renewal releases a stale lease
         // from an earlier stay on this host.
         (Step::Start, _) if server()?.is_on => return Some(Action::StartLeased(start_request(compute, server()?))),
@@ -512,8 +513,8 @@ fn action_for_step(compute: &Compute, task: &Task, step: Step) -> Option<Action>
         }
         (Step::CheckHardware, _) => return live_move(compute, task).map(Action::CheckHardware),
         (Step::Migrate, _) => return live_move(compute, task).map(Action::Migrate),
-        (Step::CheckArrival, _) => EngineRequest::Migration(MigrationRequest::Conclude(own()?)),
-        (Step::Wipe, _) => EngineRequest::Wipe(own()?),
+        (Step::CheckArrival, _) => EngineRequest::Migration(MigrationRequest::Conclude(token()?)),
+        (Step::Wipe, _) => EngineRequest::Wipe(token()?),
         (Step::MakeVolume, _) if task.repository.is_none() => return make_volume(compute, task),
         (
             Step::MakeVolume | Step::Upload | Step::Tidy | Step::SendToSite | Step::Fetch | Step::LastFetch,
@@ -521,7 +522,7 @@ fn action_for_step(compute: &Compute, task: &Task, step: Step) -> Option<Action>
         ) => {
             return Some(Action::Remote(task.id));
         }
-        (Step::Receive, _) => EngineRequest::Archive(ArchiveRequest::AwaitImport(own()?)),
+        (Step::Receive, _) => EngineRequest::Archive(ArchiveRequest::AwaitImport(token()?)),
         (Step::AdoptPool, TaskKind::AdoptPool(path)) => EngineRequest::Archive(ArchiveRequest::AdoptPool {
             name: task.at.pool.clone(),
             path: path.clone(),
@@ -534,7 +535,7 @@ fn action_for_step(compute: &Compute, task: &Task, step: Step) -> Option<Action>
         },
         (Step::ReplaceVolume | Step::RecoverVolume, _) => {
             let point = if step == Step::ReplaceVolume { task.source_point()? } else { task.point() };
-            EngineRequest::ReplaceVolume { epoch_token: own()?, pool: task.at.pool.clone(), point }
+            EngineRequest::ReplaceVolume { epoch_token: token()?, pool: task.at.pool.clone(), point }
         }
         (Step::MakePool | Step::ChangePool | Step::Unpack | Step::AdoptPool, _)
         | (Step::Fence | Step::Attach | Step::Detach, _) => return None,
@@ -553,8 +554,8 @@ fn last_snapshot_of_takeover(compute: &Compute, task: &Task) -> Option<Action> {
     Some(Action::Request(snapshot, None))
 }
 
-/// The seconds that a job waits for its server to shut down. A stop that was asked for meanwhile
-/// may shorten them.
+/// The seconds that a task waits for its server to shut down. A stop that was requested in the
+/// meantime may shorten them.
 fn grace_in(compute: &Compute, task: &Task, server: &Server) -> u32 {
     let is_for_owner = matches!(task.work, TaskKind::Restart | TaskKind::Rollback { .. });
     let usual = if is_for_owner { server.profile.grace_seconds } else { compute.grace_for_provider(server) };
@@ -569,8 +570,8 @@ pub fn live_move(compute: &Compute, task: &Task) -> Option<LiveMove> {
     Some(LiveMove { from: task.at.host, epoch_token, definition: run_config(compute, &server.profile, &to.pool) })
 }
 
-/// What the host must have on which a job starts its server. A takeover goes on with too little
-/// memory, since the alternative may be no server at all.
+/// The requirements for the host on which a task starts its server. A takeover goes on with too
+/// little memory, since the alternative may be no server at all.
 fn target_requirements(compute: &Compute, task: &Task, server: &Server) -> TargetRequirements {
     TargetRequirements {
         server: server.id,
@@ -634,9 +635,8 @@ fn make_volume(compute: &Compute, task: &Task) -> Option<Action> {
     let options =
         machine.iter().flat_map(|server| &server.profile.options).filter(is_about_disk).cloned().collect();
     let is_clone = matches!(task.work, TaskKind::Clone { .. });
-    let source = compute
-        .source_server(epoch_token.server)
-        .filter(|_| machine.is_some() && matches!(task.work, TaskKind::Restore { .. }));
+    let restores_machine = machine.is_some() && matches!(task.work, TaskKind::Restore { .. });
+    let source = if restores_machine { compute.source_server(epoch_token.server) } else { None };
     let id_at_source = source.and_then(|source| Some(compute.site(&source.site)?.site.other_id(epoch_token.server)));
     let setup = GuestSetup {
         is_clone,
@@ -778,12 +778,12 @@ fn plan_leftover_removal(
             // The server may already run on its new host, so this old instance is killed at once,
             // unless the kernel can keep it off the network while it stops.
             let unplugs = compute.leases_of(place.host).policy.unplugs;
-            let grace = compute.server(server).filter(|_| unplugs).map_or(0, |server| server.profile.grace_seconds);
+            let grace = if unplugs { compute.server(server).map_or(0, |server| server.profile.grace_seconds) } else { 0 };
             let epoch_token = EpochToken { server, epoch };
             Action::Both(EngineRequest::Stop(epoch_token, grace), EngineRequest::Snapshot(epoch_token, point))
         }
         LeftoverKind::Snapshot(point) => {
-            // Keep the snapshot while a job may use it as a transfer's base or to create a volume.
+            // Keep the snapshot while a task may use it as a transfer's base or to create a volume.
             let uses = |task: &Task| {
                 let is_reading = matches!(
                     task.step(),

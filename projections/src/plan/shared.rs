@@ -12,10 +12,11 @@ fn attachment(epoch_token: EpochToken, place: &PoolRef, profile: &ServerSpec) ->
     Attachment { epoch_token, pool, engine: profile.engine, disk_bytes, is_new: false, is_restore_test: false }
 }
 
-/// The request of a job's step `Attach`, for the server or the drill's copy with this fence.
+/// The request of a task's step `Attach`, for the server or the restore test's copy with this epoch
+/// token.
 pub(super) fn attach_for(compute: &Compute, task: &Task, epoch_token: EpochToken) -> Option<EngineRequest> {
     let is_restore_test = matches!(task.work, TaskKind::RestoreTest { .. });
-    let booted = compute.point_booted_by(task).filter(|_| is_restore_test);
+    let booted = if is_restore_test { compute.point_booted_by(task) } else { None };
     let profile = booted.map(|point| &point.profile).or(task.profile.as_ref())?;
     let usual = attachment(epoch_token, task.work.target().unwrap_or(&task.at), profile);
     Some(EngineRequest::Shared(SharedRequest::Attach(Attachment {
@@ -25,13 +26,13 @@ pub(super) fn attach_for(compute: &Compute, task: &Task, epoch_token: EpochToken
     })))
 }
 
-/// Gives a server's host the image back, which a move that was undone may have taken.
+/// Attaches the image at the server's host again, since a move that was undone may have taken it.
 pub(super) fn attach_again(server: &Server) -> EngineRequest {
     let epoch_token = EpochToken { server: server.id, epoch: server.epoch };
     EngineRequest::Shared(SharedRequest::Attach(attachment(epoch_token, &server.place, &server.profile)))
 }
 
-/// The same for a volume that was left behind; `None`: its settings went with its partition.
+/// Attaches a volume that was left behind; `None` if its settings were removed with its customer.
 pub(super) fn attach_abandoned(compute: &Compute, epoch_token: EpochToken, place: &PoolRef) -> Option<EngineRequest> {
     let (_, profile) = compute.abandoned_on(place.host).find(|(server, _)| *server == epoch_token.server)?;
     Some(EngineRequest::Shared(SharedRequest::Attach(attachment(epoch_token, place, profile))))
@@ -46,7 +47,8 @@ pub(super) fn discard(epoch_token: EpochToken, place: &PoolRef) -> EngineRequest
     EngineRequest::Shared(SharedRequest::Inherit(OrphanedImage { epoch_token, pool, engine: None, keep_as: None }))
 }
 
-/// `None`: the host has yet to give up its own earlier connection to that image.
+/// Takes over an orphaned image; `None` while the host has yet to close its own earlier connection
+/// to it.
 pub(super) fn inherit(compute: &Compute, image: &Leftover, epoch: Epoch) -> Option<EngineRequest> {
     let Leftover { place, server, remains } = image;
     let is_attached = compute.leftovers().any(|(leftover, _)| {
@@ -71,9 +73,9 @@ pub(super) fn may_be_detached(compute: &Compute, leftover: &Leftover) -> bool {
         compute.image_to_inherit(leftover.server, &leftover.place).is_some()
             || compute.abandoned_on(leftover.place.host).any(|(server, _)| server == leftover.server)
     };
-    let own = compute.server(leftover.server).filter(|server| server.place == leftover.place);
+    let server_in_pool = compute.server(leftover.server).filter(|server| server.place == leftover.place);
     compute.is_shared(&leftover.place)
-        && own.map_or_else(is_abandoned, |server| is_unconfirmed(server) || is_moving())
+        && server_in_pool.map_or_else(is_abandoned, |server| is_unconfirmed(server) || is_moving())
 }
 
 /// Whether a server's host has yet to start or stop it as the log asks, and so to attach its image.
@@ -95,14 +97,16 @@ pub(super) fn has_second_volume(compute: &Compute, server: ServerId, host: HostI
     })
 }
 
-/// Whether a snapshot might be taken of that volume. Only a start tells the engine which counts.
+/// Whether a snapshot might be taken of a volume that a move has left behind. The engine learns
+/// which volume counts only at a start.
 pub(super) fn is_volume_in_doubt(compute: &Compute, id: ServerId) -> bool {
     compute.server(id).is_some_and(|server| {
         (!server.is_on || is_unconfirmed(server)) && has_second_volume(compute, id, server.place.host)
     })
 }
 
-/// Whether a step waits until its host has one volume of the server. A detach forgets the other.
+/// Whether a step must wait until its host has only one volume of the server. A detach would forget
+/// the other.
 pub(super) fn awaits_single_volume(compute: &Compute, task: &Task, step: Step) -> bool {
     task.reads().is_some_and(|server| match task.keeps_volume() {
         true => has_second_volume(compute, server, task.host()),

@@ -9,25 +9,24 @@ use serde::{Deserialize, Serialize};
 
 use crate::decide::ReportedServer;
 
-/// All that a pairing opens.
+/// All requests that a pairing permits.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SiteRequest {
-    /// Uses the invitation with this secret up.
+    /// Redeems the invitation with this secret.
     Pair([u8; 32]),
-    /// Tells of failbacks. The answer lists the servers that the site runs.
+    /// Reports failbacks. The answer lists the servers that the site runs.
     Status {
         /// The servers that the source is fetching.
         open: Vec<ServerId>,
-        /// Those that it runs again, each with the last snapshot that it has fetched.
+        /// The servers that the source runs again, each with the last snapshot that it has fetched.
         done: Vec<(ServerId, RecoveryPointId)>,
     },
     /// Asks for the source's recovery points and its quota.
     Points,
     /// Offers a recovery point, whose transfer follows the answer.
     Copy {
-        /// Its description.
         manifest: Box<Manifest>,
-        /// The kind of store that it needs.
+        /// The kind of store that the recovery point needs.
         store: StoreKind,
         /// How many of the server's newest points the site is asked to keep.
         keep: u16,
@@ -50,7 +49,7 @@ pub enum SiteRequest {
     },
     /// Test data follows the answer.
     Measure,
-    /// Tells the states of some servers. The answer lists the servers that the site has taken over,
-    /// each with whether it is switched on. A site of version 0.1.0 refuses it.
+    /// Reports the states of some servers. The answer lists the servers that the site has taken
+    /// over, each with whether it is switched on. A site of version 0.1.0 refuses this request.
     Servers(Vec<ReportedServer>),
 }

@@ -10,7 +10,7 @@ use log_format::ids::{HostId, LogIndex};
 use super::leases::MISSED_AFTER;
 use crate::decide::{Compute, Report};
 
-/// A host has stalled after this time, which is that of the usual lease.
+/// A host counts as stalled after this time, which is the length of the usual lease.
 const STALLED_AFTER: Duration = Duration::from_secs(15);
 /// A host that is behind keeps up if it has applied something within this time.
 const KEEPS_UP_WITHIN: Duration = Duration::from_secs(2);
@@ -18,18 +18,18 @@ const KEEPS_UP_WITHIN: Duration = Duration::from_secs(2);
 /// What a host's last ping says of its progress.
 #[derive(Debug, Clone, Copy)]
 pub struct Progress {
-    /// What it has applied.
+    /// The last entry that the host has applied.
     pub applied: LogIndex,
     /// Whether the cluster has committed more.
     pub is_behind: bool,
-    /// Whether it has needed a renewal of its leases for some seconds.
+    /// Whether the renewal of the host's leases has been overdue for some seconds.
     pub misses_renewals: bool,
 }
 
 #[derive(Debug, Clone, Copy)]
 struct Seen {
     applied: LogIndex,
-    /// Since when it is behind at this index.
+    /// Since when the host has been behind without applying anything.
     stuck_since: Option<Duration>,
     /// Whether that index was seen to rise.
     has_risen: bool,
@@ -48,13 +48,13 @@ impl Seen {
     }
 }
 
-/// The progress of the hosts that are heard. The durations are times of the monotonic clock.
+/// The progress of the hosts whose pings arrive. The durations are times of the monotonic clock.
 #[derive(Debug, Clone, Default)]
 pub struct Stalls(BTreeMap<HostId, Seen>);
 
 impl Stalls {
-    /// Takes the progress of all hosts that are heard now. A silence begins the count again, since
-    /// a host that returns needs a moment to renew its leases.
+    /// Records the progress of all hosts whose pings arrive now. A silence restarts the count,
+    /// since a host that returns needs a moment to renew its leases.
     pub fn follow(&mut self, heard: impl Iterator<Item = (HostId, Progress)>, now: Duration) {
         let seen = |(host, Progress { applied, is_behind, misses_renewals })| {
             let before = self.0.get(&host);

@@ -25,7 +25,7 @@ use crate::audit::{Carried, kept_since};
 use crate::decide::{Accounts, CustomerStage, KeptCustomer, SITE_FEED_SCHEME};
 use crate::read::{HostsView, ReadModels};
 
-/// What a state does not have, in words.
+/// What a backup of the state does not contain, as text for people.
 pub const LACKS: [&str; 6] = [
     "the servers' data, which only their backups have",
     "hosts and their palisade.toml",
@@ -35,12 +35,14 @@ pub const LACKS: [&str; 6] = [
     "attacks and the blocks that end by themselves",
 ];
 
-/// The most events in one record of a state, and in one entry of the new log.
+/// The maximum number of events in one record of a state, and in one entry of the new log.
 pub const EVENTS_AT_ONCE: usize = 64;
-/// The most bytes of audit records in a state. The oldest give way, so that a state stays possible.
+/// The maximum bytes of audit records in a state. The oldest are dropped, so that a state can
+/// always be made.
 const MAX_AUDIT_BYTES: usize = 256 << 20;
 
-/// Makes a state of a log's entries. It holds no view, so a host goes on while its log is read.
+/// Builds a state from a log's entries. It holds no read model, so the host keeps working while its
+/// log is read.
 pub struct Collector {
     saved_at: Timestamp,
     accounts: Accounts,
@@ -129,7 +131,8 @@ impl Collector {
         if customer.is_some_and(|customer| customer.stage == CustomerStage::Removing) {
             return;
         }
-        // Jobs have no history in a state, and the fold of this event has to find his.
+        // A state has no history of jobs, and the fold of this event has to find the customer's
+        // jobs.
         let schedules = Vec::from_iter(customer.into_iter().flat_map(KeptCustomer::schedule_definitions));
         let defined = schedules.iter().flat_map(|(_, events)| events.clone());
         let removed = schedules.iter().map(|(name, _)| ScheduleRemoved { schedule: name.clone() }.into());
@@ -174,7 +177,7 @@ fn recorded(event: Event, observed_at: Timestamp) -> Recorded {
     Recorded { observed_at, salt: Salt::default(), event }
 }
 
-/// Why an event of a state has no place in a new cluster.
+/// Why an event of a state cannot be restored in a new cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum NotRestorable {
     /// This dataset needs a pool, and the host has none.
@@ -232,7 +235,7 @@ fn joins(open: &[Recorded], event: &Event) -> bool {
         return carried.part != 0;
     }
     let is_record = open.first().is_some_and(|first| first.event.kind() == Kind::RecordCarried);
-    // Their times tell customers of one name apart.
+    // The times of these events distinguish customers with the same name.
     let needs_new_time = matches!(event.kind(), Kind::CustomerCreated | Kind::CustomerKept);
     !is_record && !needs_new_time && open.len() < EVENTS_AT_ONCE
 }

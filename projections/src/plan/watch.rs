@@ -1,12 +1,13 @@
-//! What a host orders its fence agent to do, and what it tells the cluster of the findings. It does
-//! no IO, and its times are those of the machine's boot clock. See docs/internals/fencing.md.
+//! What a host orders its fence agent to do, and which of the agent's findings it reports to the
+//! cluster. This module does no IO, and its times are those of the machine's boot clock. See
+//! docs/internals/fencing.md.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use engine_protocol::fencing::{
-    WatchMode, FenceKey, Findings, MAX_PROBED_NETWORKS, MAX_WATCHED_SERVERS, Orders, ProbedNetwork, WatchStatus,
+    WatchMode, FenceKey, Findings, MAX_PROBED_NETWORKS, MAX_WATCHED_SERVERS, Orders, ProbedNetwork,
     SipTarget, WatchedServer,
 };
 use ipnet::IpNet;
@@ -19,11 +20,13 @@ use log_format::ids::{Epoch, HostId, TaskId};
 use super::servers::takeover_wait;
 use crate::decide::{Compute, FencingReport, Task, ProbeVerdict, Report, Server};
 
-/// After so long without a ping, a standby asks for the servers of a host. That harms nobody.
+/// After this long without a ping, a standby probes the servers of a host. The time can be short,
+/// since probing is harmless.
 pub const SUSPECT_AFTER: Duration = Duration::from_millis(1_200);
-/// After so long without a ping, the leader takes a host for dead if its servers are silent too.
+/// After this long without a ping, the leader considers a host dead if its servers are silent too.
 pub const VANISHED_AFTER: Duration = Duration::from_secs(3);
-/// How long a source that is heard may stop its server in order, before a takeover claims it.
+/// How long a source host that still answers may take to stop its server, before a takeover claims
+/// it.
 const ORDERLY_STOP: Duration = Duration::from_secs(8);
 
 /// The watch of one host's process.
@@ -74,7 +77,7 @@ impl Watch {
         Orders { host: self.host, key: FenceKey::default(), networks, watched, sip_targets }
     }
 
-    /// Only servers that are known to speak SIP are asked.
+    /// The servers to probe with SIP: only those that are known to speak it.
     fn sip_targets(&self, compute: &Compute) -> Vec<SipTarget> {
         let target = |server: &Server| {
             let fence = compute.fence_of(server.id)?;
@@ -126,7 +129,7 @@ impl Watch {
             if log_format::planted::is_on("overlap_lasts") {
                 return None;
             }
-            // The state forgets old jobs, and a host may be away for longer.
+            // The state forgets old tasks, and a host may be away for longer.
             let is_takeover = compute
                 .task(task?)
                 .is_none_or(|task| matches!(task.work, TaskKind::Takeover { .. }) && task.at == left.place);
@@ -137,7 +140,7 @@ impl Watch {
         })
     }
 
-    /// The networks with servers come first.
+    /// The networks to probe, those with servers first.
     fn networks(&self, compute: &Compute) -> Vec<ProbedNetwork> {
         let fenced = BTreeSet::from_iter(compute.fenced_networks());
         let is_wanted = |network: &&ServerNetwork| compute.is_probed(network) || fenced.contains(network.name.as_str());
@@ -171,7 +174,7 @@ impl Watch {
         all.into_iter().filter_map(probed).take(MAX_PROBED_NETWORKS).collect()
     }
 
-    /// What the log has yet to learn from the findings that these orders have brought.
+    /// The reports about the findings for these orders that the log does not record yet.
     pub fn reports(
         &mut self,
         compute: &Compute,
@@ -185,8 +188,8 @@ impl Watch {
         let seen = BTreeMap::from_iter(found.watch_statuses.iter().map(|message| (message.server, message)));
         let watch_status = |server: &Server| {
             let is_asked = |watched_server: &WatchedServer| (watched_server.server, watched_server.holder) == (server.id, server.place.host);
-            let current = |message: &&WatchStatus| message.epoch == compute.settled_epoch(server);
-            seen.get(&server.id).copied().filter(|_| orders.watched.iter().any(is_asked)).filter(current)
+            let status = seen.get(&server.id).copied()?;
+            (orders.watched.iter().any(is_asked) && status.epoch == compute.settled_epoch(server)).then_some(status)
         };
         let logged = BTreeMap::from_iter(compute.answers_to(self.host));
         let news = |server: &Server| {
@@ -220,11 +223,11 @@ impl Watch {
         answers.into_iter().chain(paths).map(Report::Fencing).chain(lapsed).collect()
     }
 
-    /// A host of which the agent knows nothing now stays as the log has it.
+    /// A host about which the agent has no current finding keeps its state in the log.
     fn path_report(&self, compute: &Compute, network: &str, found: &GuestPath) -> Option<(String, GuestPath)> {
         let is_lost = compute.is_loss(compute.network(network)?, *self.verdicts.get(network)?);
-        // The fault goes first. Without it the log would take the loss for a dropped probe, and
-        // give up fencing the servers for which this host stands by.
+        // The fault must be reported first. Without it the log would take the loss for a dropped
+        // probe, and give up fencing the servers for which this host stands by.
         if is_lost && compute.fault_since(self.host, &HostFault::Uplink(network.to_owned())).is_none() {
             return None;
         }
@@ -242,7 +245,7 @@ fn order_for(compute: &Compute, server: &Server, holder: HostId, epoch: Epoch, m
     let (network, address) =
         compute.fence_of(server.id).map(|fence| (&fence.network, fence.address)).or_else(first)?;
     let is_probed = compute.fence_of(server.id).is_some() || compute.is_probed(compute.network(network)?);
-    // A server keeps the card that it runs with until its host hears of a change, or of its removal.
+    // A running server keeps its NIC until its host learns of a change, or of the NIC's removal.
     let running = if let Condition::Running(mac) = server.condition.0 { mac } else { None };
     let mac = running.or(server.profile.nics.first().map(|nic| nic.mac)).unwrap_or(Mac([0; 6]));
     is_probed.then(|| WatchedServer { server: server.id, holder, epoch, network: network.clone(), address, mac, mode })

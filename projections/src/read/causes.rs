@@ -12,9 +12,10 @@ use crate::alert_kinds::AlertKind;
 use crate::decide::Compute;
 use crate::digest::{Canonical, CanonicalHasher};
 
-/// The most entries whose cause is kept: some years of monthly drains of 1,000 servers.
+/// The maximum number of entries whose cause is kept: some years of monthly drains of 1,000
+/// servers.
 const MAX_CAUSES: usize = 131_072;
-/// The most entries that are kept as possible causes.
+/// The maximum number of entries that are kept as possible causes.
 const MAX_SOURCES: usize = 4_096;
 
 /// What can make the cluster act.
@@ -47,8 +48,7 @@ impl Causes {
         let events = || envelope.events.iter().map(|recorded| &recorded.event);
         let cause =
             events().flat_map(|event| sources_behind(event, compute)).find_map(|source| self.sources.get(&source));
-        if let Some(cause) =
-            cause.copied().filter(|_| events().all(|event| event.kind() != Kind::ChangeRequested))
+        if let Some(cause) = cause.copied() && events().all(|event| event.kind() != Kind::ChangeRequested)
         {
             self.of_entries.insert(index, cause);
             if MAX_CAUSES < self.of_entries.len() {
@@ -137,9 +137,8 @@ fn sources_behind(event: &Event, compute: &Compute) -> Vec<Source> {
 
 #[expect(clippy::wildcard_enum_match_arm, reason = "the other tasks follow a schedule")]
 fn source_of_task(started: &TaskStarted, compute: &Compute) -> Option<Source> {
-    let server = compute
-        .server(started.subject.as_ref()?.id)
-        .filter(|_| started.by == log_format::event::Actor::System)?;
+    if started.by != log_format::event::Actor::System { return None; }
+    let server = compute.server(started.subject.as_ref()?.id)?;
     let host = server.place.host;
     Some(match &started.work {
         TaskKind::Takeover { .. } => Source::Fault(host),

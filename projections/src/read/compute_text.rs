@@ -1,4 +1,4 @@
-//! Describes an event about virtual servers in one plain sentence.
+//! Describes an event about servers in one plain sentence.
 
 use engine_protocol::format_bytes;
 use log_format::event::{

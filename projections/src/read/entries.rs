@@ -32,17 +32,18 @@ impl WantedSubject {
 /// The conditions for an entry; without any, every entry matches.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct EntryFilter {
-    /// It has an event of one of these kinds; empty: any.
+    /// The entry has an event of one of these kinds. An empty set matches any.
     pub kinds: BTreeSet<Kind>,
-    /// It has an event about an address of this network, or about a network around it.
+    /// The entry has an event about an address of this network, or about a network around it.
     pub source: Option<IpNet>,
-    /// It entered the cluster at this host, or has an event about it.
+    /// The entry entered the cluster at this host, or has an event about it.
     pub host: Option<HostId>,
-    /// This command caused it.
+    /// The entry was caused by this command.
     pub command: Option<CommandId>,
-    /// It has an event about this subject.
+    /// The entry has an event about this subject.
     pub of: Option<WantedSubject>,
-    /// Whether the events are left out that the cluster writes again and again while all is well.
+    /// Whether to leave out the routine events, which the cluster writes repeatedly while all is
+    /// well.
     pub is_without_routine: bool,
 }
 

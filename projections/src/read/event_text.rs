@@ -42,7 +42,7 @@ impl HostsView {
         }
     }
 
-    /// `host "pbx-a"`; for a host without a name its number.
+    /// A host's name in a sentence, such as `host "pbx-a"`, or its number if it has no name.
     fn name(&self, host: HostId) -> String {
         let name = self.get(host).map(|row| &row.name).filter(|name| !name.is_empty());
         name.map_or_else(|| format!("host {host}"), |name| format!("host {}", quoted(name)))
@@ -513,7 +513,7 @@ fn feed(event: &FeedEvent) -> String {
     }
 }
 
-/// `Administrator "ada" did it.`
+/// Names the author in a sentence, such as `Administrator "ada" did it.`
 pub(super) fn did(by: &Actor, what: &str) -> String {
     format!("{} {what}.", capital(&who(by)))
 }

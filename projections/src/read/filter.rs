@@ -8,7 +8,7 @@ use log_format::event::Text;
 
 use crate::address::{canonical, canonical_network};
 
-/// Maximum characters of a search text; no stored address or User-Agent is longer.
+/// The maximum number of characters of a search text; no stored address or User-Agent is longer.
 const MAX_NEEDLE: usize = Text::MAX_LENGTH;
 
 /// A search text: part of an address or of a User-Agent in any case, or a network such as
@@ -22,7 +22,8 @@ pub struct TextFilter {
 }
 
 /// Part of an IPv4 address, prepared so that many addresses can be compared without formatting
-/// them: the possible numbers at each place, of which the first and the last may be incomplete.
+/// them. It holds the possible numbers of each octet; the first and the last may be typed
+/// incompletely.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Dotted(Vec<[bool; 256]>);
 
@@ -166,14 +167,12 @@ pub struct Page {
 }
 
 impl Page {
-    /// Everything.
     pub const ALL: Self = Self { skip: 0, take: usize::MAX };
 }
 
 /// A page of results.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Found<T> {
-    /// The items on the page.
     pub items: Vec<T>,
     /// The number of all results.
     pub total: usize,

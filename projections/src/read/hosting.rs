@@ -1,4 +1,4 @@
-//! The virtual servers at one time, as both the API and the alerts need them.
+//! The servers at one time, as both the API and the alerts need them.
 
 mod fencing;
 mod words;
@@ -17,16 +17,13 @@ use crate::decide::{CLOCK_TOLERANCE, Compute, HostState, ScheduleState, Server};
 /// The read models at one time.
 #[derive(Debug, Clone, Copy)]
 pub struct Hosting<'a> {
-    /// All read models.
     pub views: &'a ReadModels,
-    /// Their state of the virtual servers.
+    /// The state of the servers in `views`.
     pub compute: &'a Compute,
-    /// The time.
     pub now: Timestamp,
 }
 
 impl<'a> Hosting<'a> {
-    /// These read models at this time.
     pub const fn new(views: &'a ReadModels, now: Timestamp) -> Self {
         Self { views, compute: &views.compute, now }
     }
@@ -36,12 +33,13 @@ impl<'a> Hosting<'a> {
         self.views.hosts.get(host).map(|row| row.name.visible()).unwrap_or_default()
     }
 
-    /// Whether the log has a host as one that answers.
+    /// Whether the log lists a host as active.
     pub fn is_active(self, host: HostId) -> bool {
         self.views.hosts.get(host).is_some_and(|row| row.state == HostState::Active)
     }
 
-    /// When the long lease ends that a host took when Palisade stopped there in order.
+    /// The end of the long lease that a host took when Palisade was stopped there in an orderly
+    /// way.
     pub fn long_lease_until(self, host: HostId) -> Option<Timestamp> {
         let leases = self.compute.leases_of(host);
         matches!(leases.policy.absence, Some(LeaseAbsence::Stopped(1..)))
@@ -90,22 +88,22 @@ impl<'a> Hosting<'a> {
     /// one, and without a job that would make one, its newest point at a site counts.
     pub fn has_late_recovery_point(self, server: &Server) -> bool {
         let plans = |is_to_site: bool| {
-            let own = self
+            let replications = self
                 .compute
                 .plans_of(server)
                 .filter(|plan| plan.is_replication() && self.compute.copies(plan, server));
-            own.filter(move |plan| site_of(plan).is_some() == is_to_site)
+            replications.filter(move |plan| site_of(plan).is_some() == is_to_site)
         };
         let replica = self.compute.replicas(server).next_back();
         let is_only_at_sites = replica.is_none() && plans(false).next().is_none();
         let sent = plans(true).filter_map(|plan| self.compute.last_sent_to(site_of(plan)?, server.id));
-        let newest = replica.or(sent.filter(|_| is_only_at_sites).max_by_key(|point| point.taken_at));
+        let newest = if is_only_at_sites { sent.max_by_key(|point| point.taken_at) } else { replica };
         let goal = plans(is_only_at_sites).map(|plan| plan.goal(server, self.now)).min();
         newest.zip(goal).is_some_and(|(point, goal)| self.is_late(point, goal))
     }
 }
 
-/// The hosts that may run virtual servers: all except removed ones, sensor-only ones and a witness.
+/// The hosts that may run servers: all except removed ones, sensor-only ones and a witness.
 pub fn hosts_for_servers(views: &ReadModels) -> impl Iterator<Item = HostId> {
     let rows = views
         .hosts

@@ -1,5 +1,8 @@
 //! Read models: state folded from the log for queries. They answer for any `now`, so expired rows
 //! disappear before their end is in the log.
+//!
+//! [`ReadModels`] holds all of them. Every host folds its own copy, and the copies have the same
+//! [`state_hash`] at the same entry.
 
 mod account_text;
 mod causes;
@@ -95,20 +98,18 @@ pub struct ReadModels {
     pub join_tokens: JoinTokensView,
     /// The feeds that the cluster follows.
     pub feeds: Feeds,
-    /// The licence.
     pub license: Licensing,
     /// The names of telephone systems.
     pub endpoints: Endpoints,
-    /// Which sources have standing at which telephone system.
+    /// The known sources of each telephone system.
     #[serde(rename = "standing")]
     pub known_sources: KnownSources,
     /// The sessions of all hosts.
     pub sessions: Sessions,
-    /// Users, roles, partitions and API tokens.
+    /// Users, roles, customers and API tokens.
     pub accounts: Accounts,
     /// The settings of mail, and the outbox.
     pub mail: Mail,
-    /// The virtual servers.
     pub compute: Compute,
     /// Why the cluster has acted by itself.
     pub causes: Causes,
@@ -185,7 +186,7 @@ impl ReadModels {
                 self.settings.evolve(index, at, &crate::decide::Settings::as_meant(event, self.level));
                 self.feeds.take_sealed_url(event);
                 self.attack_context.set_geo_protection(index, self.settings.current().geo.is_on);
-                self.endpoints.evolve(event, (index, at));
+                self.endpoints.evolve(event, index, at);
             }
             Event::Host(event) => {
                 self.hosts.evolve(index, at, event);
@@ -245,7 +246,7 @@ impl ReadModels {
         self.summary = SummaryView::default();
     }
 
-    /// Takes the attack log out, and keeps no further attack. The rest is small, and quick to fold.
+    /// Takes the attack log out, and stops recording attacks. The rest is small, and quick to fold.
     pub fn take_attacks(&mut self) -> AttackLog {
         std::mem::replace(&mut self.attacks, AttackLog::closed())
     }
@@ -280,7 +281,7 @@ impl ReadModels {
         }
     }
 
-    /// Which partition has which telephone system.
+    /// Which customer has which telephone system.
     pub const fn owners(&self) -> crate::decide::Owners<'_> {
         crate::decide::Owners { compute: &self.compute, endpoints: &self.endpoints, accounts: &self.accounts }
     }
@@ -291,7 +292,7 @@ impl ReadModels {
         geo_database.into_iter().chain(self.feeds.files()).map(|file| (file.digest, file.size)).collect()
     }
 
-    /// The figures at `now`, with at most `latest` of the newest blocks.
+    /// The statistics at `now`, with at most `latest` of the newest blocks.
     pub fn summary(&self, now: Timestamp, latest: usize) -> Summary<'_> {
         self.summary.totals(&self.denylist, &self.attacks, now, latest)
     }
@@ -331,7 +332,7 @@ impl ReadModels {
         Ok(outline.fill(|name| find(name).ok_or(name)).map(|attacks| Self { attacks, ..views }))
     }
 
-    /// Derives what no saved form has.
+    /// Rebuilds the derived data that saved states and checkpoints omit.
     pub(crate) fn put_in_order(&mut self) {
         self.denylist.put_in_order(self.applied, self.last_accepted_at);
     }

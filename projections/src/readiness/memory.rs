@@ -36,7 +36,7 @@ pub(super) fn short_of_memory(death: &HostForecast<'_>, memory: &MemoryInUse) ->
         let Some(bytes) = uses.get(&server.id) else { continue };
         let sum = arrived.entry(at.host).or_default();
         *sum = sum.saturating_add(*bytes);
-        // Caches can be dropped, and only the host's own figure leaves them out.
+        // Caches can be dropped, and only the host's total leaves them out.
         let needed = source.used_bytes.min(*sum);
         if target.total_bytes.saturating_sub(target.used_bytes) < needed {
             short.push(server.id);

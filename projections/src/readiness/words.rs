@@ -54,16 +54,16 @@ impl Gap<'_> {
     pub fn reason(&self, shown: Hosting<'_>) -> String {
         let compute = shown.compute;
         let reason = self.kind.reason();
-        let servers = self.servers.iter().filter(|_| self.kind == GapKind::StandbyUnreached);
-        let standbys = servers.filter_map(|server| unreached_standby(compute, server));
+        if self.kind != GapKind::StandbyUnreached { return reason.to_owned(); }
+        let standbys = self.servers.iter().filter_map(|server| unreached_standby(compute, server));
         let causes = BTreeMap::from_iter(standbys).into_iter().map(|(host, network)| {
             format!("; at {}, {}", shown.host_name(host), compute.uplink_advice(host, network))
         });
         reason.to_owned() + &String::from_iter(causes)
     }
 
-    /// The command that closes it. `NAME` stands for each of several servers, and other words in
-    /// capitals for what a person has to choose.
+    /// The command that closes the gap. `NAME` stands for each of several servers, and other words
+    /// in capitals for what a person has to choose.
     pub fn command(&self, compute: &Compute) -> String {
         let name = if let [only] = self.servers.as_slice() { &only.profile.name } else { "NAME" };
         let defaults = compute.defaults().cloned().unwrap_or_default();
@@ -148,7 +148,7 @@ impl Gap<'_> {
                 format!("network set {} --on-move HOOK", network.name)
             }
             Some(network) => format!("network set {} --span on", network.name),
-            // It is shared with a server that would not fail over.
+            // The address is shared with a server that would not fail over.
             None => "server set NAME --failover automatic".to_owned(),
         }
     }

@@ -1,5 +1,5 @@
-//! Describes what a type reads, by answering its deserializer: every option is filled, every
-//! collection has one item, and the variants of a choice take turns.
+//! Describes the format that a type reads, by feeding its deserializer: every option is filled,
+//! every collection has one item, and the variants of an enum are chosen in rotation.
 
 use std::collections::{BTreeMap, BTreeSet};
 

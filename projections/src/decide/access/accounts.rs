@@ -1,4 +1,4 @@
-//! Users, roles, partitions and API tokens, folded from the log.
+//! Users, roles, customers and API tokens, folded from the log.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -25,7 +25,7 @@ const MAX_WRONG_CODES: u8 = 8;
 pub struct Accounts {
     pub(super) users: BTreeMap<UserId, User>,
     by_email: BTreeMap<String, UserId>,
-    /// The number of users of each partition that has any.
+    /// The number of users of each customer that has any.
     members: BTreeMap<String, usize>,
     /// The custom roles, without the built-in ones.
     pub(super) roles: BTreeMap<String, Role>,
@@ -42,7 +42,7 @@ pub struct Accounts {
 pub struct User {
     /// Never changes.
     pub id: UserId,
-    /// Role, partitions and names.
+    /// Role, customers and names.
     pub profile: Profile,
     /// The hash of the password; `None` until an invited user has set one.
     pub password: Option<Sealed>,
@@ -160,7 +160,7 @@ impl Accounts {
         self.roles.get(name).or_else(|| BUILT_IN.iter().find(|role| role.name == name))
     }
 
-    /// All partitions, [`SYSTEM`] first.
+    /// All customers, [`SYSTEM`] first.
     pub fn customers(&self) -> impl Iterator<Item = &str> {
         [SYSTEM].into_iter().chain(self.customers.keys().map(String::as_str))
     }
@@ -169,12 +169,12 @@ impl Accounts {
         name == SYSTEM || self.customers.contains_key(name)
     }
 
-    /// The number of users that name a partition.
+    /// The number of users that name a customer.
     pub fn member_count(&self, customer: &str) -> usize {
         self.members.get(customer).copied().unwrap_or_default()
     }
 
-    /// When a partition was added. Earlier audit records with its name belong to a removed one.
+    /// When a customer was added. Earlier audit records with its name belong to a removed one.
     pub fn customer_since(&self, name: &str) -> Timestamp {
         self.customers.get(name).copied().unwrap_or_default()
     }
@@ -189,7 +189,7 @@ impl Accounts {
         self.tokens.get(&id)
     }
 
-    /// The active tokens that are narrowed to a partition, alone or with others.
+    /// The active tokens that are narrowed to a customer, alone or with others.
     pub fn tokens_naming(&self, customer: &str, now: Timestamp) -> impl Iterator<Item = &ApiToken> {
         let names_it =
             move |token: &ApiToken| token.restrictions.customers.iter().any(|name| name == customer);
@@ -259,7 +259,7 @@ impl Accounts {
             }
             AccountEvent::TotpRemoved(removed) => self.change(&removed.user, |user| user.totp = None),
             AccountEvent::TotpFailed(failed) => self.change(&failed.user, |user| {
-                user.totp.iter_mut().for_each(|totp| totp.wrong_codes = totp.wrong_codes.saturating_add(1));
+                if let Some(totp) = &mut user.totp { totp.wrong_codes = totp.wrong_codes.saturating_add(1); }
             }),
             AccountEvent::UserSignedIn(signed) => self.change(&signed.user, |user| {
                 user.signed_in = Some((at, signed.began.address));

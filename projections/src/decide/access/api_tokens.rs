@@ -8,9 +8,9 @@ use super::refused::Refused;
 use super::rules::{Decided, Rules};
 use super::values::check_text;
 
-/// Maximum active tokens of one user.
+/// The maximum number of active tokens of one user.
 pub const MAX_API_TOKENS: usize = 10;
-/// Maximum networks from which one token works.
+/// The maximum number of networks from which one token works.
 const MAX_NETWORKS: usize = 64;
 
 impl Rules<'_> {

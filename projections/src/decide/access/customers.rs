@@ -1,4 +1,4 @@
-//! The rules for partitions.
+//! The rules for customers.
 
 use log_format::event::{CustomerCreated, CustomerRemoved, Privilege};
 
@@ -7,9 +7,9 @@ use super::roles::SYSTEM;
 use super::rules::{Decided, Rules};
 use super::values::check_name;
 
-/// Maximum partitions: one for each customer of a large provider.
+/// The maximum number of customers, enough for a large provider.
 const MAX_CUSTOMERS: usize = 10_000;
-/// Maximum partitions that one user or token names.
+/// The maximum number of customers that one user or token names.
 const MAX_NAMED: usize = 256;
 
 impl Rules<'_> {
@@ -44,7 +44,7 @@ impl Rules<'_> {
         }
     }
 
-    /// Sorts a list of partitions, which must all be the caller's.
+    /// Sorts a list of customers, which must all be the caller's.
     pub(super) fn check_customers(&self, customers: &mut Vec<String>) -> Result<(), Refused> {
         customers.sort();
         customers.dedup();

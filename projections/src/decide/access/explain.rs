@@ -80,7 +80,7 @@ impl Accounts {
     pub fn explain(&self, question: AccessQuestion<'_>, now: Timestamp) -> Vec<AccessFinding> {
         use AccessFinding as Found;
         let AccessQuestion { user, token, privilege, customer } = question;
-        let own = self.rights_of(user, None);
+        let user_rights = self.rights_of(user, None);
         let narrowed = self.rights_of(user, token);
         let mut found = vec![if user.is_active() { Found::UserActive } else { Found::UserSuspended }];
         if self.suspension(customer).is_some() && !rate_limited_customers(&user.profile.customers).is_empty() {
@@ -92,7 +92,7 @@ impl Accounts {
         if is_of_system(privilege) && customer != SYSTEM && !OF_OWN_SYSTEMS.contains(&privilege) {
             found.push(Found::OnlyInSystem);
         }
-        found.push(if own.reaches(customer) { Found::InCustomer } else { Found::NotInCustomer });
+        found.push(if user_rights.reaches(customer) { Found::InCustomer } else { Found::NotInCustomer });
         let has =
             self.role(&user.profile.role).into_iter().flat_map(privileges_of).any(|held| held == privilege);
         found.push(if has { Found::RoleHas } else { Found::RoleLacks });
@@ -101,7 +101,7 @@ impl Accounts {
                 Found::TokenExpired
             } else if token.restrictions.is_read_only && !only_reads(privilege) {
                 Found::TokenReadOnly
-            } else if own.reaches(customer) && !narrowed.reaches(customer) {
+            } else if user_rights.reaches(customer) && !narrowed.reaches(customer) {
                 Found::TokenForOtherCustomers
             } else {
                 Found::TokenAllows

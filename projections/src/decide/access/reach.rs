@@ -1,7 +1,7 @@
-//! What a caller may do: role, partitions and token together. Nothing is allowed by default.
+//! What a caller may do: role, customers and token together. Nothing is allowed by default.
 //!
 //! The host that takes a request and the leader ask the same functions. An object outside the
-//! caller's partitions is not found; one inside them is forbidden without the privilege.
+//! caller's customers is not found; one inside them is forbidden without the privilege.
 
 use std::collections::BTreeSet;
 
@@ -109,7 +109,7 @@ impl Rights {
         }
     }
 
-    /// Whether the caller reaches every partition, also future ones.
+    /// Whether the caller reaches every customer, also future ones.
     pub const fn reaches_all(&self) -> bool {
         self.customers.is_none()
     }
@@ -125,11 +125,11 @@ impl Rights {
         }
     }
 
-    /// The partitions whose rations the caller uses; none for the provider.
+    /// The customers whose rate limits apply to the caller; none for the provider.
     pub fn rate_limited_customers(&self) -> Vec<String> {
         match self.customers.as_ref().filter(|customer| !customer.contains(SYSTEM)) {
             None => Vec::new(),
-            // Tokens whose owners have lost their partitions share one ration.
+            // Tokens whose owners have lost their customers share one rate limit.
             Some(items) if items.is_empty() => vec![String::new()],
             Some(items) => items.iter().cloned().collect(),
         }
@@ -141,12 +141,12 @@ impl Rights {
             .then(|| Self { customers: Some([customer.to_owned()].into()), ..self.clone() })
     }
 
-    /// Whether the caller reaches a partition.
+    /// Whether the caller reaches a customer.
     pub fn reaches(&self, customer: &str) -> bool {
         self.customers.as_ref().is_none_or(|items| items.contains(customer))
     }
 
-    /// Whether the caller reaches all of these partitions; an empty list means all that there are.
+    /// Whether the caller reaches all of these customers; an empty list means all that there are.
     pub fn covers(&self, customers: &[String]) -> bool {
         self.reaches_all() || (!customers.is_empty() && customers.iter().all(|name| self.reaches(name)))
     }
@@ -164,7 +164,7 @@ impl Rights {
         self.require_in_own(privilege)
     }
 
-    /// Refuses a caller who cannot use a privilege for the systems of one partition.
+    /// Refuses a caller who cannot use a privilege for the systems of one customer.
     pub fn require_in(&self, customer: &str, privilege: Privilege) -> Result<(), Refused> {
         if !self.reaches(customer) {
             return Err(Refused::NotFound("customer", customer.to_owned()));
@@ -206,7 +206,7 @@ impl Rights {
             || (customers.is_empty() && self.reaches(SYSTEM))
     }
 
-    /// Whether the caller is this user, and not a token for only some of the user's partitions.
+    /// Whether the caller is this user, and not a token for only some of the user's customers.
     pub fn is_wholly(&self, user: &User) -> bool {
         self.user == Some(user.id) && self.covers(&user.profile.customers)
     }
@@ -259,8 +259,8 @@ impl Rights {
     }
 }
 
-/// The partitions whose rations a user of these partitions uses. The provider, who is in [`SYSTEM`]
-/// or in all partitions, uses none.
+/// The customers whose rate limits apply to a user of these. The provider, who is in [`SYSTEM`]
+/// or in all customers, has none.
 pub fn rate_limited_customers(customers: &[String]) -> &[String] {
     if customers.iter().any(|name| name == SYSTEM) { &[] } else { customers }
 }

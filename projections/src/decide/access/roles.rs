@@ -14,15 +14,15 @@ use super::refused::Refused;
 use super::rules::{Decided, Rules};
 use super::values::check_name;
 
-/// The partition of hosts, protection and the cluster's settings.
+/// The customer of hosts, protection and the cluster's settings.
 pub const SYSTEM: &str = "system";
-/// The role with every privilege in every partition.
+/// The role with every privilege in every customer.
 pub const ADMINISTRATOR: &str = "administrator";
-/// The roles that a user may have in all partitions at once.
+/// The roles that a user may have in all customers at once.
 pub const GLOBAL_ROLES: [&str; 4] = [ADMINISTRATOR, "operator", "auditor", "viewer"];
-/// The privileges of protection that a customer has for the systems of own partitions.
+/// The privileges of protection that a customer has for its own systems.
 pub const OF_OWN_SYSTEMS: [Privilege; 3] = [SipRead, SipBlock, SipLists];
-/// Maximum custom roles.
+/// The maximum number of custom roles.
 const MAX_ROLES: usize = 4_096;
 
 const VIEW: [Privilege; 4] = [SipRead, HostRead, LogRead, ServerRead];

@@ -1,4 +1,4 @@
-//! Finds the rule for a change of users, roles, partitions or tokens. The command names the event
+//! Finds the rule for a change of users, roles, customers or tokens. The command names the event
 //! that it wants; the rule checks the caller's rights, and completes the event.
 
 use log_format::event::{
@@ -29,7 +29,7 @@ pub(super) struct Rules<'a> {
 }
 
 impl Accounts {
-    /// The events that add a partition, for a caller whose right to that is checked.
+    /// The events that add a customer, for a caller whose right to that is checked.
     pub(in crate::decide) fn new_customer(
         &self,
         sessions: &Sessions,

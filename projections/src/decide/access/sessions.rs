@@ -14,7 +14,8 @@ use crate::decide::cluster::hosts::is_member_itself;
 use crate::decide::{Model, Rejection};
 use crate::digest::{Canonical, CanonicalHasher};
 
-/// Maximum open sessions of one host, those of the provider and of all customers together.
+/// The maximum number of open sessions of one host, those of the provider and of all customers
+/// together.
 pub const MAX_SESSIONS: usize = 1_024;
 /// The number of sessions that are remembered for one host. Ended ones are kept, so that a host
 /// which is behind cannot use them.

@@ -49,7 +49,7 @@ impl Rules<'_> {
 
     pub(super) fn set_password(&self, set: PasswordSet) -> Decided {
         let user = match &set.link {
-            None => self.own(set.user.id)?,
+            None => self.own_account(set.user.id)?,
             Some(hash) => {
                 let user = self.accounts.user_by_link(hash, self.now).ok_or(Refused::LinkVoid)?;
                 self.accounts.require_unsuspended(user)?;
@@ -63,7 +63,7 @@ impl Rules<'_> {
 
     /// The user's other sessions end: they were opened without the second factor.
     pub(super) fn enrol(&self, enrolled: TotpEnrolled) -> Decided {
-        let user = self.own(enrolled.user.id)?;
+        let user = self.own_account(enrolled.user.id)?;
         if user.totp.is_some() {
             return Err(Refused::Exists("second factor of", user.profile.email.clone()));
         }
@@ -84,7 +84,7 @@ impl Rules<'_> {
         Ok(counting.map(|_| TotpFailed { user: user.person() }.into()).collect())
     }
 
-    fn own(&self, id: UserId) -> Result<&User, Refused> {
+    fn own_account(&self, id: UserId) -> Result<&User, Refused> {
         self.rights.require_person()?;
         allow(self.rights.user == Some(id), "only the user can do that")?;
         self.user(id)

@@ -16,7 +16,7 @@ pub struct Suspension {
     pub reason: String,
     /// The servers that start when it ends.
     pub running: Vec<ServerId>,
-    /// Whether the cluster is removing the partition with all that it has.
+    /// Whether the cluster is removing the customer with all that it has.
     pub is_removed: bool,
 }
 
@@ -25,7 +25,7 @@ impl Accounts {
         self.suspended.get(customer)
     }
 
-    /// Refuses a customer's user, all of whose partitions are suspended.
+    /// Refuses a user all of whose customers are suspended.
     pub fn require_unsuspended(&self, user: &User) -> Result<(), Refused> {
         let customers = rate_limited_customers(&user.profile.customers);
         let are_all_suspended = customers.iter().all(|name| self.suspended.contains_key(name));

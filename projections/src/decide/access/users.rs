@@ -11,7 +11,7 @@ use super::roles::{ADMINISTRATOR, GLOBAL_ROLES, SYSTEM};
 use super::rules::{Decided, Rules};
 use super::values::{check_email, check_text};
 
-/// Maximum users.
+/// The maximum number of users.
 const MAX_USERS: usize = 20_000;
 /// The number of roles that an error names as examples.
 const ROLES_SHOWN: usize = 12;
@@ -83,7 +83,7 @@ impl Rules<'_> {
         Ok(())
     }
 
-    /// A caller grants only privileges and partitions that the caller has.
+    /// A caller grants only privileges and customers that the caller has.
     fn check_grant(
         &self,
         user: Option<&User>,

@@ -28,7 +28,7 @@ const SPELLINGS: [(char, &str); 9] = [
     ('ı', "i"),
 ];
 
-/// A role's or partition's name as it is stored: `Partition Admin` is `partition-admin`.
+/// A role's or customer's name as it is stored: `Partition Admin` is `partition-admin`.
 pub fn plain_name(typed: &str) -> String {
     typed.trim().to_ascii_lowercase().replace(char::is_whitespace, "-")
 }

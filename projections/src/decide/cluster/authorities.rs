@@ -12,12 +12,13 @@ use sha2::{Digest, Sha256};
 use crate::decide::{Model, Rejection};
 use crate::digest::{Canonical, CanonicalHasher};
 
-/// Maximum authorities trusted at one time, the first one included: a rotation needs two, and a
-/// third key would sign nothing.
+/// The maximum number of authorities trusted at one time, the first one included: a rotation needs
+/// two, and a third key would sign nothing.
 pub const MAX_AUTHORITIES: usize = 2;
-/// Maximum authorities in the log, retired ones included: a rotation a month for twenty years.
+/// The maximum number of authorities in the log, retired ones included: a rotation a month for
+/// twenty years.
 pub const MAX_AUTHORITIES_EVER: usize = 256;
-/// Maximum bytes of a certificate; an authority's has some hundreds.
+/// The maximum number of bytes of a certificate; an authority's has some hundreds.
 pub const MAX_CERTIFICATE_BYTES: usize = 4_096;
 
 /// The tag of an ASN.1 SEQUENCE in DER.

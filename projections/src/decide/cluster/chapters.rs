@@ -26,11 +26,12 @@ use crate::digest::{Canonical, CanonicalHasher};
 /// every two minutes. A dropped chapter accepts no more witnesses, and its attack data is erased
 /// with a later one.
 pub const MAX_CHAPTERS: usize = 65_536;
-/// Maximum counts of one roll-up: a chapter's days, hosts and kinds of attack, far below the
-/// codec's limit.
+/// The maximum number of counts of one roll-up: a chapter's days, hosts and kinds of attack, far
+/// below the codec's limit.
 pub const MAX_ROLLED_UP: usize = 1_024;
-/// Minimum age of a chapter before its attack data is erased. Strikes count for a minute, and which
-/// ones count depends on events of the minute before. After this time no state depends on them.
+/// Minimum age of a chapter before its attack data is erased. Failed authentications count for a
+/// minute, and which ones count depends on events of the minute before. After this time no state
+/// depends on them.
 pub const KEPT_AT_LEAST: Duration = Duration::from_secs(180);
 /// Bytes of an Ed25519 signature (RFC 8032).
 const SIGNATURE_BYTES: usize = 64;

@@ -17,12 +17,13 @@ use crate::address::{canonical, special};
 use crate::decide::{Model, Rejection, Times};
 use crate::digest::{Canonical, CanonicalHasher};
 
-/// Maximum hosts, removed ones included: a hosting cluster has tens, and ids are never reused.
+/// The maximum number of hosts, removed ones included: a hosting cluster has tens, and ids are
+/// never reused.
 pub const MAX_HOSTS: usize = 4_096;
-/// Maximum members of a cluster: heartbeats and pings go from each host to every other, and no site
-/// has more hypervisors in one cluster.
+/// The maximum number of members of a cluster: heartbeats and pings go from each host to every
+/// other, and no site has more hypervisors in one cluster.
 pub const MAX_MEMBERS: usize = 31;
-/// Maximum addresses of one host.
+/// The maximum number of addresses of one host.
 pub const MAX_ADDRESSES_OF_HOST: usize = 64;
 
 /// ```text

@@ -26,8 +26,8 @@ use crate::digest::{Canonical, CanonicalHasher};
 /// The maximum and default lifetime of a token: long enough to type it on another machine.
 pub const MAX_JOIN_TOKEN_SECONDS: u64 = 900;
 const LONGEST: Duration = Duration::from_secs(MAX_JOIN_TOKEN_SECONDS);
-/// Maximum tokens, used and void ones included until they are forgotten: more than hosts that join
-/// within an hour.
+/// The maximum number of tokens, used and void ones included until they are forgotten: more than
+/// hosts that join within an hour.
 pub const MAX_JOIN_TOKENS: usize = 256;
 /// How long a token is kept after it expires: a late host gets the reason for its refusal, and one
 /// that missed the answer can still learn its id.

@@ -1,4 +1,4 @@
-//! The cluster's licence. It limits which hosts may join, and once it has expired, new virtual
+//! The cluster's licence. It limits which hosts may join, and once it has expired, new
 //! servers and schedules. No rule of protection reads it.
 //!
 //! ```text

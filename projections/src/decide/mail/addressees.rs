@@ -14,22 +14,23 @@ use super::{customers, rules};
 use crate::alert_kinds::AlertKind;
 use crate::decide::{ADMINISTRATOR, Accounts, Compute, Model, User, Server, rate_limited_customers, plain_email};
 
-/// The most customers who are mailed about one change of alerts; an entry holds 1,024 events.
+/// The maximum number of customers that are mailed about one change of alerts, since an entry holds
+/// only 1,024 events.
 const MAX_CUSTOMERS: usize = 512;
 
-/// Whether a customer is told that an alert has begun or ended. He hears of the troubles of his own
-/// servers, and of a host's only if that leaves a server of his down.
+/// Whether a customer is notified that an alert has begun or ended. Customers get the alerts about
+/// their own servers, and an alert about a host only if it leaves one of their servers down.
 fn concerns_customer(
     compute: &Compute,
     alert: &Alert, is_beginning: bool,
     customer: &str,
     now: Timestamp,
 ) -> bool {
-    let mut own = alert.servers.iter().filter(|server| server.customer == customer);
+    let mut customer_servers = alert.servers.iter().filter(|server| server.customer == customer);
     if alert.subject.kind == SubjectKind::Server {
         // The end of an outage has a mail of its own.
         let is_outage = AlertKind::of(alert).and_then(AlertKind::outage).is_some();
-        return own.next().is_some() && (is_beginning || !is_outage);
+        return customer_servers.next().is_some() && (is_beginning || !is_outage);
     }
     let stays_down = |server: &Server| {
         server.is_on
@@ -39,7 +40,7 @@ fn concerns_customer(
     };
     is_beginning
         && alert.severity == Severity::Critical
-        && own.filter_map(|server| compute.server(server.id)).any(stays_down)
+        && customer_servers.filter_map(|server| compute.server(server.id)).any(stays_down)
 }
 
 /// Whether a user may get mails about alerts: about all of them, or about those of own servers.
@@ -51,10 +52,11 @@ pub fn may_get_alerts(accounts: &Accounts, user: &User) -> bool {
 }
 
 impl Mail {
-    /// When the mail server last accepted a mail, unless it takes none now, or one to the provider
-    /// has failed or was put off since.
+    /// When the mail server last accepted a mail. `None` if it accepts none at present, or if a
+    /// mail to the provider has failed or was deferred since.
     pub fn proven_at(&self) -> Option<Timestamp> {
-        self.last_success().filter(|_| self.outbox.queue(Channel::Mail).held_up() == 0)
+        if 0 < self.outbox.queue(Channel::Mail).held_up() { return None; }
+        self.last_success()
     }
 
     fn last_success(&self) -> Option<Timestamp> {
@@ -65,23 +67,24 @@ impl Mail {
         self.accepted_at.filter(|at| failed_at < Some(*at))
     }
 
-    /// When the webhook last took a message, unless one has failed since.
+    /// When the webhook last accepted a message, unless one has failed since.
     pub fn webhook_proven_at(&self) -> Option<Timestamp> {
-        self.webhook_accepted_at.filter(|_| self.outbox.queue(Channel::Webhook).held_up() == 0)
+        if 0 < self.outbox.queue(Channel::Webhook).held_up() { return None; }
+        self.webhook_accepted_at
     }
 
-    /// The result of a test of the webhook, if the log has another.
+    /// The event for a test of the webhook, if its result differs from the one in the log.
     pub(super) fn webhook_test_event(&self, tested: WebhookTested) -> Option<Event> {
         (self.webhook_accepted_at.is_some() != tested.is_accepted).then(|| tested.into())
     }
 
-    /// Whether a test mail proves what the log does not know yet.
+    /// Whether a successful test mail is new information for the log.
     pub(super) fn is_unrecorded(&self, tested: &MailTested) -> bool {
         self.server.as_ref().is_some_and(|server| server.host == tested.server)
             && self.last_success().is_none()
     }
 
-    /// A refused test mail, if the log has its server as proven.
+    /// The event for a refused test mail, if the log still has the mail server as working.
     pub(super) fn refusal_event(&self, refused: MailTestRefused) -> Option<Event> {
         let is_current = self.server.as_ref().is_some_and(|server| server.host == refused.server);
         (is_current && self.accepted_at.is_some()).then(|| refused.into())
@@ -102,6 +105,7 @@ impl Mail {
 
     /// The provider's addresses that get mails about alerts, if there is a mail server.
     pub fn alert_addresses(&self, accounts: &Accounts, compute: &Compute) -> Vec<String> {
+        if !self.notifications.is_enabled { return Vec::new(); }
         let has_left = |user: &User| self.alert_choices.get(&user.id) == Some(&false);
         let listed = self
             .notifications
@@ -118,11 +122,12 @@ impl Mail {
         let users = users.take(rules::MAX_SUBSCRIBERS).map(|user| &user.profile.email);
         // An address that is written in two ways gets one mail.
         let all = BTreeMap::from_iter(users.chain(listed).map(|address| (plain_email(address), address)));
-        all.into_values().filter(|_| self.notifications.is_enabled).cloned().collect()
+        all.into_values().cloned().collect()
     }
 
-    /// One mail about the entry's first event for each customer that it concerns, if his users have
-    /// chosen alerts. An address gets them only once its user has signed in, since it may be a stranger's.
+    /// One mail about the entry's first event for each affected customer whose users have chosen
+    /// alerts. An address gets them only once its user has signed in, since it may belong to an
+    /// outsider.
     fn mails_for_customers(
         &self,
         accounts: &Accounts,
@@ -154,7 +159,7 @@ impl Mail {
 }
 
 impl Model {
-    /// Mails to the customers who are to hear of the beginning or the end of these alerts.
+    /// The mails that notify customers of the beginning or the end of these alerts.
     pub(super) fn alert_mails_for_customers(
         &self,
         alerts: &[Alert],
@@ -181,7 +186,7 @@ impl Model {
             .then(|| self.mail.mails_for_customers(&self.accounts, |mail| mail == customer).pop())?
     }
 
-    /// Mails to those of the provider who get alerts, if there are any.
+    /// The mails to the provider's addresses that get alerts, if there are any.
     pub(in crate::decide) fn mail_to_provider(&self, topics: Vec<Topic>) -> Option<MessagesQueued> {
         let addresses = self.mail.alert_addresses(&self.accounts, &self.compute);
         (!topics.is_empty() && self.mail.is_notifying() && !addresses.is_empty())

@@ -15,14 +15,14 @@ use serde::{Deserialize, Serialize};
 use crate::alert_kinds::{AlertKind, FRAUD_LASTS, TEST_AGAIN, fits_an_event};
 use crate::decide::{Model, Refused, SYSTEM};
 
-/// The most open alerts. Each host may open a quarter of them, so that it cannot crowd out others.
+/// The maximum number of open alerts. Each host may open a quarter of them, so that it cannot crowd
+/// out others.
 const MAX_OPEN_ALERTS: usize = 4_096;
-/// The most ended alerts that are remembered.
 const MAX_ENDED_ALERTS: usize = 500;
 /// The longest silence: 30 days.
 pub const MAX_SILENCE_SECONDS: u32 = 30 * 86_400;
-/// The mails about one customer's servers within [`RATE_LIMIT_WINDOW`], after which no further alert
-/// about them is told. The end of an alert that was told is always told.
+/// The maximum number of mails about one customer's servers within [`RATE_LIMIT_WINDOW`]. Further
+/// alerts are not mailed, but the end of an alert that was mailed always is.
 pub const ALERT_MAILS_PER_CUSTOMER: usize = 8;
 const RATE_LIMIT_WINDOW: Duration = Duration::from_secs(3_600);
 /// How long a dismissal is remembered, so that the alert's host can forget the failure.
@@ -32,8 +32,8 @@ const DISMISSAL_LASTS: Duration = Duration::from_secs(3_600);
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OpenAlert {
     pub alert: Alert,
-    /// Whether no message has gone out: it has been silenced from its beginning, or its customer's
-    /// ration was used up.
+    /// Whether no message has been sent, because the alert was silenced from its beginning or its
+    /// customer had reached the rate limit.
     #[serde(rename = "is_untold")]
     pub is_unnotified: bool,
 }
@@ -42,7 +42,7 @@ pub struct OpenAlert {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Alerts {
     open: BTreeMap<String, OpenAlert>,
-    /// Each with its end, the oldest first.
+    /// The ended alerts with the times of their ends, the oldest first.
     ended: VecDeque<(Alert, Timestamp)>,
     /// The end of each silence, by the alert's id. It also holds if the alert ends and comes back.
     silences: BTreeMap<String, Timestamp>,
@@ -59,7 +59,6 @@ impl Alerts {
         self.open.values()
     }
 
-    /// The open alert with this id.
     pub fn get(&self, id: &str) -> Option<&OpenAlert> {
         self.open.get(id)
     }
@@ -74,7 +73,6 @@ impl Alerts {
         self.silences.get(id).copied().filter(|until| now < *until)
     }
 
-    /// Whether any dismissal is remembered.
     pub fn has_dismissals(&self) -> bool {
         !self.dismissals.is_empty()
     }
@@ -89,8 +87,8 @@ impl Alerts {
         self.dismissals.get(id).is_some_and(|at| since <= *at)
     }
 
-    /// Whether raising an alert changes something: it is not open, what kept its beginning from
-    /// being told is over, or its advice is another.
+    /// Whether raising an alert changes something: it is not open, its withheld notification can be
+    /// sent now, or its remedy has changed.
     pub fn is_unrecorded(&self, alert: &Alert, now: Timestamp) -> bool {
         // The name of a disk that has gone missing may be another disk's after the next boot.
         let lacks_disk = |other_alert: &Alert| {
@@ -102,7 +100,7 @@ impl Alerts {
         })
     }
 
-    /// The customers whose ration of alert mails is used up.
+    /// The customers that have reached the rate limit for alert mails.
     pub fn rate_limited(&self, now: Timestamp) -> impl Iterator<Item = &String> {
         self.notified.keys().filter(move |customer| self.is_rate_limited(customer, now))
     }
@@ -135,14 +133,16 @@ impl Alerts {
         AlertsRaised { alerts, is_silenced }: &AlertsRaised,
         at: Timestamp,
     ) {
-        self.count_mail(alerts.iter().filter(|_| !is_silenced).filter_map(customer_of), at);
+        let mailed: &[Alert] = if *is_silenced { &[] } else { alerts };
+        self.count_mail(mailed.iter().filter_map(customer_of), at);
         for alert in alerts {
             self.open.insert(alert.id.clone(), OpenAlert { alert: alert.clone(), is_unnotified: *is_silenced });
         }
     }
 
     pub(super) fn apply_ended(&mut self, ended: &AlertsEnded, at: Timestamp) {
-        self.count_mail(ended.alerts.iter().filter(|_| !ended.is_silenced).filter_map(customer_of), at);
+        let mailed: &[Alert] = if ended.is_silenced { &[] } else { &ended.alerts };
+        self.count_mail(mailed.iter().filter_map(customer_of), at);
         let closed = ended.alerts.iter().filter_map(|alert| self.open.remove(&alert.id));
         self.ended.extend(closed.map(|open| (open.alert, at)));
         self.ended.drain(..self.ended.len().saturating_sub(MAX_ENDED_ALERTS));
@@ -159,13 +159,15 @@ impl Alerts {
     }
 }
 
-/// The customer who can cause an alert at will, since it is about a server of his.
+/// The customer that owns the alert's server, and so could cause the alert at will.
 fn customer_of(alert: &Alert) -> Option<&str> {
-    let server = alert.servers.first().filter(|_| alert.subject.kind == SubjectKind::Server)?;
+    if alert.subject.kind != SubjectKind::Server { return None; }
+    let server = alert.servers.first()?;
     Some(server.customer.as_str()).filter(|customer| *customer != SYSTEM)
 }
 
-/// Raises those of a host's alerts that are news. A host repeats them until they are in the log.
+/// Raises those of a host's alerts that the log lacks. A host repeats them until they are in the
+/// log.
 pub(super) fn raise(model: &Model, host: HostId, mut alerts: Vec<Alert>, now: Timestamp) -> Vec<Event> {
     let known = &model.mail.alerts;
     let mut ids = BTreeSet::new();
@@ -213,7 +215,7 @@ pub(super) fn silence(
     Ok((is_silenced || 0 < silenced.seconds).then(|| silenced.into()))
 }
 
-/// Ends an alert that rests on what is remembered.
+/// Ends an alert that rests on remembered failures.
 pub(super) fn dismiss(
     model: &Model,
     host: HostId,
@@ -234,7 +236,7 @@ pub(super) fn dismiss(
     Ok(events)
 }
 
-/// A sensor-only host speaks only of itself and of the telephone systems that it watches.
+/// A sensor-only host may report only on itself and on the telephone systems that it watches.
 fn may_report(model: &Model, host: HostId, alert: &Alert) -> bool {
     !model.is_sensor_only(host)
         || (alert.reporter == Some(host)
@@ -242,8 +244,8 @@ fn may_report(model: &Model, host: HostId, alert: &Alert) -> bool {
             && matches!(alert.subject.kind, SubjectKind::Host | SubjectKind::System))
 }
 
-/// The events for alerts that begin or end: those that are told, with their messages, and then the
-/// silenced ones.
+/// The events for alerts that begin or end: first the notified ones with their messages, and then
+/// the silenced ones.
 fn with_messages(
     model: &Model,
     mut alerts: Vec<Alert>,

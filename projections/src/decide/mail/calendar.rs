@@ -19,7 +19,8 @@ pub struct Day(pub u32);
 impl Day {
     /// Reads a date such as `2026-03-29`.
     pub fn parse(text: &str) -> Option<Self> {
-        let date = NaiveDate::parse_from_str(text, "%Y-%m-%d").ok().filter(|_| text.len() == 10)?;
+        if text.len() != "YYYY-MM-DD".len() { return None; }
+        let date = NaiveDate::parse_from_str(text, "%Y-%m-%d").ok()?;
         u16::try_from(date.to_epoch_days()).ok().map(|days| Self(days.into()))
     }
 
@@ -66,7 +67,6 @@ impl fmt::Display for Day {
 pub struct Calendar(Tz);
 
 impl Calendar {
-    /// The time zone UTC.
     pub const UTC: Self = Self(Tz::UTC);
 
     /// Finds a time zone by its IANA name, ignoring case.

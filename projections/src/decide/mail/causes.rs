@@ -72,8 +72,8 @@ fn addresses_among(mail: &Mail, accounts: &Accounts, wants: fn(MailChoice) -> bo
 }
 
 impl Mail {
-    /// Who gets what no block can mend: the configured recipients, even if mails for each attack
-    /// are off, and the users who chose those.
+    /// The addressees for problems that no block can solve: the configured recipients, even if
+    /// mails for each attack are off, and the users who chose those mails.
     pub(super) fn administrators(&self, accounts: &Accounts) -> Option<Addressees> {
         let mut addresses = BTreeSet::from_iter(addresses_among(self, accounts, |choice| choice.each_attack));
         addresses.extend(self.notifications.recipients.iter().cloned());
@@ -112,7 +112,7 @@ fn abuse_mail(model: &Model, kind: Abuse, system: IpAddr, at: Timestamp) -> Opti
         return None;
     }
     let topics = vec![Topic::Abuse { ordinal: 0, kind, system }];
-    // In a cluster with defaults, all who get alerts hear of it too.
+    // In a cluster with defaults, the addresses that get alerts are notified too.
     let others =
         model.compute.defaults().map(|_| model.mail.alert_addresses(&model.accounts, &model.compute));
     let mut addresses = BTreeSet::from_iter(others.into_iter().flatten());
@@ -135,7 +135,7 @@ fn attack_mails(model: &Model, events: &[Event], at: Timestamp) -> Option<Messag
         // The source is erasable attack data and must not be in the queued event, so attacks
         // without a block are grouped by their victim.
         let is_unrecorded = !model.verdict(attack.source, at).drops() && !model.mail.was_mailed(attack.source, at);
-        causes.extend(is_unrecorded.then_some((0, attack.victim)));
+        if is_unrecorded { causes.push((0, attack.victim)); }
     }
     causes.retain(|(_, group)| !is_known(*group) && !model.mail.was_mailed(*group, at));
     let topics: Vec<Topic> = (1..=left)

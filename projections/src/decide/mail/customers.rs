@@ -1,5 +1,5 @@
-//! The mails to customers about attacks on their own systems. Each partition has its own rate
-//! limit, so that attacks on one customer cost no other a mail.
+//! The mails to customers about attacks on their own systems. Each customer has its own rate limit,
+//! so that attacks on one customer do not suppress the mails of another.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
@@ -16,21 +16,22 @@ use super::outbox::{Channel, MAX_WAITING};
 use super::state::Mail;
 use crate::decide::{Accounts, Model, User, rate_limited_customers};
 
-/// The most users of one partition who get these mails.
+/// The maximum number of users of one customer who get these mails.
 pub(super) const MAX_SUBSCRIBERS: usize = 20;
-/// The most mails about attacks to one partition, and the time in which they count.
+/// The rate limits for one customer's mails about attacks: a number of mails and its time window.
 const RATE_LIMITS: [(usize, Duration); 2] = [(5, Duration::from_secs(600)), (MAX_A_DAY, DAY)];
 const MAX_A_DAY: usize = 20;
-/// The same for an address with which its user has not signed in: it may be a stranger's.
+/// The daily limit for an address whose user has not signed in with it, since it may belong to an
+/// outsider.
 const MAX_TO_UNUSED_ADDRESS: usize = 5;
 const DAY: Duration = Duration::from_secs(86_400);
 /// How long after a mail about an address no second one about it is sent.
 const REPEAT_AFTER: Duration = Duration::from_secs(3_600);
-/// These mails wait while so many others do. The rest of the queue is for those about accounts, and
-/// for the provider's.
+/// No such mail is queued while this many mails wait. The rest of the queue is reserved for mails
+/// about accounts and for the provider.
 const MAX_WAITING_BEFORE: usize = MAX_WAITING / 4;
 
-/// Who in a partition gets mails, and what it has had.
+/// The users of a customer who get mails, and the mails that the customer was sent.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 struct Subscription {
     users: BTreeSet<UserId>,
@@ -38,17 +39,17 @@ struct Subscription {
     last_summary: u32,
 }
 
-/// The partitions whose users have chosen mails.
+/// The customers whose users have chosen mails.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(super) struct Subscriptions(BTreeMap<String, Subscription>);
 
 impl Subscriptions {
-    /// The attackers that partitions were last mailed about.
+    /// The attackers that customers were last mailed about.
     pub(super) fn attacks_mut(&mut self) -> impl Iterator<Item = &mut (Timestamp, IpAddr)> {
         self.0.values_mut().flat_map(|subscription| &mut subscription.attacks)
     }
 
-    /// The number of users of a partition, other than this one, who get mails.
+    /// The number of users of a customer, other than this one, who get mails.
     pub(super) fn others(&self, customer: &str, user: UserId) -> usize {
         self.0.get(customer).map_or(0, |subscription| subscription.users.iter().filter(|id| **id != user).count())
     }
@@ -72,18 +73,19 @@ impl Subscriptions {
 }
 
 impl Mail {
-    /// Follows a user's choice and partitions. The first summary of a partition is the next one.
+    /// Follows a user's choice and customers. The first summary of a customer is the next one.
     pub(super) fn subscribe(&mut self, user: UserId, customers: &[String], at: Timestamp) {
-        self.subscriptions.0.values_mut().for_each(|subscription| _ = subscription.users.remove(&user));
+        for subscription in self.subscriptions.0.values_mut() { subscription.users.remove(&user); }
         let wants_any = self.choices.get(&user).is_some_and(|choice| *choice != MailChoice::default());
+        if !wants_any { return; }
         let Day(last_summary) = self.last_summary_due(at);
-        for customer in rate_limited_customers(customers).iter().filter(|_| wants_any) {
+        for customer in rate_limited_customers(customers) {
             let new = || Subscription { last_summary, ..Subscription::default() };
             self.subscriptions.0.entry(customer.clone()).or_insert_with(new).users.insert(user);
         }
     }
 
-    /// The summaries that are due for partitions.
+    /// The summaries that are due for customers.
     pub fn customer_summaries_due(&self, accounts: &Accounts, now: Timestamp) -> Vec<Topic> {
         let Day(day) = self.last_summary_due(now);
         let topics =
@@ -91,7 +93,7 @@ impl Mail {
         topics.filter(|topic| self.addressees_of_summary(accounts, topic, now).is_some()).collect()
     }
 
-    /// Who gets the summary of a partition; `None` if it is not due.
+    /// Who gets the summary of a customer; `None` if it is not due.
     pub(super) fn addressees_of_summary(
         &self,
         accounts: &Accounts,
@@ -108,7 +110,7 @@ impl Mail {
         Calendar::of(&self.notifications).last_due(self.notifications.daily_minute, now)
     }
 
-    /// The users of a partition who want a kind of mail and may have it now.
+    /// The users of a customer who want a kind of mail and may have it now.
     pub(super) fn subscribers(
         &self,
         accounts: &Accounts,
@@ -117,12 +119,13 @@ impl Mail {
         now: Timestamp,
     ) -> Option<Addressees> {
         let has_room = self.outbox.queue(Channel::Mail).waiting().len() < MAX_WAITING_BEFORE;
-        let own = self.subscriptions.0.get(customer).filter(|_| has_room && self.is_notifying())?;
+        if !has_room || !self.is_notifying() { return None; }
+        let subscription = self.subscriptions.0.get(customer)?;
         let may_know = |user: &&User| {
             user.is_active() && accounts.rights_of(user, None).require_in(customer, Privilege::SipRead).is_ok()
         };
-        let chosen = own.users.iter().filter(|id| self.choices.get(id).copied().is_some_and(wants));
-        let today = own.attacks.iter().filter(|(at, _)| now.since(*at) < DAY).count();
+        let chosen = subscription.users.iter().filter(|id| self.choices.get(id).copied().is_some_and(wants));
+        let today = subscription.attacks.iter().filter(|(at, _)| now.since(*at) < DAY).count();
         let users = chosen
             .filter_map(|id| accounts.user(*id))
             .filter(|user| user.has_used_address || today < MAX_TO_UNUSED_ADDRESS)

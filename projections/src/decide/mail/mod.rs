@@ -1,5 +1,9 @@
-//! Mail and webhook messages: their settings, what causes one, and the outbox in which it waits.
-//! See docs/internals/log.md.
+//! Mail and webhook messages: their settings, the events that cause them, and the outbox in which
+//! they wait. See docs/internals/log.md.
+//!
+//! [`Mail`] is the state, folded from the log. A message is queued in the same entry as its cause,
+//! so a crash cannot keep one and lose the other. A host *claims* a message in the log before
+//! sending it, so that no other host sends it at the same time.
 
 mod addressees;
 mod alerts;

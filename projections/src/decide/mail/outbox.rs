@@ -19,14 +19,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::decide::{User, rate_limited_customers};
 
-/// The most messages that wait in one queue. With one more, the oldest counts as failed:
-/// a customer's before the provider's.
+/// The maximum number of waiting messages in one queue. Beyond that the oldest counts as failed, a
+/// customer's before the provider's.
 pub const MAX_WAITING: usize = 10_000;
-/// The most failed messages that are kept for a retry.
+/// The maximum number of failed messages that are kept for a retry.
 const MAX_FAILED: usize = 1_000;
 /// How long a failed message is kept: a mistyped address must not need attention for ever.
 const FAILED_KEPT_FOR: Duration = Duration::from_secs(7 * 86_400);
-/// The most sent messages that are kept for display.
+/// The maximum number of sent messages that are kept for display.
 const MAX_SENT: usize = 100;
 /// The retry delay after a first failure. It doubles with each further failure.
 const FIRST_RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -34,9 +34,10 @@ const FIRST_RETRY_DELAY: Duration = Duration::from_secs(1);
 const MAX_QUEUE_RETRY_DELAY: Duration = Duration::from_secs(300);
 /// The longest retry delay of a single message, such as one for a full mailbox.
 const MAX_MESSAGE_RETRY_DELAY: Duration = Duration::from_secs(3_600);
-/// The longest pause that a server can ask for. An alarm must not wait for a day on its word.
+/// The longest pause that a mail server or webhook can request. An alert must not wait for a day
+/// just because the receiver says so.
 pub const MAX_DEFERRAL: Duration = Duration::from_secs(3_600);
-/// After this many attempts, later messages to the webhook may overtake one that it fails at.
+/// After this many failed attempts at a webhook message, later messages may overtake it.
 pub const ATTEMPTS_IN_ORDER: u32 = 3;
 /// How long a host's exclusive right to send a message lasts: longer than any attempt may take.
 const CLAIM_TIMEOUT: Duration = Duration::from_secs(300);
@@ -44,14 +45,12 @@ const CLAIM_TIMEOUT: Duration = Duration::from_secs(300);
 /// How a message is delivered. Each channel has its own queue, so that neither delays the other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Channel {
-    /// To the mail server.
     Mail,
-    /// To the webhook, in the order of the log.
+    /// Webhook messages are sent in the order of the log.
     Webhook,
 }
 
 impl Channel {
-    /// Both channels.
     pub const ALL: [Self; 2] = [Self::Mail, Self::Webhook];
 
     /// The name in API, console and command line.
@@ -74,9 +73,7 @@ impl Channel {
 /// A mail to one address, or a message to the webhook.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Message {
-    /// The number that identifies the message.
     pub number: MessageNumber,
-    /// What the message is about.
     pub topic: Topic,
     /// The e-mail address; `None`: the webhook.
     pub to: Option<String>,
@@ -86,7 +83,6 @@ pub struct Message {
     pub is_for_customer: bool,
     /// The log entry that queued the message. It also holds the event that caused it.
     pub index: LogIndex,
-    /// When the message was queued.
     pub queued_at: Timestamp,
     /// The number of delivery attempts so far.
     pub attempts: u32,
@@ -105,7 +101,6 @@ pub struct Message {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Claim {
     pub host: HostId,
-    /// When the host claimed the message.
     pub at: Timestamp,
 }
 
@@ -132,7 +127,7 @@ pub struct Queue {
     waiting: BTreeMap<MessageNumber, Message>,
     failed: VecDeque<Message>,
     sent: VecDeque<Message>,
-    /// How often in a row the server has failed.
+    /// The number of consecutive failures of the mail server or webhook.
     #[serde(rename = "setbacks")]
     consecutive_failures: u32,
     paused_until: Timestamp,
@@ -161,12 +156,12 @@ impl Queue {
         self.paused_until
     }
 
-    /// Why the server takes no messages.
+    /// Why the mail server or webhook accepts no messages.
     pub const fn error(&self) -> Option<&Text> {
         self.error.as_ref()
     }
 
-    /// How many messages wait because the server takes none.
+    /// The number of messages that wait because the mail server or webhook accepts none.
     pub fn held_up(&self) -> usize {
         if self.error.is_some() { self.waiting.len() } else { 0 }
     }
@@ -208,7 +203,7 @@ impl Queue {
                 // error.
                 message.due = self.paused_until;
                 let old: Vec<_> = self.waiting().filter(|old| is_old(old)).map(|old| old.number).collect();
-                old.into_iter().for_each(|number| self.give_up(number, reason, at));
+                for number in old { self.give_up(number, reason, at); }
             }
             FailureScope::Message if !is_old(message) => {
                 message.due = at.after(retry_delay(message.attempts).min(MAX_MESSAGE_RETRY_DELAY));
@@ -222,7 +217,7 @@ impl Queue {
         self.consecutive_failures = 0;
         self.paused_until = Timestamp::ZERO;
         self.error = None;
-        self.waiting.values_mut().for_each(|message| message.due = message.due.min(at));
+        for message in self.waiting.values_mut() { message.due = message.due.min(at); }
     }
 }
 
@@ -235,7 +230,6 @@ pub struct Outbox {
 }
 
 impl Outbox {
-    /// The queue of a channel.
     pub const fn queue(&self, channel: Channel) -> &Queue {
         match channel {
             Channel::Mail => &self.mail,
@@ -248,8 +242,9 @@ impl Outbox {
         self.mail.waiting.get(&number).or_else(|| self.webhook.waiting.get(&number))
     }
 
-    /// The message to try now: the mail that is due longest, or the webhook's oldest message. New
-    /// mails of the provider go first; one that has failed could hold up all others.
+    /// The message to try now: the mail that has been due longest, or the webhook's oldest message.
+    /// The provider's mails go first, but only if they are new, since one that has failed could
+    /// hold up all others.
     pub fn next(
         &self,
         channel: Channel,
@@ -378,7 +373,7 @@ impl Outbox {
     pub(super) fn forget_attackers(&mut self, last: LogIndex) {
         for Queue { waiting, failed, sent, .. } in [&mut self.mail, &mut self.webhook] {
             let all = waiting.values_mut().chain(failed).chain(sent);
-            all.filter(|message| message.index <= last).for_each(|message| message.topic.forget_attacker());
+            for message in all.filter(|message| message.index <= last) { message.topic.forget_attacker(); }
         }
     }
 

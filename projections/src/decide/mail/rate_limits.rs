@@ -1,5 +1,6 @@
-//! Rations the mails that customers cause about their accounts. A customer chooses their address
-//! and some of their text, and they share the outbox and the mail server with the provider's.
+//! Rate limits for the mails that customers cause about their accounts. A customer chooses the
+//! address and some of the text of these mails, and they share the outbox and the mail server with
+//! the provider's.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,17 +13,19 @@ use super::outbox::{Channel, MAX_WAITING};
 use super::state::Mail;
 use crate::decide::{Accounts, Model, Refused, Rights, SYSTEM, User, rate_limited_customers, quoted};
 
-/// The most mails a day to an address with which no user has signed in.
+/// The maximum number of mails a day to an address with which no user has signed in.
 const MAX_TO_UNUSED_ADDRESS: usize = 5;
-/// The most mails a day to an address with which its user has signed in.
+/// The maximum number of mails a day to an address with which its user has signed in.
 const MAX_TO_USED_ADDRESS: usize = 30;
-/// The mails a day of a partition: so many, and [`MAILS_PER_USER`] for each of its users. Used
-/// addresses may take as many again, so that a flood of invitations hides no security change.
+/// A customer may cause this many mails a day, plus [`MAILS_PER_USER`] for each of its users.
+/// Addresses with which a user has signed in may get as many again, so that a flood of invitations
+/// hides no security change.
 const MAILS_PER_CUSTOMER: usize = 100;
 const MAILS_PER_USER: usize = 3;
-/// Customers cause no mail while so many wait. The rest of the queue is the provider's.
+/// Customers can cause no mail while this many wait. The rest of the queue is reserved for the
+/// provider.
 const MAX_WAITING_FOR_CUSTOMERS: usize = MAX_WAITING / 2;
-/// The most addresses that are counted in a day: two for each user of a full cluster.
+/// The maximum number of addresses that are counted in a day: two for each user of a full cluster.
 const MAX_ADDRESSES: usize = 40_000;
 
 /// The mails that were queued for customers' users on one day of UTC.
@@ -47,7 +50,8 @@ impl CustomerMails {
         }
     }
 
-    /// The one of a customer's partitions that pays for a mail, with its count.
+    /// The user's customer with the fewest mails, against which the next mail is counted, and its
+    /// count.
     fn least_used_customer<'a>(&self, user: &'a User) -> Option<(usize, &'a String)> {
         let customers = rate_limited_customers(&user.profile.customers).iter();
         customers.map(|name| (self.by_customer.get(name).copied().unwrap_or_default(), name)).min()
@@ -59,7 +63,7 @@ impl CustomerMails {
 }
 
 impl Mail {
-    /// Refuses a mail about a customer's account for which no ration is left.
+    /// Refuses a mail about the account of a customer's user if it would exceed a rate limit.
     pub(super) fn check_rate_limit(
         &self,
         accounts: &Accounts,
@@ -77,7 +81,7 @@ impl Mail {
             (MAX_TO_UNUSED_ADDRESS, of_customer)
         };
         let waiting = self.outbox.queue(Channel::Mail).waiting().len();
-        // A busy partition stops sooner, and so leaves room for the quiet ones.
+        // A busy customer is stopped sooner, which leaves space in the queue for the quiet ones.
         let is_crowded = MAX_WAITING_FOR_CUSTOMERS <= waiting + count.min(waiting);
         let reason = if today.by_address.get(address).is_some_and(|sent| of_address <= *sent) {
             format!("{} has had its {of_address} mails of today; try again tomorrow", quoted(address))
@@ -108,9 +112,9 @@ pub(super) fn account_of<'a>(queued: &MessagesQueued, accounts: &'a Accounts) ->
     addresses.iter().find_map(|address| accounts.user_by_email(address))
 }
 
-/// Removes the mail beyond a ration from a decision, whose last event queues it. The change itself
-/// stays: a suspension must work while the mail server is down. Only a request for log-in details,
-/// which has no other effect, is refused. The provider's requests are not rationed.
+/// Removes the mails that exceed a rate limit from a decision, whose last event queues them. The
+/// change itself stays: a suspension must work while the mail server is down. Only a request for
+/// log-in details, which has no other effect, is refused. The provider's requests are exempt.
 pub(in crate::decide) fn rate_limit_account_mail(
     model: &Model,
     caller: Option<&Rights>,
@@ -120,7 +124,8 @@ pub(in crate::decide) fn rate_limit_account_mail(
     let Some(Event::Mail(event)) = events.last_mut() else { return Ok(()) };
     let MailEvent::Queued(queued) = &mut **event else { return Ok(()) };
     let is_provider = caller.is_some_and(|rights| rights.reaches(SYSTEM));
-    let Some(user) = account_of(queued, &model.accounts).filter(|_| !is_provider) else { return Ok(()) };
+    if is_provider { return Ok(()); }
+    let Some(user) = account_of(queued, &model.accounts) else { return Ok(()) };
     let Addressees::Mail(addresses) = &mut queued.to else { return Ok(()) };
     let check = |address: &String| model.mail.check_rate_limit(&model.accounts, user, address, now);
     if matches!(queued.topics.first(), Some(Topic::Login { .. })) {

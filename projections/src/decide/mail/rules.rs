@@ -15,8 +15,8 @@ use super::settings::{checked_notifications, checked_server};
 use crate::decide::access::reach::allow;
 use crate::decide::{Command, Model, Refused, Rejection, Rights, Times, User};
 
-/// The most users who get notifications besides the recipients, so that all addresses fit into one
-/// event.
+/// The maximum number of users who get notifications besides the recipients, so that all addresses
+/// fit into one event.
 pub(super) const MAX_SUBSCRIBERS: usize = 200;
 
 /// Turns a requested mail event into the events to log, or refuses it.
@@ -31,7 +31,7 @@ pub(in crate::decide) fn decide(
     let rights = rights.transpose()?.unwrap_or_else(Rights::all);
     let mail = &model.mail;
     let require_host_caller = || allow(credential.is_none(), "only a host reports that");
-    let own = |attempt: Attempt| {
+    let message_of_attempt = |attempt: Attempt| {
         require_host_caller()
             .and(allow(attempt.host == command.origin.host, "a host reports only its own attempts"))?;
         Ok::<_, Refused>(mail.outbox.waiting(attempt.message))
@@ -67,15 +67,15 @@ pub(in crate::decide) fn decide(
         }
         // A host repeats claims and results until they are confirmed, so a late one is ignored, not
         // refused.
-        MailEvent::Claimed(claimed) => own(claimed.attempt)?
+        MailEvent::Claimed(claimed) => message_of_attempt(claimed.attempt)?
             .filter(|message| message.attempts.checked_add(1) == Some(claimed.attempt.number))
             .filter(|message| message.is_free(|host| model.host_is_active(host) == Some(true), now.log))
             .map(|_| claimed.into()),
-        MailEvent::Sent(sent) => own(sent.attempt)?.map(|_| sent.into()),
-        MailEvent::Failed(failed) => own(failed.attempt)?
+        MailEvent::Sent(sent) => message_of_attempt(sent.attempt)?.map(|_| sent.into()),
+        MailEvent::Failed(failed) => message_of_attempt(failed.attempt)?
             .filter(|message| message.attempt() == Some(failed.attempt))
             .map(|_| failed.into()),
-        MailEvent::Deferred(deferred) => own(deferred.attempt)?
+        MailEvent::Deferred(deferred) => message_of_attempt(deferred.attempt)?
             .filter(|message| message.attempt() == Some(deferred.attempt))
             .map(|_| deferred.into()),
         MailEvent::AlertsRaised(raised) => {
@@ -148,13 +148,13 @@ fn choose_alerts(
     Ok(is_new.then(|| AlertMailsChosen { user: user.person(), is_wanted }.into()))
 }
 
-/// Refuses one more user who gets notifications: of the provider, or of one of the user's
-/// partitions.
+/// Refuses another subscriber if the provider, or one of the user's customers, has reached its
+/// limit.
 fn check_room(model: &Model, user: &User) -> Result<(), Refused> {
     use super::customers::MAX_SUBSCRIBERS as MAX_OF_CUSTOMER;
-    let own = crate::decide::rate_limited_customers(&user.profile.customers);
+    let customers = crate::decide::rate_limited_customers(&user.profile.customers);
     if let Some(full) =
-        own.iter().find(|name| MAX_OF_CUSTOMER <= model.mail.subscriptions.others(name, user.id))
+        customers.iter().find(|name| MAX_OF_CUSTOMER <= model.mail.subscriptions.others(name, user.id))
     {
         let detail = format!("{MAX_OF_CUSTOMER} users of {full} get notifications, which is the limit");
         return Err(Refused::Conflict("list_full", detail));
@@ -164,7 +164,7 @@ fn check_room(model: &Model, user: &User) -> Result<(), Refused> {
     let others = chosen.filter_map(|(id, _)| model.accounts.user(*id));
     let of_provider =
         others.filter(|other| crate::decide::rate_limited_customers(&other.profile.customers).is_empty());
-    if own.is_empty() && MAX_SUBSCRIBERS <= of_provider.count() {
+    if customers.is_empty() && MAX_SUBSCRIBERS <= of_provider.count() {
         return Err(Refused::Full("users who get notifications", MAX_SUBSCRIBERS));
     }
     Ok(())

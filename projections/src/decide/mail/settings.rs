@@ -11,7 +11,7 @@ use crate::decide::access::values::{check_email, check_text};
 use crate::decide::{Caller, Refused};
 use crate::url::WebUrl;
 
-/// Maximum recipients; for more, name a mailing list.
+/// The maximum number of recipients; for more, name a mailing list.
 const MAX_RECIPIENTS: usize = 32;
 /// The longest DNS name, in bytes.
 const MAX_HOST_NAME_BYTES: usize = 253;

@@ -1,4 +1,4 @@
-//! Who gets the mails about forgotten lines, and how often.
+//! Who gets the mails about devices with stale credentials, and how often.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,19 +10,19 @@ use serde::{Deserialize, Serialize};
 use super::state::Mail;
 use crate::decide::{Accounts, SYSTEM};
 
-/// The most mails of one partition within a day.
+/// The maximum number of mails of one customer within a day.
 const MAX_A_DAY: usize = 5;
-/// The shortest time between two of them. A sensor notes each line once in that time.
+/// The minimum time between two of these mails. A sensor reports each device once in that time.
 const PAUSE: Duration = Duration::from_secs(3_600);
 const DAY: Duration = Duration::from_secs(86_400);
 
-/// For each partition, when its mails of the last day were queued.
+/// For each customer, when its mails of the last day were queued.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(super) struct StaleDeviceMails(BTreeMap<String, Vec<Timestamp>>);
 
 impl StaleDeviceMails {
     pub(super) fn record(&mut self, customer: &str, at: Timestamp) {
-        self.0.values_mut().for_each(|times| times.retain(|mailed| at.since(*mailed) < DAY));
+        for times in self.0.values_mut() { times.retain(|mailed| at.since(*mailed) < DAY); }
         self.0.retain(|_, times| !times.is_empty());
         self.0.entry(customer.to_owned()).or_default().push(at);
     }
@@ -33,13 +33,13 @@ impl StaleDeviceMails {
 }
 
 impl Mail {
-    /// When the last mail about a partition's lines was queued.
+    /// When the last mail about a customer's stale devices was queued.
     pub(crate) fn stale_devices_mailed_at(&self, customer: &str) -> Timestamp {
         self.stale_device_mails.of(customer).last().copied().unwrap_or_default()
     }
 
-    /// Who gets a mail about forgotten lines: the partition's users who chose any mails, or else
-    /// the administrators. `None` if it is not due.
+    /// Who gets a mail about stale devices: the customer's users who chose any mails, or else the
+    /// administrators. `None` if no mail is due.
     pub(crate) fn addressees_of_stale_devices(
         &self,
         accounts: &Accounts,
@@ -58,8 +58,8 @@ impl Mail {
         {
             return None;
         }
-        let own =
+        let subscribers =
             self.subscribers(accounts, customer, |choice| choice.each_attack || choice.daily_summary, now);
-        own.or_else(|| self.administrators(accounts))
+        subscribers.or_else(|| self.administrators(accounts))
     }
 }

@@ -20,16 +20,17 @@ use super::rate_limits::{CustomerMails, account_of};
 use crate::decide::{Accounts, ApiToken, User, plain_email};
 use crate::digest::{Canonical, CanonicalHasher};
 
-/// The rate limits for mails about attacks: the most mails, and the time in which they count.
+/// The rate limits for mails about attacks: a number of mails and its time window.
 const RATE_LIMITS: [(usize, Duration); 2] = [(10, Duration::from_secs(600)), (MAX_ATTACK_MAILS_A_DAY, DAY)];
 const MAX_ATTACK_MAILS_A_DAY: usize = 100;
 /// How long after a mail about an address no second one about it is sent.
 const REPEAT_MAIL_INTERVAL: Duration = Duration::from_secs(3_600);
-/// The most mails a day about each kind of abuse. Mails about attacks do not count, so that a flood
-/// of them cannot hide a stolen account.
+/// The maximum number of mails a day about each kind of abuse. Mails about attacks do not count, so
+/// that a flood of them cannot hide a stolen account.
 const MAX_ABUSE_MAILS_A_DAY: usize = 24;
 const DAY: Duration = Duration::from_secs(86_400);
-/// The most daily summaries that are sent late after the cluster was down; older days get none.
+/// The maximum number of daily summaries that are sent late after the cluster was down; older days
+/// get none.
 const MAX_LATE_SUMMARIES: u32 = 7;
 /// How many days before an API token expires its owner is warned.
 const TOKEN_WARNING_DAYS: [u8; 3] = [1, 3, 14];
@@ -50,7 +51,7 @@ pub struct Mail {
     pub(super) alert_choices: BTreeMap<UserId, bool>,
     /// When the mail server last accepted a mail, or first a test mail, since it was set.
     pub(super) accepted_at: Option<Timestamp>,
-    /// When the webhook last took a message, unless one has failed since.
+    /// When the webhook last accepted a message, unless one has failed since.
     pub(super) webhook_accepted_at: Option<Timestamp>,
     /// The last [`MAX_ATTACK_MAILS_A_DAY`] attacks that were mailed.
     attacks: VecDeque<(Timestamp, IpAddr)>,
@@ -74,8 +75,8 @@ impl Mail {
     /// The notifications that a user wants. A user who has not chosen gets all of them if listed as
     /// a recipient, and otherwise none.
     pub fn choice_of(&self, user: &User) -> MailChoice {
-        let own = plain_email(&user.profile.email);
-        let is_listed = self.notifications.recipients.iter().any(|listed| plain_email(listed) == own);
+        let user_email = plain_email(&user.profile.email);
+        let is_listed = self.notifications.recipients.iter().any(|listed| plain_email(listed) == user_email);
         let usual = MailChoice { each_attack: is_listed, daily_summary: is_listed };
         self.choices.get(&user.id).copied().unwrap_or(usual)
     }

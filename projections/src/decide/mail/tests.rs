@@ -18,7 +18,7 @@ const HOUR: Duration = Duration::from_secs(3_600);
 #[test]
 fn ten_thousand_attackers_make_ten_mails_at_once_and_a_hundred_a_day() {
     let mut world = World::new();
-    (0..10_000).for_each(|number| world.attack(number, Sanction::Block));
+    for number in 0..10_000 { world.attack(number, Sanction::Block); }
     let is_last = |message: &Message| matches!(message.topic, Topic::Attack { is_last: true, .. });
     assert_eq!(world.mails().map(is_last).collect::<Vec<_>>(), [[false; 9].as_slice(), &[true]].concat());
     for number in 10_000..20_000 {
@@ -37,7 +37,7 @@ fn an_incident_has_one_mail_and_no_event_keeps_an_unblocked_source() {
         world.now = world.now.after(60 * SECOND);
         world.attack(1, sanction);
     }
-    (2..9).for_each(|number| world.attack(number, Sanction::Shape));
+    for number in 2..9 { world.attack(number, Sanction::Shape); }
     let group =
         |message: &Message| if let Topic::Attack { group, .. } = message.topic { Some(group) } else { None };
     assert_eq!(world.mails().filter_map(group).collect::<Vec<_>>(), [source(1), VICTIM]);
@@ -46,7 +46,7 @@ fn an_incident_has_one_mail_and_no_event_keeps_an_unblocked_source() {
 #[test]
 fn a_stolen_account_is_mailed_during_a_flood_once_an_hour_and_24_times_a_day() {
     let mut world = World::new();
-    (0..20).for_each(|number| world.attack(number, Sanction::Block));
+    for number in 0..20 { world.attack(number, Sanction::Block); }
     world.notify(|set| set.each_attack = false);
     let fraud = |world: &mut World, victim| {
         world.run(1, CommandBody::Observe(NoteObserved { victim, ..crate::samples::fraud() }.into()));
@@ -187,7 +187,7 @@ fn a_failed_mail_is_forgotten_after_a_week() {
 fn a_full_outbox_shows_its_oldest_as_failed() {
     let mut world = World::new();
     let topic = Topic::ReplicationRecovered { server: Text::default(), target: Text::default() };
-    (0..MAX_WAITING + 2).for_each(|_| world.queue(&topic));
+    for _ in 0..MAX_WAITING + 2 { world.queue(&topic); }
     let queue = world.model.mail.outbox.queue(Channel::Mail);
     assert_eq!(queue.waiting().len(), MAX_WAITING);
     assert_eq!(queue.failed().map(|message| message.number.get()).collect::<Vec<_>>(), [1, 2]);
@@ -325,7 +325,7 @@ fn a_full_outbox_gives_up_a_customers_mail_first() {
     let user = world.customer("bank", 1);
     world.invite(&user);
     let topic = Topic::ReplicationRecovered { server: Text::default(), target: Text::default() };
-    (5..MAX_WAITING).for_each(|_| world.queue(&topic));
+    for _ in 5..MAX_WAITING { world.queue(&topic); }
     let failed = world.model.mail.outbox.queue(Channel::Mail).failed();
     assert_eq!(failed.map(|message| message.user).collect::<Vec<_>>(), [Some(user.id)]);
 }
@@ -383,7 +383,7 @@ impl World {
         self.try_run(host, body).unwrap()
     }
 
-    /// Adds a user, and the partition if it is new.
+    /// Adds a user, and the customer if it is new.
     fn customer(&mut self, customer: &str, number: u128) -> Person {
         let customer = customer.to_owned();
         if !self.model.accounts.has_customer(&customer) {
@@ -403,7 +403,9 @@ impl World {
     /// Asks for log-in details until that is refused. Returns how many were queued.
     fn invite(&mut self, user: &Person) -> usize {
         let order = || CommandBody::mail(LoginMailOrdered { user: user.clone(), link: None });
-        (0..100).take_while(|_| self.try_run(1, order()).is_ok()).count()
+        let mut queued = 0;
+        while queued < 100 && self.try_run(1, order()).is_ok() { queued += 1; }
+        queued
     }
 
     fn try_run(&mut self, host: u64, body: CommandBody) -> Result<bool, Rejection> {

@@ -22,38 +22,39 @@ use crate::block_table::{Block, BlockTable};
 use crate::digest::{Canonical, CanonicalHasher};
 use crate::networks::{Listed, NetworkList};
 
-/// Maximum entries of the denylist. Most are single addresses with repeated, proven attacks. The
-/// kernel holds all of them.
+/// The maximum number of entries of the denylist. Most are single addresses with repeated, proven
+/// attacks. The kernel holds all of them.
 pub const MAX_DENIED: usize = 262_144;
-/// Maximum entries of the allowlist. Administrators enter them, and each lookup checks them first.
+/// The maximum number of entries of the allowlist. Administrators enter them, and each lookup
+/// checks them first.
 pub const MAX_ALLOWED: usize = 65_536;
 /// How long a dynamic block counts towards the permanent one.
 pub const HISTORY: Duration = Duration::from_secs(30 * 86_400);
-/// Maximum addresses with a history of dynamic blocks: as many as can be blocked. The one whose
-/// last block is oldest is dropped.
+/// The maximum number of addresses with a history of dynamic blocks: as many as can be blocked. The
+/// one whose last block is oldest is dropped.
 pub const MAX_HISTORIES: usize = crate::block_table::MAX_BLOCKED_ADDRESSES;
 
 /// While the denylist is full, automatic denials of this age end. Addresses change their owners.
 pub(crate) const DENIED_AT_LEAST: Duration = Duration::from_secs(365 * 86_400);
 
-/// Maximum dynamic blocks in one address's history: enough for the highest threshold.
+/// The maximum number of dynamic blocks in one address's history: enough for the highest threshold.
 const MAX_BLOCKS_REMEMBERED: usize = MAX_BLOCK_THRESHOLD as usize;
 
 /// Manual releases are remembered for a day, so that late reports of earlier attacks do not block
 /// the address again. The number exceeds what administrators release in that time.
 const RELEASES: Bound = Bound { kept_for: Duration::from_secs(86_400), most: 65_536 };
 /// Blocks of single ports are remembered for a day, so that the next one is longer. As many as
-/// there are sources with strikes.
+/// there are sources with failed authentications.
 const PORT_BLOCKS: Bound = Bound { kept_for: Duration::from_secs(86_400), most: 65_536 };
 
 /// A source, a system, and the one port that is blocked there.
 type AtSystem = (IpAddr, (IpAddr, Option<u16>));
 
-/// The terms of a block.
+/// What the decision model keeps about a block besides its end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Terms")]
 pub(crate) struct BlockDetail {
-    /// Its planned length.
+    /// The block's planned length.
     pub(crate) length: Duration,
     #[serde(rename = "strikes")]
     pub(crate) block_count: u32,
@@ -172,7 +173,7 @@ pub(crate) struct Addresses {
     released: ExpiringMap<IpAddr, ()>,
     /// How often in a row a port was blocked.
     port_blocks: ExpiringMap<(IpAddr, u16), u32>,
-    /// The same for blocks at one system.
+    /// How often in a row a source was blocked at one system.
     system_blocks: ExpiringMap<AtSystem, u32>,
 }
 
@@ -221,10 +222,11 @@ impl Addresses {
         self.automatic.iter().map(|(_, network)| *network)
     }
 
-    /// When the automatic denials end because the list is full, the first one first.
+    /// When the automatic denials end because the list is full, the earliest first.
     pub(crate) fn crowded_out(&self) -> impl Iterator<Item = (Timestamp, IpNet)> {
-        let all = self.automatic.iter().take_while(|_| MAX_DENIED <= self.denied.len());
-        all.map(|(since, network)| (since.after(DENIED_AT_LEAST), *network))
+        let is_full = MAX_DENIED <= self.denied.len();
+        let oldest = if is_full { self.automatic.iter() } else { std::collections::btree_set::Iter::default() };
+        oldest.map(|(since, network)| (since.after(DENIED_AT_LEAST), *network))
     }
 
     /// Forgets the blocks that began by `until`, except those that are in force at `now`.
@@ -279,11 +281,11 @@ impl Addresses {
     pub(crate) fn is_corroborated(
         &self,
         source: IpAddr,
-        (victims, hosts): (Seen<IpAddr>, Seen<HostId>),
+        victims: Seen<IpAddr>, hosts: Seen<HostId>,
         now: Timestamp,
     ) -> bool {
-        let history = self.histories.blocks.get(&source).filter(|_| 0 < self.blocks_counted(source, now));
-        history.is_some_and(|history| {
+        if self.blocks_counted(source, now) == 0 { return false; }
+        self.histories.blocks.get(&source).is_some_and(|history| {
             history.victims.and(victims) == Seen::Several || history.hosts.and(hosts) == Seen::Several
         })
     }
@@ -312,7 +314,7 @@ impl Addresses {
         }
     }
 
-    /// Notes the victim of a block whose source is a virtual server.
+    /// Notes the victim of a block whose source is a server.
     pub(crate) fn block_pair(&mut self, event: &AddressBlocked, at: Timestamp) {
         if let BlockReason::Attack { victim, .. } = event.reason
             && !event.scope.is_at_system()
@@ -350,20 +352,22 @@ impl Addresses {
         self.released.insert(source, (), RELEASES, at);
     }
 
-    /// Blocks stay behind a denial and apply again when it is removed.
+    /// Adds a denial. Blocks stay behind it, and apply again when it is removed.
     pub(crate) fn deny(&mut self, event: &AddressDenied, at: Timestamp) {
         let AddressDenied { network, until, .. } = event;
         let by = DeniedBy::of(&event.reason);
         self.remove_denial(network);
         self.denied.insert(*network, Denial { by, since: at, until: *until });
-        self.automatic.extend((by == DeniedBy::Threshold).then_some((at, *network)));
+        if by == DeniedBy::Threshold { self.automatic.insert((at, *network)); }
     }
 
     fn remove_denial(&mut self, network: &IpNet) -> Option<Denial> {
-        self.denied.remove(network).inspect(|denial| _ = self.automatic.remove(&(denial.since, *network)))
+        let denial = self.denied.remove(network)?;
+        self.automatic.remove(&(denial.since, *network));
+        Some(denial)
     }
 
-    /// Blocks stay behind an allowance as well.
+    /// Adds an allowance. Blocks stay behind it, and apply again when it is removed.
     pub(crate) fn allow(&mut self, event: &AddressAllowed) {
         let AddressAllowed { network, until, by: _, note: _ } = event;
         self.allowed.insert(*network, Allowance { until: *until });
@@ -396,7 +400,7 @@ impl Addresses {
     }
 }
 
-/// The victim of a block's reason. Strikes summed over hosts have none.
+/// The victim of a block's reason. Failed authentications summed over hosts have none.
 pub(crate) fn victim_of(reason: &BlockReason) -> Seen<IpAddr> {
     match reason {
         BlockReason::Attack { victim, .. } if !victim.is_unspecified() => Seen::One(*victim),

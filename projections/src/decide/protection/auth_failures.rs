@@ -1,8 +1,8 @@
-//! Strikes of the last minute by source, summed over all hosts: nine a minute on each of four hosts
-//! make thirty-six.
+//! Failed authentications of the last minute by source, summed over all hosts: nine a minute on
+//! each of four hosts make thirty-six.
 //!
-//! Only [`AuthFailuresCounted`](log_format::event::StrikesCounted) adds strikes. A sensor that triggers
-//! the rule by itself reports the same strikes there too, so its
+//! Only [`AuthFailuresCounted`](log_format::event::AuthFailuresCounted) adds to the sums. A sensor
+//! that triggers the rule by itself reports the same failures there too, so its
 //! [`AttackObserved`](log_format::event::AttackObserved) must not add them again.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -17,28 +17,28 @@ use serde::{Deserialize, Serialize};
 use super::seen::Seen;
 use crate::digest::{Canonical, CanonicalHasher};
 
-/// How long a strike counts.
+/// How long a failed authentication counts.
 pub const AUTH_FAILURE_WINDOW: Duration = Duration::from_secs(60);
-/// Maximum sources. Proven ones cannot be forged, so they are real machines; of the others, the one
-/// that has been quiet longest is dropped.
-pub const MAX_STRIKING_SOURCES: usize = 65_536;
+/// The maximum number of sources. Proven ones cannot be forged, so they are real machines; of the
+/// others, the one that has been quiet longest is evicted.
+pub const MAX_FAILING_SOURCES: usize = 65_536;
 
 const WINDOW_SECONDS: u64 = AUTH_FAILURE_WINDOW.as_secs();
 const NANOS_PER_SECOND: u64 = 1_000_000_000;
 
-/// A source's strikes within a time.
+/// A source's failed authentications within a time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Tally {
     pub(crate) proven: u32,
     pub(crate) unproven: u32,
-    /// The hosts that saw proven strikes.
+    /// The hosts that saw proven failed authentications.
     witness: Seen<HostId>,
 }
 
 impl Tally {
     pub(crate) const NOTHING: Self = Self { proven: 0, unproven: 0, witness: Seen::Nobody };
 
-    /// Strikes reported by `host`.
+    /// Failed authentications reported by `host`.
     pub(crate) fn reported(proven: u32, unproven: u32, host: HostId) -> Self {
         let witness = if proven == 0 { Seen::Nobody } else { Seen::One(host) };
         Self { proven, unproven, witness }
@@ -52,9 +52,9 @@ impl Tally {
         }
     }
 
-    /// The evidence with which these strikes trigger a rule of `limit`, if they do. Proven evidence
-    /// needs at least half of them to be proven, so that a forger cannot have an address blocked
-    /// after a lucky echo. An unproven strike counts half.
+    /// The evidence with which these failures trigger a rule of `limit`, if they do. Proven
+    /// evidence needs at least half of them to be proven, so that a spoofer cannot have an address
+    /// blocked after a lucky echo. An unproven failure counts half.
     pub(crate) fn triggers(self, limit: u32) -> Option<Evidence> {
         let weight = u64::from(self.proven) * 2 + u64::from(self.unproven);
         if limit <= self.proven && self.unproven <= self.proven {
@@ -71,14 +71,14 @@ impl Tally {
     }
 }
 
-/// Strikes of one second of log time.
+/// Failed authentications of one second of log time.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 struct Bucket {
     second: u64,
     tally: Tally,
 }
 
-/// A source's strikes; at most one bucket for each second of the window.
+/// A source's failed authentications; at most one bucket for each second of the window.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 struct Window {
     buckets: VecDeque<Bucket>,
@@ -107,20 +107,20 @@ impl Window {
     }
 }
 
-/// All sources with strikes that still count.
+/// All sources with failed authentications that still count.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(rename = "Strikes")]
 pub(crate) struct AuthFailures {
     sources: BTreeMap<IpAddr, Window>,
-    /// Both derived from `sources`: by the second of the last strike.
+    /// Both derived from `sources`: by the second of the last failed authentication.
     weak_ages: BTreeSet<(u64, IpAddr)>,
     proven_ages: BTreeSet<(u64, IpAddr)>,
-    /// Sources whose strikes were dropped or not recorded while they still counted.
+    /// Sources whose failed authentications were dropped or not recorded while they still counted.
     evicted: u64,
 }
 
 impl AuthFailures {
-    /// A source's strikes within the window that ends at `now`.
+    /// A source's failed authentications within the window that ends at `now`.
     pub(crate) fn tally(&self, source: IpAddr, now: Timestamp) -> Tally {
         self.sources.get(&source).map_or(Tally::NOTHING, |window| window.tally(second_of(now)))
     }
@@ -129,13 +129,13 @@ impl AuthFailures {
         self.evicted
     }
 
-    /// Adds the strikes of one report, one item for each source.
+    /// Adds the failed authentications of one report, one item for each source.
     pub(crate) fn add(&mut self, sums: Vec<(IpAddr, Tally)>, at: Timestamp) {
         let second = second_of(at);
         if !sums.is_empty() {
             self.forget_before(second);
         }
-        sums.into_iter().for_each(|(source, tally)| self.add_one(source, tally, second));
+        for (source, tally) in sums { self.add_one(source, tally, second); }
     }
 
     fn add_one(&mut self, source: IpAddr, tally: Tally, second: u64) {
@@ -156,7 +156,7 @@ impl AuthFailures {
 
     /// Adds a new source, if there is room.
     fn insert(&mut self, source: IpAddr, window: Window) {
-        if MAX_STRIKING_SOURCES <= self.sources.len() {
+        if MAX_FAILING_SOURCES <= self.sources.len() {
             self.evicted = self.evicted.saturating_add(1);
             if self.weak_ages.is_empty() && !window.is_proven() {
                 return;
@@ -167,8 +167,8 @@ impl AuthFailures {
         self.sources.insert(source, window);
     }
 
-    /// Drops expired strikes and the number of evicted sources, so that the state does not depend
-    /// on anything older than two windows.
+    /// Drops expired failed authentications and the number of evicted sources, so that the state
+    /// does not depend on anything older than two windows.
     pub(crate) fn forget_old(&mut self, now: Timestamp) {
         let second = second_of(now);
         let mut kept = Self::default();
@@ -182,7 +182,7 @@ impl AuthFailures {
         *self = kept;
     }
 
-    /// Drops a source's strikes.
+    /// Drops a source's failed authentications.
     pub(crate) fn forget(&mut self, source: IpAddr) {
         self.take(source);
     }
@@ -204,7 +204,7 @@ impl AuthFailures {
 
     fn evict(&mut self) {
         let quietest = self.weak_ages.first().or(self.proven_ages.first()).map(|(_, source)| *source);
-        quietest.into_iter().for_each(|source| self.forget(source));
+        if let Some(source) = quietest { self.forget(source); }
     }
 
     fn ages_mut(&mut self, window: &Window) -> &mut BTreeSet<(u64, IpAddr)> {
@@ -220,8 +220,8 @@ const fn second_of(at: Timestamp) -> u64 {
     at.nanos() / NANOS_PER_SECOND
 }
 
-/// Whether a strike of `second` counts at `now`. The window is at most a minute, and up to a second
-/// shorter.
+/// Whether a failed authentication of `second` counts at `now`. The window is at most a minute, and
+/// up to a second shorter.
 const fn counts(second: u64, now: u64) -> bool {
     now < second.saturating_add(WINDOW_SECONDS)
 }
@@ -288,12 +288,12 @@ mod tests {
     fn sources_are_bounded_and_proven_ones_stay() {
         let mut auth_failures = AuthFailures::default();
         let now = Timestamp::from_seconds(1_000);
-        let limit = u32::try_from(MAX_STRIKING_SOURCES).unwrap();
+        let limit = u32::try_from(MAX_FAILING_SOURCES).unwrap();
         auth_failures.add(vec![(source(0), proven(5))], now);
-        (1..limit).for_each(|number| auth_failures.add(vec![(source(number), unproven(5))], now));
+        for number in 1..limit { auth_failures.add(vec![(source(number), unproven(5))], now); }
         auth_failures.add(vec![(source(limit), unproven(5))], now);
         auth_failures.add(vec![(source(limit + 1), proven(5))], now);
-        assert_eq!(auth_failures.sources.len(), MAX_STRIKING_SOURCES);
+        assert_eq!(auth_failures.sources.len(), MAX_FAILING_SOURCES);
         assert_eq!(auth_failures.evicted(), 2);
         assert_eq!(auth_failures.tally(source(0), now).proven, 5);
         assert_eq!(auth_failures.tally(source(limit + 1), now).proven, 5);
@@ -306,8 +306,8 @@ mod tests {
     fn a_weak_source_never_takes_a_proven_ones_place() {
         let mut auth_failures = AuthFailures::default();
         let now = Timestamp::from_seconds(1_000);
-        let limit = u32::try_from(MAX_STRIKING_SOURCES).unwrap();
-        (0..limit).for_each(|number| auth_failures.add(vec![(source(number), proven(1))], now));
+        let limit = u32::try_from(MAX_FAILING_SOURCES).unwrap();
+        for number in 0..limit { auth_failures.add(vec![(source(number), proven(1))], now); }
         auth_failures.add(vec![(source(limit), unproven(1))], now);
         assert_eq!(auth_failures.tally(source(limit), now), Tally::NOTHING);
         assert_eq!(auth_failures.evicted(), 1);

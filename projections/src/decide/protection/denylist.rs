@@ -1,4 +1,5 @@
-//! Rules for blocks: which events follow from attacks, strikes, and requests of administrators.
+//! Rules for blocks: which events follow from attacks, failed authentications, and requests of
+//! administrators.
 
 mod offices;
 mod servers;
@@ -28,12 +29,12 @@ use crate::block_table::blockable;
 use crate::decide::command::{BlockItem, MAX_BATCH, block_id};
 use crate::decide::{Model, Rejection, Verdict};
 
-/// Maximum releases of one [`crate::decide::CommandBody::ExpireBlocks`], so that the entry stays
-/// small; the rest follows in the next one.
+/// The maximum number of releases of one [`crate::decide::CommandBody::ExpireBlocks`], so that the
+/// entry stays small; the rest follows in the next one.
 pub const MAX_RELEASES: usize = 512;
 
-/// Maximum age of a strike when its sensor reports it: it waits a second for a success, and then
-/// for the next report.
+/// The maximum age of a failed authentication when its sensor reports it. The sensor waits a second
+/// for a success, and then for its next report.
 const AUTH_FAILURE_DELAY: Duration = Duration::from_secs(2);
 /// Proven blocks of an address after which the next one counts as corroborated.
 const CORROBORATING_BLOCKS: u32 = 3;
@@ -70,12 +71,12 @@ pub(in crate::decide) struct Observer {
 pub(in crate::decide) fn observe(
     model: &Model,
     event: AttackEvent,
-    observer: (BlockId, Observer),
+    block: BlockId, observer: Observer,
     at: Timestamp,
 ) -> Vec<Event> {
     match event {
-        AttackEvent::Observed(observed) => report_attack(model, observed, observer, at),
-        AttackEvent::AuthFailuresCounted(counted) => count_auth_failures(model, counted, observer, at),
+        AttackEvent::Observed(observed) => report_attack(model, observed, block, observer, at),
+        AttackEvent::AuthFailuresCounted(counted) => count_auth_failures(model, counted, block, observer, at),
         AttackEvent::KnownSourcesSeen(seen) => vec![super::known_sources::seen(seen)],
         AttackEvent::PhonesSpared(spared) => vec![super::known_sources::spared(&spared)],
         AttackEvent::Noted(noted) => {
@@ -90,13 +91,13 @@ pub(in crate::decide) fn observe(
 fn report_attack(
     model: &Model,
     observed: AttackObserved,
-    (block, seen): (BlockId, Observer),
+    block: BlockId, seen: Observer,
     at: Timestamp,
 ) -> Vec<Event> {
     let observed =
         AttackObserved { source: canonical(observed.source), victim: canonical(observed.victim), ..observed };
     let offence = due(observed.sanction, observed.evidence).map(|due| {
-        let (source, scope) = aimed(observed.source, observed.scope, due);
+        let (source, scope) = block_target(observed.source, observed.scope, due);
         let reason = BlockReason::Attack {
             rule: observed.rule,
             attack: observed.attack,
@@ -108,23 +109,23 @@ fn report_attack(
         Offence { source, scope, due, reason, block, seen }
     });
     // A sensor that does not know a rule's new mode yet still reports it.
-    let offence = offence.filter(|_| model.settings.mode_of(observed.rule) == RuleMode::Enforce);
+    let is_enforced = model.settings.mode_of(observed.rule) == RuleMode::Enforce;
     let source = observed.source;
     let victim = observed.victim;
-    let offence = offence.filter(|_| !super::unblocks::is_allowed_at(model, source, victim, at));
+    let offence = if is_enforced && offence.is_some() && !super::unblocks::is_allowed_at(model, source, victim, at) { offence } else { None };
     let ended =
         offence.as_ref().and_then(|_| super::unblocks::end_for_attack(model, source, Some(victim), seen.at));
     let narrowed = offence.and_then(|offence| offices::narrowed(model, offence, source, at));
     let (offence, list) = narrowed.unzip();
     let sanction = offence.and_then(|offence| sanction(model, offence, source, at));
-    let list = list.flatten().filter(|_| sanction.is_some()).map(Event::from);
+    let list = if sanction.is_some() { list.flatten().map(Event::from) } else { None };
     let fact = Event::from(observed);
     std::iter::once(fact).chain(list).chain(sanction.map(Event::Denylist)).chain(ended).collect()
 }
 
 /// The address or network to block: at most what the sensor suggests. Unproven attacks never block
 /// a network, because a forger could choose its addresses.
-fn aimed(source: IpAddr, scope: Scope, due: DueBlock) -> (IpAddr, Scope) {
+fn block_target(source: IpAddr, scope: Scope, due: DueBlock) -> (IpAddr, Scope) {
     match (scope, due) {
         (Scope::Prefix(length), DueBlock::Block) => blockable(source, length)
             .map_or((source, Scope::Address), |(base, length)| (base, Scope::Prefix(length))),
@@ -134,11 +135,12 @@ fn aimed(source: IpAddr, scope: Scope, due: DueBlock) -> (IpAddr, Scope) {
     }
 }
 
-/// Records strikes, and blocks each source whose strikes on all hosts now trigger the rule.
+/// Records failed authentications, and blocks each source whose failed authentications on all hosts
+/// now trigger the rule.
 fn count_auth_failures(
     model: &Model,
     counted: AuthFailuresCounted,
-    (block, seen): (BlockId, Observer),
+    block: BlockId, seen: Observer,
     at: Timestamp,
 ) -> Vec<Event> {
     let deltas: Vec<AuthFailureDelta> = counted
@@ -149,7 +151,7 @@ fn count_auth_failures(
         .collect();
     let limit = model.settings.bad_registrations_per_minute;
     let is_enforced = model.settings.mode_of(Rule::BadRegistrations) == RuleMode::Enforce;
-    let sums = countable(&model.addresses, &deltas, seen.host, (seen.at, at));
+    let sums = countable(&model.addresses, &deltas, seen.host, seen.at, at);
     let triggered: Vec<Event> = sums
         .into_iter()
         // The sum names no system, so its block would cut off the phones that work from the source.
@@ -170,15 +172,15 @@ fn count_auth_failures(
     std::iter::once(fact).chain(triggered).collect()
 }
 
-/// The strikes of a report that count towards the sum of the last minute, one item for each source,
-/// in order. A report older than the window does not count: a spool that is merged after a network
-/// split could sum an office's harmless strikes of hours. Strikes before a manual release of their
-/// source do not count either.
+/// The failed authentications of a report that count towards the sum of the last minute, one item
+/// for each source, in order. A report older than the window does not count: a spool that is merged
+/// after a network split could add up hours of an office's harmless failures. Failures before a
+/// manual release of their source do not count either.
 pub(in crate::decide) fn countable(
     addresses: &Addresses,
     deltas: &[AuthFailureDelta],
     host: HostId,
-    (observed_at, at): (Timestamp, Timestamp),
+    observed_at: Timestamp, at: Timestamp,
 ) -> Vec<(IpAddr, Tally)> {
     let mut sums: Vec<(IpAddr, Tally)> = Vec::new();
     if AUTH_FAILURE_WINDOW < at.since(observed_at) {
@@ -220,9 +222,9 @@ pub(in crate::decide) fn block_all(
     let mut events = Vec::new();
     for (place, item) in (0_u16..).zip(items) {
         let is_new = seen.insert(canonical(item.source));
-        let id = (block_id(command, place), usize::from(place));
+        let id = block_id(command, place);
         let decided = if is_new {
-            block(model, item, id, by.clone(), at)
+            block(model, item, id, usize::from(place), by.clone(), at)
         } else {
             Err(Rejection::Repeated { field: "source" })
         };
@@ -239,7 +241,7 @@ pub(in crate::decide) fn block_all(
 pub(in crate::decide) fn block(
     model: &Model,
     BlockItem { source, seconds, note }: BlockItem,
-    (block, earlier): (BlockId, usize),
+    block: BlockId, earlier: usize,
     by: Actor,
     at: Timestamp,
 ) -> Result<Vec<Event>, Rejection> {
@@ -337,9 +339,10 @@ fn sanction(model: &Model, offence: Offence, address: IpAddr, at: Timestamp) -> 
 /// blocks.
 fn corroborate(model: &Model, mut offence: Offence, at: Timestamp) -> Offence {
     let source = offence.source;
-    let seen = (victim_of(&offence.reason), Seen::One(offence.seen.host));
+    let victims = victim_of(&offence.reason);
+    let hosts = Seen::One(offence.seen.host);
     if let BlockReason::Attack { evidence: evidence @ Evidence::Proven, .. } = &mut offence.reason
-        && (model.addresses.is_corroborated(source, seen, at)
+        && (model.addresses.is_corroborated(source, victims, hosts, at)
             || CORROBORATING_BLOCKS <= model.addresses.blocks_counted(source, at))
     {
         *evidence = Evidence::Corroborated;
@@ -389,7 +392,7 @@ fn block_network(model: &Model, offence: Offence, at: Timestamp) -> Option<Denyl
         return None;
     }
     let block_count = model.addresses.blocks_counted(source, at).saturating_add(1);
-    let until = escalation::firm_until(&model.settings, block_count, (offence.block, source), at);
+    let until = escalation::firm_until(&model.settings, block_count, offence.block, source, at);
     dynamic_block(model, offence, Sanction::Block, until, block_count)
 }
 
@@ -425,7 +428,7 @@ fn escalate(model: &Model, offence: Offence, at: Timestamp) -> Option<DenylistEv
 fn next_block(model: &Model, offence: Offence, at: Timestamp) -> Option<DenylistEvent> {
     let source = offence.source;
     let block_count = model.addresses.blocks_counted(source, at).saturating_add(1);
-    let until = escalation::firm_until(&model.settings, block_count, (offence.block, source), at);
+    let until = escalation::firm_until(&model.settings, block_count, offence.block, source, at);
     // The kernel holds one end for each address: a block must not end before the soft block that it
     // replaces.
     let soft = model.addresses.blocks.strongest(source, at).map(|held| held.until);

@@ -18,9 +18,10 @@ use crate::decide::Rejection;
 use crate::digest::{Canonical, CanonicalHasher};
 use crate::networks::{Listed, NetworkList};
 
-/// Maximum named systems: some megabytes on every host, and more than one cluster protects.
+/// The maximum number of named systems: some megabytes on every host, and more than one cluster
+/// protects.
 pub const MAX_ENDPOINTS: usize = 10_000;
-/// Maximum characters of a name: it is shown in tables.
+/// The maximum number of characters of a name: it is shown in tables.
 pub const MAX_ENDPOINT_NAME: usize = 100;
 
 /// Names have no end, so any time serves to look them up.
@@ -30,7 +31,7 @@ const ANY_TIME: Timestamp = Timestamp::ZERO;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Endpoint {
     pub name: Text,
-    /// Its customer; may be empty.
+    /// The name of the system's customer as it was typed; may be empty.
     #[serde(rename = "customer")]
     pub customer_label: Text,
     /// Who named it last.
@@ -39,10 +40,10 @@ pub struct Endpoint {
     pub since: Timestamp,
     /// The entry that named it last.
     pub log_index: LogIndex,
-    /// Its customer, written as the name of a partition. There need not be such a partition.
+    /// That name in the form of a customer's short name. No such customer needs to exist.
     #[serde(rename = "partition")]
     pub(crate) customer: String,
-    /// Since when it has that customer.
+    /// Since when the system has that customer.
     #[serde(rename = "partition_since")]
     pub(crate) customer_since: Timestamp,
 }
@@ -80,7 +81,7 @@ impl Endpoints {
         self.0.covering(canonical(address), ANY_TIME).next().map(|(_, endpoint)| endpoint)
     }
 
-    /// A list of those that are meant.
+    /// A copy of the list with only the systems that `is_meant` selects.
     pub(crate) fn only(&self, is_meant: impl Fn(IpNet, &Endpoint) -> bool) -> Self {
         let mut list = NetworkList::new();
         for (network, endpoint) in self.iter().filter(|(network, endpoint)| is_meant(*network, endpoint)) {
@@ -90,7 +91,7 @@ impl Endpoints {
     }
 
     /// Folds one event.
-    pub(crate) fn evolve(&mut self, event: &SettingsEvent, (log_index, at): (LogIndex, Timestamp)) {
+    pub(crate) fn evolve(&mut self, event: &SettingsEvent, log_index: LogIndex, at: Timestamp) {
         match event {
             SettingsEvent::EndpointNamed(EndpointNamed { network, name, customer: customer_label, by }) => {
                 let name = name.clone();
@@ -152,7 +153,7 @@ fn check_length(field: &'static str, text: &Text) -> Result<(), Rejection> {
     if limit < length { Err(Rejection::NameTooLong { field, length, limit }) } else { Ok(()) }
 }
 
-/// The list itself, whether it is shared or not.
+/// Serialises the list itself, whether it is shared or not.
 impl Serialize for Endpoints {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         self.0.serialize(serializer)
@@ -203,7 +204,7 @@ mod tests {
     fn fold(endpoints: &mut Endpoints, events: &[Event]) {
         for event in events {
             if let Event::Settings(event) = event {
-                endpoints.evolve(event, (LogIndex::new(1), Timestamp::from_seconds(1)));
+                endpoints.evolve(event, LogIndex::new(1), Timestamp::from_seconds(1));
             }
         }
     }

@@ -19,8 +19,9 @@ pub const SOFT_BLOCK_SECONDS: u64 = 270;
 /// Maximum jitter, in thousandths of the block's length.
 pub const JITTER_PERMILLE: u64 = 100;
 
-/// Seconds of the first, second and every further block of one port within a day. A phone with an
-/// old password behind a NAT costs its neighbours nothing, and itself little until it is fixed.
+/// Seconds of the first, second and every further block of one port within a day. Blocking a phone
+/// with an old password behind a NAT does not affect its neighbours, and the phone is back soon
+/// once it is fixed.
 pub const PORT_BLOCK_SECONDS: [u64; 3] = [300, 900, 3_600];
 /// Maximum extension of a block by an attack during it. Longer blocks need the next step.
 pub const LONGEST_SLIDE: Duration = Duration::from_secs(86_400);
@@ -30,11 +31,11 @@ pub(in crate::decide) fn soft_until(block: BlockId, source: IpAddr, at: Timestam
     at.after(jittered(SOFT_BLOCK_SECONDS, block, source))
 }
 
-/// When the `strike`th dynamic block of an address, made at `at`, ends.
+/// The end of an address's dynamic block number `block_count`, made at `at`.
 pub(in crate::decide) fn firm_until(
     settings: &Settings,
     block_count: u32,
-    (block, source): (BlockId, IpAddr),
+    block: BlockId, source: IpAddr,
     at: Timestamp,
 ) -> Timestamp {
     let seconds = settings.seconds_of_block(block_count);
@@ -63,7 +64,7 @@ fn jittered(seconds: u64, block: BlockId, source: IpAddr) -> Duration {
     Duration::from_millis(seconds.saturating_mul(thousandths))
 }
 
-/// A number derived from block and address.
+/// A pseudo-random number derived from the block's id and the address.
 fn draw(block: BlockId, source: IpAddr) -> u64 {
     let hash = CanonicalHasher::of(|out| {
         block.put(out);
@@ -104,9 +105,10 @@ mod tests {
     #[test]
     fn a_single_block_time_is_flat() {
         let flat = Settings { block_seconds: vec![3_600], ..Settings::default() };
-        let key = (BlockId::new([9; 16]), IpAddr::from([192, 0, 2, 1]));
+        let block = BlockId::new([9; 16]);
+        let source = IpAddr::from([192, 0, 2, 1]);
         let at = Timestamp::from_seconds(1_000);
-        assert_eq!(firm_until(&flat, 3, key, at), at.after(Duration::from_secs(3_600)));
+        assert_eq!(firm_until(&flat, 3, block, source, at), at.after(Duration::from_secs(3_600)));
     }
 
     #[test]

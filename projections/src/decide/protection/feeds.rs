@@ -16,9 +16,10 @@ use crate::digest::{Canonical, CanonicalHasher};
 use crate::feeds::provider;
 use crate::url::{UrlError, WebUrl};
 
-/// Maximum feeds: each may take some megabytes on every host, and administrators cannot watch more.
+/// The maximum number of feeds: each may take some megabytes on every host, and administrators
+/// cannot watch more.
 pub const MAX_FEEDS: usize = 16;
-/// Maximum bytes of a feed's name, which appears in tables, URLs and commands.
+/// The maximum number of bytes of a feed's name, which appears in tables, URLs and commands.
 pub const MAX_FEED_NAME: usize = 32;
 /// Minimum time for which a file is valid; a shorter one would end before the next fetch.
 pub const MIN_FEED_SECONDS: u64 = 60;
@@ -27,7 +28,7 @@ pub const MAX_FEED_SECONDS: u64 = 30 * 86_400;
 /// Default time: a list that is unavailable for a day is not maintained.
 pub const USUAL_FEED_SECONDS: u64 = 86_400;
 
-/// Fetches during the validity of one file, so that a few failures do no harm.
+/// The number of fetches during the validity of one file, so that a few failures do no harm.
 const FETCHES_A_FILE: u32 = 24;
 /// Minimum time between fetches from the operator's own server; shorter only for files that are
 /// valid for less than twice this time.
@@ -45,9 +46,9 @@ const FEW: u32 = 100;
 /// A feed that the cluster follows.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Feed {
-    /// Its URL. It is shortened once it is sealed.
+    /// The feed's URL. Only a shortened form is kept here once the URL is sealed (encrypted).
     pub url: Text,
-    /// The whole URL; `None`: `url` is all of it.
+    /// The whole URL, encrypted; `None` if `url` is complete.
     #[serde(default)]
     pub sealed_url: Option<Sealed>,
     /// How long each fetched file is valid.
@@ -56,7 +57,7 @@ pub struct Feed {
     pub mode: RuleMode,
     /// The author of the subscription.
     pub by: Actor,
-    /// When it was requested.
+    /// When the subscription or a refresh was last requested.
     pub asked_at: Timestamp,
     /// The last accepted file.
     pub file: Option<FeedFile>,
@@ -72,14 +73,14 @@ pub struct FeedFile {
     pub entries: u32,
     /// Lines of the feed that are not in the file.
     pub left_out: u32,
-    /// When it was fetched.
     pub at: Timestamp,
 }
 
 impl Feed {
     /// The valid file, if there is one.
     pub fn live(&self, now: Timestamp) -> Option<&FeedFile> {
-        self.file.as_ref().filter(|_| self.mode != RuleMode::Off).filter(|file| now < self.until(file))
+        if self.mode == RuleMode::Off { return None; }
+        self.file.as_ref().filter(|file| now < self.until(file))
     }
 
     /// When a file expires. It outlasts two pauses, also if the subscription says less.
@@ -87,8 +88,9 @@ impl Feed {
         file.at.after(self.lasts.max(self.least_pause() * 2))
     }
 
-    /// When to fetch it next; `None`: never. `tried` is the leader's last attempt since the feed
-    /// was requested, and `leads_since` when it took over from one that may have tried as well.
+    /// When to fetch the feed next; `None` means never. `tried` is the leader's last attempt since
+    /// the feed was requested. `leads_since` is when the leader took over from one that may have
+    /// tried as well.
     pub fn due(&self, tried: Option<Timestamp>, leads_since: Timestamp) -> Option<Timestamp> {
         let between = (self.lasts / FETCHES_A_FILE).max(self.least_pause());
         let retry = between.min(FIRST_RETRY).max(self.least_pause());
@@ -106,7 +108,7 @@ impl Feed {
             .then(|| waits.into_iter().flatten().fold(self.asked_at, Ord::max))
     }
 
-    /// Until when its provider has asked not to be asked.
+    /// The end of the pause that the feed's provider has requested with `Retry-After`.
     pub fn waits_until(&self) -> Option<Timestamp> {
         provider::wait_in(&self.failure.as_ref()?.1.visible())
     }
@@ -150,7 +152,6 @@ impl Feeds {
         self.0.iter()
     }
 
-    /// A feed by its name.
     pub fn get(&self, name: &Text) -> Option<&Feed> {
         self.0.get(name)
     }
@@ -241,7 +242,7 @@ pub(in crate::decide) fn judge(feeds: &Feeds, wished: FeedEvent) -> Result<Vec<E
     Ok(judged.map(Event::Feed).into_iter().collect())
 }
 
-/// A repeated failure is recorded once.
+/// The event for a failed fetch. A repeated failure is recorded only once.
 fn failure_event(held: &Feed, failed: FeedFailed) -> Option<FeedEvent> {
     let is_known = held.failure.as_ref().is_some_and(|(_, reason)| *reason == failed.reason);
     (!is_known).then_some(FeedEvent::Failed(failed))
@@ -254,7 +255,7 @@ fn check(
     if feed.is_empty() || MAX_FEED_NAME < feed.as_bytes().len() || !feed.as_bytes().iter().all(is_plain) {
         return Err(Rejection::FeedName);
     }
-    // A longer one was cut.
+    // A URL of the maximum length may have been truncated.
     let is_whole = url.as_bytes().len() < Text::MAX_LENGTH && url.as_bytes().iter().all(u8::is_ascii_graphic);
     if !is_whole {
         return Err(Rejection::FeedUrl(UrlError::Malformed));
@@ -277,7 +278,7 @@ impl Canonical for Feed {
     fn put(&self, out: &mut CanonicalHasher) {
         let Self { url, sealed_url, lasts, mode, by, asked_at, file, failure } = self;
         url.put(out);
-        sealed_url.iter().for_each(|sealed| sealed.key.get().put(out));
+        if let Some(sealed) = sealed_url { sealed.key.get().put(out); }
         lasts.as_secs().put(out);
         mode.put(out);
         by.put(out);
@@ -372,14 +373,14 @@ mod tests {
     fn a_feed_is_due_at_once_and_then_from_time_to_time() {
         let due = |feeds: &Feeds| feeds.get(&Text::new(NAME)).unwrap().due(None, Timestamp::ZERO);
         let public = "https://a.example/list";
-        let own = "http://10.0.5.1/list";
+        let private = "http://10.0.5.1/list";
         for (url, lasts, between) in [
             (public, 604_800, 25_200),
             (public, 86_400, 3_600),
             (public, 60, 3_600),
             ("https://api.abuseipdb.com/api/v2/blacklist?key={key}", 86_400, 21_600),
-            (own, 3_600, 300),
-            (own, 60, 30),
+            (private, 3_600, 300),
+            (private, 60, 30),
         ] {
             let mut feeds = Feeds::default();
             submit(&mut feeds, subscribed(url, lasts), 10);

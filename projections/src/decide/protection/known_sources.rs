@@ -1,8 +1,9 @@
-//! Standing: which sources have working accounts, a trunk or a business partnership at which
-//! telephone system, and the rule for removing it.
+//! Known sources: which sources have working accounts, a trunk or a business partnership at which
+//! telephone system, and the rule for removing them.
 //!
-//! A pair keeps only its last report. Reports are attack data, and a host that folds the log after
-//! their erasure must reach the same state, which it could not with the time of a first report.
+//! A pair of source and system keeps only its last report. Reports are attack data, and a host that
+//! folds the log after their erasure must reach the same state, which it could not with the time of
+//! a first report.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -22,14 +23,15 @@ use crate::address::canonical;
 use crate::decide::Rejection;
 use crate::digest::{Canonical, CanonicalHasher};
 
-/// Maximum pairs with accounts or a trunk, in some ten megabytes. The oldest report makes room.
+/// The maximum number of pairs with accounts or a trunk, some ten megabytes. The oldest report is
+/// evicted first.
 pub const MAX_KNOWN_SOURCE_PAIRS: usize = 65_536;
-/// Maximum pairs of a business partner and a system; a cluster has some dozens.
+/// The maximum number of pairs of a business partner and a system; a cluster has some dozens.
 pub const MAX_PARTNERS: usize = 4_096;
-/// Maximum removals in force: enough to remove every partner.
+/// The maximum number of removals in force: enough to remove every partner.
 pub const MAX_KNOWN_SOURCE_REMOVALS: usize = MAX_PARTNERS;
-/// Maximum phones in all lists of spared ones, and maximum lists. The oldest list makes room, and
-/// its block then drops nothing.
+/// The maximum number of phones in all lists of spared phones, and of lists. The oldest list is
+/// evicted first, and its block then drops nothing.
 pub const MAX_SPARED: usize = 65_536;
 /// How long a list of spared phones is kept at least: longer than any block around them.
 const SPARED_LASTS: Duration = Duration::from_secs(2 * 3_600);
@@ -44,7 +46,7 @@ pub(super) const LAST_ADDRESS: IpAddr = IpAddr::V6(Ipv6Addr::from_bits(u128::MAX
 /// A source and a telephone system.
 type Pair = (IpAddr, IpAddr);
 
-/// The standing of all sources, folded from the log.
+/// All known sources, folded from the log.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(rename = "Standings")]
 pub struct KnownSources {
@@ -57,14 +59,13 @@ pub struct KnownSources {
     revision: LogIndex,
 }
 
-/// What one source has at one telephone system now.
+/// Why one source is known at one telephone system now.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct KnownSourceState {
     /// The address of the phones, the trunk or the partner.
     pub source: IpAddr,
-    /// The telephone system.
     pub system: IpAddr,
-    /// Accounts that work from the source, up to [`Standing::MAX_ACCOUNTS`].
+    /// The number of accounts that work from the source, up to [`KnownSource::MAX_ACCOUNTS`].
     pub accounts: u8,
     /// A port of the source from which several accounts work.
     pub shared_port: Option<u16>,
@@ -81,43 +82,41 @@ pub struct KnownSourceState {
 }
 
 impl KnownSourceState {
-    /// When the last part of the standing ends, unless a sensor reports it again.
+    /// When the source stops being known, unless a sensor reports it again.
     pub fn until(&self) -> Timestamp {
         self.phones_until.max(self.partner_until).unwrap_or(self.seen_at)
     }
 }
 
-/// An administrator's removal of an address's standing.
+/// An administrator's removal of an address from the known sources.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "StandingRemoval")]
 pub struct KnownSourceRemoval {
     pub source: IpAddr,
-    /// When it was removed.
     pub at: Timestamp,
-    /// When it can become a business partner again.
+    /// When the address can become a business partner again.
     pub until: Timestamp,
-    /// Who removed it.
     pub by: Actor,
 }
 
 impl KnownSources {
-    /// Every pair that has standing at `now`, in order of source and system.
+    /// Every pair that is known at `now`, in order of source and system.
     pub fn pairs(&self, now: Timestamp) -> impl Iterator<Item = KnownSourceState> {
         self.pairs_of(FIRST_ADDRESS..=LAST_ADDRESS, now)
     }
 
-    /// The standing of one source at `now`, in order of system.
+    /// The pairs of one source that are known at `now`, in order of system.
     pub fn of(&self, source: IpAddr, now: Timestamp) -> impl Iterator<Item = KnownSourceState> {
         let source = canonical(source);
         self.pairs_of(source..=source, now)
     }
 
-    /// Whether a source has standing at any system at `now`.
+    /// Whether a source is known at any system at `now`.
     pub fn has(&self, source: IpAddr, now: Timestamp) -> bool {
         self.of(source, now).next().is_some()
     }
 
-    /// The standing of all addresses of a network at `now`.
+    /// The pairs of all addresses of a network that are known at `now`.
     pub(crate) fn within(&self, network: IpNet, now: Timestamp) -> impl Iterator<Item = KnownSourceState> {
         self.pairs_of(network.network()..=network.broadcast(), now)
     }
@@ -128,7 +127,7 @@ impl KnownSources {
         self.spared_report(source, system).map(|report| report.what.as_slice())
     }
 
-    /// When the log got that list.
+    /// When the log recorded the list that [`Self::spared`] returns.
     pub(super) fn spared_at(&self, source: IpAddr, system: IpAddr) -> Option<Timestamp> {
         self.spared_report(source, system).map(|report| report.at)
     }
@@ -147,8 +146,8 @@ impl KnownSources {
         self.removals.get(&canonical(source)).filter(|removal| now < removal.until)
     }
 
-    /// The last entry that changed the standing or erased attack data. A pair that merely reaches
-    /// its end changes nothing.
+    /// The last entry that changed the known sources or erased attack data. A pair that merely
+    /// expires changes nothing.
     pub fn revision(&self) -> LogIndex {
         self.revision
     }
@@ -233,12 +232,13 @@ impl KnownSources {
         self.forget_spared_while(|list, _| list.index <= last);
     }
 
-    /// Replaces the list of one source and system. Older lists make room, and none is ever cut.
+    /// Replaces the list of one source and system. Older lists are evicted if necessary; none is
+    /// ever truncated.
     fn spare(&mut self, spared: &PhonesSpared, index: LogIndex, at: Timestamp) {
         let pair = (spared.source, spared.system);
         let what = Vec::from_iter(spared.addresses());
         self.forget_spared(pair);
-        self.spared_count += places(&what);
+        self.spared_count += slots_used(&what);
         self.forget_spared_while(|list, count| MAX_SPARED < count || list.at.after(SPARED_LASTS) <= at);
         self.spared.insert(pair, Report { index, at, what }, usize::MAX);
     }
@@ -253,14 +253,14 @@ impl KnownSources {
     }
 
     fn forget_spared(&mut self, pair: Pair) {
-        let freed = self.spared.by_pair.get(&pair).map_or(0, |list| places(&list.what));
+        let freed = self.spared.by_pair.get(&pair).map_or(0, |list| slots_used(&list.what));
         self.spared_count = self.spared_count.saturating_sub(freed);
         self.spared.remove(pair);
     }
 
     /// Replaces the report of one pair, and says whether that changed anything.
-    fn report(&mut self, known_sources: &KnownSource, index: LogIndex, at: Timestamp) -> bool {
-        let KnownSource { source, system, accounts, shared_port, is_trunk } = *known_sources;
+    fn report(&mut self, reported: &KnownSource, index: LogIndex, at: Timestamp) -> bool {
+        let KnownSource { source, system, accounts, shared_port, is_trunk } = *reported;
         if accounts == 0 && !is_trunk {
             return self.phones.remove((source, system));
         }
@@ -270,8 +270,8 @@ impl KnownSources {
     }
 }
 
-/// What a list takes of [`MAX_SPARED`].
-fn places(phones: &[SocketAddr]) -> usize {
+/// How much a list counts towards [`MAX_SPARED`]. An empty list counts as one.
+fn slots_used(phones: &[SocketAddr]) -> usize {
     phones.len().max(1)
 }
 
@@ -294,7 +294,7 @@ pub(in crate::decide) fn seen(KnownSourcesSeen { pairs }: KnownSourcesSeen) -> E
     KnownSourcesSeen { pairs: pairs.collect() }.into()
 }
 
-/// Decides on the removal of an address's standing.
+/// Decides on removing an address from the known sources.
 pub(in crate::decide) fn remove(
     known_sources: &KnownSources,
     KnownSourceRemoved { source, by }: KnownSourceRemoved,

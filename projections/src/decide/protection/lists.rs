@@ -20,11 +20,11 @@ use crate::decide::{Model, Rejection};
 /// Shortest prefixes that an administrator may list: a /8 is the largest block ever given to one
 /// owner, so wider ones are typing mistakes.
 pub const SHORTEST_V4_PREFIX: u8 = 8;
-/// The same for IPv6, where registries hold /12 and owners /20 and longer.
+/// The shortest IPv6 prefix that may be listed. Registries hold a /12, and owners a /20 or longer.
 pub const SHORTEST_V6_PREFIX: u8 = 16;
 
 /// Adds networks to a list, or changes their entries: all or none. The items are independent,
-/// except for the room in the list. In a full denylist the oldest automatic denials give way.
+/// except for the list's capacity. A full denylist evicts its oldest automatic denials.
 pub(in crate::decide) fn list(
     model: &Model,
     list: AddressList,
@@ -32,15 +32,18 @@ pub(in crate::decide) fn list(
     by: &Actor,
     at: Timestamp,
 ) -> Result<Vec<Event>, Rejection> {
-    let mut places = match list {
+    let mut free_slots = match list {
         AddressList::Allow => MAX_ALLOWED.saturating_sub(model.addresses.allowed.len()),
         AddressList::Deny => MAX_DENIED.saturating_sub(model.addresses.denied.len()),
     };
     let named = BTreeSet::from_iter(items.iter().map(|item| canonical_network(item.network)));
-    let automatic = model.addresses.automatic_denials().take_while(|_| list == AddressList::Deny);
-    let mut oldest = automatic.filter(|network| !named.contains(network));
+    let evictable = match list {
+    AddressList::Allow => None,
+    AddressList::Deny => Some(model.addresses.automatic_denials()),
+    };
+    let mut oldest = evictable.into_iter().flatten().filter(|network| !named.contains(network));
     let mut gone = Vec::new();
-    let mut events = each(
+    let mut events = decide_items(
         items,
         |item| item.network,
         |item| {
@@ -54,11 +57,11 @@ pub(in crate::decide) fn list(
                 AddressList::Allow => allow(item, by.clone(), at)?,
                 AddressList::Deny => deny(model, item, by.clone(), at)?,
             };
-            if !has_place && places == 0 {
+            if !has_place && free_slots == 0 {
                 let network = oldest.next().ok_or_else(|| full(list))?;
                 gone.push(AddressDelisted { list, network, cause: ReleaseCause::Expired }.into());
             }
-            places = places.saturating_sub((!has_place).into());
+            free_slots = free_slots.saturating_sub((!has_place).into());
             Ok(event)
         },
     )?;
@@ -74,7 +77,7 @@ pub(in crate::decide) fn delist(
     by: &Actor,
     at: Timestamp,
 ) -> Result<Vec<Event>, Rejection> {
-    each(
+    decide_items(
         networks,
         |network| *network,
         |network| {
@@ -107,7 +110,7 @@ pub(in crate::decide) fn ended(model: &Model, at: Timestamp) -> impl Iterator<It
 }
 
 /// Decides on the items in order. If there are several, the error names the refused one.
-fn each<T>(
+fn decide_items<T>(
     items: Vec<T>,
     network_of: impl Fn(&T) -> IpNet,
     mut decide: impl FnMut(T) -> Result<DenylistEvent, Rejection>,

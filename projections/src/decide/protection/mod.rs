@@ -1,4 +1,11 @@
 //! Rules and state of the protection: blocks, lists, feeds, and the settings that control them.
+//!
+//! `precedence` decides which of several rules about an address applies. Unproven evidence never
+//! leads to a permanent block.
+//!
+//! A *dynamic* block follows from an attack, and a *firm* block is any that is not soft. A *denial*
+//! and an *allowance* are entries of the denylist and the allowlist. A *spared* phone is one that a
+//! block of its address lets through. An *endpoint* is a telephone system with a name.
 
 pub(super) mod addresses;
 mod expiring_map;
@@ -19,7 +26,7 @@ pub(super) mod known_sources;
 pub(super) mod auth_failures;
 pub(super) mod unblocks;
 
-// What the rest of the crate and other crates use; `decide` shows all of it.
+// `decide` re-exports these for the rest of the crate and for other crates.
 pub use self::addresses::{HISTORY, MAX_ALLOWED, MAX_DENIED, MAX_HISTORIES};
 pub use self::denylist::MAX_RELEASES;
 pub use self::endpoints::{Endpoint, Endpoints, MAX_ENDPOINT_NAME, MAX_ENDPOINTS};
@@ -40,4 +47,4 @@ pub use self::known_sources::{
     MAX_PARTNERS, MAX_SPARED, MAX_KNOWN_SOURCE_PAIRS, MAX_KNOWN_SOURCE_REMOVALS, PARTNER_LASTS, KnownSourceState,
     REMOVAL_LASTS, KnownSourceRemoval, KnownSources,
 };
-pub use self::auth_failures::{MAX_STRIKING_SOURCES, AUTH_FAILURE_WINDOW};
+pub use self::auth_failures::{MAX_FAILING_SOURCES, AUTH_FAILURE_WINDOW};

@@ -1,8 +1,8 @@
-//! Which partition a telephone system belongs to.
+//! Which customer a telephone system belongs to.
 //!
-//! The address of a virtual server belongs to the server's partition. Any other named system
-//! belongs to the partition that its customer names. Each has the time since which that holds: what
-//! happened at the address before is another customer's.
+//! The address of a server belongs to the server's customer. Any other named system belongs to the
+//! customer that its label names. Each ownership has a start time, since what happened at the
+//! address before that concerns another customer.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -15,7 +15,7 @@ use crate::address::canonical;
 use crate::decide::{Accounts, Compute, SYSTEM};
 use crate::spans::{AddressRange, flatten};
 
-/// The parts of the state that say who has an address.
+/// The parts of the state that say who owns an address.
 #[derive(Debug, Clone, Copy)]
 pub struct Owners<'a> {
     pub(crate) compute: &'a Compute,
@@ -23,35 +23,34 @@ pub struct Owners<'a> {
     pub(crate) accounts: &'a Accounts,
 }
 
-/// A customer's partition, and since when it has an address.
+/// A customer, and since when it has owned an address.
 type Owner<'a> = (&'a str, Timestamp);
 
-/// The addresses of some partitions' systems, in order, each with the time since which they have
-/// it.
+/// The addresses of some customers' systems, in order, each with the start of its ownership.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Systems(Vec<(AddressRange, Timestamp)>);
 
 impl Systems {
-    /// Since when the address is theirs; `None` if it is not.
+    /// Since when these customers have owned the address; `None` if they do not own it.
     pub fn since(&self, address: IpAddr) -> Option<Timestamp> {
         let behind = self.0.partition_point(|(range, _)| range.first <= address);
         let (range, since) = self.0.get(behind.checked_sub(1)?)?;
         range.contains(address).then_some(*since)
     }
 
-    /// Whether the address is theirs, and was so at this time.
+    /// Whether these customers own the address, and already did at this time.
     pub fn had(&self, address: IpAddr, at: Timestamp) -> bool {
         self.since(address).is_some_and(|since| since <= at)
     }
 }
 
 impl<'a> Owners<'a> {
-    /// The customer's partition that has an address.
+    /// The customer that owns an address.
     pub fn of(self, address: IpAddr) -> Option<&'a str> {
         self.since_when(address).map(|(customer, _)| customer)
     }
 
-    /// The same, and since when it has it.
+    /// The customer that owns an address, and since when.
     pub(crate) fn since_when(self, address: IpAddr) -> Option<Owner<'a>> {
         match self.compute.holder_of_address(canonical(address)) {
             Some(holder) => Some(holder).filter(|(customer, _)| *customer != SYSTEM),
@@ -59,17 +58,17 @@ impl<'a> Owners<'a> {
         }
     }
 
-    /// The systems of the partitions that are meant.
+    /// The systems of the customers that `is_meant` selects.
     pub fn systems(self, is_meant: impl Fn(&str) -> bool) -> Systems {
-        let own = self.all().filter(|(_, (customer, _))| is_meant(customer));
-        Systems(own.map(|(range, (_, since))| (range, since)).collect())
+        let selected = self.all().filter(|(_, (customer, _))| is_meant(customer));
+        Systems(selected.map(|(range, (_, since))| (range, since)).collect())
     }
 
-    /// The names of their systems, and no others.
+    /// The names of the systems of the customers that `is_meant` selects.
     pub fn endpoints(self, is_meant: impl Fn(&str) -> bool) -> Endpoints {
         self.endpoints.only(|network, endpoint| {
             let is_single = network.prefix_len() == network.max_prefix_len();
-            let holder = self.compute.holder_of_address(network.addr()).filter(|_| is_single);
+            let holder = if is_single { self.compute.holder_of_address(network.addr()) } else { None };
             holder.or_else(|| self.of_endpoint(endpoint)).is_some_and(|(customer, _)| is_meant(customer))
         })
     }

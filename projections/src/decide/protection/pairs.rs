@@ -1,4 +1,4 @@
-//! Blocks of virtual servers. A server that attacks another one is dropped at other servers only,
+//! Blocks of servers. A server that attacks another one is dropped at other servers only,
 //! so that its phones and trunks go on working. Such a block is a set of pairs of addresses.
 
 use std::collections::BTreeMap;
@@ -11,29 +11,27 @@ use serde::{Deserialize, Serialize};
 use crate::decide::{Compute, Server};
 use crate::digest::{Canonical, CanonicalHasher};
 
-/// The most pairs that are remembered for one attacking address. The one that ends first makes
-/// room.
+/// The maximum number of pairs for one attacking address. The pair that ends first is evicted.
 const MAX_VICTIMS: usize = 64;
 
-/// What one virtual server may not send to another.
+/// The packets that one server may not send to another.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Pair {
     /// The address of the server that has attacked.
     pub source: IpAddr,
     /// The address at which its packets are dropped.
     pub victim: IpAddr,
-    /// Which of its packets.
     pub closed: Closed,
 }
 
 /// The packets that the block of a pair drops, the fewest first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Closed {
-    /// Those from this port to SIP ports.
+    /// Packets from this port to SIP ports.
     SourcePort(u16),
-    /// Those to SIP ports.
+    /// Packets to SIP ports.
     SipPorts,
-    /// Those to the ports that a block closes.
+    /// Packets to the ports that a block closes.
     BlockPorts,
 }
 
@@ -110,7 +108,7 @@ impl Canonical for AttackedPairs {
 impl Compute {
     /// The server that sends with this address: as its own, or else as a floating one.
     pub fn sender_of(&self, address: IpAddr) -> Option<&Server> {
-        // Nearly all addresses that are asked for are those of strangers.
+        // Nearly all addresses that are looked up are outside the servers' networks.
         if !self.networks().any(|network| network.range.contains(&address)) {
             return None;
         }

@@ -35,9 +35,9 @@ pub enum Step {
     Block,
     /// A permanent block after too many temporary ones.
     Permanent,
-    /// Enough feeds list it.
+    /// Enough feeds list the address.
     Feeds,
-    /// Its country is blocked.
+    /// The address's country is blocked.
     Countries,
     /// No rule applies.
     Accept,
@@ -74,7 +74,7 @@ impl Step {
 /// All rules about an address at one time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct AddressRules {
-    /// Why it is never blocked.
+    /// Why the address is never blocked.
     pub never: Option<NeverBlocked>,
     /// The live allowance with the longest prefix, and its end.
     pub allowed: Option<(IpNet, Option<Timestamp>)>,
@@ -91,10 +91,11 @@ pub struct AddressRules {
     pub feeds: Option<IpNet>,
     /// Whether its country is blocked. This is not in the log either.
     pub country_access: CountryAccess,
-    /// Whether the log knows it as a source of working phones, a trunk or a business partner.
+    /// Whether the log knows the address as a source of working phones, a trunk or a business
+    /// partner.
     pub is_known_source: bool,
-    /// Whether the answering host knows it as one. The host remembers a source for a day after its
-    /// standing has ended.
+    /// Whether the answering host treats the address as a known source. A host does so for a day
+    /// longer than the log.
     pub is_known_here: bool,
 }
 
@@ -113,41 +114,41 @@ impl AddressRules {
 /// Whether an address may connect because of its country.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum CountryAccess {
-    /// Its country may connect, or is unknown.
+    /// The country may connect, or is unknown.
     #[default]
     Open,
-    /// Its country is blocked, and so is this network.
+    /// The country is blocked, and so is this network.
     Closed(IpNet),
-    /// Its country is blocked, but the host knows the address as a phone or a carrier.
+    /// The country is blocked, but the host knows the address as a phone or a carrier.
     Exempt,
 }
 
 /// Why a step does not decide.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Passed {
-    /// It is no address that is never blocked.
+    /// The address is not among those that are never blocked.
     NotProtected,
-    /// It is on no list of an administrator.
+    /// The address is on no list of an administrator.
     OnNoList,
     /// None of its ports is blocked.
     NoPortBlock,
-    /// This many other ports of it are blocked.
+    /// This many other ports of the address are blocked.
     OtherPorts(usize),
-    /// It is blocked at single systems, around its working phones.
+    /// The address is blocked at single systems, except for its working phones.
     AroundPhones,
-    /// Neither it nor a network around it is blocked for a time.
+    /// Neither the address nor a network around it is blocked for a time.
     NoBlock,
     /// A permanent block is stronger than its soft block, or that of one port.
     WeakerThanPermanent,
-    /// It was not blocked too often.
+    /// The address has not been blocked often enough for a permanent block.
     NotPermanent,
-    /// Too few feeds list it.
+    /// Too few feeds list the address.
     OnNoFeed,
     /// Its country may connect, or is unknown.
     OpenCountry,
     /// Its country is blocked, except for phones and carriers that the host knows.
     LocalFacts,
-    /// A denied network or a feed has it, and spares it as a phone or a carrier.
+    /// A denied network or a feed contains the address, but spares it as a phone or a carrier.
     Spared,
 }
 
@@ -176,7 +177,6 @@ impl fmt::Display for Passed {
 /// What applies to an address, and how it was decided.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Ruling {
-    /// What applies.
     pub verdict: Verdict,
     /// The step that decided.
     pub step: Step,
@@ -184,7 +184,7 @@ pub struct Ruling {
     pub passed: Vec<(Step, Passed)>,
 }
 
-/// What applies.
+/// The verdict that follows from the rules about an address.
 pub fn verdict(held: &AddressRules) -> Verdict {
     walk(held, |_, _| {}).1
 }

@@ -86,21 +86,21 @@ pub(in crate::decide) fn unblock_all(
 
 /// A denied network around an address, other than these and the address itself.
 fn wider_denial(model: &Model, address: IpAddr, others: &BTreeSet<IpNet>, at: Timestamp) -> Option<IpNet> {
-    let own = IpNet::from(address);
+    let single = IpNet::from(address);
     let mut around = model.addresses.denied.covering(address, at).map(|(denied, _)| denied);
-    around.find(|denied| *denied != own && !others.contains(denied))
+    around.find(|denied| *denied != single && !others.contains(denied))
 }
 
 /// The events that end all blocks of an address, and its own denial.
 fn releases(model: &Model, source: IpAddr, cause: &ReleaseCause, at: Timestamp) -> Vec<DenylistEvent> {
     let around: BTreeSet<IpNet> = live_around(model, source, at).collect();
     let is_listed = model.addresses.lists(source, at) || !around.is_empty();
-    let own = DenylistEvent::AddressReleased(AddressReleased { source, cause: cause.clone() });
+    let released = DenylistEvent::AddressReleased(AddressReleased { source, cause: cause.clone() });
     // The temporary block of a network ends when one of its addresses is released. The release of
     // the network's first address ends it as well.
     let around = around.into_iter().filter(|network| network.addr() != source);
     let around = around.flat_map(|network| release_network(model, network, cause, at));
-    is_listed.then_some(own).into_iter().chain(around).collect()
+    is_listed.then_some(released).into_iter().chain(around).collect()
 }
 
 /// The networks around an address that are blocked for a time.

@@ -1,7 +1,8 @@
-//! The URLs of the webhook and of feeds. Services put their keys into them, so they are sealed.
+//! The URLs of the webhook and of feeds. Services put their keys into them, so they are sealed
+//! (encrypted).
 //!
-//! The event that sets a URL has its shortened form, and `UrlSealed` follows in the same entry.
-//! For a URL that an older event holds in clear, the leader writes `UrlSealed` alone.
+//! The event that sets a URL has its shortened form, and `UrlSealed` follows in the same entry. For
+//! a URL that an older event holds in clear, the leader writes `UrlSealed` alone.
 
 use std::collections::BTreeSet;
 
@@ -36,7 +37,7 @@ pub fn keys_of_urls(settings: &Settings, feeds: &Feeds) -> BTreeSet<SecretId> {
     held(settings, feeds).filter_map(|held| Some(held.sealed?.key)).collect()
 }
 
-/// A URL that is still in clear, after the name of its feed; `None` for the webhook.
+/// A URL that is not sealed yet, as a pair of its feed's name (`None` for the webhook) and the URL.
 pub fn clear_url(settings: &Settings, feeds: &Feeds) -> Option<(Option<Text>, Text)> {
     let clear =
         held(settings, feeds).find(|held| held.sealed.is_none() && *held.url != shortened(held.url))?;

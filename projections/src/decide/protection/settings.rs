@@ -18,25 +18,26 @@ use crate::decide::{Refused, Rejection};
 use crate::digest::{Canonical, CanonicalHasher};
 use crate::url::WebUrl;
 
-/// Maximum ranges of SIP ports: a firewall rule lists each of them.
+/// The maximum number of ranges of SIP ports: a firewall rule lists each of them.
 pub const MAX_PORT_RANGES: usize = 64;
-/// Maximum bad registrations a minute; password guessing over a network would never trigger a
-/// higher limit.
+/// The maximum number of bad registrations a minute; password guessing over a network would never
+/// trigger a higher limit.
 pub const MAX_BAD_REGISTRATIONS: u32 = 1_000;
-/// Maximum steps of block times; more would make no difference.
+/// The maximum number of steps of block times; more would make no difference.
 pub const MAX_BLOCK_STEPS: usize = 16;
 /// Minimum seconds of a dynamic block; a shorter one would end before an administrator could see
 /// the reason.
 pub const MIN_BLOCK_SECONDS: u64 = 60;
-/// Maximum seconds of a block or a limited allowance: a year. Anything longer belongs on a list
-/// without an end.
+/// The maximum number of seconds of a block or a limited allowance: a year. Anything longer belongs
+/// on a list without an end.
 pub const MAX_BLOCK_SECONDS: u64 = 31_536_000;
-/// Maximum dynamic blocks before the permanent one; an address's history keeps that many.
+/// The maximum number of dynamic blocks before the permanent one; an address's history keeps that
+/// many.
 pub const MAX_BLOCK_THRESHOLD: u32 = 32;
-/// Maximum blocked user agents: even the longest texts still fit into one event.
+/// The maximum number of blocked user agents: even the longest texts still fit into one event.
 pub const MAX_USER_AGENTS: usize = 128;
 
-/// Maximum countries: ISO 3166-1 has 249, and GeoIP databases add a few.
+/// The maximum number of countries: ISO 3166-1 has 249, and GeoIP databases add a few.
 pub const MAX_COUNTRIES: usize = 300;
 /// How long new countries are on trial: enough to notice that one is still connected, and to
 /// confirm them.
@@ -48,7 +49,7 @@ pub const NO_TRIAL_NEEDED: Timestamp = Timestamp::ZERO;
 /// The settings of the whole cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settings {
-    /// Grows with every change; a change must name it.
+    /// Grows with every change. A change must name the version on which it is based.
     pub version: u64,
     /// Ports on which SIP is expected.
     pub sip_ports: Vec<PortRange>,
@@ -69,7 +70,7 @@ pub struct Settings {
     pub block_scope: BlockScope,
     /// The countries that may connect.
     pub geo: GeoProtection,
-    /// The setting that returns unless an administrator confirms `geo`.
+    /// The countries that are restored unless an administrator confirms `geo`.
     pub geo_trial: Option<GeoTrial>,
     /// How many feeds must list an address before it is blocked.
     pub feed_quorum: u32,
@@ -77,7 +78,7 @@ pub struct Settings {
     pub geo_database: Option<GeoDatabaseChosen>,
     /// The URL that receives incidents; empty: none. It is shortened once it is sealed.
     pub webhook: Text,
-    /// The whole URL; `None`: `webhook` is all of it.
+    /// The whole URL, encrypted; `None` if `webhook` is complete.
     #[serde(default)]
     pub sealed_webhook: Option<Sealed>,
 }
@@ -87,7 +88,7 @@ pub struct Settings {
 pub struct GeoTrial {
     /// The last confirmed setting.
     pub before: GeoProtection,
-    /// When it returns.
+    /// When that setting is restored.
     pub until: Timestamp,
 }
 
@@ -116,8 +117,9 @@ impl Default for Settings {
 }
 
 impl Settings {
-    /// What an event means at its level of the log. Until bursts of calls were stopped, `observe`
-    /// was the default of `account-fraud`, and so setting it left no choice in the state.
+    /// Interprets an event according to its level of the log. At levels that do not stop bursts of
+    /// calls, `observe` is the default of `account-fraud`, so setting it leaves no explicit choice
+    /// in the state.
     pub(crate) fn as_meant(event: &SettingsEvent, level: Level) -> Cow<'_, SettingsEvent> {
         if Feature::TollStops.is_in(level) {
             return Cow::Borrowed(event);
@@ -227,7 +229,7 @@ impl Settings {
         self.block_seconds.len() <= 1
     }
 
-    /// Seconds of the `strike`th dynamic block, from 1.
+    /// The seconds of an address's dynamic block number `block_count`, counted from 1.
     pub fn seconds_of_block(&self, block_count: u32) -> u64 {
         let step = usize::try_from(block_count.saturating_sub(1)).unwrap_or(usize::MAX);
         let seconds = self.block_seconds.get(step).or(self.block_seconds.last());
@@ -450,7 +452,7 @@ impl Canonical for Settings {
         webhook.put(out);
         feed_quorum.put(out);
         geo_database.put(out);
-        sealed_webhook.iter().for_each(|sealed| sealed.key.get().put(out));
+        if let Some(sealed) = sealed_webhook { sealed.key.get().put(out); }
     }
 }
 

@@ -1,4 +1,4 @@
-//! When a partition's unblock of an address ends before its time.
+//! When a customer's unblock of an address ends before its time.
 
 use std::net::IpAddr;
 
@@ -7,18 +7,18 @@ use log_format::time::Timestamp;
 
 use crate::decide::Model;
 
-/// The most unblocks that one log entry ends for blocks that came or went. Others end on time.
+/// The maximum number of unblocks that one log entry ends because blocks began or ended. The others
+/// expire at their regular time.
 const MAX_ENDED: usize = 256;
 
-/// Whether the partition that has the victim allows the source, so that its attack there is only
-/// recorded.
+/// Whether the victim's customer allows the source, so that the attack there is only recorded.
 pub(super) fn is_allowed_at(model: &Model, source: IpAddr, victim: IpAddr, now: Timestamp) -> bool {
     model.compute.has_customer_lists()
         && model.owners().of(victim).is_some_and(|owner| model.compute.lists_of(owner).allows(source, now))
 }
 
 /// Ends the unblock that let a source attack again. An attack without a victim is the sum of
-/// several hosts, and ends the source's unblocks in all partitions.
+/// several hosts, and ends the source's unblocks in all customers.
 pub(super) fn end_for_attack(
     model: &Model,
     source: IpAddr,
@@ -33,8 +33,8 @@ pub(super) fn end_for_attack(
     Some(UnblockEnded { source, customer }.into())
 }
 
-/// An unblock is about the blocks of its time: it ends with them, and when the provider blocks the
-/// address by hand.
+/// Ends the unblocks that these events make obsolete. An unblock applies to the blocks in force
+/// when it was made: it ends with them, and when the provider blocks the address by hand.
 pub(in crate::decide) fn end_with_blocks(model: &Model, events: &mut Vec<Event>) {
     let sources = events.iter().filter_map(|event| {
         if let Event::Denylist(DenylistEvent::AddressReleased(released)) = event {

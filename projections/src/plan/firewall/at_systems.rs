@@ -35,7 +35,6 @@ impl AtSystem {
 /// How long a block at a system holds, and the phones that it lets through.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sparing {
-    /// Its end.
     pub until: Timestamp,
     /// The working phones; none for the block of a port.
     pub phones: Vec<SocketAddr>,
@@ -43,8 +42,8 @@ pub struct Sparing {
 
 pub type SystemBlocks = BTreeMap<AtSystem, Sparing>;
 
-/// The blocks that have this address as their source. One around phones holds only while the log
-/// has their list.
+/// The blocks that have this address as their source. A block that spares phones applies only while
+/// the log has the list of those phones.
 pub(super) fn of_source(model: &Model, source: IpAddr, now: Timestamp) -> SystemBlocks {
     let mut planned = SystemBlocks::new();
     for block in model.addresses.blocks.blocks(source).iter().filter(|block| block.is_live(now)) {
@@ -54,7 +53,7 @@ pub(super) fn of_source(model: &Model, source: IpAddr, now: Timestamp) -> System
         let mut allowances = model.addresses.allowed.covering(source, now);
         let is_allowed = allowances.any(|(allowed, _)| allowed.contains(&block.network(source)));
         let phones = if at.port.is_some() { Some(&[][..]) } else { model.known_sources.spared(source, at.system) };
-        if let Some(phones) = phones.filter(|_| !is_allowed) {
+        if !is_allowed && let Some(phones) = phones {
             let until = planned.get(&at).map_or(block.until, |held| held.until.max(block.until));
             planned.insert(at, Sparing { until, phones: phones.to_vec() });
         }

@@ -1,7 +1,7 @@
-//! Where the blocks of virtual servers apply.
+//! Where the blocks of servers apply.
 //!
 //! Every host drops a blocked server at the servers that it has attacked. Each host also drops it
-//! at its own servers of other partitions, unless the two have business with each other.
+//! at its own servers of other customers, unless the two have business with each other.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -12,7 +12,7 @@ use log_format::time::Timestamp;
 
 use crate::decide::{Model, Pair, Verdict};
 
-/// The most blocked pairs of one host. Those with an attacked server come first.
+/// The maximum number of blocked pairs on one host. Pairs with an attacked server take precedence.
 pub const MAX_PAIRS: usize = 16_384;
 
 /// The pairs that a host blocks, with their ends.
@@ -51,12 +51,13 @@ pub(super) fn are_changed_by(event: &Event, model: &Model) -> bool {
     }
 }
 
-/// The addresses of a host's servers to which the server with this address is a stranger.
+/// The addresses of a host's servers at which the server with this address is an unknown source.
 fn systems_that_do_not_know(model: &Model, source: IpAddr, host: HostId, now: Timestamp) -> Vec<IpAddr> {
     let compute = &model.compute;
     let Some(attacker) = compute.sender_of(source) else { return Vec::new() };
     let systems: Vec<IpAddr> = model.known_sources.of(source, now).map(|pair| pair.system).collect();
-    // That an address is a partner of the attacker does not count: it only has to answer a request.
+    // Being a business partner of the attacker does not count, since answering one request is
+    // enough to become one.
     let is_client = |address| {
         model.known_sources.of(address, now).any(|pair| pair.system == source && pair.phones_until.is_some())
     };

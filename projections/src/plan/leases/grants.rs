@@ -47,7 +47,7 @@ impl Lists {
         let may_have_longer = may_have_longer && !log_format::planted::is_on("long_lease_outlives_terms");
         for server in compute.servers().filter(|server| server.place.host == host) {
             if compute.takeover_of(server).is_some_and(Task::ends_lease) {
-                lists.revoked.extend((may_have_longer && !compute.is_armed(server.id)).then_some(server.id));
+                if may_have_longer && !compute.is_armed(server.id) { lists.revoked.push(server.id); }
                 continue;
             } else if seconds == 0 || !compute.is_leased(server) {
                 lists.free.push(server.id);
@@ -92,7 +92,7 @@ impl Lists {
         self.renewed.push((server.id, server.profile.grace_seconds));
         let fence = compute.fence_of(server.id).filter(|fence| fence.stage != FenceStage::Disarming);
         #[cfg(bug = "gateway_renews_nothing")]
-        let fence = fence.filter(|_| !log_format::planted::is_on("gateway_renews_nothing"));
+        let fence = if log_format::planted::is_on("gateway_renews_nothing") { None } else { fence };
         self.fenced.extend(fence.map(|fence| FencedServer {
             server: server.id,
             epoch: compute.settled_epoch(server),

@@ -12,14 +12,14 @@ use crate::decide::{Compute, Task, Server};
 
 /// The longest lease that a standby promises, in seconds. It bounds the wait of a takeover.
 const MAX_SECONDS: u32 = 600;
-/// What a standby waits beyond its promise, for the drift of clocks and frames on their way.
+/// How long a standby waits beyond its promise, to allow for clock drift and frames in transit.
 const MARGIN: Duration = Duration::from_secs(2);
 
 /// The servers for which each standby is asked, or has promised.
 pub type Promised = BTreeMap<HostId, Vec<ServerId>>;
 
-/// Whether promises can renew a server's lease. Any host of a shared pool could take it over, and
-/// a gateway needs no help.
+/// Whether promises can renew a server's lease. They cannot in a shared pool, where any host could
+/// take the server over, and they are not needed if the gateway renews it.
 fn takes_promises(compute: &Compute, server: &Server) -> bool {
     !compute.is_shared(&server.place) && compute.fence_of(server.id).is_none()
 }
@@ -29,7 +29,7 @@ pub(super) fn questions(compute: &Compute, renewed: &[(ServerId, u32)]) -> Promi
     let mut asked = Promised::new();
     let servers = renewed.iter().filter_map(|(id, _)| compute.server(*id));
     for server in servers.filter(|server| takes_promises(compute, server) && compute.takeover_of(server).is_none()) {
-        compute.standbys(server).for_each(|host| asked.entry(host).or_default().push(server.id));
+        for host in compute.standbys(server) { asked.entry(host).or_default().push(server.id); }
     }
     asked.values_mut().for_each(Vec::dedup);
     asked
@@ -48,9 +48,9 @@ pub(super) fn is_promised(compute: &Compute, host: HostId, id: ServerId, promise
 /// What one process of a standby has promised.
 #[derive(Debug, Clone)]
 pub(in crate::plan) struct Promises {
-    /// The process before it may have promised until then.
+    /// When this process started. The previous one may have made promises until then.
     started: Duration,
-    /// It has at most one entry for each server of the cluster.
+    /// The end of each promise, with at most one entry for each server of the cluster.
     until: BTreeMap<ServerId, Duration>,
 }
 
@@ -59,14 +59,16 @@ impl Promises {
         Self { started: now, until: BTreeMap::new() }
     }
 
-    /// Promises those of these servers that are `holder`'s, and that nobody is taking over.
+    /// Makes promises for those of these servers that belong to `holder` and are not being taken
+    /// over.
     pub(in crate::plan) fn give(
         &mut self,
         at: HostContext<'_>,
         holder: HostId, seconds: u32,
         mut servers: Vec<ServerId>,
     ) -> Vec<ServerId> {
-        // The next process knows only the log's terms, so no promise may be longer.
+        // The next process knows only the lease policy in the log, so no promise may be longer than
+        // that.
         let length = Duration::from_secs(seconds.into());
         let is_fair = seconds <= MAX_SECONDS && length <= at.compute.lease_length(holder);
         let is_its = |server: &Server| server.place.host == holder && at.compute.takeover_of(server).is_none();
@@ -79,7 +81,7 @@ impl Promises {
         servers
     }
 
-    /// Until when a takeover that has outwaited its source must not go on.
+    /// Until when a promise holds back a takeover whose wait for the source's lease is over.
     pub(in crate::plan) fn binding_until(&self, compute: &Compute, task: &Task) -> Option<Duration> {
         #[cfg(bug = "promise_forgotten")]
         if log_format::planted::is_on("promise_forgotten") {
@@ -87,7 +89,8 @@ impl Promises {
         }
         let has_outwaited = matches!(task.work, TaskKind::Takeover { is_forced: false, .. })
             && task.output_of(Step::Stop) == Some(&Output::Lapsed);
-        let server = compute.server(task.server()?).filter(|_| has_outwaited)?;
+        if !has_outwaited { return None; }
+        let server = compute.server(task.server()?)?;
         let wait = compute.wait_after_renewal(server);
         let inherited = self.started + wait;
         (!wait.is_zero()).then(|| self.until.get(&server.id).map_or(inherited, |duration| inherited.max(*duration)))

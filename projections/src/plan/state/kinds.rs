@@ -15,15 +15,14 @@ type PresentValue = fn(&ReadModels) -> Vec<Event>;
 pub enum BackupRule {
     /// All its events that never expire, in the order of the log.
     History,
-    /// Its present value. These follow the history, in the order of their kinds' codes.
+    /// The present value. Such events follow the history, in the order of their kinds' codes.
     Present(PresentValue),
-    /// Both.
     HistoryAndPresent(PresentValue),
     /// Nothing, for this reason.
     Not(&'static str),
 }
 
-/// What a state keeps of a kind. There is no wildcard, so that each new kind has to answer.
+/// What a state keeps of a kind. The match has no wildcard, so that each new kind needs a decision.
 pub fn backup_rule(kind: Kind) -> BackupRule {
     match kind {
         // Lists and settings.
@@ -82,11 +81,11 @@ pub fn backup_rule(kind: Kind) -> BackupRule {
         | Kind::NetworkRoutingSet
         | Kind::NetworkFenceSet
         | Kind::NetworkOffered => BackupRule::History,
-        // An upgrade opens some without an event.
+        // An upgrade opens some networks without an event.
         Kind::NetworkReachSet => BackupRule::HistoryAndPresent(openings),
-        // What bills are made of.
+        // The data for billing.
         Kind::UsageRecorded | Kind::OutageEnded => BackupRule::History,
-        // The automatic ones expire in the log.
+        // Automatic denials expire in the log.
         Kind::AddressDenied => BackupRule::HistoryAndPresent(automatic_denials),
         // A cluster from before call records keeps none until a person chooses; no event says so.
         Kind::CallRecordsSet => BackupRule::HistoryAndPresent(call_choices),

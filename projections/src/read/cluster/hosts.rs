@@ -16,9 +16,11 @@ use serde::{Deserialize, Serialize};
 use crate::decide::{Exclusion, HostState};
 use crate::digest::{Canonical, CanonicalHasher};
 
-/// Maximum telephone systems of one host with test results; the oldest result is dropped first.
+/// The maximum number of telephone systems of one host with test results; the oldest result is
+/// dropped first.
 pub const MAX_TESTED_SYSTEMS: usize = 256;
-/// How long a system is shown that is no longer tested: hosts test themselves once a day.
+/// How long the result of a system that is not tested any more is shown. Hosts test themselves once
+/// a day.
 const TESTS_KEPT_FOR: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
 /// The last protection test of a telephone system.
@@ -26,11 +28,9 @@ const TESTS_KEPT_FOR: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 pub struct SystemTest {
     /// The host that sent the requests.
     pub tester: HostId,
-    /// Its result.
     pub outcome: TestOutcome,
     /// Details for the administrator.
     pub detail: Text,
-    /// When it was recorded.
     pub at: Timestamp,
     /// When a test of this system last passed.
     pub passed: Option<Timestamp>,
@@ -51,9 +51,9 @@ pub struct HostRow {
     /// The join token that it used.
     pub token: Option<JoinTokenId>,
     pub state: HostState,
-    /// Since when it has this state.
+    /// Since when the host has had this state.
     pub since: Timestamp,
-    /// The entry that changed it.
+    /// The entry that last changed the row.
     pub log_index: LogIndex,
     /// The telephone systems behind it with their last test; at most [`MAX_TESTED_SYSTEMS`].
     pub tests: BTreeMap<SocketAddr, SystemTest>,
@@ -92,7 +92,6 @@ impl HostsView {
         members.find(|row| row.addresses.iter().any(|address| network.contains(address))).map(|row| row.host)
     }
 
-    /// One host.
     pub fn get(&self, host: HostId) -> Option<&HostRow> {
         self.rows.get(&host)
     }

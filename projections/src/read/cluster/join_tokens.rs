@@ -40,7 +40,7 @@ impl JoinTokensView {
         }
     }
 
-    /// A host joined with a token.
+    /// Records that a host has joined with a token.
     pub(in crate::read) fn used(&mut self, token: JoinTokenId, host: HostId) {
         self.tokens.consume(token, host);
     }

@@ -1,4 +1,4 @@
-//! What people are told about the fence of a server.
+//! Explanations of a server's fence, for people.
 
 use super::Hosting;
 use crate::decide::{FenceGap, Server};

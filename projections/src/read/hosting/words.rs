@@ -149,7 +149,7 @@ impl<'a> Hosting<'a> {
     }
 }
 
-/// Makes untrusted text from another host or a virtual server safe to display.
+/// Makes untrusted text from another host or a server safe to display.
 pub fn escape_for_display(text: &str) -> String {
     if text.bytes().all(|byte| matches!(byte, b' '..=b'~') && byte != b'\\') {
         return text.to_owned();

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::digest::{Canonical, CanonicalHasher};
 
-/// The most changes that are kept of one value: far more than three months bring.
+/// The maximum number of changes that are kept of one value, far more than three months bring.
 const MAX_CHANGES: usize = 64;
 
 /// The changes of the hosts' versions and of geo protection.
@@ -21,7 +21,7 @@ pub struct AttackContext {
     geo_protection: Changes<bool>,
 }
 
-/// The values of something, each from an entry of the log on, the oldest first.
+/// The history of a value, the oldest first. Each value applies from its entry of the log on.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 struct Changes<T>(VecDeque<(LogIndex, T)>);
 
@@ -48,7 +48,7 @@ impl Default for AttackContext {
 }
 
 impl AttackContext {
-    /// For a reader who may know none of it.
+    /// An empty context, for a reader who may not see this data.
     pub fn unknown() -> Self {
         Self { versions: BTreeMap::new(), geo_protection: Changes::default() }
     }
@@ -91,7 +91,7 @@ mod tests {
         all.set_geo_protection(LogIndex::new(10), true);
         all.set_geo_protection(LogIndex::new(11), true);
         assert_eq!([9, 10, 12].map(|index| at(&all, index)), [Some(false), Some(true), Some(true)]);
-        (0..63).for_each(|number| all.set_geo_protection(LogIndex::new(20 + number), number % 2 == 1));
+        for number in 0..63 { all.set_geo_protection(LogIndex::new(20 + number), number % 2 == 1); }
         assert_eq!([9, 10, 20].map(|index| at(&all, index)), [None, Some(true), Some(false)]);
     }
 }

@@ -45,23 +45,24 @@ pub use sources::SourceRow;
 
 /// How long an attack is kept, by log time.
 pub const ATTACKS_KEPT_FOR: Duration = Duration::from_secs(90 * 86_400);
-/// Maximum attacks, in some 700 megabytes: more than two a second for three months. The oldest are
-/// dropped first, and counted.
+/// The maximum number of attacks, in some 700 megabytes: more than two a second for three months.
+/// The oldest are dropped first, and counted.
 pub const MAX_ATTACKS: usize = 1 << 24;
-/// Maximum bytes of their texts, 64 for each attack. Each occurrence counts, although equal texts
-/// are stored once. Otherwise long first lines, or control characters that are shown as six
-/// letters, could fill the memory.
+/// The maximum number of bytes of their texts, 64 for each attack. Each occurrence counts, although
+/// equal texts are stored once. Otherwise long first lines, or control characters that are shown as
+/// six letters, could fill the memory.
 const MAX_TEXT_BYTES: u64 = 1 << 30;
-/// Attacks that wait for their segment. A copy of the log copies only the pointer to each.
+/// The number of attacks that are collected before they become a segment. A copy of the log copies
+/// only the pointer to each.
 const TAIL_ROWS: usize = 256;
 /// Number of segments of equal length that are joined.
 const JOINED: usize = 16;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AttackRow {
-    /// Its position in the log, which identifies it.
+    /// The attack's position in the log, which identifies it.
     pub id: Position,
-    /// When it was accepted.
+    /// When the leader accepted the entry.
     pub at: Timestamp,
     /// When the host saw it, by its own clock.
     pub observed_at: Timestamp,
@@ -84,7 +85,7 @@ pub struct AttackRow {
     pub sanction: Sanction,
     /// The client's User-Agent.
     pub user_agent: Text,
-    /// Whether it is that of a known attack tool.
+    /// Whether the User-Agent is that of a known attack tool.
     pub known_user_agent: bool,
     /// How often the rule's condition was met.
     pub count: u32,
@@ -94,7 +95,7 @@ pub struct AttackRow {
     pub account: Text,
     /// First line of the packet that triggered the rule, without secrets; may be empty.
     pub line: Text,
-    /// Its country at that time; `None` if the host's GeoIP database did not know it.
+    /// The attacker's country at that time; `None` if the host's GeoIP database did not know it.
     pub country: Option<Country>,
 }
 
@@ -111,12 +112,11 @@ pub struct AttackLog {
     rows: usize,
     /// Bytes of the texts of all rows.
     text_bytes: u64,
-    /// Attacks that were dropped for others before their time, since attack data was last erased.
+    /// The number of attacks that were evicted early since attack data was last erased.
     dropped: u64,
     limit: Limit,
 }
 
-/// The log's limits.
 #[derive(Debug, Clone, Copy)]
 struct Limit {
     rows: usize,
@@ -193,7 +193,7 @@ impl AttackLog {
         }
         self.dropped = 0;
         // The first segment still contains the dropped rows, which must be erased.
-        if let Some(first) = self.segments.first_mut().filter(|_| 0 < self.gone) {
+        if 0 < self.gone && let Some(first) = self.segments.first_mut() {
             let kept = Segment::join(&[(first.as_ref(), self.gone..first.len())]);
             *first = Arc::new(kept);
             self.gone = 0;
@@ -207,12 +207,10 @@ impl AttackLog {
         }
     }
 
-    /// The number of attacks.
     pub fn len(&self) -> usize {
         self.rows
     }
 
-    /// Whether there is none.
     pub fn is_empty(&self) -> bool {
         self.segments.is_empty() && self.tail.is_empty()
     }
@@ -230,7 +228,7 @@ impl AttackLog {
         found.or_else(in_tail).filter(|row| is_kept(row.at, now))
     }
 
-    /// Attacks that were dropped for others before their time, since attack data was last erased.
+    /// The number of attacks that were evicted early since attack data was last erased.
     pub fn dropped(&self) -> u64 {
         self.dropped
     }

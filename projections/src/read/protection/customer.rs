@@ -1,4 +1,4 @@
-//! The protection as one partition sees it. Nothing here names or counts what happened at the
+//! The protection as one customer sees it. Nothing here names or counts what happened at the
 //! systems of others.
 
 use std::cell::OnceCell;
@@ -18,18 +18,19 @@ use crate::decide::{KnownSourceState, CustomerLists, Systems, Verdict};
 use crate::moment::moment;
 use crate::read::ReadModels;
 
-/// What becomes of an address's packets to the systems of a partition.
+/// What becomes of an address's packets to the systems of a customer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outcome {
-    /// They arrive, and no rule is about them.
+    /// The packets arrive, and no rule applies to them.
     Open,
-    /// They arrive, since this network is on the partition's allowlist.
+    /// The packets arrive, since this network is on the customer's allowlist.
     Allowed(IpNet),
-    /// They arrive, since the partition has unblocked the address, until then at the latest.
+    /// The packets arrive until this time at the latest, since the customer has unblocked the
+    /// address.
     Unblocked(Timestamp),
-    /// This network is on the partition's denylist.
+    /// This network is on the customer's denylist.
     Denied(IpNet),
-    /// The partition blocks their country.
+    /// The customer blocks the address's country.
     CountryDenied(Country),
     /// The provider's denylist has the address.
     DeniedByProvider,
@@ -37,11 +38,12 @@ pub enum Outcome {
     Blocked(Timestamp),
     /// Some of its ports are blocked, the last one until then.
     PortsBlocked(Timestamp),
-    /// It is blocked at a system that it attacked until then, except for its working phones.
+    /// The address is blocked until this time at a system that it attacked, except for its working
+    /// phones.
     AroundPhones(Timestamp),
-    /// A blocklist that the provider follows names it.
+    /// A feed that the provider follows lists the address.
     OnBlocklist,
-    /// The provider blocks their country.
+    /// The provider blocks the address's country.
     CountryDeniedByProvider(Country),
 }
 
@@ -67,12 +69,12 @@ impl Outcome {
         !matches!(self, Self::Open | Self::Allowed(_) | Self::Unblocked(_))
     }
 
-    /// Whether the partition's unblock would let them through.
+    /// Whether the customer's unblock would let them through.
     pub const fn yields_to_unblock(self) -> bool {
         matches!(self, Self::Blocked(_) | Self::PortsBlocked(_) | Self::AroundPhones(_))
     }
 
-    /// When it ends by itself.
+    /// When the outcome ends by itself.
     pub const fn until(self) -> Option<Timestamp> {
         if let Self::Unblocked(until)
         | Self::Blocked(until)
@@ -86,20 +88,19 @@ impl Outcome {
     }
 }
 
-/// Why the cluster blocks an address, as far as a partition may know.
+/// Why the cluster blocks an address, as far as a customer may know.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Cause {
-    /// It attacked this system of the partition.
+    /// The address attacked this system of the customer.
     Attack {
         rule: Rule,
         /// How often within the rule's window.
         count: u32,
-        /// The system.
         victim: IpAddr,
     },
-    /// It attacked another system, or several.
+    /// The address attacked another system, or several.
     AttackElsewhere(Rule),
-    /// The provider blocked or denied it by hand.
+    /// The provider blocked or denied the address by hand.
     Provider,
 }
 
@@ -133,14 +134,14 @@ const fn is_about_passwords(rule: Rule) -> bool {
     matches!(rule, Rule::BadRegistrations | Rule::SlowGuessing | Rule::VerySlowGuessing)
 }
 
-/// What applies to an address at the systems of a partition, and why.
+/// What applies to an address at the systems of a customer, and why.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Ruling {
     /// The address, in its canonical form.
     pub address: IpAddr,
     /// What becomes of its packets.
     pub outcome: Outcome,
-    /// Why the cluster blocks it; also if the partition lets it through.
+    /// Why the cluster blocks the address, even if the customer lets it through.
     pub cause: Option<Cause>,
 }
 
@@ -181,39 +182,38 @@ impl Ruling {
                 format!("{address} is dropped at {place}, since the provider blocks the country {country}.")
             }
         };
-        let cause = self
-            .cause
-            .filter(|_| self.outcome.yields_to_unblock() || self.outcome == Outcome::DeniedByProvider);
+        let shows_cause = self.outcome.yields_to_unblock() || self.outcome == Outcome::DeniedByProvider;
+        let cause = if shows_cause { self.cause } else { None };
         cause.map_or(outcome.clone(), |cause| format!("{outcome} {}.", cause.describe()))
     }
 }
 
-/// A block that concerns a partition.
+/// A block that concerns a customer.
 #[derive(Debug, Clone, Copy)]
 pub struct CustomerBlock<'a> {
     /// The block as the provider sees it.
     pub row: DenylistRow<'a>,
-    /// Why, as far as the partition may know.
+    /// Why, as far as the customer may know.
     pub cause: Cause,
-    /// Whether phones or a trunk of the partition have worked from the address.
+    /// Whether phones or a trunk of the customer have worked from the address.
     pub has_phones: bool,
-    /// What becomes of its packets at the partition's systems.
+    /// What becomes of its packets at the customer's systems.
     pub outcome: Outcome,
 }
 
-/// The protection of one partition at one time.
+/// The protection of one customer at one time.
 #[derive(Debug)]
 pub struct CustomerView<'a> {
     views: &'a ReadModels,
     customer: &'a str,
     lists: &'a CustomerLists,
-    /// To find them walks all systems, so that waits until they are needed.
+    /// Computed on first use, since finding them walks all systems.
     systems: OnceCell<Systems>,
     now: Timestamp,
 }
 
 impl<'a> CustomerView<'a> {
-    /// The protection of this partition.
+    /// The protection of this customer.
     pub fn new(views: &'a ReadModels, customer: &'a str, now: Timestamp) -> Self {
         Self { views, customer, lists: views.compute.lists_of(customer), systems: OnceCell::new(), now }
     }
@@ -222,7 +222,7 @@ impl<'a> CustomerView<'a> {
         self.systems.get_or_init(|| self.views.owners().systems(|owner| owner == self.customer))
     }
 
-    /// Whether the answering host drops what a phone sends to the partition's system with these
+    /// Whether the answering host drops what a phone sends to the customer's system with these
     /// addresses. It is the outcome of [`Self::ruling`] for the phone's own port, on a host that
     /// does not only watch.
     pub fn drops(&self, phone: SocketAddr, system: &[IpAddr], here: &LocalFacts) -> bool {
@@ -248,20 +248,20 @@ impl<'a> CustomerView<'a> {
         Ruling { address, outcome: self.outcome(address, &rows, here), cause }
     }
 
-    /// What an address has at the partition's systems.
+    /// The customer's systems at which an address is a known source.
     pub fn known_sources_of(&self, address: IpAddr) -> Vec<KnownSourceState> {
         let pairs = self.views.known_sources.of(address, self.now);
         pairs.filter(|pair| self.systems().had(pair.system, pair.seen_at)).collect()
     }
 
-    /// The addresses from which phones or a trunk of the partition have worked.
+    /// The addresses from which phones or a trunk of the customer have worked.
     pub fn offices(&self) -> BTreeSet<IpAddr> {
         let pairs =
             self.views.known_sources.pairs(self.now).filter(|pair| self.systems().had(pair.system, pair.seen_at));
         pairs.map(|pair| pair.source).collect()
     }
 
-    /// The blocks that came from attacks on the partition's systems, those of addresses from which
+    /// The blocks that came from attacks on the customer's systems, those of addresses from which
     /// its phones have worked, and those that it has unblocked; its phones first, then the newest.
     pub fn blocks(&self) -> Vec<CustomerBlock<'a>> {
         let denylist = &self.views.denylist;
@@ -299,8 +299,9 @@ impl<'a> CustomerView<'a> {
         blocks
     }
 
-    /// Whether the partition may know of a block. That of another's server, for an attack on a third
-    /// one, would tell of both. One that holds at another's system does not concern it.
+    /// Whether the customer may know of a block. The block of another customer's server for an
+    /// attack on a third one would reveal both. A block at another customer's system does not
+    /// concern this one.
     fn applies(&self, row: &DenylistRow<'_>) -> bool {
         let holder = self.views.compute.holder_of_address(row.address);
         (holder.is_none_or(|(holder, _)| holder == self.customer) && !row.scope.is_at_system())
@@ -315,7 +316,8 @@ impl<'a> CustomerView<'a> {
         }
     }
 
-    /// The order is that of the kernel's rules.
+    /// What happens to an address's packets. The cases are checked in the order of the kernel's
+    /// rules.
     fn outcome(&self, address: IpAddr, rows: &[DenylistRow<'_>], here: &LocalFacts) -> Outcome {
         match verdict(&self.views.held(address, None, self.now)) {
             Verdict::NeverBlocked(_) | Verdict::Allowed { .. } => return Outcome::Open,
@@ -334,7 +336,7 @@ impl<'a> CustomerView<'a> {
             let timed = rows.iter().filter(|row| row.sanction != Sanction::Permanent);
             timed.filter(|row| is_meant(row.scope)).filter_map(|row| row.until).max()
         };
-        let country = here.country.filter(|_| !here.is_known_source);
+        let country = if here.is_known_source { None } else { here.country };
         let of_provider = &self.views.settings.current().geo;
         let outcomes = [
             self.lists.unblock(address, self.now).map(|unblock| Outcome::Unblocked(unblock.until)),
@@ -350,7 +352,7 @@ impl<'a> CustomerView<'a> {
 }
 
 impl ReadModels {
-    /// The partitions with a list entry or an unblock for an address.
+    /// The customers with a list entry or an unblock for an address.
     pub fn customers_deciding(&self, address: IpAddr, now: Timestamp) -> impl Iterator<Item = &str> {
         let address = canonical(address);
         let deciding = self.compute.customer_lists().filter(move |(_, lists)| {

@@ -28,7 +28,7 @@ pub struct DenylistRow<'a> {
     pub block: BlockId,
     /// The address, or the first address of a network.
     pub address: IpAddr,
-    /// The blocked part of it.
+    /// Which part of the address is blocked.
     pub scope: Scope,
     /// [`Sanction::SoftBlock`], [`Sanction::Block`] or [`Sanction::Permanent`].
     pub sanction: Sanction,
@@ -40,7 +40,6 @@ pub struct DenylistRow<'a> {
     /// count. For a denial by the threshold, the number of earlier blocks.
     pub block_count: u32,
     pub reason: &'a Reason,
-    /// The author.
     pub by: &'a Actor,
     /// The entry of its event.
     pub log_index: LogIndex,
@@ -71,14 +70,13 @@ pub struct AttackReason {
     pub victim: Option<IpAddr>,
     /// The client's User-Agent; empty once the attack is erased.
     pub user_agent: Text,
-    /// Whether it is that of a known attack tool.
+    /// Whether the User-Agent is that of a known attack tool.
     pub known_user_agent: bool,
 }
 
 /// An address or network that is never blocked.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AllowedRow {
-    /// Its start.
     pub since: Timestamp,
     /// Its end; `None`: until an administrator removes it.
     pub until: Option<Timestamp>,
@@ -98,12 +96,9 @@ pub struct DenylistQuery<'a> {
     pub attack: Option<AttackKind>,
     /// Only this sanction.
     pub sanction: Option<Sanction>,
-    /// Only rows of entries up to this one, so that they keep their places while the reader turns
-    /// pages.
+    /// Only rows of entries up to this one, so that pages stay stable while rows are added.
     pub as_of: LogIndex,
-    /// The sort key.
     pub sort: DenylistSort,
-    /// The direction.
     pub order: SortOrder,
     pub page: Page,
 }
@@ -111,7 +106,6 @@ pub struct DenylistQuery<'a> {
 /// The sort key of the denylist. Equal rows are in order of their address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DenylistSort {
-    /// The start.
     Since,
     /// The end; denials last.
     Until,
@@ -141,7 +135,6 @@ pub struct DenylistCounts {
 }
 
 impl DenylistCounts {
-    /// The sum.
     pub const fn total(self) -> usize {
         self.soft_blocked + self.blocked + self.denied
     }
@@ -244,8 +237,8 @@ impl DenylistView {
 
     /// Deletes the attackers' texts of all entries up to this one.
     pub(in crate::read) fn erase_upto(&mut self, last: LogIndex) {
-        self.blocks.details_mut().for_each(|detail| detail.erase_upto(last));
-        self.denied.values_mut().for_each(|denied| denied.detail.erase_upto(last));
+        for detail in self.blocks.details_mut() { detail.erase_upto(last); }
+        for denied in self.denied.values_mut() { denied.detail.erase_upto(last); }
     }
 
     fn block(&mut self, entry: Entry<'_>, event: &AddressBlocked) {
@@ -298,8 +291,8 @@ impl DenylistView {
         blocked.chain(denied.map(|(network, denied)| denied_row(network, denied)))
     }
 
-    /// A page of the matching rows. The usual order costs what the page shows, any other a search
-    /// through all rows.
+    /// A page of the matching rows. In the default order the cost is that of the page; any other
+    /// order searches all rows.
     pub fn find(&self, query: &DenylistQuery<'_>, now: Timestamp) -> Found<DenylistRow<'_>> {
         let found = self.find_newest(query, now).unwrap_or_else(|| {
             let mut search = BlockSearch::default();
@@ -326,9 +319,9 @@ impl DenylistView {
     /// The rows that block an address at `now`: its own blocks, and blocked or denied networks
     /// around it.
     pub fn rows_of(&self, address: IpAddr, now: Timestamp) -> impl Iterator<Item = DenylistRow<'_>> {
-        let own = self.blocks.blocks(address).iter().filter(move |block| !block.is_of_network(address));
+        let direct = self.blocks.blocks(address).iter().filter(move |block| !block.is_of_network(address));
         let around = self.blocks.around(address);
-        let blocked = own.map(move |block| (address, block)).chain(around);
+        let blocked = direct.map(move |block| (address, block)).chain(around);
         let blocked = blocked.filter(move |(address, block)| self.drops(*address, block, now));
         let denied = self.denied.covering(address, now);
         let denied = denied.filter(move |(network, denied)| self.is_in_force(*network, denied.by, now));
@@ -395,10 +388,10 @@ impl DenylistRow<'_> {
         network_of(self.address, self.scope)
     }
 
-    /// The one telephone system at which it holds; `None`: all.
+    /// The only telephone system to which the block applies; `None` means all.
     pub fn system(&self) -> Option<IpAddr> {
         let Reason::Attack(reason) = self.reason else { return None };
-        reason.victim.filter(|_| self.scope.is_at_system())
+        if self.scope.is_at_system() { reason.victim } else { None }
     }
 
     pub(super) fn fits(&self, query: &DenylistQuery<'_>) -> bool {

@@ -16,11 +16,9 @@ use crate::read::{Found, Page, SortOrder, TextFilter};
 pub struct EndpointQuery<'a> {
     /// Part of the network, the name or the customer.
     pub text: Option<&'a TextFilter>,
-    /// The sort key.
     pub sort: EndpointSort,
-    /// The direction.
     pub order: SortOrder,
-    /// Only changes up to this entry, so that rows keep their places while the reader turns pages.
+    /// Only changes up to this entry, so that pages stay stable while rows are added.
     pub as_of: LogIndex,
     pub page: Page,
 }
@@ -88,7 +86,7 @@ impl Endpoints {
         sums
     }
 
-    /// The addresses of the systems that are meant.
+    /// The addresses of the systems that `is_meant` selects.
     pub(super) fn ranges_of(&self, is_meant: impl Fn(&Endpoint) -> bool) -> AddressRanges {
         let mut ranges = Vec::new();
         for (network, _) in self.iter().filter(|(_, endpoint)| is_meant(endpoint)) {
@@ -168,8 +166,7 @@ mod tests {
             let name = Text::new(name.as_bytes());
             let customer = Text::new(customer.as_bytes());
             let event = EndpointNamed { network: network.trunc(), name, customer, by: Actor::System };
-            let at = (LogIndex::new(index), Timestamp::from_seconds(index));
-            endpoints.evolve(&SettingsEvent::EndpointNamed(event), at);
+            endpoints.evolve(&SettingsEvent::EndpointNamed(event), LogIndex::new(index), Timestamp::from_seconds(index));
         }
         endpoints
     }

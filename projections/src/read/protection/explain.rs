@@ -17,7 +17,8 @@ use crate::decide::precedence::{self, CountryAccess, AddressRules, LiveBlock, Pa
 use crate::decide::{Endpoint, Exclusion, Verdict, Server};
 use crate::read::{Page, ReadModels};
 
-/// Maximum attacks and notes of an explanation: the newest, enough to see what an address does.
+/// The maximum number of attacks and notes of an explanation: the newest, enough to see what an
+/// address does.
 pub const MAX_SHOWN: usize = 16;
 
 /// Data that only the answering host has.
@@ -26,7 +27,7 @@ pub struct LocalFacts {
     /// The network around the address that enough feeds list.
     pub feeds: Option<IpNet>,
     pub country: Option<Country>,
-    /// Whether it is a phone or a carrier of this host, which feeds and countries spare.
+    /// Whether the address is a phone or a carrier of this host, which feeds and countries spare.
     pub is_known_source: bool,
     /// An operator's order at the host's own shell to stop blocking.
     pub opened: Option<PanicOpened>,
@@ -77,11 +78,12 @@ pub struct Explanation<'a> {
     pub notes: Vec<&'a NoteRow>,
     /// The number of all its notes.
     pub notes_total: usize,
-    /// The cluster's virtual server that has the address.
+    /// The cluster's server that has the address.
     pub server: Option<&'a Server>,
     /// The named telephone system that has the address.
     pub system: Option<&'a Endpoint>,
-    /// The removal of its standing, then its standing at each telephone system.
+    /// The address's removal from the known sources, if any, and then its row for each telephone
+    /// system.
     pub known_sources: Vec<KnownSourceRow<'a>>,
     pub(in crate::read) views: &'a ReadModels,
 }
@@ -93,7 +95,7 @@ impl ReadModels {
         self.explain_with(address, port, LocalFacts::default(), now)
     }
 
-    /// The same with data that only the answering host has.
+    /// Like [`Self::explain`], with the data that only the answering host has.
     pub fn explain_with(
         &self,
         address: IpAddr, port: Option<u16>,
@@ -171,7 +173,8 @@ impl ReadModels {
     /// The phones that a block around phones lets through. `None` for any other block, and for one
     /// that drops nothing because its list is gone.
     pub fn spared_by(&self, row: &DenylistRow<'_>) -> Option<&[SocketAddr]> {
-        self.known_sources.spared(row.address, row.system().filter(|_| row.scope == Scope::AroundPhones)?)
+        if row.scope != Scope::AroundPhones { return None; }
+        self.known_sources.spared(row.address, row.system()?)
     }
 
     /// Whether a block of a phone's address drops that phone, at the systems where it holds.

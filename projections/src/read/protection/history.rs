@@ -11,7 +11,8 @@ use crate::decide::MAX_CHAPTERS;
 use crate::digest::{Canonical, CanonicalHasher};
 use crate::erasure::Erasure;
 
-/// Maximum counts: a hundred hosts and six kinds for a year. The oldest days are dropped first.
+/// The maximum number of counts: a hundred hosts and six kinds for a year. The oldest days are
+/// dropped first.
 pub const MAX_ATTACK_COUNTS: usize = 262_144;
 
 /// Folds the counts of chapters that were rolled up.

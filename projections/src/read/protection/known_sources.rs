@@ -1,4 +1,4 @@
-//! The list of standing: its rows, their search, and their reasons in plain words.
+//! The list of known sources: its rows, their search, and their reasons in plain words.
 
 use std::net::IpAddr;
 
@@ -12,9 +12,9 @@ use crate::read::{Found, Page, ReadModels, TextFilter};
 /// A row of the list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum KnownSourceRow<'a> {
-    /// A source has standing at a telephone system.
+    /// A source is known at a telephone system.
     Pair(KnownSourceState),
-    /// An administrator removed a source's standing.
+    /// An administrator has removed a known source.
     Removal(&'a KnownSourceRemoval),
 }
 
@@ -27,7 +27,7 @@ pub enum KnownSourceKind {
     Trunk,
     /// The source is a business partner.
     Partner,
-    /// Its standing was removed.
+    /// An administrator has removed the source.
     Removed,
 }
 

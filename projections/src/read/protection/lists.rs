@@ -18,7 +18,6 @@ use crate::read::{Found, Page, ReadModels, SortOrder, TextFilter};
 pub struct ListRow<'a> {
     /// The network; a single address is a full-length prefix.
     pub network: IpNet,
-    /// Its start.
     pub since: Timestamp,
     /// Its end; `None`: until an administrator removes it.
     pub until: Option<Timestamp>,
@@ -83,11 +82,9 @@ impl Extent {
 pub struct ListQuery<'a> {
     /// Part of the network or of the note.
     pub text: Option<&'a TextFilter>,
-    /// The sort key.
     pub sort: ListSort,
-    /// The direction.
     pub order: SortOrder,
-    /// Only changes up to this entry, so that rows keep their places while the reader turns pages.
+    /// Only changes up to this entry, so that pages stay stable while rows are added.
     pub as_of: LogIndex,
     pub page: Page,
 }
@@ -95,7 +92,6 @@ pub struct ListQuery<'a> {
 /// The sort key of a list. Equal rows are in order of their network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ListSort {
-    /// The start.
     Since,
     /// The end; entries without one are last.
     Expires,
@@ -108,7 +104,7 @@ impl DenylistView {
         self.listed_after(list, None, now)
     }
 
-    /// The same after a network, to read in pieces.
+    /// The entries of a list after a network, for reading it in chunks.
     pub fn listed_after(
         &self,
         list: AddressList,
@@ -130,8 +126,8 @@ impl DenylistView {
         }
     }
 
-    /// A page of a list. The usual order costs what the page shows, any other a search through the
-    /// list.
+    /// A page of a list. In the default order the cost is that of the page; any other order
+    /// searches the whole list.
     pub fn find_listed(
         &self,
         list: AddressList,

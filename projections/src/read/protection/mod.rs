@@ -1,4 +1,8 @@
 //! Read models of the protection: attacks, blocks, lists, settings, and why an address is blocked.
+//!
+//! `AttackLog` stores the attacks column by column. `DenylistView` holds the same blocks and list
+//! entries as the decision model, with the details that people ask for. A *note* is a sensor's
+//! observation that causes no block.
 
 pub(super) mod attacks;
 pub(super) mod attack_context;

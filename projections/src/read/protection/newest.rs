@@ -1,5 +1,5 @@
-//! Rows by their start, newest first: the order in which people read lists. A page costs what it
-//! shows, however long the list is.
+//! Rows by their start, newest first, which is the order in which people read lists. The cost of a
+//! page depends on its size, not on the length of the list.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, VecDeque};
@@ -11,7 +11,8 @@ use log_format::time::Timestamp;
 use crate::ranked::Ranked;
 use crate::read::{Found, Page};
 
-/// Rows that a page may leave out. If there are more, a search through the list is cheaper.
+/// The maximum number of hidden rows that a page skips. If there are more, a search through the
+/// list is cheaper.
 const MAX_HIDDEN: usize = 4_096;
 
 /// Rows of the same start are in order of their key.
@@ -81,7 +82,7 @@ impl<K: Ord + Copy> Newest<K> {
     }
 }
 
-/// The rows alone: the latest additions only save a search.
+/// Shows only the rows, since the latest additions are just a cache.
 impl<K: fmt::Debug> fmt::Debug for Newest<K> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.rows.fmt(f)

@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 use super::attacks::ATTACKS_KEPT_FOR;
 use crate::digest::{Canonical, CanonicalHasher};
 
-/// Maximum notes, in some ten megabytes. Sensors aggregate them, so this lasts a large cluster for
-/// months. The oldest are dropped first, and counted.
+/// The maximum number of notes, in some ten megabytes. Sensors aggregate them, so this lasts a
+/// large cluster for months. The oldest are dropped first, and counted.
 pub const MAX_NOTES: usize = 32_768;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,7 +33,7 @@ pub struct NoteRow {
 pub struct NoteLog {
     /// Oldest first.
     rows: VecDeque<NoteRow>,
-    /// Notes that were dropped for others before their time, since attack data was last erased.
+    /// The number of notes that were evicted early since attack data was last erased.
     dropped: u64,
 }
 
@@ -73,7 +73,7 @@ impl NoteLog {
         self.newest_first(now).filter(move |row| row.noted.source == source)
     }
 
-    /// Notes that were dropped for others before their time, since attack data was last erased.
+    /// The number of notes that were evicted early since attack data was last erased.
     pub fn dropped(&self) -> u64 {
         self.dropped
     }
@@ -158,7 +158,7 @@ mod tests {
     fn notes_are_bounded_and_the_oldest_make_room() {
         let mut log = NoteLog::default();
         let most = u64::try_from(MAX_NOTES).unwrap();
-        (1..=most + 2).for_each(|index| log.add(note(index, 1)));
+        for index in 1..=most + 2 { log.add(note(index, 1)); }
         let now = Timestamp::from_seconds(most + 3);
         assert_eq!((log.newest_first(now).count(), log.dropped()), (MAX_NOTES, 2));
     }
@@ -166,7 +166,7 @@ mod tests {
     #[test]
     fn erasure_takes_the_notes_of_its_entries_and_no_others() {
         let mut log = NoteLog::default();
-        (1..=4).for_each(|index| log.add(note(index, u8::try_from(index % 2).unwrap())));
+        for index in 1..=4 { log.add(note(index, u8::try_from(index % 2).unwrap())); }
         log.erase_upto(LogIndex::new(2));
         let now = Timestamp::from_seconds(10);
         let left: Vec<u64> = log.newest_first(now).map(|row| row.id.index.get()).collect();

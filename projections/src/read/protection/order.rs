@@ -18,10 +18,10 @@ use crate::block_table::{Block, network_of};
 use crate::networks::Listed as _;
 use crate::read::{Found, Page};
 
-/// Before every end: lists and blocks are asked for all that they hold.
+/// A time before every end, with which a lookup also returns the entries that have ended.
 const EVER: Timestamp = Timestamp::ZERO;
 
-/// What names a row of the denylist view, in the order of rows that are otherwise equal.
+/// The key of a row of the denylist view. It also orders rows that are otherwise equal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct BlockKey {
     /// The address, or the first address of a network.
@@ -63,14 +63,14 @@ impl BlockKey {
 }
 
 impl RowOrder {
-    fn add(&mut self, (since, until): (Timestamp, Option<Timestamp>), key: BlockKey, index: LogIndex) {
+    fn add(&mut self, since: Timestamp, until: Option<Timestamp>, key: BlockKey, index: LogIndex) {
         self.rows.add(since, key, index);
         self.ends.extend(until.map(|until| (until, key)));
     }
 
-    fn remove(&mut self, (since, until): (Timestamp, Option<Timestamp>), key: BlockKey) {
+    fn remove(&mut self, since: Timestamp, until: Option<Timestamp>, key: BlockKey) {
         self.rows.remove(since, key);
-        until.map(|until| self.ends.remove(&(until, key)));
+        if let Some(until) = until { self.ends.remove(&(until, key)); }
     }
 }
 
@@ -84,7 +84,7 @@ fn set<T: Ord>(items: &mut BTreeSet<T>, item: T, is_in: bool) {
 }
 
 impl DenylistView {
-    /// Makes the order of a restored view.
+    /// Rebuilds the order after the view has been restored.
     pub(in crate::read) fn put_in_order(&mut self, applied: LogIndex, at: Timestamp) {
         let blocks = self.blocks.iter();
         let blocks = blocks.map(|(address, block)| {
@@ -109,14 +109,14 @@ impl DenylistView {
             overridden: BTreeSet::new(),
         };
         let networks: Vec<IpNet> = self.allowed.iter(EVER).map(|(network, _)| network).collect();
-        networks.iter().for_each(|network| self.review(network));
+        for network in &networks { self.review(network); }
     }
 
     /// Forgets the rows that have ended by the time of an entry.
     pub(in crate::read) fn pass(&mut self, at: Timestamp) {
         while let Some((until, key)) = self.order.ends.first().copied().filter(|(until, _)| *until <= at) {
             let since = self.row(key).map(|row| row.since);
-            since.into_iter().for_each(|since| self.order.rows.remove(since, key));
+            if let Some(since) = since { self.order.rows.remove(since, key); }
             self.order.ends.remove(&(until, key));
         }
     }
@@ -144,16 +144,15 @@ impl DenylistView {
 
     fn forget_blocks(&mut self, address: IpAddr) {
         for block in self.blocks.blocks(address) {
-            let times = (block.detail.since, Some(block.until));
-            self.order.remove(times, BlockKey::of_block(address, block));
+            self.order.remove(block.detail.since, Some(block.until), BlockKey::of_block(address, block));
         }
         self.order.sheltered.remove(&address);
     }
 
     fn order_blocks(&mut self, address: IpAddr) {
         for block in self.blocks.blocks(address) {
-            let times = (block.detail.since, Some(block.until));
-            self.order.add(times, BlockKey::of_block(address, block), block.detail.log_index);
+            let key = BlockKey::of_block(address, block);
+            self.order.add(block.detail.since, Some(block.until), key, block.detail.log_index);
         }
         let is_sheltered = !self.blocks.blocks(address).is_empty() && self.is_allowed(address);
         set(&mut self.order.sheltered, address, is_sheltered);
@@ -162,7 +161,7 @@ impl DenylistView {
     pub(super) fn put_denied(&mut self, network: IpNet, denied: Denied) {
         self.remove_denied(&network);
         let Detail { since, log_index, .. } = denied.detail;
-        self.order.add((since, denied.until()), BlockKey::of_denied(network, &denied), log_index);
+        self.order.add(since, denied.until(), BlockKey::of_denied(network, &denied), log_index);
         self.order.denied.add(since, network, log_index);
         let is_overridden = !self.is_in_force(network, denied.by, EVER);
         set(&mut self.order.overridden, network, is_overridden);
@@ -172,7 +171,7 @@ impl DenylistView {
     pub(super) fn remove_denied(&mut self, network: &IpNet) -> Option<Denied> {
         let denied = self.denied.remove(network)?;
         let since = denied.detail.since;
-        self.order.remove((since, denied.until()), BlockKey::of_denied(*network, &denied));
+        self.order.remove(since, denied.until(), BlockKey::of_denied(*network, &denied));
         self.order.denied.remove(since, *network);
         self.order.overridden.remove(network);
         Some(denied)
@@ -191,7 +190,7 @@ impl DenylistView {
         self.review(network);
     }
 
-    /// Looks again at what a changed allowance may override.
+    /// Recomputes which blocks and denials are overridden after an allowance has changed.
     fn review(&mut self, network: &IpNet) {
         let addresses: Vec<IpAddr> = self.blocks.addresses_within(network).collect();
         for address in addresses {

@@ -9,7 +9,7 @@ use crate::read::ReadModels;
 
 impl ReadModels {
     /// Addresses that others may safely block, too. It leaves out unproven attacks, administrators'
-    /// own denials, the cluster's virtual servers, and networks with any allowed address.
+    /// own denials, the cluster's servers, and networks with any allowed address.
     pub fn proven(&self, now: Timestamp) -> FeedEntries {
         let is_proven = |row: &DenylistRow<'_>| match row.reason {
             Reason::Attack(reason) => Evidence::Proven <= reason.evidence && Sanction::Block <= row.sanction,

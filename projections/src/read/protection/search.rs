@@ -1,5 +1,5 @@
-//! Searches through a whole list in pieces: between them the caller can release the read models,
-//! so that a long search keeps no entry waiting.
+//! Searches through a whole list in chunks. Between them the caller can release the read models, so
+//! that a long search does not delay new entries.
 
 use std::net::IpAddr;
 
@@ -14,8 +14,8 @@ use super::lists::{ListQuery, ListRow, ListSort};
 use super::order::BlockKey;
 use crate::read::{Found, Page};
 
-/// Rows of a piece: well below a millisecond.
-const PIECE: usize = 1_024;
+/// The rows of a chunk, which take well below a millisecond.
+const CHUNK_ROWS: usize = 1_024;
 
 /// The value by which a row is sorted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -68,7 +68,7 @@ pub struct BlockSearch {
     place: Cursor,
 }
 
-/// Behind which row a search goes on.
+/// The row after which a search continues.
 #[derive(Debug, Clone, Copy)]
 enum Cursor {
     Blocks(Option<IpAddr>),
@@ -97,7 +97,7 @@ impl Default for ListSearch {
 }
 
 impl DenylistView {
-    /// Searches the next piece; returns whether there is more.
+    /// Searches the next chunk of blocks and denials; returns whether there is more.
     pub fn search(&self, query: &DenylistQuery<'_>, search: &mut BlockSearch, now: Timestamp) -> bool {
         let hits = &mut search.hits.0;
         let mut add = |row: DenylistRow<'_>| {
@@ -109,15 +109,15 @@ impl DenylistView {
         let mut last = search.place;
         match search.place {
             Cursor::Blocks(behind) => {
-                for (address, blocks) in self.blocks.after(behind).take(PIECE) {
+                for (address, blocks) in self.blocks.after(behind).take(CHUNK_ROWS) {
                     let in_force = blocks.iter().filter(|block| self.drops(address, block, now));
-                    in_force.for_each(|block| add(block_row(address, block)));
+                    for block in in_force { add(block_row(address, block)); }
                     count = count + 1;
                     last = Cursor::Blocks(Some(address));
                 }
             }
             Cursor::Denied(behind) => {
-                for (network, denied) in self.denied.after(behind, now).take(PIECE) {
+                for (network, denied) in self.denied.after(behind, now).take(CHUNK_ROWS) {
                     if self.is_in_force(network, denied.by, now) {
                         add(denied_row(network, denied));
                     }
@@ -128,14 +128,14 @@ impl DenylistView {
             Cursor::End => {}
         }
         search.place = match last {
-            last if count == PIECE => last,
+            last if count == CHUNK_ROWS => last,
             Cursor::Blocks(_) => Cursor::Denied(None),
             Cursor::Denied(_) | Cursor::End => Cursor::End,
         };
         !matches!(search.place, Cursor::End)
     }
 
-    /// The same for one of the lists.
+    /// Searches the next chunk of one of the lists.
     pub fn search_listed(
         &self,
         list: AddressList,
@@ -144,14 +144,14 @@ impl DenylistView {
         now: Timestamp,
     ) -> bool {
         let mut count = 0;
-        for row in self.listed_after(list, search.last, now).take(PIECE) {
+        for row in self.listed_after(list, search.last, now).take(CHUNK_ROWS) {
             if row.fits(query) {
                 search.hits.0.push((list_value(&row, query.sort), row.network));
             }
             count = count + 1;
             search.last = Some(row.network);
         }
-        count == PIECE
+        count == CHUNK_ROWS
     }
 }
 

@@ -52,7 +52,7 @@ impl Explanation<'_> {
         text
     }
 
-    /// The virtual server or the named telephone system that has the address.
+    /// The server or the named telephone system that has the address.
     fn owner(&self) -> Option<String> {
         let server = self.server.map(|server| {
             let [name, customer] =

@@ -11,11 +11,9 @@ use crate::digest::{Canonical, CanonicalHasher};
 /// The latest change of settings.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LastChange {
-    /// The author.
     pub by: Actor,
     /// When it was accepted.
     pub at: Timestamp,
-    /// The entry.
     pub log_index: LogIndex,
 }
 
@@ -47,14 +45,15 @@ impl SettingsView {
         self.is_chosen.unwrap_or_else(|| self.was_chosen_below_level_18())
     }
 
-    /// The saved states of that time have only the last author. But the cluster made at most one
-    /// change of its own before a person's first.
+    /// Saved states below level 18 have only the last author. That is enough, since the cluster
+    /// made at most one change of its own before a person's first.
     fn was_chosen_below_level_18(&self) -> bool {
         let is_by_person = self.last_change.as_ref().is_some_and(|change| change.by != Actor::System);
         is_by_person || 1 < self.current.version
     }
 
-    /// Begins with what every host knows, also one that has started from an older saved state.
+    /// Begins to record choices, starting from a value that every host can compute, even one that
+    /// has started from an older saved state.
     pub(in crate::read) fn begin_to_record_choices(&mut self) {
         self.is_chosen = Some(self.is_chosen());
     }

@@ -1,5 +1,5 @@
-//! Forgotten lines: accounts that equipment keeps trying with an old password. They come from the
-//! sensors' notes, for those who can mend them.
+//! Devices with stale credentials, which keep trying an account's old password. The sensors' notes
+//! report them, and they are shown to the people who can fix them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -13,13 +13,13 @@ use crate::decide::SYSTEM;
 use crate::read::ReadModels;
 
 const DAY: Duration = Duration::from_secs(86_400);
-/// How long a mail waits for further lines: those of one office are noted together.
+/// How long a mail waits for further devices, since those of one office are noted together.
 const GATHERED_FOR: Duration = Duration::from_secs(60);
 
 /// An account that keeps failing at a telephone system.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StaleDevice<'a> {
-    /// The partition that has the system, or `system`.
+    /// The customer that has the system, or `system`.
     pub customer: &'a str,
     /// The account, as `user@host`.
     pub account: &'a Text,
@@ -34,7 +34,8 @@ pub struct StaleDevice<'a> {
 }
 
 impl ReadModels {
-    /// The lines of the last day at a partition's systems, each with its last note, newest first.
+    /// The stale devices of the last day at a customer's systems, each with its last note, newest
+    /// first.
     pub fn stale_devices(&self, customer: &str, now: Timestamp) -> Vec<StaleDevice<'_>> {
         let mut seen = BTreeSet::new();
         let newest = self
@@ -43,7 +44,7 @@ impl ReadModels {
         newest.filter_map(|row| self.device_of(row)).filter(|line| line.customer == customer).collect()
     }
 
-    /// The mails about forgotten lines that are due.
+    /// The mails about stale devices that are due.
     pub fn stale_devices_due(&self, now: Timestamp) -> Vec<Topic> {
         let since = |customer: &str| start_of_day(now).max(self.mail.stale_devices_mailed_at(customer));
         let lines = self.first_devices_of_day(start_of_day(now), now.before(GATHERED_FOR));
@@ -56,7 +57,7 @@ impl ReadModels {
         topics.filter(|topic| self.mail.addressees_of_stale_devices(&self.accounts, topic, now).is_some()).collect()
     }
 
-    /// The lines whose account was first noted between two times, on the day of the first one. So
+    /// The devices whose account was first noted between two times, on the day of the first one. So
     /// no account is in two mails of one day of UTC.
     pub(crate) fn first_devices_of_day(
         &self,

@@ -1,4 +1,4 @@
-//! Recent figures at a glance.
+//! Recent statistics of attacks and blocks.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;
@@ -29,7 +29,7 @@ pub struct SummaryView {
     latest: VecDeque<(IpAddr, BlockId)>,
 }
 
-/// The figures at one time.
+/// The statistics at one time.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Summary<'a> {
     /// Attacks within the last 60 minutes, the current one included.
@@ -44,7 +44,7 @@ pub struct Summary<'a> {
     pub blocked: DenylistCounts,
     /// Attacks of each of the last 60 minutes, oldest first; the last is the current minute.
     pub per_minute: [u64; PULSE_MINUTES],
-    /// The same by kind of attack, each kind once.
+    /// The counts by kind of attack, each kind once.
     pub kinds: Vec<KindCount>,
     /// Blocks and denials in force, newest first.
     pub latest: Vec<DenylistRow<'a>>,
@@ -98,7 +98,7 @@ impl SummaryView {
         }
     }
 
-    /// The figures at `now`, with at most `latest` of the newest blocks.
+    /// The statistics at `now`, with at most `latest` of the newest blocks.
     pub(in crate::read) fn totals<'a>(
         &self,
         denylist: &'a DenylistView,

@@ -64,8 +64,8 @@ fn the_leader_and_every_host_believe_only_the_signed_file() {
 #[test]
 fn of_two_joins_for_the_last_place_one_is_admitted() {
     let mut cluster = Cluster::licensed();
-    (1..=2).for_each(|host| cluster.join(host).unwrap());
-    (3..=4).for_each(|host| cluster.issue_token(host));
+    for host in 1..=2 { cluster.join(host).unwrap(); }
+    for host in 3..=4 { cluster.issue_token(host); }
     assert_eq!(cluster.use_token(3), Ok(()));
     assert_eq!(cluster.use_token(4), Err(LicenseRefused::HostLimit(3).into()));
     cluster.run(CommandBody::RemoveHost { host: HostId::new(2) }).unwrap();
@@ -75,7 +75,7 @@ fn of_two_joins_for_the_last_place_one_is_admitted() {
 #[test]
 fn a_limit_below_the_present_hosts_is_applied_and_removes_none() {
     let mut cluster = Cluster::default();
-    (1..=5).for_each(|host| cluster.join(host).unwrap());
+    for host in 1..=5 { cluster.join(host).unwrap(); }
     cluster.take(apply(&sample(1), 1)).unwrap();
     assert_eq!(cluster.model.members().count(), 5);
     assert_eq!(cluster.join(6), Err(LicenseRefused::HostLimit(3).into()));
@@ -113,7 +113,7 @@ fn a_removal_ends_the_limit_and_the_trust_in_the_authority() {
     let removal = |key: &str| LicenseRemoved { key: key.to_owned(), by: Actor::System };
     assert_eq!(cluster.take(removal("")), Ok(vec![removal("D14D7D0E").into()]));
     assert_eq!(cluster.take(removal("")), Err(LicenseRefused::NoLicense.into()));
-    (1..=4).for_each(|host| cluster.join(host).unwrap());
+    for host in 1..=4 { cluster.join(host).unwrap(); }
     cluster.take(apply(&sample(2), 2)).unwrap();
     assert_eq!(cluster.terms(), Some(sample(2)));
 }

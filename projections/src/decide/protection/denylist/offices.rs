@@ -1,5 +1,6 @@
-//! The rules for a source from which phones or a trunk work. Its blocks hold at the attacked system
-//! only, go around its working phones, last as long as those of a port, and never become permanent.
+//! The rules for an *office*: a source from which phones or a trunk work. Its blocks apply at the
+//! attacked system only, spare its working phones, last as long as those of a port, and never
+//! become permanent.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -17,8 +18,8 @@ use crate::decide::protection::escalation;
 const LIST_IS_FRESH: Duration = Duration::from_secs(60);
 
 /// Narrows the offence of an address, so that its block cuts off no phone that the log knows of.
-/// Returns it with the list of phones that the log still needs for it; `None`: nothing may be
-/// blocked.
+/// Also returns the list of spared phones that the log still lacks for the block. `None` if nothing
+/// may be blocked.
 pub(super) fn narrowed(
     model: &Model,
     offence: Offence,

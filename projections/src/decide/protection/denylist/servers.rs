@@ -1,5 +1,6 @@
-//! The rules for a virtual server that attacks another one. Its blocks grow as a stranger's do, but
-//! never become permanent or reach a network. Each new victim has an event, which names it.
+//! The rules for a server that attacks another one. Its blocks grow like those of an unknown
+//! source, but never become permanent or cover a network. Each new victim gets an event that names
+//! it.
 
 use log_format::event::{BlockReason, DenylistEvent, Sanction, Scope};
 use log_format::time::Timestamp;
@@ -35,8 +36,8 @@ pub(super) fn sanction(model: &Model, offence: Offence, at: Timestamp) -> Option
         (Closed::SipPorts, _) => soft_block(model, Offence { scope: Scope::Address, ..offence }, at),
         (Closed::BlockPorts, None) => next_block(model, Offence { scope: Scope::Address, ..offence }, at),
         (Closed::BlockPorts, Some(held)) => {
-            let slid = escalation::extended_until(held.detail.length, held.until, at);
-            let until = slid.filter(|_| !model.settings.is_flat()).or(is_new.then_some(held.until))?;
+            let extended = if model.settings.is_flat() { None } else { escalation::extended_until(held.detail.length, held.until, at) };
+            let until = extended.or(is_new.then_some(held.until))?;
             let offence = Offence { block: held.id, scope: Scope::Address, ..offence };
             dynamic_block(model, offence, Sanction::Block, until, held.detail.block_count)
         }

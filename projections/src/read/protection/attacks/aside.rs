@@ -1,5 +1,5 @@
-//! Saves the log: long segments are parts of their own, written once. A checkpoint names them and
-//! holds the rest.
+//! Saves the attack log. Long segments become separate parts, which are written only once. A
+//! checkpoint names them and holds the rest.
 
 use std::sync::Arc;
 
@@ -45,7 +45,7 @@ impl Part {
 #[derive(Debug, Deserialize)]
 pub(crate) struct Outline(OutlineData<Segment, AttackRow>);
 
-/// Segments and rows are borrowed for writing.
+/// Generic over segments and rows, so that they can be borrowed for writing.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename = "Held")]
 struct OutlineData<S, R> {
@@ -94,7 +94,7 @@ impl AttackLog {
         })
     }
 
-    /// Everything else, as an [`Outline`].
+    /// Everything except the parts, as an [`Outline`].
     pub(in crate::read) fn outline(&self) -> impl Serialize {
         let place = |segment| match is_apart(segment) {
             true => SegmentStorage::Apart(Part(Arc::clone(segment)).name()),

@@ -113,7 +113,8 @@ fn part<T>(codes: &[T], range: Range<usize>) -> &[T] {
 }
 
 fn counts<T: Copy + Into<usize>>(codes: &[T], values: usize) -> Vec<u32> {
-    // Neighbours often have the same value, and would wait for each other at one counter.
+    // Adjacent rows often have the same value. Several sets of counters keep their increments from
+    // depending on each other.
     const LANES: usize = 4;
     let laned = if codes.len() / LANES < values { 0 } else { values };
     let (groups, rest) = if laned == 0 { (&[][..], codes) } else { codes.as_chunks::<LANES>() };

@@ -13,7 +13,6 @@ use super::rows::{CodedRows, Lookup};
 
 /// The values of a column, each with its index.
 pub(super) trait Dictionary: Sized {
-    /// A value.
     type Item<'a>: Hash + Ord + Copy
     where
         Self: 'a;
@@ -106,14 +105,15 @@ impl<D: Dictionary> Column<D> {
     }
 }
 
-/// Lists the values of a dictionary that have rows, and returns the place of each in the list.
+/// Lists the values of a dictionary that have rows, and returns the index of each in the list.
 pub(super) fn list_used<'a, D: Dictionary>(
     values: &'a D,
     rows: &[u32],
     distinct: &mut Distinct<D::Item<'a>>,
 ) -> Vec<u16> {
     let place = |(code, rows): (usize, &u32)| {
-        values.item(code).filter(|_| 0 < *rows).map_or(0, |item| short(distinct.place(item)))
+        if *rows == 0 { return 0; }
+        values.item(code).map_or(0, |item| short(distinct.place(item)))
     };
     rows.iter().enumerate().map(place).collect()
 }

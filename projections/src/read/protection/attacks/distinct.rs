@@ -4,16 +4,17 @@ use std::hash::{BuildHasher, Hash};
 
 use foldhash::fast::FixedState;
 
-/// Slots that a search looks at. The hash has no secret, so an attacker can choose texts that
-/// collide: without this bound each would be compared with all others.
+/// The maximum number of slots that a lookup probes. The hash has no secret, so an attacker can
+/// choose texts that collide: without this bound each would be compared with all others.
 const MAX_PROBES: usize = 12;
-/// Slots for each value, at least.
-const ROOM: usize = 2;
+/// The minimum number of slots for each value.
+const SLOTS_PER_VALUE: usize = 2;
 
 /// Values in the order of their first occurrence. A value that finds no slot is listed each time
 /// that it occurs; [`Distinct::into_sorted`] merges those.
 pub(super) struct Distinct<T> {
-    /// The place of a value plus one, or zero. Their number is a power of two.
+    /// Each slot holds the index of a value plus one, or zero if it is free. The number of slots is
+    /// a power of two.
     slots: Vec<u32>,
     values: Vec<T>,
 }
@@ -21,13 +22,13 @@ pub(super) struct Distinct<T> {
 impl<T: Hash + Ord + Copy> Distinct<T> {
     /// An empty list with room for this many values. It grows if there are more.
     pub(super) fn with_capacity(values: usize) -> Self {
-        Self { slots: vec![0; (ROOM * values).next_power_of_two()], values: Vec::with_capacity(values) }
+        Self { slots: vec![0; (SLOTS_PER_VALUE * values).next_power_of_two()], values: Vec::with_capacity(values) }
     }
 
-    /// The place of a value in the list. A new value is added at the end.
+    /// The index of a value in the list. A new value is added at the end.
     #[inline(always)]
     pub(super) fn place(&mut self, value: T) -> usize {
-        if self.slots.len() <= ROOM * self.values.len() {
+        if self.slots.len() <= SLOTS_PER_VALUE * self.values.len() {
             self.grow();
         }
         let next = self.values.len();
@@ -37,7 +38,7 @@ impl<T: Hash + Ord + Copy> Distinct<T> {
         })
     }
 
-    /// The place of a known value. An unknown one gets a slot for `place`, if one is free.
+    /// The index of a known value. An unknown one gets a slot for `place`, if one is free.
     #[inline(always)]
     fn find_or_claim(&mut self, value: T, place: usize) -> Option<usize> {
         let first = first_slot(value);
@@ -63,15 +64,14 @@ impl<T: Hash + Ord + Copy> Distinct<T> {
         }
     }
 
-    /// The list.
     pub(super) fn into_values(self) -> Vec<T> {
         self.values
     }
 
-    /// Each value once in rising order, and for each place of the list its place among those.
+    /// Each value once in rising order, and for each index of the list its index among those.
     pub(super) fn into_sorted(self) -> (Vec<T>, Vec<usize>) {
         let mut listed: Vec<(T, usize)> = self.values.into_iter().zip(0..).collect();
-        // Sorted dictionaries leave sorted runs: what a stable sort is best at.
+        // Sorted dictionaries leave sorted runs, on which a stable sort is fastest.
         listed.sort_by_key(|(value, _)| *value);
         let mut sorted = Vec::with_capacity(listed.len());
         let mut places = vec![0; listed.len()];
@@ -126,7 +126,7 @@ mod tests {
         assert!(places.iter().map(|place| sorted[moved[*place]]).eq(values));
     }
 
-    /// A number with the hash of all others, which counts how often it is compared.
+    /// A number whose hash collides with all others. It counts how often it is compared.
     #[derive(Clone, Copy, Eq, PartialOrd, Ord)]
     struct Colliding(u32);
 

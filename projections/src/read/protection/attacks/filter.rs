@@ -19,10 +19,11 @@ use crate::decide::{Endpoint, Endpoints};
 use crate::read::TextFilter;
 use crate::read::protection::endpoints::AddressRanges;
 
-/// Maximum terms of a search: each may cost a walk through the log.
+/// The maximum number of terms of a search: each may cost a walk through the log.
 pub const MAX_TERMS: usize = 16;
 
-/// The value for a missing one: an unknown country, a system without name or customer.
+/// The search value that matches a missing field: an unknown country, or a system without name or
+/// customer.
 const NOWHERE: &str = "none";
 
 /// The names that a search may contain.
@@ -52,9 +53,9 @@ pub struct AttackFilter {
 /// A part of the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Range {
-    /// The first time in it.
+    /// The inclusive start.
     pub(super) since: Timestamp,
-    /// The first time after it; `None`: it has no end.
+    /// The exclusive end; `None` if there is none.
     pub(super) until: Option<Timestamp>,
     /// The last entry.
     pub(super) last: LogIndex,
@@ -133,7 +134,7 @@ impl AttackFilter {
         self.and(Condition::Source(TextFilter::address(address)))
     }
 
-    /// Only attacks on these systems, since their partition has had them.
+    /// Only attacks on these systems, since their customer has had them.
     #[must_use]
     pub fn on(self, systems: crate::decide::Systems) -> Self {
         self.and(Condition::Owned(systems))
@@ -256,7 +257,8 @@ fn condition(
     KnownNames { hosts, endpoints }: &KnownNames,
 ) -> Result<Option<Condition>, String> {
     let field = colon.and_then(|colon| Some((word.get(..colon)?, word.get(colon.saturating_add(1)..)?)));
-    let Some((field, value)) = field.filter(|_| !is_address_like(word)) else {
+    let field = if is_address_like(word) { None } else { field };
+    let Some((field, value)) = field else {
         let named = |text: &TextFilter| hosts_with(hosts, |name| text.matches_name(name));
         return Ok(TextFilter::new(word).map(|text| Condition::Anywhere(text.clone(), named(&text))));
     };
@@ -282,7 +284,7 @@ fn condition(
     Ok(Some(condition))
 }
 
-/// IPv6 addresses have colons, too.
+/// Whether a word's colons may belong to an IPv6 address rather than to a field.
 fn is_address_like(word: &str) -> bool {
     word.bytes().all(|byte| byte.is_ascii_hexdigit() || matches!(byte, b'.' | b':' | b'/'))
 }
@@ -372,7 +374,7 @@ mod tests {
             let network = network.parse().unwrap();
             let by = Actor::System;
             let named = SettingsEvent::EndpointNamed(EndpointNamed { network, name, customer, by });
-            names.endpoints.evolve(&named, (LogIndex::new(1), Timestamp::ZERO));
+            names.endpoints.evolve(&named, LogIndex::new(1), Timestamp::ZERO);
         }
         names
     }
@@ -441,7 +443,8 @@ mod tests {
 
     #[test]
     fn a_range_has_its_beginning_and_not_its_end() {
-        let (row, at) = (row(7), row(7).at);
+        let row = row(7);
+        let at = row.at;
         let later = Timestamp::from_nanos(at.nanos() + 1);
         let filter = AttackFilter::kept_at(at);
         assert!(filter.clone().within(Some(at), Some(later)).fits(&row));

@@ -16,16 +16,14 @@ use super::select::{Selected, Selector};
 use super::{AttackFilter, AttackLog, AttackRow};
 use crate::read::Page;
 
-/// Maximum buckets of a rate: more than a screen has columns.
+/// The maximum number of buckets of a rate: more than a screen has columns.
 pub const MAX_BUCKETS: u64 = 4_096;
-/// Values that a count has room for at first: all countries, or the addresses of a cluster.
+/// The initial capacity of a count: enough for all countries, or the addresses of a cluster.
 const USUAL_VALUES: usize = 1_024;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AttackOrder {
-    /// The latest first.
     Newest,
-    /// The earliest first.
     Oldest,
 }
 
@@ -84,9 +82,8 @@ impl Shared {
 /// The attacks of one time interval.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Bucket {
-    /// Its start; it ends where the next one starts.
+    /// The start of the interval, which ends where the next one starts.
     pub since: Timestamp,
-    /// How many.
     pub attacks: usize,
 }
 
@@ -194,7 +191,7 @@ impl AttackLog {
         for selected in self.selected(&Selector::new(filter)) {
             let column = column(selected.segment);
             for (code, count) in selected.counts(column).into_iter().enumerate() {
-                if let Some(item) = column.values.item(code).filter(|_| 0 < count) {
+                if 0 < count && let Some(item) = column.values.item(code) {
                     add(item, count as usize);
                 }
             }
@@ -203,7 +200,7 @@ impl AttackLog {
         let (values, places) = distinct.into_sorted();
         let mut totals: Vec<_> = values.into_iter().map(|value| (value, 0)).collect();
         for (place, count) in places.into_iter().zip(counts) {
-            totals.get_mut(place).into_iter().for_each(|(_, total)| *total += count);
+            if let Some((_, total)) = totals.get_mut(place) { *total += count; }
         }
         totals
     }
@@ -222,7 +219,7 @@ impl AttackLog {
             .collect();
         let mut add = |at: u64, attacks: usize| {
             let place = usize::try_from((at / width).saturating_sub(first / width)).unwrap_or(usize::MAX);
-            buckets.get_mut(place).into_iter().for_each(|bucket| bucket.attacks += attacks);
+            if let Some(bucket) = buckets.get_mut(place) { bucket.attacks += attacks; }
         };
         for selected in self.selected(&Selector::new(filter)) {
             let times = &selected.segment.times;

@@ -22,9 +22,9 @@ pub(super) struct CodedRows {
 /// Whether a column also has an index of its rows by value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Lookup {
-    /// No: all rows are searched.
+    /// Without an index, a search scans all rows.
     Scan,
-    /// Yes: it takes two more bytes for each row.
+    /// The index takes two more bytes for each row.
     ByValue,
 }
 
@@ -129,7 +129,7 @@ impl CodedRows {
         } else {
             let mut is_meant = vec![0_u8; self.values()];
             for code in codes {
-                is_meant.get_mut(usize::from(*code)).into_iter().for_each(|slot| *slot = 1);
+                if let Some(slot) = is_meant.get_mut(usize::from(*code)) { *slot = 1; }
             }
             AccessPath::Table(&self.codes, is_meant)
         };

@@ -18,7 +18,7 @@ use super::texts::Texts;
 use super::{AttackRow, text_bytes};
 use crate::digest::{Canonical, CanonicalHasher};
 
-/// Maximum rows of a segment, so that an index fits into two bytes.
+/// The maximum number of rows of a segment, so that an index fits into two bytes.
 pub(super) const MOST_ROWS: usize = 65_536;
 
 /// Attacks, oldest first.
@@ -169,7 +169,7 @@ impl Segment {
         })
     }
 
-    /// Its position in the log.
+    /// A row's position in the log.
     pub(super) fn id(&self, place: usize) -> Position {
         let ordinal = u16::try_from(self.ordinals.get(place)).unwrap_or(u16::MAX);
         Position { index: LogIndex::new(self.indexes.get(place)), ordinal }
@@ -268,7 +268,8 @@ fn join_numbers(parts: &[(&Segment, Range<usize>)], column: fn(&Segment) -> &Num
     Numbers::of(&numbers)
 }
 
-/// Maps a signed difference to a number that is small if the difference is near zero.
+/// Zigzag encoding: maps a signed difference to a number that is small if the difference is near
+/// zero.
 fn folded(difference: u64) -> u64 {
     let signed = difference.cast_signed();
     ((signed << 1) ^ (signed >> 63)).cast_unsigned()

@@ -12,7 +12,7 @@ use super::filter::{AttackFilter, Condition, Range as Stretch, Term};
 use super::rows::{CodedRows, MatchingRows};
 use super::segment::Segment;
 
-/// Rows that are marked at a time: a page is mostly found in the first few thousand.
+/// The number of rows that are marked at a time. A page is mostly found in the first few thousand.
 const MARKED: usize = 4_096;
 /// Searching for a marked row costs this many times more than scanning a row.
 const RARE: usize = 8;
@@ -166,7 +166,7 @@ impl<'a> Selected<'a> {
                 continue;
             }
             for code in ones(start, &marks).filter_map(|place| column.rows.code(place)) {
-                counts.get_mut(code).into_iter().for_each(|count| *count += 1);
+                if let Some(count) = counts.get_mut(code) { *count += 1; }
             }
         }
         counts

@@ -13,8 +13,8 @@ use super::select::{Selected, Selector};
 use super::{AttackFilter, AttackLog, AttackOrder, AttackRow};
 use crate::read::{Found, Page};
 
-/// Maximum sources that are grouped at once, counted in every segment that has them: some 200
-/// megabytes. More sources take several rounds.
+/// The maximum number of sources that are grouped at once, counted in every segment that has them:
+/// some 200 megabytes. More sources take several rounds.
 const GROUPED: usize = 1 << 22;
 
 /// The attacks of one source.
@@ -23,7 +23,6 @@ pub struct SourceRow {
     pub source: IpAddr,
     /// Its country at the last attack, if known.
     pub country: Option<Country>,
-    /// The number of attacks.
     pub attacks: usize,
     /// When the first one was accepted.
     pub first: Timestamp,
@@ -154,9 +153,9 @@ fn groups_of(selected: &Selected<'_>) -> Vec<SourceGroup> {
     held.filter_map(group).collect()
 }
 
-/// The first place from `place` on whose source is not below `source`. `groups` is sorted.
+/// The first index from `place` on whose source is not below `source`. `groups` is sorted.
 fn seek(groups: &[SourceGroup], mut place: usize, source: IpAddr) -> usize {
-    // The place is near in most cases, so a few strides touch less memory than a binary search.
+    // The index is near in most cases, so a few strides touch less memory than a binary search.
     for stride in [64, 8, 1] {
         while groups.get(place + stride - 1).is_some_and(|group| group.source < source) {
             place += stride;

@@ -11,9 +11,11 @@ use crate::read::filter::is_printable;
 /// Terminates each text. Searched texts are UTF-8, which never contains it.
 const END: u8 = 0xff;
 
-/// Size from which a sieve is kept: searching less is faster than checking the sieve.
-const SIEVED_FROM: usize = 4_096;
-/// Maximum bits of a sieve: 8 KiB for 65,536 rows, since real texts have few different triples.
+/// The size from which a trigram filter is kept. Smaller texts are searched faster than the filter
+/// is checked.
+const FILTERED_FROM: usize = 4_096;
+/// The maximum bits of a trigram filter: 8 KiB for 65,536 rows, since real texts have few different
+/// trigrams.
 const MOST_BITS: usize = 1 << 16;
 
 /// Texts that are searched.
@@ -37,7 +39,8 @@ pub(super) struct Lines {
     ends: Vec<u32>,
 }
 
-/// Which sequences of three bytes occur: a text with any other one is in no text.
+/// Records which sequences of three bytes occur. A search text with any other sequence cannot
+/// match.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 struct TrigramFilter(#[serde(with = "super::packed")] Vec<u64>);
 
@@ -142,7 +145,7 @@ impl Lines {
 
 impl TrigramFilter {
     fn of(bytes: &[u8]) -> Self {
-        if bytes.len() < SIEVED_FROM {
+        if bytes.len() < FILTERED_FROM {
             return Self::default();
         }
         let bits = (bytes.len() * 8).next_power_of_two().min(MOST_BITS);
