@@ -13,6 +13,9 @@
 //! A chapter exists once its seal does. Every file is written under a temporary name, synced and
 //! renamed, the seal last, and then the directory is synced. A crash leaves a whole chapter, or
 //! files that the next attempt removes.
+//!
+//! A *seal* holds the hashes and counts of a chapter. The *sidecar* is the file `files`. To *prune*
+//! is to erase single expiring events from a file that otherwise stays.
 
 mod build;
 mod damage;

@@ -13,8 +13,8 @@ pub(crate) mod attack;
 /// Maximum bytes of one payload: bounds what a decoder may allocate.
 pub const MAX_PAYLOAD: usize = 65_536;
 
-/// The decoder counts a number at its full width, up to 16 bytes, where the encoder wrote one byte.
-/// With this room it reads whatever fits into a payload.
+/// The decoder's limit. It counts a number at its full width, up to 16 bytes, where the encoder
+/// wrote one byte. With this limit it reads whatever fits into a payload.
 const DECODER_ROOM: usize = 16 * MAX_PAYLOAD;
 
 /// Maximum bytes of one projection's state: several times the largest state at its own bounds.
@@ -38,7 +38,6 @@ pub enum StateError {
     /// Bytes are left over.
     #[error("state has {left} bytes too many")]
     TrailingBytes {
-        /// How many.
         left: usize,
     },
 }
@@ -127,7 +126,6 @@ pub enum CodecError {
     #[error("payload of {} has {left} bytes too many", kind.name())]
     TrailingBytes {
         kind: Kind,
-        /// How many.
         left: usize,
     },
     /// The event is too large to be written.

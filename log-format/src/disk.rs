@@ -95,9 +95,7 @@ pub struct Space {
 /// What an opened file is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Access {
-    /// Reading only.
     Read,
-    /// Reading and writing.
     ReadWrite,
 }
 
@@ -153,9 +151,7 @@ impl fmt::Display for Operation {
 #[error("{operation} {}", path.display())]
 pub struct DiskError {
     pub operation: Operation,
-    /// Its file or directory.
     pub path: PathBuf,
-    /// The system's error.
     #[source]
     pub source: io::Error,
 }

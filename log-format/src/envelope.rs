@@ -28,7 +28,6 @@ pub struct Envelope {
     pub origin: Origin,
     /// The leader's time, strictly increasing in log order.
     pub accepted_at: Timestamp,
-    /// The facts, in order.
     pub events: Vec<Recorded>,
 }
 
@@ -43,7 +42,6 @@ pub struct Recorded {
     pub observed_at: Timestamp,
     /// Only events in the erasable class have one; zero for the others.
     pub salt: Salt,
-    /// The fact.
     pub event: Event,
 }
 
@@ -57,7 +55,7 @@ impl Recorded {
     ) -> Vec<Self> {
         let has_expiry = Feature::Expiry.is_in(level);
         if has_expiry {
-            // At the end, since other events name events by their position.
+            // The copies go to the end, since events refer to each other by position.
             events.extend(Vec::from_iter(events.iter().filter_map(Event::lasting_copy)));
         }
         let record = |event: Event| {
@@ -85,9 +83,8 @@ pub enum EnvelopeError {
     /// Fewer bytes than the layout says.
     #[error("envelope ends at byte {at}, inside {field}")]
     Short {
-        /// Where.
+        /// The offset in the envelope.
         at: usize,
-        /// In which field.
         field: &'static str,
     },
     /// A layout of another version.
@@ -121,7 +118,6 @@ pub enum EnvelopeError {
     /// Bytes after the last event.
     #[error("envelope has {left} bytes too many")]
     TrailingBytes {
-        /// How many.
         left: usize,
     },
     /// An event's payload is wrong.
@@ -129,7 +125,6 @@ pub enum EnvelopeError {
     Event {
         /// Which event of the envelope.
         ordinal: u16,
-        /// Why.
         #[source]
         source: CodecError,
     },

@@ -88,7 +88,8 @@ impl<D: Disk> History<D> {
         drop(chapters);
         match read {
             Ok(entries) => Ok(self.unerased(&seal, &entries).unwrap_or(entries)),
-            // The log may get the entries of a chapter whose files another host has yet to give.
+            // The write-ahead log may get the entries of a chapter whose files have yet to be
+            // fetched.
             Err(_) if self.wal.term(from).is_some() && self.is_awaited(from, &seal) => {
                 self.wal.entries(from, until.min(self.wal.last().index.next()), max_bytes)
             }
@@ -96,15 +97,17 @@ impl<D: Disk> History<D> {
         }
     }
 
-    /// The first of these entries as the write-ahead log has them. A chapter of another host may
-    /// lack events that this host has yet to fold.
+    /// The leading ones of these entries, read from the write-ahead log. A chapter from another
+    /// host may lack events that this host has yet to fold.
     fn unerased(&self, seal: &Seal, entries: &[LogEntry]) -> Option<Vec<LogEntry>> {
         let base = self.wal.base().index;
         let is_held =
             |entry: &&LogEntry| base < entry.index && self.wal.term(entry.index) == Some(entry.term);
         let last = entries.iter().take_while(is_held).last()?;
-        let first =
-            entries.first().filter(|_| chapter::is_noted_erased(&*self.disk, &self.data, seal.chapter))?;
+        let first = entries.first()?;
+        if !chapter::is_noted_erased(&*self.disk, &self.data, seal.chapter) {
+            return None;
+        }
         self.wal.entries(first.index, last.index.next(), u64::MAX).ok()
     }
 

@@ -89,8 +89,8 @@ number!(
     OriginSequence(u64)
 );
 number!(
-    /// Counts the changes of a virtual server's host, from 1. Engines refuse orders of an earlier
-    /// epoch than they have seen.
+    /// Counts the changes of a server's host, from 1. Engines refuse requests of an earlier epoch
+    /// than they have seen.
     Epoch(u64)
 );
 number!(
@@ -120,7 +120,7 @@ number!(
     Level(u32)
 );
 bytes16!(
-    /// The public name of a session or a token. It is random, never used again, and opens nothing.
+    /// The public name of a session or a token. It is random, never reused, and grants no access.
     CredentialId
 );
 bytes16!(
@@ -148,11 +148,11 @@ bytes16!(
     JoinTokenId
 );
 bytes16!(
-    /// A virtual server's identity: the id of the job that made it. Names change; this stays.
+    /// A server's identity: the id of the task that made it. Names change; this stays.
     ServerId
 );
 bytes16!(
-    /// A job's identity.
+    /// A task's identity.
     TaskId
 );
 bytes16!(
@@ -224,12 +224,10 @@ pub struct Origin {
     pub sequence: OriginSequence,
 }
 
-/// One event's place in the log: the entry and the event's number within it, from 0.
+/// One event's position in the log: the entry and the event's number within it, from 0.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Position {
-    /// The entry.
     pub index: LogIndex,
-    /// The event within the entry.
     pub ordinal: u16,
 }
 

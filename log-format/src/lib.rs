@@ -1,9 +1,13 @@
 //! The log of Palisade: identifiers, times, events and their envelope, the write-ahead log that
 //! holds them on disk, and the sealed chapters that keep them. `FORMAT.md` has every byte.
 //!
-//! It deliberately knows nothing of async, JSON, clocks or its callers, and reaches files only
-//! through the `disk::Disk` trait. Entry types: [`event::Event`] and [`envelope::Envelope`]; on
-//! disk, the write-ahead log and [`chapter`].
+//! A *chapter* is a compressed stretch of the committed log, and its *seal* has the hashes that
+//! chain it to the one before. A *saved state* is the result of applying all events up to a
+//! chapter's end. The *spool* queues a host's observations until a leader accepts them.
+//!
+//! The crate deliberately knows nothing of async, JSON, clocks or its callers, and reaches files
+//! only through the `disk::Disk` trait. Entry types: [`event::Event`] and [`envelope::Envelope`];
+//! on disk, the write-ahead log and [`chapter`].
 //!
 //! Invariants: bytes once written decode for ever (`golden/`); a decoder allocates no more than its
 //! limit; recovery never accepts a damaged batch, and never loses an acknowledged one.

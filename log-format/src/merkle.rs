@@ -13,7 +13,9 @@ const NODE: u8 = 0x01;
 /// The hash of a leaf, whose bytes may come in pieces.
 pub fn leaf<'a>(pieces: impl IntoIterator<Item = &'a [u8]>) -> Hash {
     let mut hash = Sha256::new_with_prefix([LEAF]);
-    pieces.into_iter().for_each(|piece| hash.update(piece));
+    for piece in pieces {
+        hash.update(piece);
+    }
     hash.finalize().into()
 }
 
@@ -24,7 +26,7 @@ fn node(left: Hash, right: Hash) -> Hash {
 /// A complete subtree, which stands for its leaves once they are erased.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Subtree {
-    /// It has two to the power of this many leaves.
+    /// The subtree has two to the power of `height` leaves.
     pub height: u8,
     pub root: Hash,
 }
@@ -115,7 +117,9 @@ mod tests {
         // The first leaves of the test vectors of RFC 6962's reference implementation.
         let vectors: [&[u8]; 3] = [b"", b"\x00", b"\x10"];
         let mut tree = Tree::default();
-        vectors.iter().for_each(|bytes| tree.push(leaf([*bytes])));
+        for bytes in vectors.iter() {
+            tree.push(leaf([*bytes]));
+        }
         let hex: String = tree.root().iter().map(|byte| format!("{byte:02x}")).collect();
         assert_eq!(hex, "aeb6bcfe274b70a14fb067a5e5578264db0fa9b51af5e0ba159158f329e06e77");
     }

@@ -11,7 +11,7 @@ pub enum Outcome<Failure> {
     /// Nothing shows that it works or fails. That ends no alert.
     #[default]
     Unknown,
-    /// It was seen to work, and nothing that had failed still does.
+    /// The part was seen to work, and nothing that had failed still fails.
     Works,
     Fails(Failure),
 }
@@ -55,7 +55,6 @@ pub struct AudioOutcomes {
 pub struct CarrierFailure {
     /// The carrier's host, never an account.
     pub carrier: Text,
-    /// What it does.
     pub how: CarrierFault,
 }
 

@@ -23,9 +23,9 @@ pub const LEFT_OUT: &str = "/***";
 /// A kind of reader. Each sees all that those before it see.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub enum Audience {
-    /// A user of customers' partitions only.
+    /// A user who belongs to customers only.
     Customer,
-    /// The provider's staff, and what sends to them: syslog, mail and webhook.
+    /// The provider's staff, and the channels that send to them: syslog, mail and webhook.
     #[default]
     Viewer,
     /// A user with every right, and root on a host.
@@ -49,14 +49,14 @@ impl Audience {
         self.hide_in(entry.events.iter_mut().map(|recorded| &mut recorded.event));
     }
 
-    /// An entry without them.
+    /// A copy of an entry without the texts that this audience may not read.
     pub fn copy_of(self, entry: &Envelope) -> Envelope {
         let mut shown = entry.clone();
         self.hide(&mut shown);
         shown
     }
 
-    /// Takes them out of the events of one entry.
+    /// Takes such texts out of the events of one entry.
     pub fn hide_in<'a>(self, events: impl Iterator<Item = &'a mut Event>) {
         rewrite_entry(events, &|place, text| self.shown(place, text));
     }
@@ -108,7 +108,7 @@ pub fn rewrite_entry<'a>(events: impl Iterator<Item = &'a mut Event>, rewrite: R
     }
 }
 
-/// The parts hold an entry of a lost cluster as bytes.
+/// Rewrites the texts in an entry of a lost cluster, which these parts hold as bytes.
 fn rewrite_carried(parts: Vec<&mut RecordCarried>, rewrite: Rewrite<'_>) {
     let stored = Vec::from_iter(parts.iter().flat_map(|part| part.bytes.iter().copied()));
     let bytes = match Envelope::decode(&stored) {

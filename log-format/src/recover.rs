@@ -34,13 +34,11 @@ pub enum RecoverError {
     /// There is no log.
     #[error("no log in {}: the host was never initialised here, or the files were removed", directory.display())]
     Missing {
-        /// Where it was expected.
         directory: PathBuf,
     },
     /// A log exists already.
     #[error("a log is in {} already: it is never overwritten", directory.display())]
     Exists {
-        /// Where it is.
         directory: PathBuf,
     },
     /// Another process uses it.
@@ -49,7 +47,7 @@ pub enum RecoverError {
         /// The lock file.
         path: PathBuf,
     },
-    /// It belongs to another host.
+    /// The log belongs to another host.
     #[error("{} belongs to {found}, not to {expected}: give this host its own data directory", file.display())]
     WrongIdentity {
         file: PathBuf,
@@ -57,7 +55,7 @@ pub enum RecoverError {
         /// The identity in the file.
         found: Box<WalIdentity>,
     },
-    /// A newer version wrote it.
+    /// A newer version wrote the log.
     #[error("{} was written by a newer version of palisade ({what}): upgrade this host", file.display())]
     Version {
         file: PathBuf,
@@ -94,9 +92,9 @@ pub const REMEDY: &str = "if there are other hosts, keep a copy of the directory
 #[error("{} at byte {offset}, batch {batch}{}: {evidence}", file.display(), Range(*entries))]
 pub struct Damage {
     pub file: PathBuf,
-    /// The place in it.
+    /// The offset in the file.
     pub offset: u64,
-    /// The batch due there.
+    /// The batch that was expected there.
     pub batch: BatchNumber,
     /// First and last index of the batch's entries, if its header can still be read.
     pub entries: Option<(LogIndex, LogIndex)>,
@@ -123,13 +121,12 @@ pub enum Evidence {
     LaterBatch {
         /// The later batch.
         batch: BatchNumber,
-        /// Its place.
         offset: u64,
     },
     /// A later batch was begun, and its header is damaged.
     #[error("the damaged header of a later batch is at byte {offset}")]
     LaterHeader {
-        /// The later batch's place.
+        /// The later batch's offset.
         offset: u64,
     },
     /// A later file was begun, so this batch had been synced.
@@ -166,7 +163,7 @@ pub enum Evidence {
     /// A file's length differs from its original one.
     #[error("the file has {found} bytes instead of {expected}")]
     Length {
-        /// Its length.
+        /// The file's actual length.
         found: u64,
         /// The length in its header.
         expected: u64,
@@ -338,7 +335,7 @@ impl<F: DiskFile> FileScan<F> {
         if let Some(later) = rest.later {
             return Ok(FileEnd::Corrupt(later, header));
         }
-        if let Some(offset) = rest.damaged_header.filter(|_| !rest.is_due_elsewhere) {
+        if !rest.is_due_elsewhere && let Some(offset) = rest.damaged_header {
             return Ok(FileEnd::Corrupt(Evidence::LaterHeader { offset }, header));
         }
         Ok(match bad {

@@ -70,11 +70,9 @@ pub struct NeededRecords {
 /// Whether a list of members is among the records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Members {
-    /// No.
     Absent,
-    /// Perhaps; [`apply`] finds out.
+    /// The records may include a list of members; [`apply`] finds out.
     Possible,
-    /// Yes.
     Present,
 }
 
@@ -84,13 +82,13 @@ pub enum RepairError {
     /// The log cannot be repaired, or is in use.
     #[error(transparent)]
     Recover(#[from] RecoverError),
-    /// The damage is not the one that the repair order describes.
+    /// The damage is not the one that the [`RepairRequest`] describes.
     #[error("the repair order for batch {batch} is out of date: check the log again")]
     Stale {
-        /// The batch of the order.
+        /// The batch of the request.
         batch: BatchNumber,
     },
-    /// The entries are not those of the order.
+    /// The entries are not those that the request needs.
     #[error("these are not the entries that the repair of batch {batch} needs")]
     Entries {
         batch: BatchNumber,
@@ -117,7 +115,7 @@ pub enum RepairError {
     Disk(#[from] DiskError),
 }
 
-/// A repair order with the details that carry it out.
+/// A repair request with the details that carry it out.
 struct Plan {
     order: RepairRequest,
     fix: Fix,
@@ -142,7 +140,7 @@ pub fn find<D: Disk>(
     plan(disk, data, identity).map(|plan| plan.map(|plan| plan.order))
 }
 
-/// Makes one repair, durably. `entries` are those that the order needs, from any host. `members`
+/// Makes one repair, durably. `entries` are those that the request needs, from any host. `members`
 /// are lists of members that may be among the records; those in the log itself can be omitted. Call
 /// [`find`] afterwards for further damage.
 pub fn apply<D: Disk>(
@@ -160,8 +158,8 @@ pub fn apply<D: Disk>(
         Fix::Bytes(bytes) => bytes,
         Fix::Records(header) => {
             check_entries(order, entries)?;
-            let own = plan.members.iter().chain(members);
-            reproduce(&header, entries, own).ok_or(RepairError::NotReproduced { batch })?
+            let member_lists = plan.members.iter().chain(members);
+            reproduce(&header, entries, member_lists).ok_or(RepairError::NotReproduced { batch })?
         }
     };
     let file = disk.open(&order.damage.file, Access::ReadWrite)?;

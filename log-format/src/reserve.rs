@@ -29,7 +29,7 @@ const PIECE: u64 = 1 << 20;
 /// When a disk counts as nearly full.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SpaceLimits {
-    /// Bytes of the reserve at least; it is as large as the newest log file if that is larger.
+    /// The minimum size of the reserve. It is as large as the newest log file if that is larger.
     pub reserve_bytes: u64,
     /// A disk with less free space than this is low, however small it is.
     pub low_bytes: u64,
@@ -68,7 +68,7 @@ impl Default for SpaceLimits {
 /// How much space a host has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SpaceState {
-    /// Enough.
+    /// The free space is above the mark.
     Ample,
     /// Below the mark: only essential writes are allowed.
     Low,
@@ -145,8 +145,8 @@ impl<D: Disk> Reserve<D> {
         }
     }
 
-    /// The bytes are not zeros and do not repeat, so that a compressing file system must allocate
-    /// all of them.
+    /// Writes the reserve. Its bytes are not zeros and do not repeat, so that a compressing file
+    /// system must allocate all of them.
     fn make(&self, path: &Path, bytes: u64) -> Result<(), DiskError> {
         let file = self.disk.create(path)?;
         let mut at = 0;

@@ -53,7 +53,7 @@ pub struct Seal {
 /// Bytes that are not a seal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum SealError {
-    /// They are damaged, or something else.
+    /// The bytes are damaged, or are something else.
     #[error("is not a seal, or is damaged: {0}")]
     Damaged(&'static str),
     /// A newer version wrote them.

@@ -73,7 +73,7 @@ pub enum Priority {
 pub struct SpoolDropped {
     /// The first number that may be missing.
     pub from: OriginSequence,
-    /// The last. Not every number in between was used.
+    /// The last number that may be missing. Not every number in between was used.
     pub to: OriginSequence,
     /// The number of lost records, if known.
     pub count: Option<u64>,
@@ -92,7 +92,6 @@ pub enum SpoolItem {
 #[error("{} at byte {offset}: {detail}", file.display())]
 pub struct SpoolDamage {
     pub file: PathBuf,
-    /// The place.
     pub offset: u64,
     /// How the damage was noticed.
     pub detail: String,
@@ -125,7 +124,6 @@ impl Default for SpoolOptions {
 pub struct SpoolSetup {
     /// The spool's owner.
     pub identity: WalIdentity,
-    /// Its sizes.
     pub options: SpoolOptions,
     /// Numbers up to this one are not used again, so that records hidden by a damaged end have
     /// lower numbers.
@@ -153,7 +151,6 @@ pub enum SpoolError {
     /// The disk failed during a write, so its contents are unknown: the process must end.
     #[error("append to the spool")]
     Disk {
-        /// What failed.
         #[source]
         source: DiskError,
     },
@@ -161,7 +158,6 @@ pub enum SpoolError {
     /// be retried.
     #[error("make a file for the spool")]
     NoFile {
-        /// What failed.
         #[source]
         source: DiskError,
     },
@@ -175,7 +171,6 @@ pub enum SpoolError {
     /// The disk failed while records were read back, beyond one unreadable place.
     #[error("read the spool")]
     Read {
-        /// What failed.
         #[source]
         source: DiskError,
     },
@@ -401,7 +396,9 @@ impl<D: Disk> Spool<D> {
         batch::seal(bytes, &mut header, segment.header.nonce, self.next_batch);
         segment.file.write_at(offset, bytes)?;
         sync(&*segment.file)?;
-        records.iter().for_each(|numbered| segment.count(numbered));
+        for numbered in records.iter() {
+            segment.count(numbered);
+        }
         self.last = segment.last;
         self.next_batch = BatchNumber::new(self.next_batch.get().saturating_add(1));
         self.place = Some(AppendPosition { offset: offset.saturating_add(header.padded_bytes()) });

@@ -69,7 +69,6 @@ impl std::fmt::Display for Name {
 /// What a file says about its state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Header {
-    /// Which state it is.
     pub name: Name,
     /// The form of the frames.
     pub form: u32,
@@ -79,7 +78,7 @@ pub struct Header {
     pub last: LogIndex,
     /// When the last command up to there was accepted.
     pub at: Timestamp,
-    /// It has no attack data up to this entry.
+    /// The state has no attack data up to this entry.
     pub erased: LogIndex,
     /// [`hash`] of its first frames.
     pub hash: Hash,

@@ -103,9 +103,7 @@ pub enum Problem {
     /// An entry does not decode: a host stops there.
     #[error("entry {index} does not decode: {}", chain(source))]
     Undecodable {
-        /// The entry.
         index: LogIndex,
-        /// Why.
         #[source]
         source: EnvelopeError,
     },
@@ -156,7 +154,6 @@ pub enum Problem {
     Unreadable {
         /// The first of them.
         index: LogIndex,
-        /// Why.
         #[source]
         source: ReadError,
     },
@@ -203,7 +200,8 @@ struct ExpectedChapters<'a> {
     keys: BTreeMap<HostId, [u8; 32]>,
     /// The last chapter with an order to erase it.
     erased: ChapterNumber,
-    /// The same for an order that is known to be committed: no other must have been carried out.
+    /// The last chapter with a committed order to erase it. Only such an order must have been
+    /// carried out.
     due: ChapterNumber,
     /// Whether that order covers what earlier versions wrote.
     erases_old: bool,
@@ -211,7 +209,8 @@ struct ExpectedChapters<'a> {
 }
 
 impl ExpectedChapters<'_> {
-    /// A chapter that is not sealed here yet has nothing to compare.
+    /// Compares an event with the chapters. A chapter that is not sealed here yet has nothing to
+    /// compare.
     fn compare(&mut self, event: &Event, report: &mut Report) {
         match event {
             Event::Host(HostEvent::KeyAnnounced(announced)) => {
@@ -285,7 +284,8 @@ impl<D: Disk + Clone> LogView<D> {
     /// Finds the log's batches in a data directory.
     pub fn open(disk: &D, data: &Path) -> Result<Self, RecoverError> {
         let directory = wal::wal_directory(data);
-        // The order to erase is in the log before anything is erased, so the notes are read first.
+        // The order to erase is in the log before anything is erased, so the sidecars are read
+        // first.
         let erased = erased_chapters(disk, data);
         let walk = Self::walk(disk, &directory)?;
         let disk = Arc::new(disk.clone());
@@ -357,7 +357,9 @@ impl<D: Disk + Clone> LogView<D> {
             Ending::Corrupt(damage) => report.note(Problem::Corrupt(damage.clone())),
             Ending::Suspect(damage) => report.note(Problem::Suspect(damage.clone())),
         }
-        self.strays.iter().for_each(|stray| report.note(Problem::Stray(stray.clone())));
+        for stray in self.strays.iter() {
+            report.note(Problem::Stray(stray.clone()));
+        }
         let (seals, pruned) = self.sound_chapters(&mut report);
         let mut next = LogIndex::new(1);
         if seals.last().map_or(LogIndex::default(), |seal| seal.last.index).next() < report.first {
@@ -382,7 +384,9 @@ impl<D: Disk + Clone> LogView<D> {
                     next = entry.index.next();
                     let envelope = report.count(&entry);
                     let events = envelope.iter().flat_map(|envelope| &envelope.events);
-                    events.for_each(|recorded| claims.compare(&recorded.event, &mut report));
+                    for recorded in events {
+                        claims.compare(&recorded.event, &mut report);
+                    }
                     if entry.index <= self.hard_state.commit.max(report.sealed) {
                         claims.due = claims.erased;
                     }
@@ -400,7 +404,8 @@ impl<D: Disk + Clone> LogView<D> {
         report
     }
 
-    /// Only the log proves an order to erase; the note in the chapter is this host's own.
+    /// Compares the erased chapters with the log. Only the log proves an order to erase; a
+    /// chapter's sidecar is this host's own.
     fn compare_erasures(&self, claims: &ExpectedChapters<'_>, report: &mut Report) {
         for chapter in self.erased.iter().copied().filter(|chapter| claims.erased < *chapter) {
             report.note(Problem::ErasedUnordered { chapter });
@@ -415,9 +420,9 @@ impl<D: Disk + Clone> LogView<D> {
 
     /// The first chapters of forced clusters, each with the previous cluster.
     fn forced_cluster_starts(&self, seals: &[Seal]) -> Vec<(ChapterNumber, ClusterId)> {
-        let own = self.identity.cluster;
+        let this_cluster = self.identity.cluster;
         let clusters = seals.iter().map(|seal| (seal.chapter, seal.cluster));
-        let behind = seals.last().map(|seal| (ChapterNumber::new(seal.chapter.get().saturating_add(1)), own));
+        let behind = seals.last().map(|seal| (ChapterNumber::new(seal.chapter.get().saturating_add(1)), this_cluster));
         let clusters: Vec<_> = clusters.chain(behind).collect();
         let passes = |pair: &[(ChapterNumber, ClusterId)]| match pair {
             [(_, before), (chapter, after)] if before != after => Some((*chapter, *before)),
@@ -458,7 +463,8 @@ impl<D: Disk + Clone> LogView<D> {
             match chapter::next_seal(&*self.disk, &self.data, seals.last()) {
                 Ok(Some(seal)) => {
                     match chapter::verify(&*self.disk, &self.data, &seal) {
-                        Ok(checked) => pruned.extend(checked.is_pruned.then_some(seal.chapter)),
+                        Ok(checked) if checked.is_pruned => pruned.push(seal.chapter),
+                        Ok(_) => {}
                         Err(error) => report.note(Problem::Chapter(Box::new(error))),
                     }
                     report.chapters += 1;

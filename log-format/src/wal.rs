@@ -62,7 +62,7 @@ pub(crate) use walk::{Walk, walk};
 
 /// Batches and file headers start at multiples of this: a disk's block.
 pub(crate) const BLOCK: usize = 4_096;
-/// The same, for offsets.
+/// [`BLOCK`] as a `u64`, for offsets.
 pub(crate) const BLOCK_BYTES: u64 = BLOCK as u64;
 /// Version of the layout of files and batches.
 pub(crate) const FORMAT: u16 = 1;

@@ -20,9 +20,7 @@ use crate::time::Timestamp;
 pub struct ChapterPlan {
     pub cluster: ClusterId,
     pub chapter: ChapterNumber,
-    /// Its first entry.
     pub first: LogIndex,
-    /// Its last entry.
     pub last: LogIndex,
     /// The hash of the previous seal; zeros before the first.
     pub previous: Hash,

@@ -41,8 +41,8 @@ pub fn damage<D: Disk>(disk: &D, data: &Path, seal: &Seal) -> Result<Option<Chap
     Ok(found)
 }
 
-/// Rewrites the checksums of a chapter's files if only they were lost: every file is present and
-/// matches the seal. Returns whether that was so.
+/// Rewrites the checksums of a chapter's files if only the checksums were lost: every file is
+/// present and matches the seal. Returns whether it has rewritten them.
 pub fn note_again<D: Disk>(
     disk: &D,
     data: &Path,
@@ -51,7 +51,7 @@ pub fn note_again<D: Disk>(
 ) -> Result<bool, ChapterError> {
     let directory = directory_of(data, seal.chapter);
     for part in Part::ALL {
-        // A file that is missing would be noted as erased.
+        // A missing file would be recorded as erased in the new sidecar.
         if !is_there(disk, &directory.join(part.file_name()))? {
             return Ok(false);
         }
@@ -74,7 +74,7 @@ pub fn unseal<D: Disk>(disk: &D, data: &Path, chapter: ChapterNumber) -> Result<
     }
 }
 
-/// Whether this host has noted a chapter's attack data as erased; `false` if the note is
+/// Whether this host's sidecar marks a chapter's attack data as erased; `false` if the sidecar is
 /// unreadable.
 pub fn is_noted_erased<D: Disk>(disk: &D, data: &Path, chapter: ChapterNumber) -> bool {
     let note = Sidecar::read(disk, &directory_of(data, chapter), chapter);

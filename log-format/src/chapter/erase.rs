@@ -10,14 +10,14 @@ use crate::event::Class;
 use crate::ids::ChapterNumber;
 use crate::reserve;
 
-/// Erases the attack data of all chapters up to and including one, and returns how many were
+/// Erases the attack data of all chapters up to and including `upto`, and returns how many were
 /// affected. Repeating it is harmless.
 ///
-/// The erasure is noted first. From then on the chapter returns its events as erased, even if a
-/// crash leaves the file until the next attempt, which must be made at start-up.
+/// The erasure is recorded in the sidecar first. From then on the chapter returns its events as
+/// erased, even if a crash leaves the file until the next attempt, which must be made at start-up.
 ///
-/// A chapter whose note is damaged is skipped and reported as the error at the end; later chapters
-/// are still erased.
+/// A chapter whose sidecar is damaged is skipped and reported as the error at the end; later
+/// chapters are still erased.
 pub fn erase<D: Disk>(disk: &D, data: &Path, upto: ChapterNumber) -> Result<u64, ChapterError> {
     let mut erased = 0;
     let mut damage = None;
@@ -35,11 +35,11 @@ pub fn erase<D: Disk>(disk: &D, data: &Path, upto: ChapterNumber) -> Result<u64,
 
 /// The result for one chapter.
 enum Erasure {
-    /// It is not sealed here yet; it is erased when it is sealed or fetched.
+    /// The chapter is not sealed here yet; it is erased when it is sealed or fetched.
     NotSealed,
-    /// It was erased earlier, or has nothing here yet.
+    /// The chapter was erased earlier, or has no files here yet.
     Before,
-    /// It was erased by this call.
+    /// The chapter was erased by this call.
     Now,
 }
 
@@ -51,7 +51,7 @@ fn erase_one<D: Disk>(disk: &D, data: &Path, chapter: ChapterNumber) -> Result<E
         Err(ChapterError::Missing { .. }) if super::seal(disk, data, chapter)?.is_none() => {
             return Ok(Erasure::NotSealed);
         }
-        // It is erased once its files are here.
+        // The chapter is erased once its files are here.
         Err(ChapterError::Missing { .. }) => return Ok(Erasure::Before),
         read => read?,
     };
@@ -61,7 +61,8 @@ fn erase_one<D: Disk>(disk: &D, data: &Path, chapter: ChapterNumber) -> Result<E
     }
     sidecar.erase(part);
     match sidecar.write(disk, &directory) {
-        // The note is small compared with the space that the erasure frees.
+        // The reserve may pay for the sidecar, which is small compared with the space that the
+        // erasure frees.
         Err(error) if error.is_full() && reserve::spend(disk, data)? => sidecar.write(disk, &directory)?,
         written => written?,
     }

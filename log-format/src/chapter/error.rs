@@ -26,7 +26,7 @@ pub enum ChapterError {
         chapter: ChapterNumber,
         file: &'static str,
     },
-    /// A newer version wrote it.
+    /// A newer version wrote the chapter.
     #[error("{file} of chapter {chapter} has format {format}; a newer version of palisade wrote it")]
     Newer {
         chapter: ChapterNumber,
@@ -38,7 +38,7 @@ pub enum ChapterError {
     Chain {
         chapter: ChapterNumber,
     },
-    /// Another chapter than the log asks for is in its place.
+    /// The chapter on disk is not the one that the log names.
     #[error("chapter {chapter} here has other bounds, or another predecessor, than in the log")]
     Other {
         chapter: ChapterNumber,
@@ -50,32 +50,28 @@ pub enum ChapterError {
         /// The entry that was expected.
         expected: LogIndex,
     },
-    /// The first members are unknown.
+    /// The cluster's first members are unknown.
     #[error("the log's first file, which names the founders, is damaged: start again")]
     Founders,
     /// An entry could not be read.
     #[error("read entry {index} for a chapter")]
     Source {
-        /// The entry.
         index: LogIndex,
-        /// Why.
         #[source]
         source: Box<dyn std::error::Error + Send + Sync>,
     },
     /// An entry cannot be split for a chapter.
     #[error("entry {index} cannot be kept in a chapter")]
     Split {
-        /// The entry.
         index: LogIndex,
-        /// Why.
         #[source]
         source: SplitError,
     },
 }
 
 impl ChapterError {
-    /// An unreadable sector counts as damage: another host has the file, and a rewritten one lies
-    /// elsewhere.
+    /// Converts a read error. An unreadable sector counts as damage: another host has the file, and
+    /// a rewritten file lies on other sectors.
     pub(super) fn of_read(chapter: ChapterNumber, file: &'static str, error: DiskError) -> Self {
         if error.operation == Operation::Read {
             return Self::Damaged { chapter, file, what: format!("{error}: {}", error.source) };

@@ -43,7 +43,7 @@ pub fn unstage<D: Disk>(
 /// Stores a chapter's seal alone. Its files are fetched later, since a saved state covers it.
 pub fn await_files<D: Disk>(disk: &D, data: &Path, seal: &Seal) -> Result<(), ChapterError> {
     let directory = make_directory(disk, data, seal.chapter)?;
-    // What an interrupted attempt to seal it has left is no part of it.
+    // Files that an interrupted attempt at sealing has left are no part of the chapter.
     for name in super::file_names().filter(|name| *name != SEAL) {
         disk::remove_if_there(disk, &directory.join(name))?;
     }
@@ -82,10 +82,14 @@ pub fn install<D: Disk>(
             // The other host had not erased this yet.
             disk::remove_if_there(disk, &new_name(&directory, part.file_name()))?;
         }
-        match find(disk, &directory, part)?.filter(|_| !is_erased) {
-            Some((file, place)) => {
+        let found = find(disk, &directory, part)?;
+        let usable = if is_erased { None } else { found };
+        match usable {
+            Some((file, source)) => {
                 sidecar.set(part, sum(&file)?);
-                staged.extend((place == FileSource::Staged).then_some(part));
+                if source == FileSource::Staged {
+                    staged.push(part);
+                }
                 *slot = Some(FrameReader::new(file, seal.chapter, part, summary)?);
             }
             None if part.is_erasable() => sidecar.erase(part),

@@ -12,11 +12,11 @@ pub enum Part {
 }
 
 impl Part {
-    /// All of them, in the order in which a seal names them.
+    /// All parts, in the order in which a seal names them.
     pub const ALL: [Self; 4] =
         [Self::Entries, Self::Class(Class::Audit), Self::Class(Class::Control), Self::Class(Class::Attack)];
 
-    /// Its place in [`Part::ALL`].
+    /// The part's position in [`Part::ALL`].
     pub const fn place(self) -> usize {
         match self {
             Self::Entries => 0,
@@ -40,7 +40,7 @@ impl Part {
     }
 }
 
-/// A class's place among the classes.
+/// A class's position among the classes.
 pub(super) const fn class_place(class: Class) -> usize {
     match class {
         Class::Audit => 0,

@@ -18,8 +18,8 @@ use crate::seal::Seal;
 
 const CONTROL: Part = Part::Class(Class::Control);
 
-/// Does that for all chapters up to and including one. Repeating it is harmless, and completes what
-/// a crash has interrupted. A damaged chapter is skipped, and reported at the end.
+/// Prunes all chapters up to and including `upto`. Repeating it is harmless, and completes what a
+/// crash has interrupted. A damaged chapter is skipped, and reported at the end.
 pub fn prune<D: Disk>(disk: &D, data: &Path, upto: ChapterNumber) -> Result<(), ChapterError> {
     let mut damage = None;
     for seal in super::seals(disk, data)?.iter().take_while(|seal| seal.chapter <= upto) {
@@ -66,15 +66,15 @@ fn prune_one<D: Disk>(disk: &D, data: &Path, seal: &Seal) -> Result<(), ChapterE
 
 struct Pruner<F: DiskFile> {
     file: FrameWriter<F>,
-    /// The erased events behind the last whole one: at most two subtrees of each height.
+    /// The erased events after the last intact one: at most two subtrees of each height.
     run: Vec<Subtree>,
 }
 
 impl<F: DiskFile> Pruner<F> {
     fn push(&mut self, split: &Split) -> std::io::Result<()> {
         let events = Split::events(&split.record).unwrap_or_default();
-        let own = events.iter().zip(&split.payloads).filter(|(event, _)| event.class == Class::Control);
-        for (event, payload) in own {
+        let control_events = events.iter().zip(&split.payloads).filter(|(event, _)| event.class == Class::Control);
+        for (event, payload) in control_events {
             match payload {
                 Some(payload) if expires(event, payload) => {
                     self.erase(Subtree { height: 0, root: event.leaf(payload) });
@@ -83,7 +83,11 @@ impl<F: DiskFile> Pruner<F> {
                     self.end_run()?;
                     self.file.push(payload, event.leaf(payload))?;
                 }
-                None => split.subtree_at(event.ordinal).into_iter().for_each(|subtree| self.erase(subtree)),
+                None => {
+                    if let Some(subtree) = split.subtree_at(event.ordinal) {
+                        self.erase(subtree);
+                    }
+                }
             }
         }
         Ok(())

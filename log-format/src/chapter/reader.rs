@@ -21,7 +21,7 @@ pub struct ChapterReader<D: Disk> {
     entries: FrameReader<D::File>,
     classes: [Option<FrameReader<D::File>>; 3],
     due: Option<LogIndex>,
-    /// The note of the files when they were opened.
+    /// The sidecar as it was when the files were opened.
     sidecar: Option<Sidecar>,
 }
 
@@ -35,7 +35,7 @@ impl<D: Disk> ChapterReader<D> {
         Ok(Self { sidecar: Some(sidecar), ..Self::over(seal, [entries?, audit?, control?, attack?])? })
     }
 
-    /// The same without the attack data, whose events read as erased.
+    /// Opens a chapter without its attack data, whose events read as erased.
     pub fn open_without_attacks(disk: &D, data: &Path, seal: &Seal) -> Result<Self, ChapterError> {
         let directory = directory_of(data, seal.chapter);
         let sidecar = Sidecar::read(disk, &directory, seal.chapter)?;
@@ -141,7 +141,7 @@ pub(super) fn open_part<D: Disk>(
     }
     let open = |path: &Path| open_file(disk, path, seal, part, sidecar);
     let opened = open(&directory.join(part.file_name()));
-    // A file without its expired events is noted before it gets its name.
+    // A pruned file is recorded in the sidecar before it is renamed into place.
     let is_renamed = |error: &ChapterError| error.is_damage() && sidecar.is_erased(part);
     match opened {
         Err(error) if is_renamed(&error) => open(&new_name(directory, part.file_name())).or(Err(error)),

@@ -53,13 +53,11 @@ pub struct Split {
 /// The record's part of one event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct EventPart<'a> {
-    /// The entry.
     pub index: LogIndex,
-    /// The event's number within it.
+    /// The event's position in its entry.
     pub ordinal: u16,
     /// Kind, schema, class and time, as the envelope has them.
     pub header: &'a [u8],
-    /// The retention class.
     pub class: Class,
     /// When the entry was accepted.
     pub accepted_at: Timestamp,

@@ -19,7 +19,7 @@ pub struct VerifiedChapter {
     pub events: u64,
     /// Events whose payloads are erased.
     pub erased: u64,
-    /// Whether events of class `Control` are among those.
+    /// Whether events of class `Control` are among the erased ones.
     pub is_pruned: bool,
 }
 
@@ -36,7 +36,7 @@ pub fn verify<D: Disk>(disk: &D, data: &Path, seal: &Seal) -> Result<VerifiedCha
     Ok(checked)
 }
 
-/// The same for a chapter that is open.
+/// Verifies a chapter that is already open.
 pub(super) fn compare<D: Disk>(reader: &mut ChapterReader<D>) -> Result<VerifiedChapter, ChapterError> {
     let seal = reader.seal().clone();
     let mut trees: [Tree; 4] = Default::default();
@@ -54,7 +54,9 @@ pub(super) fn compare<D: Disk>(reader: &mut ChapterReader<D>) -> Result<Verified
             match (payload, classes.get_mut(class_place(event.class))) {
                 (Some(payload), Some(tree)) => tree.push(event.leaf(payload)),
                 (None, Some(tree)) => {
-                    split.subtree_at(event.ordinal).into_iter().for_each(|subtree| tree.push_subtree(subtree));
+                    if let Some(subtree) = split.subtree_at(event.ordinal) {
+                        tree.push_subtree(subtree);
+                    }
                     checked.erased += 1;
                 }
                 (_, None) => checked.erased += 1,

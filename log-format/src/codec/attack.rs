@@ -13,7 +13,8 @@ const WIDE_16: u8 = 251;
 /// The first byte of a number in four more bytes.
 const WIDE_32: u8 = 252;
 
-/// The attack that the general decoder would return; `None` if that has to be asked.
+/// The attack that the general decoder would return; `None` if the payload needs the general
+/// decoder.
 #[inline]
 pub(crate) fn read(payload: &[u8]) -> Option<AttackObserved> {
     use Sanction::{Block, Observe, Permanent, Shape, SoftBlock};
@@ -123,7 +124,7 @@ mod tests {
         assert_eq!(crate::codec::decode(kind, kind.schema(), &bytes), Ok(attack.into()));
     }
 
-    /// Together they have each form of every field.
+    /// Sample attacks that together have each form of every field.
     fn attacks() -> [AttackObserved; 5] {
         let small = AttackObserved {
             source: IpAddr::from([192, 0, 2, 7]),

@@ -26,7 +26,7 @@ pub struct MemoryDisk {
     state: Arc<Mutex<State>>,
 }
 
-/// One error, once.
+/// An injected error, which occurs once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Fault {
     /// The operation that fails.
@@ -69,7 +69,7 @@ struct State {
     /// Changes that still succeed before the power cut.
     power: Option<u64>,
     next_inode: u64,
-    /// Grows with each crash: open files and locks of an earlier life are invalid.
+    /// Grows with each crash: open files and locks from before it are invalid.
     life: u64,
     capacity: u64,
     syncs: u64,
@@ -92,7 +92,7 @@ struct Inode {
     seen: Vec<u8>,
     durable: Vec<u8>,
     pending: BTreeSet<usize>,
-    /// A file without a name exists as long as it is open.
+    /// The number of open handles. A file without a name exists as long as it is open.
     opens: usize,
 }
 
@@ -165,7 +165,9 @@ impl MemoryDisk {
         let mut random = SplitMix64(seed);
         let mut state = self.state();
         state.end_life();
-        state.inodes.values_mut().for_each(|inode| inode.crash(&mut random));
+        for inode in state.inodes.values_mut() {
+            inode.crash(&mut random);
+        }
         state.crash_names(&mut random);
     }
 
@@ -293,7 +295,9 @@ impl State {
         self.life += 1;
         self.power = None;
         self.locks.clear();
-        self.inodes.values_mut().for_each(|inode| inode.opens = 0);
+        for inode in self.inodes.values_mut() {
+            inode.opens = 0;
+        }
     }
 
     fn used(&self) -> u64 {
@@ -316,7 +320,9 @@ impl State {
         let lost = change.inodes(&self.names);
         apply(&mut self.names, &change);
         self.unsynced_names.push_back(change);
-        lost.into_iter().for_each(|inode| self.forget_if_unnamed(inode));
+        for inode in lost {
+            self.forget_if_unnamed(inode);
+        }
     }
 
     fn crash_names(&mut self, random: &mut SplitMix64) {
@@ -343,7 +349,7 @@ impl State {
         self.inodes.retain(|number, inode| 0 < inode.opens || live.contains(number));
     }
 
-    /// The same for one file that has lost a name or its last reader.
+    /// Removes one file if it has lost its last name and its last reader.
     fn forget_if_unnamed(&mut self, inode: u64) {
         let is_open = self.inodes.get(&inode).is_some_and(|found| 0 < found.opens);
         let mut named = self.names.values().chain(self.durable_names.values());
@@ -404,7 +410,9 @@ impl Inode {
         if self.durable.len() < self.seen.len() {
             self.durable.resize(self.seen.len(), 0);
         }
-        pending.into_iter().for_each(|sector| self.keep(sector));
+        for sector in pending {
+            self.keep(sector);
+        }
     }
 
     /// Makes one sector durable, and extends the durable file as needed.
@@ -482,7 +490,10 @@ impl Disk for MemoryDisk {
 
     fn remove(&self, path: &Path) -> Result<(), DiskError> {
         let mut state = self.begin(Operation::Remove, path)?;
-        let Some(directory) = path.parent().filter(|_| state.names.contains_key(path)) else {
+        if !state.names.contains_key(path) {
+            return Err(missing(Operation::Remove, path));
+        }
+        let Some(directory) = path.parent() else {
             return Err(missing(Operation::Remove, path));
         };
         state.change_name(NameChange {
@@ -505,7 +516,9 @@ impl Disk for MemoryDisk {
                 state.unsynced_names.push_back(change);
             }
         }
-        lost.into_iter().for_each(|inode| state.forget_if_unnamed(inode));
+        for inode in lost {
+            state.forget_if_unnamed(inode);
+        }
         Ok(())
     }
 
@@ -587,7 +600,7 @@ impl MemoryFile {
             // The kernel marks the pages of a failed sync as clean: they stay visible and are never
             // written again.
             let is_failed_sync = operation == Operation::SyncData && state.power != Some(0);
-            if let Some(inode) = state.inodes.get_mut(&self.inode).filter(|_| is_failed_sync) {
+            if is_failed_sync && let Some(inode) = state.inodes.get_mut(&self.inode) {
                 inode.pending.clear();
             }
             return Err(refused(kind));

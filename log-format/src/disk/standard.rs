@@ -19,7 +19,7 @@ const DIRECTORY_MODE: u32 = 0o700;
 #[repr(align(4096))]
 struct Zeros([u8; ZEROS_BYTES]);
 
-/// Bytes written at once. They are a part of the program's file.
+/// The bytes of zeros that are written at once. They are a part of the executable.
 const ZEROS_BYTES: usize = 256 << 10;
 static ZEROS: Zeros = Zeros([0; ZEROS_BYTES]);
 

@@ -18,9 +18,8 @@ pub struct SignedIn {
     pub host: HostId,
     /// The user's address.
     pub address: IpAddr,
-    /// When, by the host's clock: without a leader the entry comes later.
+    /// The time by the host's clock. Without a leader, the entry is written later.
     pub at: Timestamp,
-    /// The user.
     pub by: Actor,
 }
 
@@ -39,9 +38,8 @@ impl SignedIn {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SignInsFailed {
     pub host: HostId,
-    /// The first of them, by the host's clock.
+    /// The time of the first failure, by the host's clock.
     pub since: Timestamp,
-    /// How many failed.
     pub count: u64,
     /// The first [`Self::MAX_ADDRESSES`] addresses that they came from.
     pub addresses: Vec<IpAddr>,
@@ -76,11 +74,10 @@ impl SessionsUsed {
     }
 }
 
-/// Sessions open nothing from this entry on.
+/// These sessions are invalid from this entry on.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SessionsEnded {
     pub sessions: Vec<CredentialId>,
-    /// Why.
     pub cause: SessionEnd,
     /// Who ended them.
     pub by: Actor,
@@ -103,7 +100,7 @@ named! {
         SignedOut = "signed-out",
         /// An administrator ended it.
         Revoked = "revoked",
-        /// Its time was over, or newer sessions have taken its place.
+        /// The session has timed out, or newer sessions have displaced it.
         Expired = "expired",
     }
 }
@@ -111,9 +108,8 @@ named! {
 /// Names the caller who asked for the other events of its entry. The entry names the host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChangeRequested {
-    /// The caller.
     pub by: Actor,
-    /// What the caller showed.
+    /// The credential that the caller presented.
     pub credential: Credential,
 }
 

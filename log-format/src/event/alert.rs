@@ -1,4 +1,4 @@
-//! Alerts: troubles that need an administrator, each with a beginning and an end.
+//! Alerts: problems that need an administrator, each with a beginning and an end.
 
 use serde::{Deserialize, Serialize};
 
@@ -28,7 +28,7 @@ named! {
         Cluster = "cluster",
         Host = "host",
         Server = "server",
-        /// A named telephone system that is no virtual server.
+        /// A named telephone system that is not one of the cluster's servers.
         System = "system",
         /// A pool of a host.
         Pool = "pool",
@@ -42,7 +42,6 @@ named! {
 /// What an alert is about.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AlertSubject {
-    /// The kind of thing.
     pub kind: SubjectKind,
     /// The id of a host or a server, the address of a system, or else the name.
     pub id: String,
@@ -53,21 +52,19 @@ pub struct AlertSubject {
 /// An alert. It never has the account or the address of a phone.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Alert {
-    /// The same whenever this trouble of this subject comes back.
+    /// Stays the same whenever this problem of this subject comes back.
     pub id: String,
     /// A word for programs, such as `server-silent`. It is text, so that a new kind needs no level.
     pub kind: String,
-    /// How urgent it is.
     pub severity: Severity,
-    /// What it is about.
     pub subject: AlertSubject,
     /// The host of its subject, if that has one.
     pub host: Option<HostId>,
-    /// The host that alone can see the trouble, and so ends the alert; `None`: the leader does.
+    /// The only host that can see the problem, and so ends the alert; `None`: the leader does.
     pub reporter: Option<HostId>,
-    /// The virtual servers that it concerns, at most [`Self::MAX_SERVERS`].
+    /// The servers that it concerns, at most [`Self::MAX_SERVERS`].
     pub servers: Vec<Subject>,
-    /// When the trouble began.
+    /// When the problem began.
     pub since: Timestamp,
     /// What is wrong, in one sentence without a full stop.
     pub text: String,

@@ -44,12 +44,12 @@ impl fmt::Display for ApiTokenId {
 pub struct TokenRestrictions {
     /// Whether it may change nothing.
     pub is_read_only: bool,
-    /// The partitions in which it works; empty: all of the owner's.
+    /// The customers for which it works; empty: all of the owner's.
     #[serde(rename = "partitions")]
     pub customers: Vec<String>,
     /// The networks from which it works; empty: all.
     pub networks: Vec<IpNet>,
-    /// Its end; `None`: never.
+    /// When the token expires; `None`: never.
     pub until: Option<Timestamp>,
 }
 
@@ -76,7 +76,6 @@ pub struct ApiTokenCreated {
     pub name: String,
     /// SHA-256 of the whole token.
     pub hash: [u8; 32],
-    /// Its limits.
     #[serde(rename = "narrowing")]
     pub restrictions: TokenRestrictions,
 }
@@ -91,7 +90,7 @@ impl ApiTokenCreated {
     }
 }
 
-/// API tokens open nothing from this entry on.
+/// These API tokens are invalid from this entry on.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiTokensRevoked {
     /// Their owner.
@@ -143,6 +142,8 @@ impl ApiTokensUsed {
 
     pub(super) fn list_fields(&self, out: &mut Fields) {
         let Self { uses } = self;
-        uses.iter().for_each(|used| used.list_fields(out));
+        for used in uses {
+            used.list_fields(out);
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! Events of sensors: attacks, notes and strikes.
+//! Events of sensors: attacks, notes and failed authentications.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -375,7 +375,8 @@ impl fmt::Display for Scope {
     }
 }
 
-/// Strikes of one interval, by source and rule; at most [`AuthFailuresCounted::MAX_DELTAS`] of them.
+/// The failed authentications of one interval, by source and rule; at most
+/// [`AuthFailuresCounted::MAX_DELTAS`] counts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuthFailuresCounted {
     /// In order of source and rule.
@@ -399,12 +400,10 @@ impl AuthFailuresCounted {
 /// What one source added to one rule's count since the last report.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct AuthFailureDelta {
-    /// The source.
     pub source: IpAddr,
-    /// The rule.
     pub rule: Rule,
-    /// Strikes from a proven source address.
+    /// Failed authentications from a proven source address.
     pub proven: u32,
-    /// Strikes from an unproven one.
+    /// Failed authentications from an unproven source address.
     pub unproven: u32,
 }

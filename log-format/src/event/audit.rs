@@ -47,9 +47,15 @@ pub struct CallerIdentified {
 impl CallerIdentified {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         let Self { user, token_name, request } = self;
-        user.iter().for_each(|user| user.list_fields(out));
-        token_name.iter().for_each(|name| out.string("token_name", name));
-        request.iter().for_each(|request| request.list_fields(out));
+        if let Some(user) = user {
+            user.list_fields(out);
+        }
+        if let Some(name) = token_name {
+            out.string("token_name", name);
+        }
+        if let Some(request) = request {
+            request.list_fields(out);
+        }
     }
 }
 
@@ -57,7 +63,7 @@ impl CallerIdentified {
 /// The entry names the host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RequestNoted {
-    /// When, by the host's clock: without a leader the entry comes later.
+    /// The time by the host's clock. Without a leader, the entry is written later.
     pub at: Timestamp,
     /// The client's address.
     pub address: IpAddr,
@@ -69,7 +75,8 @@ pub struct RequestNoted {
     pub status: u16,
     /// The code of the problem; empty after a success.
     pub code: Text,
-    /// Requests since the last note that got none, because they came too often.
+    /// The requests since the last recorded one that were not recorded, because they came too
+    /// often.
     pub left_out: u64,
 }
 
@@ -78,7 +85,9 @@ impl RequestNoted {
         let Self { at, address, requested, caller, status, code, left_out } = self;
         out.word("at", at);
         out.word("from", address);
-        requested.iter().for_each(|requested| requested.list_fields(out));
+        if let Some(requested) = requested {
+            requested.list_fields(out);
+        }
         caller.list_fields(out);
         out.word("status", status);
         out.text("code", code);
@@ -89,9 +98,9 @@ impl RequestNoted {
 /// An administrator set how long audit records are kept.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditRetentionSet {
-    /// From now on; `None`: for ever.
+    /// The new retention; `None`: for ever.
     pub days: Option<u32>,
-    /// Until now.
+    /// The previous retention.
     pub before: Option<u32>,
 }
 
@@ -104,8 +113,8 @@ impl AuditRetentionSet {
     }
 }
 
-/// An administrator let the routine and the automatic blocks expire that version 0.2.0 and earlier
-/// ones wrote. This cannot be undone.
+/// An administrator let the routine events and automatic blocks expire that version 0.2.0 and
+/// earlier wrote. This cannot be undone.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OldEventsExpire {
     /// Who ordered it.

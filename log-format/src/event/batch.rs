@@ -39,11 +39,11 @@ pub struct BatchWork {
 pub struct BatchOrdered {
     pub batch: BatchId,
     pub work: BatchWork,
-    /// The servers, in the order of their turns.
+    /// The servers, in the order in which their work begins.
     pub servers: Vec<ServerId>,
     /// Who has asked.
     pub by: Actor,
-    /// The user whose rights each turn has; `None`: a host's own administrator.
+    /// The user with whose rights each item is done; `None`: a host's own administrator.
     pub user: Option<UserId>,
     /// The token that narrows these rights.
     pub token: Option<ApiTokenId>,
@@ -53,14 +53,18 @@ impl BatchOrdered {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         out.word("batch", self.batch);
         out.word("work", self.work.action.name());
-        self.work.to.iter().for_each(|host| out.word("to", host));
-        self.work.idle_seconds.iter().for_each(|seconds| out.word("deadline_seconds", seconds));
+        if let Some(host) = &self.work.to {
+            out.word("to", host);
+        }
+        if let Some(seconds) = &self.work.idle_seconds {
+            out.word("deadline_seconds", seconds);
+        }
         out.word("servers", self.servers.len());
         out.actor(&self.by);
     }
 }
 
-/// How far a server is whose turn has come.
+/// How far the work on one server of a batch is.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "TurnState")]
 pub enum BatchItemState {
@@ -68,32 +72,31 @@ pub enum BatchItemState {
     Running(Vec<RunId>),
     /// Its work is done.
     Done,
-    /// A rule has refused its work, with this code and this sentence.
+    /// A rule has refused its work, with this code and this message.
     Refused(String, String),
     /// Its work has failed.
     Failed(Problem),
-    /// Its work was cancelled, or a later order has overruled it.
+    /// Its work was cancelled, or a later command has overruled it.
     Cancelled,
 }
 
-/// The turn of one server in a batch.
+/// The work on one server in a batch.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Turn")]
 pub struct BatchItem {
     #[serde(rename = "vps")]
     pub server: ServerId,
-    /// The job that does its work, if one does.
+    /// The task that does its work, if one does.
     #[serde(rename = "job")]
     pub task: Option<TaskId>,
-    /// How far it is.
     pub state: BatchItemState,
 }
 
-/// Turns of a batch have begun or ended.
+/// Items of a batch have begun or ended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BatchAdvanced {
     pub batch: BatchId,
-    /// The turns, as they are now.
+    /// The items in their new states.
     #[serde(rename = "turns")]
     pub items: Vec<BatchItem>,
     /// Who has asked for the batch, and so is the author of the entry's other events.
@@ -108,7 +111,7 @@ impl BatchAdvanced {
     }
 }
 
-/// The servers that still wait in a batch get no turn.
+/// The servers that still wait in a batch are skipped.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BatchCancelled {
     pub batch: BatchId,

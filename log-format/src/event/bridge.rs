@@ -23,7 +23,7 @@ named! {
     }
 }
 
-/// A host sees something else of a network's bridge than before.
+/// The state of a network's bridge on a host has changed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BridgeObserved {
     pub host: HostId,
@@ -42,7 +42,8 @@ impl BridgeObserved {
     }
 }
 
-/// The hosts' first reports show whose a network is. That holds until the network is removed.
+/// The hosts' first reports have shown whether a network is the cluster's own or the
+/// administrator's. That holds until the network is removed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NetworkClassified {
     /// The network's name.

@@ -14,14 +14,15 @@ pub struct CallRetention {
 }
 
 impl CallRetention {
-    /// What a new cluster has until a person chooses. No event holds it, so it must never change.
+    /// The retention of a new cluster until a person chooses one. No event holds it, so it must
+    /// never change.
     pub const USUAL: Self = Self { message_days: 7, summary_days: 30 };
-    /// The same for the bytes of each host.
+    /// The default size of each host's call records. Like `USUAL`, it must never change.
     pub const USUAL_BYTES: u64 = 2 << 30;
     /// The most that a cluster can choose.
     pub const LONGEST: Self = Self { message_days: 90, summary_days: 400 };
 
-    /// No more than `limit`, and no message for longer than its summary.
+    /// Caps this retention at `limit`, and keeps no message for longer than its summary.
     #[must_use]
     pub fn within(self, limit: Self) -> Self {
         let summary_days = self.summary_days.min(limit.summary_days);
@@ -29,7 +30,7 @@ impl CallRetention {
     }
 }
 
-/// The cluster or a customer keeps calls for another time.
+/// The cluster or a customer has a new retention for calls.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CallRecordsSet {
     /// The customer; `None`: the cluster.
@@ -37,16 +38,20 @@ pub struct CallRecordsSet {
     pub customer: Option<String>,
     /// The times from now on.
     pub retention: CallRetention,
-    /// What each host keeps at most; `None` for a customer.
+    /// The maximum size of each host's call records; `None` for a customer.
     pub size_bytes: Option<u64>,
 }
 
 impl CallRecordsSet {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        self.customer.iter().for_each(|customer| out.string("partition", customer));
+        if let Some(customer) = &self.customer {
+            out.string("partition", customer);
+        }
         out.word("message_days", self.retention.message_days);
         out.word("summary_days", self.retention.summary_days);
-        self.size_bytes.iter().for_each(|bytes| out.word("size_bytes", bytes));
+        if let Some(bytes) = &self.size_bytes {
+            out.word("size_bytes", bytes);
+        }
     }
 }
 
@@ -55,7 +60,7 @@ impl CallRecordsSet {
 pub struct CallsRead {
     /// A server's name, or the address of a named system.
     pub system: String,
-    /// The partition that owns it.
+    /// The customer that owns it.
     #[serde(rename = "partition")]
     pub customer: String,
     /// Whether the user reads SIP messages, and not only summaries.

@@ -1,4 +1,4 @@
-//! Certificates of an authority that speaks ACME, for the console and for servers.
+//! Certificates from a certificate authority that speaks ACME, for the console and for servers.
 
 use serde::{Deserialize, Serialize};
 
@@ -24,7 +24,6 @@ pub struct AcmeSettings {
 /// The cluster has an account at an authority.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AcmeSet {
-    /// The authority.
     pub settings: AcmeSettings,
     /// The account's key, as PKCS #8.
     pub key: Sealed,
@@ -63,7 +62,7 @@ named! {
         Add = "add",
         /// Its certificate is renewed now.
         Renew = "renew",
-        /// It is renewed no more.
+        /// It is no longer renewed.
         Remove = "remove",
     }
 }
@@ -75,7 +74,6 @@ pub struct CertificateChanged {
     pub server: Option<Subject>,
     /// The name in DNS.
     pub name: String,
-    /// What is wanted.
     pub change: CertificateChange,
     /// Whether it counts for the orders that the server's customer may cause.
     pub is_charged: bool,
@@ -85,7 +83,9 @@ impl CertificateChanged {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         out.string("dns_name", &self.name);
         out.word("change", self.change.name());
-        self.server.iter().for_each(|server| server.list_fields(out));
+        if let Some(server) = &self.server {
+            server.list_fields(out);
+        }
     }
 }
 
@@ -101,15 +101,15 @@ pub struct CertificateIssued {
     pub serial: String,
     /// When it is to be renewed.
     pub renew_at: Timestamp,
-    /// Its end.
     pub expires_at: Timestamp,
     /// Its private key and then its chain, as PEM.
     pub pem: Sealed,
 }
 
 impl CertificateIssued {
-    /// The time of its renewal if the authority asks for this window; `None`: it stays. The serial
-    /// number spreads renewals over the window. No authority delays one by more than half the rest.
+    /// The new time of renewal if the authority suggests this window; `None`: the time stays. The
+    /// serial number spreads renewals over the window. No authority delays a renewal by more than
+    /// half of the remaining validity.
     pub fn renewal_in(&self, window: &std::ops::Range<Timestamp>) -> Option<Timestamp> {
         let share = self
             .serial
@@ -125,7 +125,9 @@ impl CertificateIssued {
         out.strings("names", &self.names);
         out.string("serial", &self.serial);
         out.word("expires_at", self.expires_at);
-        self.server.iter().for_each(|server| server.list_fields(out));
+        if let Some(server) = &self.server {
+            server.list_fields(out);
+        }
     }
 }
 
@@ -138,9 +140,8 @@ pub struct CertificateFailed {
     pub names: Vec<String>,
     /// When, by the leader's clock.
     pub at: Timestamp,
-    /// Why.
     pub problem: String,
-    /// What the hook for DNS has said, if it has failed. Only the provider sees it.
+    /// The error of the DNS hook, if that has failed. Only the provider sees it.
     pub hook_problem: Option<String>,
     /// The time before which the authority wants no further order.
     pub not_before: Option<Timestamp>,
@@ -158,7 +159,9 @@ impl CertificateFailed {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         out.strings("names", &self.names);
         out.string("problem", &self.problem);
-        self.server.iter().for_each(|server| server.list_fields(out));
+        if let Some(server) = &self.server {
+            server.list_fields(out);
+        }
     }
 }
 
@@ -180,14 +183,15 @@ impl RenewalRescheduled {
         out.strings("names", &self.names);
         out.string("serial", &self.serial);
         out.word("renew_at", self.renew_at);
-        self.server.iter().for_each(|server| server.list_fields(out));
+        if let Some(server) = &self.server {
+            server.list_fields(out);
+        }
     }
 }
 
 /// A host has put a certificate into a server, or has failed to.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CertificateInstalled {
-    /// The server.
     pub subject: Subject,
     /// The certificate's serial number.
     pub serial: String,
@@ -212,14 +216,12 @@ impl CertificateInstalled {
 /// its key is erased in the cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CertificateNoted {
-    /// The server.
     pub subject: Subject,
     pub names: Vec<String>,
     /// The authority's directory.
     pub directory: String,
     /// Its serial number.
     pub serial: String,
-    /// Its end.
     pub expires_at: Timestamp,
     /// The certificate without its chain, as DER.
     pub certificate: Vec<u8>,
@@ -237,7 +239,6 @@ impl CertificateNoted {
 /// certificates are to be replaced and revoked.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeysExposed {
-    /// The server.
     pub subject: Subject,
     /// Whether another customer gets them.
     pub has_new_owner: bool,

@@ -124,6 +124,5 @@ pub struct AttackCount {
     pub host: HostId,
     /// SIP method or protocol.
     pub attack: AttackKind,
-    /// How many.
     pub count: u64,
 }

@@ -1,4 +1,4 @@
-//! A partition as a customer: its own lists, unblocks and countries, and its suspension.
+//! A customer's own lists, unblocks and countries, and its suspension.
 
 use std::net::IpAddr;
 
@@ -9,7 +9,7 @@ use super::{AddressList, Fields, GeoProtection, Text};
 use crate::ids::ServerId;
 use crate::time::Timestamp;
 
-/// A partition allows or denies an address or a network at its own systems. This replaces its entry
+/// A customer allows or denies an address or a network at its own systems. This replaces its entry
 /// for that network on either list.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CustomerListed {
@@ -35,7 +35,7 @@ impl CustomerListed {
     }
 }
 
-/// A user removed a network from a list of a partition.
+/// A user removed a network from a list of a customer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CustomerDelisted {
     #[serde(rename = "partition")]
@@ -53,7 +53,7 @@ impl CustomerDelisted {
     }
 }
 
-/// The blocks of an address do not apply at the systems of one partition.
+/// The blocks of an address do not apply at the systems of one customer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CustomerUnblocked {
     #[serde(rename = "partition")]
@@ -72,11 +72,11 @@ impl CustomerUnblocked {
     }
 }
 
-/// The blocks of an address apply at a partition's systems again.
+/// The blocks of an address apply at a customer's systems again.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UnblockEnded {
     pub source: IpAddr,
-    /// The partition; `None`: every partition that has unblocked it.
+    /// The customer; `None`: every customer that has unblocked it.
     #[serde(rename = "partition")]
     pub customer: Option<String>,
 }
@@ -88,7 +88,7 @@ impl UnblockEnded {
     }
 }
 
-/// A partition chose the countries that may reach its systems.
+/// A customer chose the countries that may reach its systems.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CustomerCountriesSet {
     #[serde(rename = "partition")]
@@ -109,7 +109,7 @@ impl CustomerCountriesSet {
 pub struct NetworkOffered {
     /// The network's name.
     pub name: String,
-    /// The partition; `None`: the offer to all, also to later ones.
+    /// The customer; `None`: the offer to all, also to later ones.
     #[serde(rename = "partition")]
     pub customer: Option<String>,
     /// Whether the offer is made, or withdrawn.
@@ -124,7 +124,7 @@ impl NetworkOffered {
     }
 }
 
-/// The users and tokens of a partition open nothing, and its servers do not run.
+/// A customer's users and tokens have no access, and its servers do not run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CustomerSuspended {
     #[serde(rename = "partition")]
@@ -133,7 +133,7 @@ pub struct CustomerSuspended {
     pub reason: String,
     /// The servers that start when it is resumed.
     pub running: Vec<ServerId>,
-    /// Whether the cluster goes on to remove the partition with all that it has.
+    /// Whether the cluster goes on to remove the customer with all that it has.
     pub is_removed: bool,
 }
 
@@ -146,7 +146,7 @@ impl CustomerSuspended {
     }
 }
 
-/// The suspension of a partition is over.
+/// The suspension of a customer is over.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CustomerResumed {
     #[serde(rename = "partition")]
@@ -159,13 +159,12 @@ impl CustomerResumed {
     }
 }
 
-/// The provider has changed what he has written about a customer. An empty text is none.
+/// The provider has changed the description of a customer. An empty text means none.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "PartitionDescribed")]
 pub struct CustomerDescribed {
     #[serde(rename = "partition")]
     pub customer: String,
-    /// His name as people write it.
     pub display_name: String,
     /// The person to call or write to.
     pub contact: String,
@@ -182,7 +181,7 @@ impl CustomerDescribed {
         self.contact.starts_with(Self::MASK) || self.note.starts_with(Self::MASK)
     }
 
-    /// The same without the characters of contact and note; `None` if it has none.
+    /// A copy with the characters of contact and note masked; `None` if both are empty.
     pub(super) fn masked(&self) -> Option<Self> {
         let mask = |text: &str| text.chars().map(|_| Self::MASK).collect();
         let has_texts = !(self.is_masked() || self.contact.is_empty() && self.note.is_empty());

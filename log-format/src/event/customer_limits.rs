@@ -1,4 +1,4 @@
-//! What binds a customer beyond his quotas: the provider's limits, and what he is charged for.
+//! What binds a customer besides quotas: the provider's limits, and what counts against the quotas.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,7 +10,7 @@ use crate::ids::{TaskId, ServerId};
 pub struct LimitsImposed {
     #[serde(rename = "partition")]
     pub customer: String,
-    /// The server; `None`: every server of the partition.
+    /// The server; `None`: every server of the customer.
     #[serde(rename = "vps")]
     pub server: Option<ServerId>,
     /// The limits that were named. One with its default value is lifted.
@@ -28,7 +28,8 @@ impl LimitsImposed {
     }
 }
 
-/// A customer has asked for a job that makes no server, so what it takes counts for his quotas.
+/// A customer has asked for a task that creates no server, so its resources count for the
+/// customer's quotas.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TaskCharged {
     #[serde(rename = "job")]
@@ -44,7 +45,6 @@ impl TaskCharged {
 /// A server's volume is larger than its settings say, or is no longer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VolumeMeasured {
-    /// The server.
     pub subject: Subject,
     /// A container's data, or a machine's whole disk with the files beside it.
     pub bytes: u64,

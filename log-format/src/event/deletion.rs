@@ -10,11 +10,10 @@ use crate::time::Timestamp;
 /// The deletion of a server, which ends in the same entry, can be undone.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerKept {
-    /// The server.
     pub subject: Subject,
     /// The snapshot with its newest data.
     pub point: RecoveryPointId,
-    /// When that is erased at the latest.
+    /// When the snapshot is erased at the latest.
     pub until: Timestamp,
 }
 
@@ -29,7 +28,6 @@ impl ServerKept {
 /// A deleted server comes back under its id.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerUndeleted {
-    /// The server.
     pub subject: Subject,
     /// Its epoch from now on.
     pub epoch: Epoch,
@@ -58,9 +56,7 @@ named! {
 /// The deletion of a server cannot be undone any more.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerPurged {
-    /// The server.
     pub subject: Subject,
-    /// The reason.
     pub cause: PurgeCause,
 }
 
@@ -71,15 +67,15 @@ impl ServerPurged {
     }
 }
 
-/// A user of a partition that is removed.
+/// A user of a customer that is removed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeptUser {
     pub user: UserId,
-    /// Role, partitions and names.
+    /// Role, customers and names.
     pub profile: Profile,
 }
 
-/// The removal of a partition, which begins in the same entry, can be undone.
+/// The removal of a customer, which begins in the same entry, can be undone.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CustomerKept {
     #[serde(rename = "partition")]
@@ -91,7 +87,7 @@ pub struct CustomerKept {
 }
 
 impl CustomerKept {
-    /// The most users that come back with a partition.
+    /// The most users that come back with a customer.
     pub const MAX_USERS: usize = 512;
 
     pub(super) fn list_fields(&self, out: &mut Fields) {
@@ -101,7 +97,7 @@ impl CustomerKept {
     }
 }
 
-/// A removed partition begins to come back, or all that can is back.
+/// A removed customer begins to come back, or all that can is back.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CustomerUndeleted {
     /// Its name from now on.
@@ -121,14 +117,13 @@ impl CustomerUndeleted {
     }
 }
 
-/// The removal of a partition cannot be undone any more, and its data is erased.
+/// The removal of a customer cannot be undone any more, and its data is erased.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CustomerPurged {
     /// The name that it had, which may be another customer's by now.
     pub former: String,
     /// The time of the entry with its [`CustomerKept`].
     pub removed_at: Timestamp,
-    /// The reason.
     pub cause: PurgeCause,
 }
 

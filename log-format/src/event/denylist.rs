@@ -22,7 +22,6 @@ pub struct AddressBlocked {
     /// [`Sanction::SoftBlock`] (SIP ports only) or [`Sanction::Block`].
     pub sanction: Sanction,
     pub reason: BlockReason,
-    /// When it ends.
     pub until: Timestamp,
     /// The number of this dynamic block within the threshold's window, from 1; 0 if it does not
     /// count.
@@ -62,7 +61,6 @@ pub enum BlockReason {
     },
     /// An administrator blocked it.
     Manual {
-        /// Who.
         by: Actor,
         /// A note; may be empty.
         note: Text,
@@ -97,11 +95,10 @@ pub enum Actor {
     Administrator(Text),
 }
 
-/// All blocks of an address ended, and its own place on the denylist.
+/// All blocks of an address ended, and so did its own entry on the denylist.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AddressReleased {
     pub source: IpAddr,
-    /// Why.
     pub cause: ReleaseCause,
 }
 
@@ -120,7 +117,6 @@ pub enum ReleaseCause {
     Expired,
     /// An administrator released it.
     Manual {
-        /// Who.
         by: Actor,
     },
 }
@@ -168,7 +164,6 @@ pub enum DenyReason {
     },
     /// An administrator denied it.
     Manual {
-        /// Who.
         by: Actor,
         /// A note; may be empty.
         note: Text,
@@ -231,7 +226,6 @@ pub struct AddressDelisted {
     pub list: AddressList,
     /// The network; a single address is a full-length prefix.
     pub network: IpNet,
-    /// Why.
     pub cause: ReleaseCause,
 }
 

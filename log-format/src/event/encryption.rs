@@ -10,12 +10,10 @@ named! {
     /// Which tunnels the hosts encrypt.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
     pub enum Encrypt {
-        /// Those with a public address at one end.
+        /// The tunnels with a public address at one end.
         #[default]
         Public = "public",
-        /// All.
         Always = "always",
-        /// None.
         Never = "never",
     }
 }
@@ -37,17 +35,16 @@ named! {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename = "Lane")]
 pub enum KeySlot {
-    /// That of the keys with an even generation.
+    /// The device for keys with an even generation.
     Even,
-    /// That of the others.
+    /// The device for keys with an odd generation.
     Odd,
 }
 
 impl KeySlot {
-    /// Both.
     pub const ALL: [Self; 2] = [Self::Even, Self::Odd];
 
-    /// The lane of the keys of a generation.
+    /// The slot of the keys of a generation.
     pub const fn of(generation: u32) -> Self {
         if generation.is_multiple_of(2) { Self::Even } else { Self::Odd }
     }
@@ -66,7 +63,6 @@ impl KeySlot {
 pub struct TunnelKey {
     /// Rises with each rotation.
     pub generation: u32,
-    /// The key.
     pub public: [u8; 32],
 }
 
@@ -75,7 +71,7 @@ pub struct TunnelKey {
 pub struct TunnelEnd {
     /// The host at the other end.
     pub peer: HostId,
-    /// The lane by which this one sends, once the other has answered through it.
+    /// The slot by which this host sends, once the peer has answered through it.
     #[serde(rename = "lane")]
     pub key_slot: Option<KeySlot>,
 }
@@ -86,7 +82,7 @@ pub struct HostEncryption {
     /// Why it cannot encrypt.
     #[serde(rename = "lack")]
     pub obstacle: Option<EncryptionObstacle>,
-    /// Its key of each lane, the newer one last.
+    /// The host's key for each slot, the newer one last.
     pub keys: Vec<TunnelKey>,
     /// Its tunnels that are to be encrypted.
     pub tunnels: Vec<TunnelEnd>,
@@ -98,7 +94,7 @@ impl HostEncryption {
         self.keys.last().map(|key| key.generation)
     }
 
-    /// The lane by which it sends to a host; `None`: it does not encrypt for that one.
+    /// The slot by which the host sends to a peer; `None`: it does not encrypt for that peer.
     pub fn key_slot_to(&self, peer: HostId) -> Option<KeySlot> {
         self.tunnels.iter().find(|end| end.peer == peer)?.key_slot
     }
@@ -108,7 +104,6 @@ impl HostEncryption {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EncryptionObserved {
     pub host: HostId,
-    /// What it sees.
     pub seen: HostEncryption,
 }
 

@@ -8,7 +8,7 @@ use super::named::named;
 use super::{CpuModel, Fields, Sealed};
 
 named! {
-    /// The technology that runs a virtual server.
+    /// The technology that runs a server.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
     pub enum EngineKind {
         /// A container.
@@ -19,7 +19,7 @@ named! {
 }
 
 named! {
-    /// The storage technology that holds the data of a virtual server.
+    /// The storage technology that holds the data of a server.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
     pub enum StoreKind {
         /// Subvolumes of btrfs.
@@ -112,7 +112,7 @@ impl fmt::Display for Virtualization {
     }
 }
 
-/// A template from which a host can create virtual servers.
+/// A template from which a host can create servers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Template {
     /// The template's name.
@@ -150,7 +150,7 @@ pub enum PoolSite {
     Loop(u64),
     /// In an empty folder, or below a dataset of ZFS.
     Existing(String),
-    /// In a pool of Ceph, with its user's key. The key that decrypts it is deleted with the job.
+    /// In a pool of Ceph, with its user's key. The key that decrypts it is deleted with the task.
     Ceph(Box<(CephPool, Sealed)>),
 }
 
@@ -181,7 +181,7 @@ pub struct HostCapabilities {
     pub pools: Vec<Pool>,
 }
 
-/// How a virtual server was stopped.
+/// How a server was stopped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stop {
     /// Whether the server shut down within the grace period; otherwise it was killed.

@@ -1,7 +1,7 @@
-//! Events that expire with the attacks of their chapter, although their kinds are kept otherwise.
+//! Events that expire with the attacks of their chapter, although their kinds are otherwise kept.
 //!
-//! The state depends on them. So a fold cannot pass one that is erased, and begins at a saved state
-//! behind it.
+//! The state depends on them. So a fold cannot pass an erased one, and has to begin at a saved
+//! state after it.
 
 use super::{
     BlockReason, ComputeEvent, DenyReason, DenylistEvent, Event, Kind, MailEvent, ReleaseCause, Topic,
@@ -22,7 +22,7 @@ impl Kind {
             )
     }
 
-    /// Whether the cluster writes it again and again while all is well.
+    /// Whether the cluster writes this kind again and again while all is well.
     pub const fn is_routine(self) -> bool {
         matches!(
             self,
@@ -40,7 +40,7 @@ impl Kind {
 }
 
 impl Event {
-    /// Whether it is routine, or holds personal data that no auditor needs.
+    /// Whether the event expires: it is routine, or holds personal data that no auditor needs.
     pub fn expires(&self) -> bool {
         if let Self::Denylist(event) = self {
             return match event {
@@ -59,14 +59,14 @@ impl Event {
         self.kind().is_routine() || self.lasting_copy().is_some()
     }
 
-    /// What stays in the audit log of a person's change whose texts expire.
+    /// The copy that stays in the audit log when the texts of a person's change expire.
     pub(crate) fn lasting_copy(&self) -> Option<Self> {
         let Self::Compute(event) = self else { return None };
         let ComputeEvent::CustomerDescribed(described) = &**event else { return None };
         described.masked().map(Self::from)
     }
 
-    /// Whether it is erased, and the state depends on it.
+    /// Whether the event is erased although the state depends on it.
     pub fn is_lost(&self) -> bool {
         matches!(self, Self::Erased(kind) if !kind.class().is_erasable())
     }

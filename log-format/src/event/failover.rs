@@ -34,7 +34,6 @@ pub struct FailoverPolicy {
 /// The failover settings of a replication job changed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FailoverSet {
-    /// The job's name.
     pub schedule: String,
     /// The new settings.
     pub policy: FailoverPolicy,
@@ -48,7 +47,7 @@ impl FailoverSet {
     }
 }
 
-/// A job waits for a moment without a call until a deadline.
+/// A task waits for a moment without a call until a deadline.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TaskDeadlineSet {
     #[serde(rename = "job")]

@@ -1,11 +1,11 @@
-//! Faults of a host that answers, and still cannot serve its virtual servers.
+//! Faults of a host that answers, and still cannot serve its servers.
 
 use serde::{Deserialize, Serialize};
 
 use super::{Fields, Protocol};
 use crate::ids::HostId;
 
-/// What keeps a host that answers from serving virtual servers.
+/// What keeps a host that answers from serving servers.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum HostFault {
     /// It does not apply the log, or renews no leases, as when its disk hangs.

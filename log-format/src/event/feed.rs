@@ -15,7 +15,6 @@ pub struct FeedSubscribed {
     pub lasts_seconds: u64,
     /// What happens to the addresses that it lists.
     pub mode: RuleMode,
-    /// Who.
     pub by: Actor,
 }
 
@@ -33,9 +32,7 @@ impl FeedSubscribed {
 /// The cluster no longer follows a feed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FeedUnsubscribed {
-    /// Its name.
     pub feed: Text,
-    /// Who.
     pub by: Actor,
 }
 
@@ -50,7 +47,6 @@ impl FeedUnsubscribed {
 /// A feed was fetched.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FeedRefreshed {
-    /// Its name.
     pub feed: Text,
     /// The shared file with its entries.
     pub file: SharedFile,
@@ -75,7 +71,6 @@ impl FeedRefreshed {
 /// A feed was not fetched, or its new file is suspicious.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FeedFailed {
-    /// Its name.
     pub feed: Text,
     pub reason: Text,
 }

@@ -7,13 +7,13 @@ use super::{Fields, Mac, Sealed, Subject};
 use crate::ids::{Epoch, HostId, ServerId};
 
 named! {
-    /// What keeps the servers of a network on the wire.
+    /// What keeps the servers of a network connected.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
     pub enum NetworkFence {
         /// A lease that a majority of the hosts renews.
         #[default]
         Majority = "majority",
-        /// Also every frame from the network's gateway.
+        /// The majority's lease, which every frame from the network's gateway renews too.
         Gateway = "gateway",
     }
 }
@@ -23,7 +23,6 @@ named! {
 pub struct NetworkFenceSet {
     /// The network's name.
     pub name: String,
-    /// The new way.
     pub fence: NetworkFence,
 }
 
@@ -81,7 +80,6 @@ pub struct PathProbed {
     pub host: HostId,
     /// The network's name.
     pub network: String,
-    /// What it has found.
     pub path: GuestPath,
 }
 
@@ -101,15 +99,25 @@ impl PathProbed {
 named! {
     /// How far a server is fenced by its gateway. While that changes, its host may keep either kind
     /// of lease, so a takeover waits for both.
+    ///
+    /// ```text
+    /// Off ──> Arming ──host confirms──> Armed
+    ///  ^        │                         │
+    ///  │        v                         │
+    ///  └─── Disarming <───────────────────┘
+    /// ```
+    ///
+    /// The host also confirms the step to `Off`. On a new host, a server that is not `Off` begins
+    /// again at `Arming` or at `Disarming`.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
     pub enum FenceStage {
-        /// It is not.
+        /// The gateway does not fence the server.
         Off = "off",
-        /// Its host is to let the gateway renew its lease.
+        /// The server's host is to let the gateway renew the lease.
         Arming = "arming",
-        /// Its host's kernel does so.
+        /// The host's kernel lets the gateway renew the lease.
         Armed = "armed",
-        /// Its host is to go back to the majority's lease.
+        /// The server's host is to go back to the majority's lease.
         Disarming = "disarming",
     }
 }
@@ -132,10 +140,10 @@ impl FenceStageSet {
     }
 }
 
-/// A standby host has asked for servers on the phones' network, since their host is not heard.
+/// A standby host has probed servers on the phones' network, since their host is silent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServersAsked {
-    /// The host that asks.
+    /// The standby host.
     pub host: HostId,
     /// The servers, at most [`FenceStageSet::MAX`].
     pub servers: Vec<ServerId>,
@@ -154,7 +162,6 @@ impl ServersAsked {
 /// A person has started a server from its recovery point on a host that was alone.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerRanAlone {
-    /// The server.
     pub subject: Subject,
     pub host: HostId,
     /// The server's epoch from now on. The one before it belongs to the data that is left behind.

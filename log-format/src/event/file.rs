@@ -14,7 +14,6 @@ pub struct FileDigest([u8; 32]);
 /// A file that hosts share.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct SharedFile {
-    /// Its name.
     pub digest: FileDigest,
     /// Its length in bytes.
     pub size: u64,
@@ -34,7 +33,6 @@ impl FileDigest {
         Self(bytes)
     }
 
-    /// Its bytes.
     pub const fn get(self) -> [u8; 32] {
         self.0
     }

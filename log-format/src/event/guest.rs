@@ -1,4 +1,4 @@
-//! The inside of a virtual server: what its guest is given, and who has entered it.
+//! The inside of a server: what its guest is given, and who has entered it.
 
 use std::net::IpAddr;
 
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::{Fields, Sealed, Subject};
 use crate::ids::{TaskId, RecoveryPointId};
 
-/// What a user does inside a virtual server.
+/// What a user does inside a server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum GuestAccess {
     /// Runs a command. Its arguments are not recorded, since they may hold passwords.
@@ -63,10 +63,9 @@ impl GuestAccess {
     }
 }
 
-/// A user was let into a virtual server. The access begins only after this event is committed.
+/// A user was let into a server. The access begins only after this event is committed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerEntered {
-    /// The virtual server.
     pub subject: Subject,
     /// What the user does there.
     pub access: GuestAccess,
@@ -85,7 +84,9 @@ impl ServerEntered {
             GuestAccess::Output | GuestAccess::Console | GuestAccess::Screen | GuestAccess::Password => {}
             GuestAccess::Download { path, point } => {
                 out.string("path", path);
-                point.iter().for_each(|point| out.word("point", point));
+                if let Some(point) = point {
+                    out.word("point", point);
+                }
             }
             GuestAccess::Upload { path } => out.string("path", path),
             GuestAccess::Export(point) => point.iter().for_each(|point| out.word("point", point)),
@@ -93,13 +94,13 @@ impl ServerEntered {
     }
 }
 
-/// A job that makes a virtual server also gives it SSH keys, variables or SIP accounts.
+/// A task that makes a server also gives it SSH keys, variables or SIP accounts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GuestSetupSealed {
-    /// The job, which starts in the same entry.
+    /// The task, which starts in the same entry.
     #[serde(rename = "job")]
     pub task: TaskId,
-    /// The keys, variables and accounts, encrypted. Their key is deleted when the job ends.
+    /// The keys, variables and accounts, encrypted. Their key is deleted when the task ends.
     pub setup: Sealed,
 }
 

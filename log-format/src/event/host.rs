@@ -66,7 +66,8 @@ pub enum HostRole {
     VoterCapable,
     /// A learner only: it captures, blocks and follows the log, and never votes.
     SensorOnly,
-    /// A voter that runs nothing, hands the leadership on, and has no key of the authority.
+    /// A voter that runs nothing, hands the leadership on, and has no key of the certificate
+    /// authority.
     Witness,
 }
 
@@ -197,9 +198,9 @@ impl HostRenumbered {
 /// entry removes that host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostReplaced {
-    /// Its id until now.
+    /// The host's id before the reinstallation.
     pub former: HostId,
-    /// Its id from now on.
+    /// The host's new id.
     pub host: HostId,
 }
 
@@ -219,7 +220,6 @@ pub struct HostSwitched {
     pub mode: EnforcementMode,
     /// Who did it.
     pub by: Actor,
-    /// Why.
     pub note: Text,
 }
 
@@ -242,7 +242,6 @@ pub struct HostModeSet {
     pub mode: EnforcementMode,
     /// Who did it.
     pub by: Actor,
-    /// Why.
     pub note: Text,
 }
 

@@ -5,13 +5,13 @@ use serde::{Deserialize, Serialize};
 use super::{Fields, PoolRef};
 use crate::ids::ImageId;
 
-/// The partitions that may make servers from an image. The partition `system` always may.
+/// The customers that may make servers from an image. The customer `system` always may.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ImageOffer {
-    /// The partitions with these names, sorted.
+    /// The customers with these names, sorted.
     #[serde(rename = "Partitions")]
     Customers(Vec<String>),
-    /// Every partition, also those that are added later.
+    /// Every customer, also those that are added later.
     All,
 }
 
@@ -35,7 +35,7 @@ pub struct Image {
     pub source: String,
     /// The size of the image's files when they are unpacked.
     pub bytes: u64,
-    /// The partitions that may make servers from the image.
+    /// The customers that may make servers from the image.
     pub offer: ImageOffer,
 }
 
@@ -46,7 +46,7 @@ impl Image {
     }
 }
 
-/// An image was added, or is offered to other partitions than before.
+/// An image was added, or is offered to other customers than before.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImageDefined {
     /// The image from now on.

@@ -11,7 +11,7 @@ use thiserror::Error;
 
 use super::{PortRange, Protocol, ServerOption, ServerSpec};
 
-/// Those that a port is open to.
+/// The sources that a port is open to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum OpenTo {
     /// Every address.
@@ -94,7 +94,7 @@ pub struct InboundPorts {
 }
 
 impl InboundPorts {
-    /// Those of a server that has all ports open.
+    /// The rules of a server that has all ports open.
     pub const OPEN: &Self = &Self { rules: Vec::new(), closes_others: false };
     /// The most rules of one server.
     pub const MAX_RULES: usize = 64;
@@ -106,7 +106,7 @@ impl InboundPorts {
         self.rules.iter().find(|rule| rule.protocol == protocol && rule.ports.has(port))
     }
 
-    /// Those that a port is open to; empty: it is closed.
+    /// The sources that a port is open to; empty: the port is closed.
     pub fn open_to(&self, protocol: Protocol, port: u16) -> &[OpenTo] {
         match self.rule_of(protocol, port) {
             Some(rule) => &rule.from,
@@ -142,7 +142,7 @@ impl InboundPorts {
     }
 }
 
-/// One word, as the audit log lists an option.
+/// Formats the rules as one word, as the audit log lists an option.
 impl Display for InboundPorts {
     fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
         for rule in &self.rules {

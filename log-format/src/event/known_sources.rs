@@ -1,4 +1,4 @@
-//! Standing: what a source has at one telephone system, such as accounts that work from there.
+//! Known sources: addresses with working accounts or a trunk at a telephone system.
 
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Actor, Fields};
 
-/// The standing of sources, as one sensor sees it; at most [`KnownSourcesSeen::MAX_PAIRS`] pairs.
+/// The known sources that one sensor sees; at most [`KnownSourcesSeen::MAX_PAIRS`] pairs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KnownSourcesSeen {
     /// Each replaces the last report of its source and system.
@@ -27,14 +27,14 @@ impl KnownSourcesSeen {
     }
 }
 
-/// What one source has at one telephone system. Without accounts and trunk, it has no standing.
+/// What one source has at one telephone system. Without accounts and trunk, it is not known there.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct KnownSource {
     /// The address of the phones, the proxy or the trunk.
     pub source: IpAddr,
     /// The telephone system.
     pub system: IpAddr,
-    /// Different accounts that work from the source, up to [`Standing::MAX_ACCOUNTS`].
+    /// Different accounts that work from the source, up to [`Self::MAX_ACCOUNTS`].
     pub accounts: u8,
     /// A port of the source from which several accounts work, as those behind a proxy do.
     pub shared_port: Option<u16>,
@@ -57,7 +57,8 @@ pub struct PhonesSpared {
     pub source: IpAddr,
     /// The telephone system.
     pub system: IpAddr,
-    /// All of them, at most [`PhonesSpared::MAX_PHONES`]; none if they work at other systems only.
+    /// All the phones, at most [`PhonesSpared::MAX_PHONES`]; none if they work at other systems
+    /// only.
     pub phones: Vec<SparedPhone>,
 }
 
@@ -77,8 +78,8 @@ impl PhonesSpared {
     /// The list of those phones that belong to the source; `None` if they are too many.
     pub fn new(source: IpAddr, system: IpAddr, phones: &[SocketAddr]) -> Option<Self> {
         let source = Self::source_of(source);
-        let own = phones.iter().filter(|phone| Self::source_of(phone.ip()) == source);
-        let phones = Vec::from_iter(own.map(|phone| {
+        let of_source = phones.iter().filter(|phone| Self::source_of(phone.ip()) == source);
+        let phones = Vec::from_iter(of_source.map(|phone| {
             let interface = match phone.ip().to_canonical() {
                 IpAddr::V4(_) => 0,
                 IpAddr::V6(address) => u64::try_from(address.to_bits() & INTERFACE_BITS).unwrap_or(0),
@@ -116,7 +117,7 @@ impl PhonesSpared {
 /// The bits of an IPv6 address behind its /64.
 const INTERFACE_BITS: u128 = u64::MAX as u128;
 
-/// An administrator removed an address's standing at all telephone systems.
+/// An administrator made an address an unknown source at all telephone systems.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KnownSourceRemoved {
     /// The address, canonical (no IPv4-mapped IPv6).

@@ -10,10 +10,10 @@ use crate::ids::{HostId, ServerId};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Absence")]
 pub enum LeaseAbsence {
-    /// Palisade has stopped in order, and the host's servers run on under a lease of so many
+    /// Palisade has stopped cleanly, and the host's servers run on under a lease of this many
     /// seconds.
     Stopped(u32),
-    /// The machine has stopped its servers in order to shut down.
+    /// The machine has stopped its servers cleanly, for a shutdown.
     ShutDown,
 }
 
@@ -29,11 +29,10 @@ pub struct LeasePolicy {
     pub absence: Option<LeaseAbsence>,
 }
 
-/// A host has set the terms of its leases.
+/// A host has set its lease policy.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeasePolicySet {
     pub host: HostId,
-    /// The new terms.
     #[serde(rename = "terms")]
     pub policy: LeasePolicy,
 }

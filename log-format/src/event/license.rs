@@ -20,7 +20,6 @@ pub struct LicenseTerms {
     pub issued_at: Timestamp,
     /// From when it can be applied; `None`: at once.
     pub not_before: Option<Timestamp>,
-    /// When it ends.
     pub expires_at: Timestamp,
 }
 
@@ -33,7 +32,6 @@ pub struct LicenseApplied {
     pub file: String,
     /// Whether it replaced a newer file.
     pub forced: bool,
-    /// Who.
     pub by: Actor,
 }
 
@@ -60,7 +58,6 @@ impl LicenseApplied {
 pub struct LicenseRemoved {
     /// The key of the licence until now.
     pub key: String,
-    /// Who.
     pub by: Actor,
 }
 

@@ -1,4 +1,4 @@
-//! The limits of a virtual server, the quotas of a partition, and the capacity of a host.
+//! The limits of a server, the quotas of a customer, and the capacity of a host.
 
 use std::fmt::{self, Display, Formatter};
 
@@ -41,7 +41,7 @@ named! {
     /// What a quota limits.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
     pub enum Resource {
-        /// The number of virtual servers.
+        /// The number of servers.
         Servers = "servers",
         /// The memory of all servers, in bytes.
         Memory = "memory",
@@ -58,7 +58,7 @@ named! {
     }
 }
 
-/// Quotas of a partition changed.
+/// Quotas of a customer changed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QuotasSet {
     #[serde(rename = "partition")]
@@ -89,7 +89,7 @@ pub struct PoolRoom {
     pub free_bytes: u64,
 }
 
-/// What a host can give to virtual servers, and the MAC addresses that none of them may have.
+/// What a host can give to servers, and the MAC addresses that none of them may have.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Capacity {
     /// The host's memory, in bytes.
@@ -127,7 +127,7 @@ impl CapacityMeasured {
     }
 }
 
-/// A pool has become nearly full, or has room again.
+/// A pool has become nearly full, or has enough space again.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PoolJudged {
     pub place: PoolRef,

@@ -1,4 +1,4 @@
-//! The MAC address of a virtual server.
+//! The MAC address of a server.
 
 use std::fmt;
 use std::str::FromStr;
@@ -18,7 +18,7 @@ pub struct Mac(pub [u8; 6]);
 pub struct NoMac(Text);
 
 impl Mac {
-    /// Why no network card may have this address; `None`: it may.
+    /// Why no NIC may have this address; `None`: it may.
     pub const fn validation_error(self) -> Option<&'static str> {
         match self.0 {
             [0, 0, 0, 0, 0, 0] => Some("is all zeros"),

@@ -252,7 +252,8 @@ impl AlertMailsChosen {
     }
 }
 
-/// The mail server has accepted a test mail, its first mail since it was set or a mail has failed.
+/// The mail server has accepted a test mail: its first mail since it was set, or since a mail has
+/// failed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MailTested {
     /// The mail server's host name or IP address.
@@ -278,10 +279,10 @@ impl MailTestRefused {
     }
 }
 
-/// A test of the webhook has had another result than the log knew.
+/// A test of the webhook has had a different result than the last one in the log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WebhookTested {
-    /// Whether it has taken the message.
+    /// Whether the webhook has accepted the message.
     pub is_accepted: bool,
 }
 

@@ -4,6 +4,10 @@
 //! The structs stand in one file for each family; `table.rs` gives each event its number on disk,
 //! its schema and its retention [`Class`]. A changed struct needs a new schema number, and the old
 //! struct stays: see docs/internals/versions.md.
+//!
+//! A *schema* is one version of an event's payload. A *level* says which events a version of
+//! Palisade reads. To *fold* is to apply events to a state. A *sealed* value is encrypted with a
+//! key that is kept outside the log, so that deleting the key erases it.
 
 mod access;
 mod alert;

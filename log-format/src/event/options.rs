@@ -1,5 +1,5 @@
-//! The options of a virtual server, declared in one macro table. Events, commands and the engine
-//! service carry the same list, so a new option needs no new schema and no new command.
+//! The options of a server, declared in one macro table. Events, commands and the engine service
+//! carry the same list, so a new option needs no new schema and no new command.
 
 use std::fmt::{self, Display, Formatter};
 use std::str::FromStr;
@@ -16,7 +16,7 @@ use crate::ids::{Level, ServerId};
 
 macro_rules! server_options {
     ($( $(#[$about:meta])* $variant:ident($value:ty) = $name:ident, level $level:literal; )+) => {
-        /// An option of a virtual server, with its value.
+        /// An option of a server, with its value.
         #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
         pub enum ServerOption {
             $( $(#[$about])* $variant($value), )+
@@ -73,7 +73,7 @@ server_options! {
     Swap(Swap) = swap_bytes, level 9;
     /// The most megabytes a second that the server reads, and that it writes; 0: no limit.
     Io(u32) = io_mbps, level 9;
-    /// The most megabits a second that each card sends, and that it receives; 0: no limit.
+    /// The most megabits a second that each NIC sends, and that it receives; 0: no limit.
     Bandwidth(u32) = bandwidth_mbps, level 9;
     /// What happens to packets that the server sends with a foreign address.
     AddressFilter(AddressFilter) = address_filter, level 9;
@@ -83,7 +83,7 @@ server_options! {
     Check(HealthCheckSetting) = check, level 10;
     /// Whether the server is restarted when it stays silent.
     RestartWhenSilent(bool) = restart_when_silent, level 10;
-    /// The place of the server in a failover and at a boot of its host: a higher one comes first.
+    /// The server's rank in a failover and at a boot of its host: a higher one comes first.
     Priority(u32) = priority, level 11;
     /// Whether a virtual machine boots by UEFI, and not by a BIOS.
     Uefi(bool) = uefi, level 13;
@@ -143,11 +143,13 @@ impl ServerSpec {
     /// Sets an option in place of its former value.
     pub fn set(&mut self, option: ServerOption) {
         self.options.retain(|other| other.name() != option.name());
-        self.options.extend((!option.is_default()).then_some(option));
+        if !option.is_default() {
+            self.options.push(option);
+        }
         self.options.sort();
     }
 
-    /// The place of the server in a failover and at a boot of its host: a higher one comes first.
+    /// The server's rank in a failover and at a boot of its host: a higher one comes first.
     pub fn priority(&self) -> u32 {
         ServerOption::priority(&self.options).copied().unwrap_or_default()
     }
@@ -228,16 +230,16 @@ named! {
     /// The processor that a virtual machine sees. The named models are in the order of their age.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
     pub enum CpuModel {
-        /// The one that its volume names.
+        /// The model that the machine's volume names.
         #[default]
         Kept = "kept",
-        /// That of its host, with all features.
+        /// The host's processor, with all features.
         Host = "host",
-        /// QEMU's basic one.
+        /// QEMU's basic model.
         Qemu64 = "qemu64",
-        /// That level of the architecture, and AES.
+        /// Level 2 of the x86-64 architecture, with AES.
         V2 = "x86-64-v2",
-        /// The next level, which has AVX2.
+        /// Level 3, which has AVX2.
         V3 = "x86-64-v3",
     }
 }

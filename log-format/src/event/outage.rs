@@ -1,4 +1,4 @@
-//! The times in which a virtual server did not serve its phones.
+//! The times in which a server did not serve its phones.
 
 use serde::{Deserialize, Serialize};
 
@@ -63,24 +63,22 @@ impl OutageCause {
 /// All that is known of an outage before its end.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerOutage {
-    /// The server.
     pub subject: Subject,
     /// Its host at the beginning.
     pub host: HostId,
-    /// What began it.
     pub cause: OutageCause,
     /// False: no host saw the server in this time, and it may have served.
     pub is_observed: bool,
-    /// The beginning.
     pub from: Timestamp,
-    /// The last task that has stopped the server in it, or has taken it over.
+    /// The last task that has stopped the server during the outage, or has taken it over.
     #[serde(rename = "job")]
     pub task: Option<TaskId>,
-    /// The time of the data with which it went on. Its writes from then to the beginning are lost.
+    /// The time of the data with which the server went on. Its writes between then and `from` are
+    /// lost.
     pub lost_since: Option<Timestamp>,
 }
 
-/// A server serves again. An outage without a length was none.
+/// A server serves again. An outage of length zero does not count.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OutageEnded {
     pub outage: ServerOutage,
@@ -100,8 +98,14 @@ impl OutageEnded {
         out.word("from", from);
         out.word("until", self.until);
         out.word("seconds", self.until.since(*from).as_secs());
-        task.iter().for_each(|task| out.word("job", task));
-        lost_since.iter().for_each(|since| out.word("lost_since", since));
-        self.calls_cut.iter().for_each(|calls| out.word("calls_cut", calls));
+        if let Some(task) = task {
+            out.word("job", task);
+        }
+        if let Some(since) = lost_since {
+            out.word("lost_since", since);
+        }
+        if let Some(calls) = &self.calls_cut {
+            out.word("calls_cut", calls);
+        }
     }
 }

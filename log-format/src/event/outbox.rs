@@ -58,18 +58,18 @@ pub enum Topic {
         /// The position of the causing event in its log entry.
         ordinal: u16,
     },
-    /// The copy of a virtual server failed.
+    /// The copy of a server failed.
     ReplicationFailed {
-        /// The name of the virtual server.
+        /// The name of the server.
         server: Text,
         /// The host or backup dataset to which the server is copied.
         target: Text,
         /// The error message of the failed copy.
         reason: Text,
     },
-    /// The copy of a virtual server succeeded again after a failure.
+    /// The copy of a server succeeded again after a failure.
     ReplicationRecovered {
-        /// The name of the virtual server.
+        /// The name of the server.
         server: Text,
         /// The host or backup dataset to which the server is copied.
         target: Text,
@@ -121,18 +121,18 @@ pub enum Topic {
         /// The day, counted from 1970-01-01.
         day: u32,
     },
-    /// Accounts that keep failing at the systems of a partition. This variant needs log format
-    /// level 16.
+    /// Accounts that keep failing at the systems of a customer. This variant needs log format level
+    /// 16.
     #[serde(rename = "ForgottenLines")]
     StaleDevices {
-        /// The customer's partition, or `system` for the systems without one.
+        /// The customer, or `system` for the systems without one.
         #[serde(rename = "partition")]
         customer: String,
         /// The mail names the accounts whose first note of a day came at this time or later.
         since: Timestamp,
     },
-    /// The entry's first event, for a customer: those of its alerts that concern his servers, or the
-    /// end of an outage. This variant needs log format level 16.
+    /// The entry's first event, for a customer: the alerts that concern the customer's servers, or
+    /// the end of an outage. This variant needs log format level 16.
     #[serde(rename = "PartitionAlerts")]
     CustomerAlerts {
         #[serde(rename = "partition")]
@@ -146,8 +146,8 @@ named! {
     pub enum Abuse {
         /// An account makes calls that suggest that its password is stolen.
         AccountFraud = "account-fraud",
-        /// Passwords are being guessed from an address that legitimate phones also use, or a
-        /// virtual server attacks the outside.
+        /// Passwords are being guessed from an address that legitimate phones also use, or a server
+        /// attacks the outside.
         Guessing = "guessing",
         /// The system has more phones than a sensor can list. This variant needs log format level
         /// 16.
@@ -161,7 +161,7 @@ impl Topic {
         matches!(self, Self::Attack { .. } | Self::CustomerAttack { .. })
     }
 
-    /// Replaces that address by the unspecified one.
+    /// Replaces the attacker's address by the unspecified address.
     pub const fn forget_attacker(&mut self) {
         if let Self::Attack { group, .. } | Self::CustomerAttack { group, .. } = self {
             *group = IpAddr::V4(std::net::Ipv4Addr::UNSPECIFIED);

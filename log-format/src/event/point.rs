@@ -10,9 +10,8 @@ use crate::time::Timestamp;
 /// deletes anything.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecoveryPointLost {
-    /// The virtual server from which the snapshot was taken.
+    /// The server from which the snapshot was taken.
     pub subject: Subject,
-    /// The snapshot.
     pub point: RecoveryPointId,
     /// The host and pool that held the snapshot.
     pub place: PoolRef,
@@ -37,7 +36,6 @@ impl RecoveryPointLost {
 /// A host has measured the size of a snapshot.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecoveryPointMeasured {
-    /// The snapshot.
     pub point: RecoveryPointId,
     /// The snapshot's size in bytes, including data that it shares with other snapshots.
     pub bytes: u64,
@@ -50,19 +48,18 @@ impl RecoveryPointMeasured {
     }
 }
 
-/// A snapshot has passed or failed its check, a test boot without a network.
+/// A snapshot has passed or failed its restore test, a boot without a network.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecoveryPointTested {
-    /// The virtual server from which the snapshot was taken.
+    /// The server from which the snapshot was taken.
     pub subject: Subject,
-    /// The snapshot.
     pub point: RecoveryPointId,
     /// The host that holds the snapshot.
     pub host: HostId,
     /// Why the snapshot is kept.
     #[serde(rename = "keeper")]
     pub purpose: SnapshotPurpose,
-    /// Why the check failed; `None`: it passed.
+    /// Why the test failed; `None`: it passed.
     pub problem: Option<Problem>,
 }
 
@@ -74,18 +71,17 @@ impl RecoveryPointTested {
         out.word("host", host);
         out.word("kept_as", purpose.name());
         out.word("passed", problem.is_none());
-        problem.iter().for_each(|problem| problem.list_fields(out));
+        if let Some(problem) = problem {
+            problem.list_fields(out);
+        }
     }
 }
 
-/// A user removed a labelled snapshot of a virtual server.
+/// A user removed a labelled snapshot of a server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotRemoved {
-    /// The virtual server.
     pub subject: Subject,
-    /// The snapshot.
     pub point: RecoveryPointId,
-    /// The snapshot's label.
     pub label: String,
 }
 

@@ -1,4 +1,4 @@
-//! What a virtual server may send, what its filter has dropped, and how networks are kept apart.
+//! What a server may send, what its filter has dropped, and how networks are kept apart.
 
 use std::fmt::{self, Display, Formatter};
 use std::net::IpAddr;
@@ -115,7 +115,7 @@ pub enum Filtered {
     PeerPort(u16),
     /// A packet for the hosts' console and API, at this port.
     ConsolePort(u16),
-    /// A packet for this address in a network of another partition.
+    /// A packet for this address in a network of another customer.
     ClosedNetwork(IpAddr),
     /// A packet for this address and port of a host; 0 for a protocol without ports.
     Host(IpAddr, u16),
@@ -145,7 +145,7 @@ impl Filtered {
         matches!(self, Self::PeerPort(_)) || self.is_of_guard()
     }
 
-    /// Whether the rules of its host have met it, and not those of the server's port.
+    /// Whether the host's rules have caught the packet, and not the filter of the server's port.
     pub const fn is_of_guard(self) -> bool {
         matches!(self, Self::Host(..) | Self::PrivateNetwork(..))
     }
@@ -164,10 +164,9 @@ impl Filtered {
     }
 }
 
-/// A server's filter has met other kinds of packets than before.
+/// A server's filter has caught other kinds of packets than before.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PacketsFiltered {
-    /// The virtual server.
     pub subject: Subject,
     /// The kinds of packets of the last hour, sorted; empty: there were none.
     pub packets: Vec<Filtered>,
@@ -209,7 +208,7 @@ pub struct NetworkPolicy {
     pub vlan: Option<u16>,
     /// The addresses that the cluster gives to servers; `None`: all of the network.
     pub give: Option<AddressSpan>,
-    /// The other partitions whose servers may reach the network, sorted.
+    /// The other customers whose servers may reach the network, sorted.
     pub open_to: Vec<String>,
     /// Whether the network's servers may reach the console and the API of the hosts.
     pub reaches_console: bool,

@@ -11,7 +11,7 @@ use thiserror::Error;
 use super::Fields;
 use crate::ids::HostId;
 
-/// Where an [`Opening`] leads.
+/// Where a [`ReachRule`] leads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum OpenTarget {
     /// All addresses of the cluster's hosts.
@@ -22,7 +22,7 @@ pub enum OpenTarget {
     Range(IpNet),
 }
 
-/// What an [`Opening`] lets through.
+/// What a [`ReachRule`] lets through.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum OpenPorts {
     /// All ports and protocols.
@@ -37,17 +37,15 @@ pub enum OpenPorts {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename = "Opening")]
 pub struct ReachRule {
-    /// Where it leads.
     pub target: OpenTarget,
-    /// What it lets through.
     pub ports: OpenPorts,
 }
 
 impl ReachRule {
-    /// The most openings of one network.
+    /// The most rules of one network.
     pub const MAX: usize = 64;
 
-    /// The opening for one port of an address; for all of them if the port is 0.
+    /// The rule for one port of an address; for all its ports if `port` is 0.
     pub fn of(address: IpAddr, port: u16) -> Self {
         let ports = if port == 0 { OpenPorts::All } else { OpenPorts::One(port) };
         Self { target: OpenTarget::Range(address.into()), ports }
@@ -94,7 +92,7 @@ impl Display for ReachRule {
     }
 }
 
-/// The error for text that is no [`Opening`].
+/// The error for text that is no [`ReachRule`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 #[error(
     "name an address, a range, hosts or private, with :PORT or :calls for less than all ports, as in \

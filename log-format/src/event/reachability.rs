@@ -43,7 +43,7 @@ pub struct Reachability {
 }
 
 impl Reachability {
-    /// That of a server without forwards and names.
+    /// The value for a server without forwards and names.
     pub const NONE: &Self = &Self { forwards: None, names: Vec::new() };
     /// The most forwards of one server.
     pub const MAX_FORWARDS: usize = 32;
@@ -82,14 +82,14 @@ impl ServerSpec {
         ServerOption::reachability(&self.options).unwrap_or(Reachability::NONE)
     }
 
-    /// Changes them.
+    /// Changes the server's forwards and names.
     pub fn change_reachability(&mut self, change: impl FnOnce(&mut Reachability)) {
-        let mut own = self.reachability().clone();
-        change(&mut own);
-        self.set(ServerOption::Reachability(own));
+        let mut reachability = self.reachability().clone();
+        change(&mut reachability);
+        self.set(ServerOption::Reachability(reachability));
     }
 
-    /// Takes them out.
+    /// Removes the server's forwards and names.
     pub fn drop_reachability(&mut self) {
         self.options.retain(|option| !matches!(option, ServerOption::Reachability(_)));
     }
@@ -99,9 +99,8 @@ impl ServerSpec {
 /// that it had before.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReachabilityLost {
-    /// The server.
     pub subject: Subject,
-    /// What it lacks.
+    /// The forwards and names that the server lacks.
     pub lost: Reachability,
 }
 

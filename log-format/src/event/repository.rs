@@ -132,7 +132,9 @@ impl RepositoryExamined {
         out.word("refuses_removal", self.refuses_removal);
         if let Some(integrity) = &self.integrity {
             out.word("integrity", integrity.name());
-            integrity.problem().iter().for_each(|problem| problem.list_fields(out));
+            if let Some(problem) = integrity.problem() {
+                problem.list_fields(out);
+            }
         }
     }
 }
@@ -170,8 +172,7 @@ impl StateRestored {
     }
 }
 
-/// Stands for any host of a lost cluster in the events of a recovered one, which gives their ids
-/// out again.
+/// Stands for any host of a lost cluster in the events of a recovered one, which reuses their ids.
 pub const LOST_HOST: HostId = HostId::new(0);
 
 /// A part of an entry of a lost cluster's audit log. The parts in one entry make up that entry,
@@ -202,7 +203,6 @@ impl RecordCarried {
 /// A server that was added in the same entry has its volume already, in an adopted pool.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerAdopted {
-    /// The virtual server.
     pub subject: Subject,
     /// The server's epoch. Its engine service may remember those of the former cluster.
     pub epoch: Epoch,

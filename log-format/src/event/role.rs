@@ -1,4 +1,4 @@
-//! Privileges, roles and partitions.
+//! Privileges, roles and customers.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,7 +6,7 @@ use super::Fields;
 use super::named::named;
 
 named! {
-    /// One thing that a role allows. The log has its name, so new ones can stand anywhere.
+    /// One thing that a role allows. The log stores its name, so new variants can stand anywhere.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
     pub enum Privilege {
         /// See attacks, blocks, lists, feeds and firewall settings.
@@ -27,19 +27,19 @@ named! {
         HostEdit = "host.edit",
         /// Add and remove hosts and authorities. A host that votes has every right.
         HostMembers = "host.members",
-        /// See virtual servers, their networks, tasks and recovery points.
+        /// See servers, their networks, tasks and recovery points.
         ServerRead = "vps.read",
-        /// Start and stop virtual servers.
+        /// Start and stop servers.
         ServerOperate = "vps.operate",
-        /// Create, clone, restore, change and delete virtual servers.
+        /// Create, clone, restore, change and delete servers.
         ServerEdit = "vps.edit",
-        /// Run commands in virtual servers, read their output, and copy files in and out.
+        /// Run commands in servers, read their output, and copy files in and out.
         ServerEnter = "vps.enter",
         /// See calls, their quality and their SIP messages.
         CallsRead = "calls.read",
-        /// Move virtual servers, take them over, and drill that.
+        /// Move servers, take them over, and test that.
         ServerTakeover = "vps.takeover",
-        /// Take a virtual server over without waiting for its host.
+        /// Take a server over without waiting for its host.
         ServerTakeoverForce = "vps.takeover.force",
         /// Add pools and networks, and use images, which are files of a host.
         StorageEdit = "storage.edit",
@@ -53,7 +53,7 @@ named! {
         UserEdit = "user.edit",
         /// Add, change and remove roles.
         RoleEdit = "role.edit",
-        /// Add and remove partitions.
+        /// Add and remove customers.
         CustomerEdit = "partition.edit",
         /// See, create and revoke the API tokens of other users.
         TokenAdmin = "token.admin",
@@ -71,7 +71,7 @@ named! {
 pub struct Role {
     /// Unique in the cluster.
     pub name: String,
-    /// The partition that owns it; a role of `system` can be given in every partition.
+    /// The customer that owns it; a role of `system` can be given for every customer.
     #[serde(rename = "partition")]
     pub customer: String,
     /// Names of [`Privilege`]s, sorted.
@@ -124,10 +124,9 @@ impl RoleRemoved {
     }
 }
 
-/// A partition was added.
+/// A customer was added.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CustomerCreated {
-    /// Its name.
     #[serde(rename = "partition")]
     pub customer: String,
 }
@@ -139,10 +138,9 @@ impl CustomerCreated {
     }
 }
 
-/// An empty partition was removed.
+/// A customer without objects was removed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CustomerRemoved {
-    /// Its name.
     #[serde(rename = "partition")]
     pub customer: String,
 }

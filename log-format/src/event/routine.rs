@@ -44,18 +44,19 @@ impl RoutinesBegun {
     }
 }
 
-/// Routine copies have got on.
+/// Routine copies have made progress.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct RoutinesAdvanced {
     /// These servers still have the data of their newest recovery points, which count as new.
     pub unchanged: Vec<ServerId>,
-    /// These may have changed, so their hosts take snapshots and send them.
+    /// These servers may have changed, so their hosts take snapshots and send them.
     pub changed: Vec<ServerId>,
-    /// These have a new recovery point. The points that it displaces are spent.
+    /// These servers have a new recovery point. The points that it displaces are *spent*, and wait
+    /// for removal.
     pub copied: Vec<ServerId>,
-    /// The bytes that were sent of each of those.
+    /// The bytes that were sent for each server in `copied`.
     pub bytes: Vec<u32>,
-    /// The routine copies of these are given up. Their runs copy them with tasks.
+    /// The routine copies of these servers are given up. Their runs copy them with tasks.
     pub dropped: Vec<ServerId>,
 }
 
@@ -74,7 +75,8 @@ impl RoutinesAdvanced {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SpentPointsRemoved {
     pub host: HostId,
-    /// For each, its spent snapshot on that host which is first by pool and id.
+    /// For each of these servers, the host has removed the spent snapshot that is first by pool and
+    /// id.
     pub servers: Vec<ServerId>,
 }
 

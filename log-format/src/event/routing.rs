@@ -37,7 +37,6 @@ impl NetworkRouting {
 pub struct NetworkRoutingSet {
     /// The network's name.
     pub name: String,
-    /// How they do from now on.
     pub routing: NetworkRouting,
 }
 
@@ -86,13 +85,11 @@ impl fmt::Display for Forward {
 /// A server has got a forward, or has lost one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ForwardSet {
-    /// The server.
     pub subject: Subject,
     /// The outside address, which all forwards of the server share.
     pub at: IpAddr,
     /// The host whose own address that is; `None`: it belongs to a routed network.
     pub host: Option<HostId>,
-    /// The ports.
     pub forward: Forward,
     /// Whether the server has the forward now.
     pub is_added: bool,

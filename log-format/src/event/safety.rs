@@ -17,7 +17,7 @@ pub enum ReplicationInterval {
     Default,
     /// Only by a job that names a target.
     Off,
-    /// Every so many minutes.
+    /// At this interval, in minutes.
     Minutes(u16),
 }
 
@@ -56,7 +56,7 @@ named! {
         Default = "default",
         /// The cluster takes it over.
         Automatic = "automatic",
-        /// A person does.
+        /// A person starts the takeover.
         Manual = "manual",
     }
 }
@@ -141,7 +141,7 @@ pub struct Defaults {
     pub failover: FailoverMode,
     /// Where servers are backed up every day.
     pub backup: BackupTarget,
-    /// The minutes between two test boots of a server's backups; `None`: there are none, and no
+    /// The minutes between two restore tests of a server's backups; `None`: there are none, and no
     /// repository is checked.
     #[serde(rename = "proof_minutes")]
     pub restore_test_minutes: Option<u16>,
@@ -150,7 +150,7 @@ pub struct Defaults {
 impl Defaults {
     /// The minutes between two copies in a new cluster.
     pub const COPY_MINUTES: u16 = 5;
-    /// Those of a new cluster.
+    /// The defaults of a new cluster.
     pub const SAFE: Self = Self {
         copy_minutes: Some(Self::COPY_MINUTES),
         failover: FailoverMode::Automatic,
@@ -158,7 +158,7 @@ impl Defaults {
         restore_test_minutes: Some(30 * 1_440),
     };
 
-    /// How often backups are proven.
+    /// How often backups get a restore test.
     pub fn restore_test_every(&self) -> ReplicationInterval {
         self.restore_test_minutes.map_or(ReplicationInterval::Off, ReplicationInterval::Minutes)
     }

@@ -43,13 +43,12 @@ impl SnapshotPurpose {
     }
 }
 
-/// A snapshot of a virtual server in one pool.
+/// A snapshot of a server in one pool.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Point")]
 pub struct RecoveryPoint {
     #[serde(rename = "vps")]
     pub server: ServerId,
-    /// The snapshot.
     pub id: RecoveryPointId,
     /// The host and pool that hold the snapshot.
     pub place: PoolRef,
@@ -65,7 +64,6 @@ pub struct RecoveryPoint {
 /// A snapshot is complete in a pool, and is kept there.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecoveryPointKept {
-    /// The snapshot.
     pub point: RecoveryPoint,
 }
 
@@ -81,8 +79,8 @@ impl RecoveryPointKept {
     }
 }
 
-/// Which backups of a virtual server are kept. The counts apply in order, each to backups that the
-/// earlier counts did not keep.
+/// Which backups of a server are kept. The counts apply in order, each to backups that the earlier
+/// counts did not keep.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Retention {
     /// How many of the newest backups stay, or a value of [`Self::recent_and`].
@@ -102,8 +100,8 @@ impl Retention {
     /// What a dataset keeps unless a person chooses otherwise.
     pub const BY_TIME: Self = Self { last: Self::RECENT, daily: 14, weekly: 8, monthly: 6 };
 
-    /// The value of `last` that keeps all backups of two days, and at least so many of the newest.
-    /// An older host takes it for a count, and so removes nothing.
+    /// The value of `last` that keeps all backups of two days, and at least the `newest` ones. An
+    /// older host takes it for a count, and so removes nothing.
     pub fn recent_and(newest: u8) -> u16 {
         Self::RECENT - u16::from(newest)
     }
@@ -128,7 +126,7 @@ pub struct Dataset {
     pub place: PoolRef,
     /// Which backups stay.
     pub retention: Retention,
-    /// Whether each new backup is checked by a test boot without a network.
+    /// Whether each new backup is checked by a restore test without a network.
     #[serde(rename = "is_checked")]
     pub tests_each_backup: bool,
 }
@@ -191,12 +189,12 @@ impl Destination {
     }
 }
 
-/// Which virtual servers a schedule copies.
+/// Which servers a schedule copies.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Selection {
     /// All servers, including those created later.
     All,
-    /// The servers of the partition with this name.
+    /// The servers of the customer with this name.
     #[serde(rename = "Partition")]
     Customer(String),
     /// The servers with these ids.
@@ -210,7 +208,7 @@ pub struct Schedule {
     pub name: String,
     /// The host or dataset that receives the copies.
     pub destination: Destination,
-    /// The virtual servers that are copied.
+    /// The servers that are copied.
     pub selection: Selection,
     /// Whether the schedule runs automatically; `false`: it is paused.
     pub is_enabled: bool,
@@ -330,7 +328,7 @@ pub struct RunClaimed {
     pub missed: u32,
     /// Why the run is skipped; `None`: it runs.
     pub skip: Option<SkipReason>,
-    /// The virtual servers that the run copies, in order.
+    /// The servers that the run copies, in order.
     pub servers: Vec<ServerId>,
 }
 

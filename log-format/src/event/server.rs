@@ -1,4 +1,4 @@
-//! Virtual servers and their networks.
+//! Servers and their networks.
 
 use std::net::IpAddr;
 
@@ -56,7 +56,7 @@ impl HostCapabilitiesReported {
 pub struct ServerNetwork {
     /// The network's name, unique in the cluster and case-insensitive.
     pub name: String,
-    /// The partition (tenant) that owns the network.
+    /// The customer that owns the network.
     #[serde(rename = "partition")]
     pub customer: String,
     /// The network's address range.
@@ -108,13 +108,13 @@ impl NetworkRemoved {
     }
 }
 
-/// The id, name and partition by which an event refers to a virtual server.
+/// The id, name and customer by which an event refers to a server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Subject {
     pub id: ServerId,
     /// The server's name at the time of the event.
     pub name: String,
-    /// The partition (tenant) that owns the server.
+    /// The customer that owns the server.
     #[serde(rename = "partition")]
     pub customer: String,
 }
@@ -126,8 +126,8 @@ impl Subject {
     }
 }
 
-/// A virtual server was added, which reserves its name, addresses and MAC addresses. A job started
-/// in the same log entry creates it.
+/// A server was added, which reserves its name, addresses and MAC addresses. A task started in the
+/// same log entry creates it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerAdded {
     /// The new server's id.
@@ -151,8 +151,8 @@ impl ServerAdded {
     }
 }
 
-/// The settings of a virtual server changed. Memory and MAC address apply at its next start; a
-/// container gets addresses and options at once.
+/// The settings of a server changed. Memory and MAC address apply at its next start; a container
+/// gets addresses and options at once.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerChanged {
     #[serde(rename = "vps")]
@@ -176,10 +176,9 @@ impl ServerChanged {
     }
 }
 
-/// A start or a stop of a virtual server was requested.
+/// A start or a stop of a server was requested.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerPowerSet {
-    /// The virtual server.
     pub subject: Subject,
     /// Whether the server should run.
     pub is_on: bool,
@@ -196,7 +195,7 @@ impl ServerPowerSet {
     }
 }
 
-/// The state of a virtual server, as its engine reports it.
+/// The state of a server, as its engine reports it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Condition {
     /// The server runs, with this MAC address if it has one.
@@ -207,10 +206,9 @@ pub enum Condition {
     Failed(Problem),
 }
 
-/// A host reports the condition of its virtual server.
+/// A host reports the condition of its server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerObserved {
-    /// The virtual server.
     pub subject: Subject,
     /// The state that the engine reported.
     pub condition: Condition,
@@ -226,7 +224,9 @@ impl ServerObserved {
             }
             Condition::Stopped(stop) => {
                 out.word("condition", "stopped");
-                stop.iter().for_each(|stop| stop.list_fields(out));
+                if let Some(stop) = stop {
+                    stop.list_fields(out);
+                }
             }
             Condition::Failed(problem) => {
                 out.word("condition", "failed");
@@ -236,10 +236,9 @@ impl ServerObserved {
     }
 }
 
-/// A virtual server now belongs to another host.
+/// A server now belongs to another host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerMoved {
-    /// The virtual server.
     pub subject: Subject,
     /// The server's new host and pool.
     pub to: PoolRef,
@@ -253,14 +252,15 @@ impl ServerMoved {
         let Self { subject, to, mac_held_by } = self;
         subject.list_fields(out);
         to.list_fields(out);
-        mac_held_by.iter().for_each(|holder| out.string("mac_held_by", holder));
+        if let Some(holder) = mac_held_by {
+            out.string("mac_held_by", holder);
+        }
     }
 }
 
-/// A virtual server is gone; its name, addresses and MAC addresses are free.
+/// A server is gone; its name, addresses and MAC addresses are free.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerRemoved {
-    /// The virtual server.
     pub subject: Subject,
 }
 

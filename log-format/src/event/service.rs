@@ -1,4 +1,4 @@
-//! How a host finds out whether one of its virtual servers serves, and whether its phones are back.
+//! How a host finds out whether one of its servers serves, and whether its phones are back.
 
 use std::fmt::{self, Display, Formatter};
 use std::net::IpAddr;
@@ -51,7 +51,7 @@ impl HealthCheckSetting {
     }
 }
 
-/// It leaves a command's line out: see [`HealthCheckSetting::with_line`].
+/// Leaves a command's line out: see [`HealthCheckSetting::with_line`].
 impl Display for HealthCheckSetting {
     fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
         match self {
@@ -86,11 +86,10 @@ impl FromStr for HealthCheckSetting {
     }
 }
 
-/// A virtual server has answered its host's OPTIONS on a port for the first time. From now on its
-/// silence is a fault, on any host.
+/// A server has answered its host's OPTIONS on a port for the first time. From now on its silence
+/// is a fault, on any host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SipAnswered {
-    /// The server.
     pub subject: Subject,
     pub port: u16,
 }
@@ -105,14 +104,14 @@ impl SipAnswered {
 /// How many of the phones that a server had before its last start have reached it since.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct PhonesBack {
-    /// The phones that it had.
+    /// The phones that the server had before its start.
     pub phones: u32,
-    /// Those that have registered again, or have answered the server.
+    /// The phones that have registered again, or have answered the server.
     pub back: u32,
-    /// Those on UDP that have had no reason to send yet. They ring if the server has kept their
-    /// registrations.
+    /// The phones on UDP that have had no reason to send yet. They ring if the server has kept
+    /// their registrations.
     pub unheard: u32,
-    /// The offices with most of the others, at most [`PhonesBack::MAX_OFFICES`].
+    /// The offices with the most missing phones, at most [`PhonesBack::MAX_OFFICES`].
     pub offices: Vec<MissingOffice>,
 }
 
@@ -168,7 +167,6 @@ impl Display for PhonesBack {
 /// The phones of a server that a task has interrupted are back, or the wait for them is over.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PhonesCounted {
-    /// The server.
     pub subject: Subject,
     #[serde(rename = "job")]
     pub task: TaskId,

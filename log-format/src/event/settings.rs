@@ -8,7 +8,6 @@ use super::{Actor, Country, Fields, Rule, Sealed, SettingsEvent, SharedFile, Tex
 use crate::time::Timestamp;
 
 impl SettingsEvent {
-    /// Its author.
     pub const fn by(&self) -> &Actor {
         match self {
             Self::Changed(event) => &event.by,
@@ -24,9 +23,8 @@ impl SettingsEvent {
 /// An administrator changed settings; the settings' version grows by one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SettingsChanged {
-    /// Who.
     pub by: Actor,
-    /// What, each setting at most once.
+    /// The changes, each setting at most once.
     pub changes: Vec<SettingChange>,
 }
 
@@ -34,7 +32,9 @@ impl SettingsChanged {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         let Self { by, changes } = self;
         out.actor(by);
-        changes.iter().for_each(|change| change.list_fields(out));
+        for change in changes {
+            change.list_fields(out);
+        }
     }
 }
 
@@ -123,7 +123,9 @@ impl UrlSealed {
 
     pub(super) fn list_fields(&self, out: &mut Fields) {
         let Self { feed, shortened, url: _, by } = self;
-        feed.iter().for_each(|feed| out.text("feed", feed));
+        if let Some(feed) = feed {
+            out.text("feed", feed);
+        }
         out.text("shortened", shortened);
         out.actor(by);
     }
@@ -155,8 +157,8 @@ pub enum SettingChange {
     BlockScope(BlockScope),
     /// The countries that may connect. Ends a trial.
     Geo(GeoProtection),
-    /// The same on trial: the previous setting returns at the end unless an administrator confirms
-    /// this one.
+    /// The countries that may connect, on trial: the previous setting returns at the end unless an
+    /// administrator confirms this one.
     GeoTrial {
         /// The setting on trial.
         geo: GeoProtection,
@@ -203,7 +205,7 @@ named! {
         /// address continue.
         Signalling = "signalling",
         Everything = "everything",
-        /// As `signalling`. A blocked address also loses all other ports of the virtual servers.
+        /// As `signalling`. A blocked address also loses all other ports of the servers.
         Servers = "servers",
     }
 }
@@ -300,7 +302,6 @@ impl RuleMode {
 /// An inclusive range of ports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct PortRange {
-    /// First port.
     pub first: u16,
     /// Last port; not below the first.
     pub last: u16,

@@ -32,18 +32,18 @@ pub enum SiteRole {
     Source(SourcePolicy),
 }
 
-/// The terms on which a cluster keeps the copies of another one.
+/// The conditions under which a cluster keeps the copies of another one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "SourceTerms")]
 pub struct SourcePolicy {
     /// The host that receives and holds the copies.
     pub host: HostId,
-    /// The partition that owns the copies, and the servers that are taken over.
+    /// The customer that owns the copies, and the servers that are taken over.
     #[serde(rename = "partition")]
     pub customer: String,
     /// The most bytes that the copies may take; `None`: what the pools can spare.
     pub quota_bytes: Option<u64>,
-    /// For so many days the first recovery point of each day stays, whatever the source asks.
+    /// For this many days the first recovery point of each day stays, whatever the source asks.
     pub keep_days: u16,
     /// SHA-256 of the secret of an unused invitation, and the end of that invitation.
     pub invitation: Option<([u8; 32], Timestamp)>,
@@ -52,7 +52,7 @@ pub struct SourcePolicy {
 }
 
 impl Site {
-    /// The terms, if the other cluster sends its copies to this one.
+    /// The source's policy, if the other cluster sends its copies to this one.
     pub const fn policy(&self) -> Option<&SourcePolicy> {
         if let SiteRole::Source(policy) = &self.role { Some(policy) } else { None }
     }
@@ -116,7 +116,9 @@ impl SiteJudged {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         out.string("site", &self.site);
         out.word("answers", self.problem.is_none());
-        self.problem.iter().for_each(|problem| problem.list_fields(out));
+        if let Some(problem) = &self.problem {
+            problem.list_fields(out);
+        }
     }
 }
 
@@ -240,14 +242,15 @@ named! {
     }
 }
 
-/// The settings of a source's server that must not be as old as its recovery point.
+/// The settings of a source's server that the site needs in their present form, not as of a
+/// recovery point.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SettingsAtSource {
     /// The server's name.
     pub name: String,
-    /// The server's partition at the source.
+    /// The server's customer at the source.
     pub customer: String,
-    /// The server's cards, with the addresses and the networks of the source.
+    /// The server's NICs, with the addresses and the networks of the source.
     pub nics: Vec<Nic>,
     /// Whether the server may use its trunks.
     pub trunks: Trunks,
@@ -255,7 +258,7 @@ pub struct SettingsAtSource {
     pub ancestor: ServerId,
 }
 
-/// A source has told its site the state of a server.
+/// A source has reported the state of a server to its site.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SourceServerSet {
     /// The source's name.
@@ -265,7 +268,7 @@ pub struct SourceServerSet {
     pub server: ServerId,
     /// Its state at the source.
     pub state: SourceState,
-    /// Its settings there; `None`: they stay as they were last told.
+    /// Its settings there; `None`: they stay as they were last reported.
     pub settings: Option<SettingsAtSource>,
     /// Whether this cluster has stopped the server because of that state.
     pub is_stopped_here: bool,
@@ -293,7 +296,6 @@ impl SourceServerSet {
 pub struct PowerAtSiteSet {
     /// The site's name.
     pub site: String,
-    /// The server.
     pub subject: Subject,
     /// Whether the server is switched on there.
     pub is_on: bool,

@@ -1,4 +1,4 @@
-//! The settings of a virtual server.
+//! The settings of a server.
 
 use std::net::IpAddr;
 
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::named::named;
 use super::{AddressFilter, AllowedAddress, EngineKind, Fields, Mac, Rule, RuleMode, ServerOption};
 
-/// An address of a virtual server, which no other server has.
+/// An address of a server, which no other server has.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NicAddress {
     /// The name of the network to which the address belongs.
@@ -15,23 +15,23 @@ pub struct NicAddress {
     pub address: IpAddr,
 }
 
-/// A network card of a virtual server.
+/// A NIC of a server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Nic {
-    /// The N in the card's name `ethN`. It does not change when another card is removed.
+    /// The N in the NIC's name `ethN`. It does not change when another NIC is removed.
     pub number: u8,
-    /// The card's MAC address, unique in the cluster.
+    /// The NIC's MAC address, unique in the cluster.
     pub mac: Mac,
-    /// The card's addresses, at least one. Their networks share one bridge, which no other card of
+    /// The NIC's addresses, at least one. Their networks share one bridge, which no other NIC of
     /// the server uses.
     pub addresses: Vec<NicAddress>,
 }
 
 impl Nic {
-    /// What stands before the number in a card's name.
+    /// What stands before the number in a NIC's name.
     pub const PREFIX: &str = "eth";
 
-    /// The name that a container sees for the card with this number, such as `eth0`.
+    /// The name that a container sees for the NIC with this number, such as `eth0`.
     pub fn name_of(number: u8) -> String {
         format!("{}{number}", Self::PREFIX)
     }
@@ -43,7 +43,7 @@ impl Nic {
 }
 
 named! {
-    /// When backup jobs leave a virtual server out.
+    /// When backup jobs leave a server out.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
     pub enum BackupExclusion {
         /// The server is never excluded from backups.
@@ -56,7 +56,7 @@ named! {
     }
 }
 
-/// The rules of protection that differ from the cluster's for attacks on one virtual server.
+/// The rules of protection that differ from the cluster's for attacks on one server.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct OwnRules {
     /// The rules whose mode is overridden, each with its mode, sorted by rule.
@@ -66,13 +66,13 @@ pub struct OwnRules {
     pub bad_registrations_per_minute: Option<u32>,
 }
 
-/// The settings of a virtual server.
+/// The settings of a server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "VpsSpec")]
 pub struct ServerSpec {
     /// The server's name, unique in the cluster.
     pub name: String,
-    /// The partition (tenant) that owns the server.
+    /// The customer that owns the server.
     #[serde(rename = "partition")]
     pub customer: String,
     /// Whether the server is a container or a virtual machine.
@@ -85,7 +85,7 @@ pub struct ServerSpec {
     pub may_emulate: bool,
     /// The seconds that the server gets to shut down before it is killed.
     pub grace_seconds: u32,
-    /// The server's network cards, sorted by number. The first is the primary card.
+    /// The server's NICs, sorted by number. The first is the primary NIC.
     pub nics: Vec<Nic>,
     /// When backup jobs skip the server.
     pub exclusion: BackupExclusion,
@@ -96,17 +96,17 @@ pub struct ServerSpec {
 }
 
 impl ServerSpec {
-    /// The most network cards that one server can have.
+    /// The most NICs that one server can have.
     pub const MAX_NICS: usize = 8;
-    /// Maximum addresses of one server, on all its cards together.
+    /// Maximum addresses of one server, on all its NICs together.
     pub const MAX_ADDRESSES: usize = 32;
 
-    /// The addresses of all the server's cards. The first is the primary address.
+    /// The addresses of all the server's NICs. The first is the primary address.
     pub fn addresses(&self) -> impl Iterator<Item = &NicAddress> {
         self.nics.iter().flat_map(|nic| &nic.addresses)
     }
 
-    /// Whether one of the server's cards has this address.
+    /// Whether one of the server's NICs has this address.
     pub fn has_address(&self, address: IpAddr) -> bool {
         self.addresses().any(|nic_address| nic_address.address == address)
     }

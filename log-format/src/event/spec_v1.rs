@@ -1,4 +1,4 @@
-//! Schema 1 of the events that hold a [`ServerSpec`]: at most one card with one address, and no
+//! Schema 1 of the events that hold a [`ServerSpec`]: at most one NIC with one address, and no
 //! options. It is only read.
 //!
 //! Never edit these structs: a test decodes golden files of every schema.

@@ -157,7 +157,7 @@ macro_rules! events {
                 }
             }
 
-            /// The same with other texts.
+            /// Encodes the payload with its texts rewritten.
             pub(crate) fn encode_rewritten(&self, rewrite: Rewrite<'_>) -> Result<Vec<u8>, CodecError> {
                 match self {
                     $( Self::$family(event) => event.encode_rewritten(rewrite), )+
@@ -181,7 +181,7 @@ events! {
     Attack(AttackEvent) {
         /// A rule was triggered.
         0x0101 Observed(AttackObserved), schema 4, Attack;
-        /// Strikes below or above the threshold, batched.
+        /// Failed authentications below or above the threshold, batched.
         0x0102 AuthFailuresCounted(AuthFailuresCounted) as "StrikesCounted", schema 3, Attack;
         /// An observation worth reporting that is no attack.
         0x0103 Noted(NoteObserved), schema 2, Attack;
@@ -213,7 +213,7 @@ events! {
         0x0303 EndpointNamed(EndpointNamed), schema 1, Audit, level 1;
         /// A telephone system has no name any more.
         0x0304 EndpointUnnamed(EndpointUnnamed), schema 1, Audit, level 1;
-        /// An administrator removed an address's standing at all telephone systems.
+        /// An administrator made an address an unknown source at all telephone systems.
         0x0305 KnownSourceRemoved(KnownSourceRemoved) as "StandingRemoved", schema 1, Audit, level 6;
         /// The cluster keeps the URL of the webhook or of a feed sealed.
         0x0306 UrlSealed(UrlSealed), schema 1, Audit, level 18;
@@ -299,9 +299,9 @@ events! {
     }
     /// Users, their rights and their requests.
     Account(AccountEvent) in Box {
-        /// A partition was added.
+        /// A customer was added.
         0x0901 CustomerCreated(CustomerCreated) as "PartitionCreated", schema 1, Audit, level 2;
-        /// A partition was removed.
+        /// A customer was removed.
         0x0902 CustomerRemoved(CustomerRemoved) as "PartitionRemoved", schema 1, Audit, level 2;
         /// A custom role was added or changed.
         0x0903 RoleDefined(RoleDefined), schema 1, Audit, level 2;
@@ -337,9 +337,9 @@ events! {
         0x0912 RequestNoted(RequestNoted), schema 1, Audit, level 2;
         /// Audit records are kept for another time.
         0x0913 AuditRetentionSet(AuditRetentionSet), schema 1, Audit, level 2;
-        /// A partition was suspended, or is being removed.
+        /// A customer was suspended, or is being removed.
         0x0914 CustomerSuspended(CustomerSuspended) as "PartitionSuspended", schema 1, Audit, level 13;
-        /// A partition was resumed.
+        /// A customer was resumed.
         0x0915 CustomerResumed(CustomerResumed) as "PartitionResumed", schema 1, Audit, level 13;
         /// Sessions were used, so they stay open on every host.
         0x0916 SessionsUsed(SessionsUsed), schema 1, Control, level 15;
@@ -392,38 +392,38 @@ events! {
         /// The cluster has no licence any more.
         0x0b02 Removed(LicenseRemoved), schema 1, Audit, level 3;
     }
-    /// Virtual servers, their jobs and their copies.
+    /// Servers, their tasks and their copies.
     Compute(ComputeEvent) in Box {
-        /// A host's engine service can do something else than before.
+        /// The capabilities of a host's engine service have changed.
         0x0c01 HostCapabilitiesReported(HostCapabilitiesReported) as "HostSurveyed", schema 1, Control, level 4;
         /// A network was added or changed.
         0x0c02 NetworkDefined(NetworkDefined), schema 1, Audit, level 4;
         /// A network was removed.
         0x0c03 NetworkRemoved(NetworkRemoved), schema 1, Audit, level 4;
-        /// A virtual server holds its name and addresses.
+        /// A server holds its name and addresses.
         0x0c04 ServerAdded(ServerAdded) as "VpsAdded", schema 2, Audit, level 7;
-        /// The settings of a virtual server changed.
+        /// The settings of a server changed.
         0x0c05 ServerChanged(ServerChanged) as "VpsChanged", schema 2, Audit, level 7;
-        /// A virtual server is to run, or to stand still.
+        /// A server is to run, or to stand still.
         0x0c06 ServerPowerSet(ServerPowerSet) as "VpsPowerSet", schema 1, Audit, level 4;
-        /// A host reports the condition of its virtual server.
+        /// A host reports the condition of its server.
         0x0c07 ServerObserved(ServerObserved) as "VpsObserved", schema 1, Control, level 4;
-        /// A virtual server lives on another host.
+        /// A server lives on another host.
         0x0c08 ServerMoved(ServerMoved) as "VpsMoved", schema 1, Audit, level 4;
-        /// A virtual server is gone.
+        /// A server is gone.
         0x0c09 ServerRemoved(ServerRemoved) as "VpsRemoved", schema 1, Audit, level 4;
-        /// A job began.
+        /// A task began.
         0x0c0a TaskStarted(TaskStarted) as "JobStarted", schema 1, Audit, level 4;
         0x0c0b TaskStepDone(TaskStepDone) as "JobStepDone", schema 1, Control, level 4;
         /// An attempt at a step failed, and another one follows.
         0x0c0c TaskStepFailed(TaskStepFailed) as "JobStepFailed", schema 1, Control, level 4;
-        /// Another host takes a job up.
+        /// Another host continues a task.
         0x0c0d TaskHandedOver(TaskHandedOver) as "JobHandedOver", schema 1, Control, level 4;
-        /// A job is done or undone.
+        /// A task is done or undone.
         0x0c0e TaskEnded(TaskEnded) as "JobEnded", schema 1, Audit, level 4;
         /// Hosts have volumes or snapshots to remove.
         0x0c0f LeftoversNoted(LeftoversNoted), schema 1, Control, level 4;
-        /// A host has removed one of them.
+        /// A host has removed a leftover volume or snapshot.
         0x0c10 LeftoverRemoved(LeftoverRemoved), schema 1, Control, level 4;
         /// A pool holds a recovery point, a backup or a base.
         0x0c11 RecoveryPointKept(RecoveryPointKept) as "PointKept", schema 2, Control, level 7;
@@ -433,15 +433,15 @@ events! {
         0x0c13 DatasetRemoved(DatasetRemoved), schema 1, Audit, level 4;
         /// A replication job or a backup job was added or changed.
         0x0c14 ScheduleDefined(ScheduleDefined), schema 1, Audit, level 4;
-        /// One of them was removed.
+        /// A replication job or a backup job was removed.
         0x0c15 ScheduleRemoved(ScheduleRemoved), schema 1, Audit, level 4;
         /// A slot is claimed, or a run was asked for.
         0x0c16 RunClaimed(RunClaimed), schema 1, Audit, level 4;
         /// A link has become too slow, or is fast enough again.
         0x0c17 LinkJudged(LinkJudged), schema 1, Control, level 4;
-        /// A job has these steps.
+        /// A task has these steps.
         0x0c18 TaskPlanned(TaskPlanned) as "JobPlanned", schema 1, Control, level 5;
-        /// A host sees something else of a network's bridge.
+        /// The state of a network's bridge on a host has changed.
         0x0c19 BridgeObserved(BridgeObserved), schema 1, Control, level 5;
         /// A network is the cluster's own, or the administrator's.
         0x0c1a NetworkClassified(NetworkClassified), schema 1, Control, level 5;
@@ -449,33 +449,33 @@ events! {
         0x0c1b RecoveryPointLost(RecoveryPointLost) as "PointLost", schema 1, Audit, level 5;
         /// A host has counted the data of a snapshot.
         0x0c1c RecoveryPointMeasured(RecoveryPointMeasured) as "PointMeasured", schema 1, Control, level 5;
-        /// A snapshot has passed or failed its check.
+        /// A snapshot has passed or failed its restore test.
         0x0c1d RecoveryPointTested(RecoveryPointTested) as "PointChecked", schema 1, Control, level 5;
         /// A schedule goes on from a time on the leader's clock.
         0x0c1e SlotsReset(SlotsReset), schema 1, Control, level 5;
-        /// A user was let into a virtual server.
+        /// A user was let into a server.
         0x0c1f ServerEntered(ServerEntered) as "VpsEntered", schema 1, Audit, level 8;
         /// A new server gets SSH keys, variables or SIP accounts.
         0x0c20 GuestSetupSealed(GuestSetupSealed), schema 1, Control, level 8;
         /// The name servers or the NAT of a network changed.
         0x0c21 NetworkServicesSet(NetworkServicesSet), schema 1, Audit, level 8;
-        /// An image was added, or is offered to other partitions.
+        /// An image was added, or is offered to other customers.
         0x0c22 ImageDefined(ImageDefined), schema 1, Audit, level 8;
         /// A pool holds an unpacked image.
         0x0c23 ImageUnpacked(ImageUnpacked), schema 1, Control, level 8;
         /// An image was removed.
         0x0c24 ImageRemoved(ImageRemoved), schema 1, Audit, level 8;
-        /// Quotas of a partition changed.
+        /// Quotas of a customer changed.
         0x0c25 QuotasSet(QuotasSet), schema 1, Audit, level 9;
-        /// A host reports its memory and the room in its pools.
+        /// A host reports its memory and the free space in its pools.
         0x0c26 CapacityMeasured(CapacityMeasured), schema 1, Control, level 9;
-        /// A pool has become nearly full, or has room again.
+        /// A pool has become nearly full, or has enough space again.
         0x0c27 PoolJudged(PoolJudged), schema 1, Control, level 9;
         /// The servers of a host may have another share of its memory.
         0x0c28 OverbookingSet(OverbookingSet), schema 1, Audit, level 9;
         /// A network got a VLAN, a range for new addresses, or other neighbours.
         0x0c29 NetworkPolicySet(NetworkPolicySet), schema 1, Audit, level 9;
-        /// A server's filter has met other kinds of packets than before.
+        /// A server's filter has caught other kinds of packets than before.
         0x0c2a PacketsFiltered(PacketsFiltered), schema 1, Control, level 9;
         /// A user removed a labelled snapshot.
         0x0c2b SnapshotRemoved(SnapshotRemoved), schema 1, Audit, level 9;
@@ -483,11 +483,11 @@ events! {
         0x0c2c SipAnswered(SipAnswered), schema 1, Control, level 10;
         /// The failover settings of a replication job changed.
         0x0c2d FailoverSet(FailoverSet), schema 1, Audit, level 11;
-        /// A host has set the terms of its leases.
+        /// A host has set its lease policy.
         0x0c2e LeasePolicySet(LeasePolicySet) as "LeaseTermsSet", schema 1, Control, level 11;
         /// Replicated servers may run without a lease, or have one again.
         0x0c2f LeasesWaived(LeasesWaived), schema 1, Control, level 11;
-        /// A job waits for a moment without a call until a deadline.
+        /// A task waits for a moment without a call until a deadline.
         0x0c30 TaskDeadlineSet(TaskDeadlineSet) as "JobDeadlineSet", schema 1, Control, level 11;
         /// A host is to be emptied of its servers, or to get them back.
         0x0c31 DrainSet(DrainSet), schema 1, Audit, level 11;
@@ -513,21 +513,21 @@ events! {
         0x0c3b ServerLocationSet(ServerLocationSet) as "WhereaboutsSet", schema 1, Audit, level 12;
         /// The cluster has the state that another one had backed up.
         0x0c3c StateRestored(StateRestored), schema 1, Audit, level 12;
-        /// A partition allows or denies a network at its own systems.
+        /// A customer allows or denies a network at its own systems.
         0x0c3d CustomerListed(CustomerListed) as "PartitionListed", schema 1, Audit, level 13;
-        /// A network was removed from a list of a partition.
+        /// A network was removed from a list of a customer.
         0x0c3e CustomerDelisted(CustomerDelisted) as "PartitionDelisted", schema 1, Audit, level 13;
-        /// A blocked address reaches the systems of one partition.
+        /// A blocked address reaches the systems of one customer.
         0x0c3f CustomerUnblocked(CustomerUnblocked) as "PartitionUnblocked", schema 1, Audit, level 13;
-        /// The blocks of an address apply at a partition's systems again.
+        /// The blocks of an address apply at a customer's systems again.
         0x0c40 UnblockEnded(UnblockEnded), schema 1, Control, level 13;
-        /// A partition chose the countries that may reach its systems.
+        /// A customer chose the countries that may reach its systems.
         0x0c41 CustomerCountriesSet(CustomerCountriesSet) as "PartitionCountriesSet", schema 1, Audit, level 13;
         /// A network is offered to customers, or no longer.
         0x0c42 NetworkOffered(NetworkOffered), schema 1, Audit, level 13;
         /// What the servers of a host have used on one day.
         0x0c43 UsageRecorded(UsageRecorded), schema 1, Control, level 13;
-        /// A source has told the state of a server.
+        /// A source has reported the state of a server.
         0x0c44 SourceServerSet(SourceServerSet), schema 1, Control, level 16;
         /// A server that a site runs was stopped or started there.
         0x0c45 PowerAtSiteSet(PowerAtSiteSet), schema 1, Control, level 16;
@@ -555,9 +555,9 @@ events! {
         0x0c50 RoundClaimed(RoundClaimed), schema 1, Control, level 16;
         /// Servers are copied without a task.
         0x0c51 RoutinesBegun(RoutinesBegun), schema 1, Control, level 16;
-        /// Such copies have got on.
+        /// Routine copies have made progress.
         0x0c52 RoutinesAdvanced(RoutinesAdvanced), schema 1, Control, level 16;
-        /// A host has removed the snapshots that such copies displaced.
+        /// A host has removed the snapshots that routine copies displaced.
         0x0c53 SpentPointsRemoved(SpentPointsRemoved), schema 1, Control, level 16;
         /// The cluster leaves the removal of a repository's backups to others, or no longer does.
         0x0c54 RepositoryRemovalSet(RepositoryRemovalSet), schema 1, Audit, level 16;
@@ -571,7 +571,7 @@ events! {
         0x0c58 ForwardSet(ForwardSet), schema 1, Audit, level 16;
         /// A hook has brought an address to a host, or has failed.
         0x0c59 AddressRouted(AddressRouted), schema 1, Control, level 16;
-        /// The cluster or a customer keeps calls for another time.
+        /// The cluster or a customer has a new retention for calls.
         0x0c5a CallRecordsSet(CallRecordsSet), schema 1, Audit, level 16;
         /// A user reads the calls of a telephone system.
         0x0c5b CallsRead(CallsRead), schema 1, Audit, level 16;
@@ -579,9 +579,9 @@ events! {
         0x0c5c CustomerDescribed(CustomerDescribed) as "PartitionDescribed", schema 1, Audit, level 16;
         /// A person has asked for the same work on many servers.
         0x0c5d BatchOrdered(BatchOrdered), schema 1, Audit, level 16;
-        /// Turns of a batch have begun or ended.
+        /// Items of a batch have begun or ended.
         0x0c5e BatchAdvanced(BatchAdvanced), schema 1, Control, level 16;
-        /// The servers that still wait in a batch get no turn.
+        /// The servers that still wait in a batch are skipped.
         0x0c5f BatchCancelled(BatchCancelled), schema 1, Audit, level 16;
         /// The cluster has an account at an authority for certificates.
         0x0c60 AcmeSet(AcmeSet), schema 1, Audit, level 16;
@@ -613,11 +613,11 @@ events! {
         0x0c6d ServerUndeleted(ServerUndeleted) as "VpsUndeleted", schema 1, Audit, level 17;
         /// The deletion of a server cannot be undone any more.
         0x0c6e ServerPurged(ServerPurged) as "VpsPurged", schema 1, Audit, level 17;
-        /// The removal of a partition can be undone for some days.
+        /// The removal of a customer can be undone for some days.
         0x0c6f CustomerKept(CustomerKept) as "PartitionKept", schema 1, Control, level 17;
-        /// A removed partition comes back.
+        /// A removed customer comes back.
         0x0c70 CustomerUndeleted(CustomerUndeleted) as "PartitionUndeleted", schema 1, Audit, level 17;
-        /// The removal of a partition cannot be undone any more.
+        /// The removal of a customer cannot be undone any more.
         0x0c71 CustomerPurged(CustomerPurged) as "PartitionPurged", schema 1, Audit, level 17;
         /// A reinstalled machine has taken the place of the host that it was.
         0x0c72 HostReplaced(HostReplaced), schema 1, Audit, level 17;
@@ -633,7 +633,7 @@ events! {
         0x0c77 HookLimitFound(HookLimitFound), schema 1, Control, level 17;
         /// A host has learned more of its server's calls to foreign and premium numbers.
         0x0c78 CallBaselineLearned(CallBaselineLearned) as "CallHabitsLearned", schema 1, Control, level 17;
-        /// The provider has chosen what toll fraud leads to at a customer.
+        /// The provider has chosen the response to toll fraud for a customer.
         0x0c79 CustomerTollFraudSet(CustomerTollFraudSet) as "PartitionTollsSet", schema 1, Audit, level 17;
         /// A batch runs a command in each of its servers.
         0x0c7a UpdateDefined(UpdateDefined), schema 1, Audit, level 17;

@@ -1,5 +1,5 @@
-//! Events about jobs (multi-step work on virtual servers and pools), and about the volumes and
-//! snapshots that jobs leave for removal.
+//! Events about tasks (multi-step work on servers and pools), and about the volumes and snapshots
+//! that tasks leave for removal.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,7 +10,7 @@ use super::{
 };
 use crate::ids::{BatchId, Epoch, ImageId, TaskId, RecoveryPointId, RunId, ServerId};
 
-/// What a new virtual server is made from.
+/// What a new server is made from.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Source {
     /// The template with this name.
@@ -21,7 +21,7 @@ pub enum Source {
     Added(ImageId),
 }
 
-/// The work of a job.
+/// The work of a task.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "JobKind")]
 pub enum TaskKind {
@@ -31,32 +31,32 @@ pub enum TaskKind {
         /// Where on the host the pool is created.
         site: PoolSite,
     },
-    /// Make a virtual server.
+    /// Make a server.
     Create {
         /// The template or image from which the server is created.
         source: Source,
-        /// The encrypted root password. The key that decrypts it is deleted when the job ends.
+        /// The encrypted root password. The key that decrypts it is deleted when the task ends.
         password: Option<Sealed>,
         /// Whether another host may create the server if the chosen host stops answering.
         may_move: bool,
     },
-    /// Clone a virtual server.
+    /// Clone a server.
     Clone {
         /// The server that is cloned.
         original: ServerId,
     },
-    /// Make a virtual server from a recovery point.
+    /// Make a server from a recovery point.
     Restore {
         /// The server from which the recovery point was taken.
         of: ServerId,
         /// The recovery point or backup.
         point: RecoveryPointId,
     },
-    /// Stop a virtual server and remove it.
+    /// Stop a server and remove it.
     Delete,
     /// Make a recovery point or a backup.
     Copy {
-        /// The run of a schedule that started this job.
+        /// The run of a schedule that started this task.
         run: RunId,
         /// The pool that receives the copy.
         to: PoolRef,
@@ -66,18 +66,18 @@ pub enum TaskKind {
         /// The bandwidth limit in Mbit/s; `None`: no limit.
         limit_mbps: Option<u32>,
     },
-    /// Bring a virtual server to another host, with all its data.
+    /// Bring a server to another host, with all its data.
     Move {
         /// The host and pool to which the server moves.
         to: PoolRef,
     },
-    /// Continue a virtual server from a recovery point on another host.
+    /// Continue a server from a recovery point on another host.
     Takeover {
         /// The host and pool in which the server continues.
         to: PoolRef,
         /// The recovery point or backup; all zeros: the server's own volume, in a shared pool.
         point: RecoveryPointId,
-        /// Whether the job proceeds without waiting for the former host to stop the server.
+        /// Whether the task proceeds without waiting for the former host to stop the server.
         is_forced: bool,
         /// The administrator's reason for the takeover.
         reason: String,
@@ -88,16 +88,16 @@ pub enum TaskKind {
         /// The recovery point or backup.
         point: RecoveryPointId,
     },
-    /// Unpack an image into a pool, and add it to the cluster. The image gets the job's id.
+    /// Unpack an image into a pool, and add it to the cluster. The image gets the task's id.
     AddImage {
         /// The image's name.
         name: String,
         /// A path on the pool's host, or a registry's address.
         source: String,
-        /// The partitions that may make servers from the image.
+        /// The customers that may make servers from the image.
         offer: ImageOffer,
     },
-    /// Take a snapshot of a virtual server, and keep it in the server's pool.
+    /// Take a snapshot of a server, and keep it in the server's pool.
     Snapshot {
         /// The label under which the snapshot is kept.
         label: String,
@@ -112,23 +112,23 @@ pub enum TaskKind {
         /// The label of the snapshot that keeps the replaced data.
         label: String,
     },
-    /// Stop a virtual server, so that its host starts it again.
+    /// Stop a server, so that its host starts it again.
     Restart,
-    /// Grow or remove the job's pool.
+    /// Grow or remove the task's pool.
     ChangePool(PoolChange),
-    /// Switch a virtual server off at a moment without a call.
+    /// Switch a server off at a moment without a call.
     Stop {
         /// The seconds that the server gets to shut down before it is killed.
         grace_seconds: u32,
     },
-    /// Make a virtual server from an archive that a user sends.
+    /// Make a server from an archive that a user sends.
     Import,
     /// Make the pool at this path, which another cluster has used, one of this cluster.
     AdoptPool(String),
     /// Remove the expired backups from the repository of this dataset, and compare the others with
-    /// the log. The first such job of a dataset makes the repository if there is none.
+    /// the log. The first such task of a dataset makes the repository if there is none.
     Tidy(String),
-    /// Run the command of a batch in a virtual server, and see that it still serves.
+    /// Run the command of a batch in a server, and see that it still serves.
     Update {
         batch: BatchId,
         /// The label of the snapshot that is taken before.
@@ -184,7 +184,7 @@ impl TaskKind {
         }
     }
 
-    /// The target pool of a copy, a move or a takeover; `None` for other jobs.
+    /// The target pool of a copy, a move or a takeover; `None` for other tasks.
     pub const fn target(&self) -> Option<&PoolRef> {
         if let Self::Copy { to, .. } | Self::Move { to } | Self::Takeover { to, .. } = self {
             Some(to)
@@ -194,19 +194,19 @@ impl TaskKind {
     }
 }
 
-/// A job began. A move or a takeover also raises its server's epoch, the counter of changes of
+/// A task began. A move or a takeover also raises its server's epoch, the counter of changes of
 /// host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TaskStarted {
     #[serde(rename = "job")]
     pub task: TaskId,
-    /// The virtual server that the job works on; `None` if it works on a pool or an image.
+    /// The server that the task works on; `None` if it works on a pool or an image.
     pub subject: Option<Subject>,
     /// The pool that holds the server, is being created, or holds the snapshot to test-boot.
     pub at: PoolRef,
-    /// What the job does.
+    /// What the task does.
     pub work: TaskKind,
-    /// The user or component that requested the job.
+    /// The user or component that requested the task.
     pub by: Actor,
 }
 
@@ -215,9 +215,13 @@ impl TaskStarted {
         let Self { task, subject, at, work, by } = self;
         out.word("job", task);
         out.word("work", work.name());
-        subject.iter().for_each(|subject| subject.list_fields(out));
+        if let Some(subject) = subject {
+            subject.list_fields(out);
+        }
         at.list_fields(out);
-        work.target().iter().for_each(|to| out.word("to", to.host));
+        if let Some(to) = work.target() {
+            out.word("to", to.host);
+        }
         if let TaskKind::Takeover { point, .. } | TaskKind::Restore { point, .. } | TaskKind::RestoreTest { point } =
             work
         {
@@ -265,7 +269,7 @@ impl TaskStarted {
 }
 
 named! {
-    /// A step of a job. Every step is safe to repeat.
+    /// A step of a task. Every step is safe to repeat.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
     pub enum Step {
         MakePool = "make_pool",
@@ -273,7 +277,7 @@ named! {
         Snapshot = "snapshot",
         /// Send the snapshot to the target host.
         Send = "send",
-        /// Stop the virtual server.
+        /// Stop the server.
         Stop = "stop",
         /// Take a snapshot of the stopped server.
         LastSnapshot = "last_snapshot",
@@ -284,7 +288,7 @@ named! {
         Try = "try",
         /// Remove the volume.
         Wipe = "wipe",
-        /// Ask the target whether it could start the virtual server.
+        /// Ask the target whether it could start the server.
         CheckTarget = "check_target",
         /// Take another snapshot while the server still runs.
         SecondSnapshot = "second_snapshot",
@@ -305,7 +309,7 @@ named! {
         RecoverVolume = "recover_volume",
         /// Grow or remove the pool.
         ChangePool = "change_pool",
-        /// Wait until the server has no call, or until the job's deadline.
+        /// Wait until the server has no call, or until the task's deadline.
         AwaitIdle = "await_idle",
         /// Make the volume from the archive that a user sends.
         Receive = "receive",
@@ -346,15 +350,15 @@ named! {
     }
 }
 
-/// Sets the steps of a job, replacing the default steps for its kind of work.
+/// Sets the steps of a task, replacing the default steps for its kind of work.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TaskPlanned {
     #[serde(rename = "job")]
     pub task: TaskId,
-    /// All steps of the job, including those already done.
+    /// All steps of the task, including those already done.
     pub steps: Vec<Step>,
-    /// The failure that makes the job roll back. The job then gets a new epoch, so that the failed
-    /// request can no longer take effect.
+    /// The failure that makes the task roll back. The task then gets a new epoch, so that the
+    /// failed request can no longer take effect.
     pub cause: Option<Problem>,
 }
 
@@ -363,7 +367,9 @@ impl TaskPlanned {
         let Self { task, steps, cause } = self;
         out.word("job", task);
         out.list("steps", steps.iter().map(|step| step.name()));
-        cause.iter().for_each(|cause| cause.list_fields(out));
+        if let Some(cause) = cause {
+            cause.list_fields(out);
+        }
     }
 }
 
@@ -379,21 +385,21 @@ pub enum Output {
     /// The former host did not answer, and its lease (its time-limited right to run the server) has
     /// expired.
     Lapsed,
-    /// Whether the server answered SIP, if only from nearby: in a test boot, or in service just
+    /// Whether the server answered SIP, if only from nearby: in a restore test, or in service just
     /// before its snapshot or its move.
     #[serde(rename = "Tried")]
     TestBooted(bool),
     /// The image is unpacked. The number is the size of its files in bytes.
     Unpacked(u64),
-    /// The job's deadline came before a moment without a call.
+    /// The task's deadline came before a moment without a call.
     Overdue,
     /// The backup is in the repository. The number is the size of its files in bytes.
     Uploaded(u64),
-    /// The machine runs at the target. It stood still for so many milliseconds; 0: unknown.
+    /// The machine runs at the target. It stood still for this many milliseconds; 0: unknown.
     Arrived(u32),
-    /// This person has cancelled the job, which ends once it knows where its server runs.
+    /// This person has cancelled the task, which ends once it knows where its server runs.
     Cancelled(Actor),
-    /// The step has made a volume or a snapshot of so many bytes.
+    /// The step has made a volume or a snapshot of this many bytes.
     Measured(u64),
     /// Ceph refuses these clients, each given as address and nonce.
     Fenced(Vec<String>),
@@ -401,7 +407,8 @@ pub enum Output {
     Ran(Box<CommandRun>),
     /// Like [`Self::Unpacked`], for an image that turned out to be the export of a server.
     UnpackedExport(u64),
-    /// Like [`Self::Tried`], for a server that has passed its check on the phones' way.
+    /// Like [`Self::TestBooted`], for a server that has passed its check on the route that phones
+    /// use.
     Reached,
     /// Like [`Self::Ran`], for a command that has failed and was seen to have changed nothing.
     Unchanged(Box<CommandRun>),
@@ -474,7 +481,7 @@ impl TaskStepFailed {
     }
 }
 
-/// A job that creates a virtual server was handed to another host, under a new epoch.
+/// A task that creates a server was handed to another host, under a new epoch.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TaskHandedOver {
     #[serde(rename = "job")]
@@ -490,15 +497,15 @@ impl TaskHandedOver {
     }
 }
 
-/// How a job ended.
+/// How a task ended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "JobOutcome")]
 pub enum TaskOutcome {
-    /// The job finished all its work.
+    /// The task finished all its work.
     Completed,
-    /// The job failed with this problem and was rolled back.
+    /// The task failed with this problem and was rolled back.
     Failed(Problem),
-    /// This person cancelled the job, and it was rolled back.
+    /// This person cancelled the task, and it was rolled back.
     Cancelled(Actor),
 }
 
@@ -513,14 +520,14 @@ impl TaskOutcome {
     }
 }
 
-/// A job ended. Other events in the same log entry record the consequences.
+/// A task ended. Other events in the same log entry record the consequences.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TaskEnded {
     #[serde(rename = "job")]
     pub task: TaskId,
-    /// The virtual server that the job worked on; `None` if the job was to create a pool.
+    /// The server that the task worked on; `None` if the task was to create a pool.
     pub subject: Option<Subject>,
-    /// Whether the job completed, failed or was cancelled.
+    /// Whether the task completed, failed or was cancelled.
     pub ending: TaskOutcome,
 }
 
@@ -528,7 +535,9 @@ impl TaskEnded {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         let Self { task, subject, ending } = self;
         out.word("job", task);
-        subject.iter().for_each(|subject| subject.list_fields(out));
+        if let Some(subject) = subject {
+            subject.list_fields(out);
+        }
         out.word("ending", ending.name());
         match ending {
             TaskOutcome::Completed => {}
@@ -572,7 +581,7 @@ impl LeftoverKind {
 pub struct Leftover {
     /// The host and pool that may hold the data.
     pub place: PoolRef,
-    /// The virtual server to which the data belongs.
+    /// The server to which the data belongs.
     #[serde(rename = "vps")]
     pub server: ServerId,
     /// The volume or snapshot to remove.
@@ -598,7 +607,7 @@ impl Leftover {
 /// point.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeftoversNoted {
-    /// The job that left the data behind, if any.
+    /// The task that left the data behind, if any.
     #[serde(rename = "job")]
     pub task: Option<TaskId>,
     /// The volumes and snapshots to remove, at most [`Self::MAX`].
@@ -610,8 +619,12 @@ impl LeftoversNoted {
     pub const MAX: usize = 400;
 
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        self.task.iter().for_each(|task| out.word("job", task));
-        self.leftovers.iter().for_each(|leftover| leftover.list_fields(out));
+        if let Some(task) = &self.task {
+            out.word("job", task);
+        }
+        for leftover in &self.leftovers {
+            leftover.list_fields(out);
+        }
     }
 }
 

@@ -14,12 +14,12 @@ const MAX_WORD: usize = 64;
 /// The account with which a server's test calls are made.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TestCallSetting {
-    /// The one that a server from a telephone template has. Other servers get no test calls.
+    /// The account that a server from a telephone template has. Other servers get no test calls.
     #[default]
     Template,
     /// No test call is made.
     Off,
-    /// One that a user has given.
+    /// An account that a user has given.
     Account(TestAccount),
 }
 
@@ -54,9 +54,7 @@ fn is_word(text: &str, signs: &[u8]) -> bool {
 /// A user has chosen the account for a server's test calls.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TestCallSet {
-    /// The server.
     pub subject: Subject,
-    /// The choice.
     pub setting: TestCallSetting,
 }
 
@@ -137,7 +135,7 @@ impl TestCall {
     }
 }
 
-/// The fault, or else the figures, as part of a sentence.
+/// Formats the fault, or else the measurements, as part of a sentence.
 impl Display for TestCall {
     fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
         let Self { sent, echoed, .. } = self;
@@ -201,14 +199,11 @@ impl TestCallOccasion {
 /// A host has made a test call.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TestCallMade {
-    /// The server.
     pub subject: Subject,
-    /// Why it was made.
     pub occasion: TestCallOccasion,
     /// The task that has caused it.
     #[serde(rename = "job")]
     pub task: Option<TaskId>,
-    /// What it has found.
     pub call: TestCall,
 }
 

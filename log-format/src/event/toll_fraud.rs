@@ -88,13 +88,13 @@ impl Display for TrunkPrefixes {
 /// The destinations that a burst of calls has closed to a server. The default closes none.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 pub struct TollStop {
-    /// Those of the burst, sorted.
+    /// The destinations of the burst, sorted.
     pub burst: Vec<Toll>,
-    /// While the alert is open, all costly destinations are stopped but these, which are sorted.
+    /// While the alert is open, all costly destinations are stopped except these, which are sorted.
     pub spared: Option<Vec<Toll>>,
     /// When the burst has last grown.
     pub since: Timestamp,
-    /// What its calls had before their exit code, such as `*67`.
+    /// The prefixes that the burst's calls had before their exit code, such as `*67`.
     pub leads: Vec<String>,
     /// Whether the trunk takes a calling code without a plus or an exit code.
     pub is_e164: bool,
@@ -140,7 +140,6 @@ pub struct Dialling {
 /// A host has learned how its server writes numbers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DiallingLearned {
-    /// The virtual server.
     pub subject: Subject,
     /// What is known from now on.
     pub dialling: Dialling,
@@ -168,7 +167,9 @@ pub struct HomeCountrySet {
 
 impl HomeCountrySet {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        self.customer.iter().for_each(|customer| out.string("partition", customer));
+        if let Some(customer) = &self.customer {
+            out.string("partition", customer);
+        }
         out.list("country", self.country.iter());
     }
 }
@@ -176,7 +177,6 @@ impl HomeCountrySet {
 /// A user has found a server's stopped calls legitimate. Their destinations are usual from now on.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TollCallsAllowed {
-    /// The virtual server.
     pub subject: Subject,
     #[serde(rename = "tolls")]
     pub destinations: Vec<Toll>,
@@ -205,7 +205,6 @@ pub struct TollLoad {
 /// A destination that a system has called on more than one day.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UsualToll {
-    /// The destination.
     pub toll: Toll,
     /// When that was last confirmed.
     pub at: Timestamp,
@@ -219,7 +218,7 @@ pub struct CallBaseline {
     pub home: Option<Country>,
     /// When the learning has begun.
     pub since: Timestamp,
-    /// When these habits were made.
+    /// When this baseline was computed.
     pub at: Timestamp,
     /// Its destinations, sorted.
     pub usual: Vec<UsualToll>,
@@ -235,9 +234,7 @@ impl CallBaseline {
 /// A host has learned more of the calls of its server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CallBaselineLearned {
-    /// The virtual server.
     pub subject: Subject,
-    /// Its habits from now on.
     #[serde(rename = "habits")]
     pub baseline: CallBaseline,
 }
@@ -251,7 +248,7 @@ impl CallBaselineLearned {
     }
 }
 
-/// The provider has chosen what toll fraud leads to at a customer.
+/// The provider has chosen the response to toll fraud for a customer.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename = "PartitionTollsSet")]
 pub struct CustomerTollFraudSet {
@@ -259,7 +256,7 @@ pub struct CustomerTollFraudSet {
     pub customer: String,
     /// The mode of the rule `account-fraud`; `None`: the cluster's.
     pub mode: Option<RuleMode>,
-    /// The countries that all his servers may always call.
+    /// The countries that all servers of the customer may always call.
     pub always_call: AlwaysCalled,
 }
 

@@ -1,4 +1,4 @@
-//! What virtual servers have used, for billing.
+//! What servers have used, for billing.
 
 use serde::{Deserialize, Serialize};
 
@@ -21,9 +21,9 @@ pub struct Usage {
     pub disk_kib_seconds: u64,
     /// The data in its backups, in KiB times seconds.
     pub backup_kib_seconds: u64,
-    /// What its cards received.
+    /// What its NICs received.
     pub received_bytes: u64,
-    /// What its cards sent.
+    /// What its NICs sent.
     pub sent_bytes: u64,
     /// The most phones that were registered at once; `None`: they were never counted.
     pub most_phones: Option<u32>,
@@ -32,7 +32,7 @@ pub struct Usage {
 }
 
 impl Usage {
-    /// The usage of one server in two times together.
+    /// The sum of one server's usage in two periods.
     #[must_use]
     pub fn and(self, other: Self) -> Self {
         Self {
@@ -52,14 +52,13 @@ impl Usage {
     }
 }
 
-/// The usage of one server in one partition.
+/// The usage of one server for one customer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerUsage {
     /// The server, under its last name.
     pub subject: Subject,
     /// When it was last measured.
     pub until: Timestamp,
-    /// What it has used.
     pub usage: Usage,
 }
 

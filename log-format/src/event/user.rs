@@ -16,7 +16,7 @@ pub struct Person {
     pub email: String,
     /// First and last name at that time; may be empty.
     pub name: String,
-    /// The partitions at that time; empty: all.
+    /// The customers at that time; empty: all.
     #[serde(rename = "partitions")]
     pub customers: Vec<String>,
 }
@@ -35,10 +35,9 @@ named! {
     /// Whether a user may sign in.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
     pub enum UserStatus {
-        /// The user may.
         #[default]
         Active = "active",
-        /// The user may not, and has no sessions and no tokens.
+        /// The user cannot sign in, and has no sessions and no tokens.
         Suspended = "suspended",
     }
 }
@@ -48,11 +47,10 @@ named! {
 pub struct Profile {
     /// In lower case; the user signs in with it.
     pub email: String,
-    /// Active or suspended.
     pub status: UserStatus,
     /// The name of the role.
     pub role: String,
-    /// Where the role applies, sorted; empty: in all partitions.
+    /// Where the role applies, sorted; empty: for all customers.
     #[serde(rename = "partitions")]
     pub customers: Vec<String>,
     /// May be empty.
@@ -105,7 +103,6 @@ pub struct Sealed {
 pub struct PasswordLink {
     /// SHA-256 of its secret.
     pub hash: [u8; 32],
-    /// Its end.
     pub until: Timestamp,
 }
 
@@ -114,7 +111,7 @@ pub struct PasswordLink {
 pub struct UserCreated {
     /// The new user.
     pub user: UserId,
-    /// Role, partitions and names.
+    /// Role, customers and names.
     pub profile: Profile,
     /// The hash of the password, if one was given.
     pub password: Option<Sealed>,
@@ -275,11 +272,9 @@ impl TotpFailed {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UserSignedIn {
     pub user: Person,
-    /// The session.
     pub began: SignedIn,
     /// The key of the password that was checked.
     pub password: SecretId,
-    /// The second factor.
     pub factor: Factor,
 }
 

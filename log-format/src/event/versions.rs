@@ -18,9 +18,9 @@ pub const OLDEST_LEVEL: Level = Level::new(17);
 pub const TOO_OLD: &str = "A rolling upgrade works from version 0.3.0 on. With an older version, upgrade to \
     0.3.0 first, or stop all hosts, upgrade them, and start them again.";
 
-/// A behaviour that begins where a log reaches a level. A fold asks for it for ever, because the
-/// entries before that must fold as they always did. Rules, plans and tasks ask only for those
-/// above [`OLDEST_LEVEL`].
+/// A behaviour that begins when a log reaches a level. The fold checks for it for ever, because the
+/// entries before that level must fold as they always did. Rules, plans and tasks check only for
+/// features above [`OLDEST_LEVEL`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Feature {
     /// A running container gets a new size of memory at once.
@@ -45,8 +45,8 @@ pub enum Feature {
     Returns,
     /// Hosts agree on saved states; routine and automatic blocks expire.
     Expiry,
-    /// Hosts report the ends of outages, later counts of phones, and what proves a webhook or a
-    /// repository's place.
+    /// Hosts report the ends of outages, later counts of phones, the tests of a webhook, and where
+    /// a repository is mounted.
     Observations,
     /// A repository is tidied once a night, and the cluster's backups follow its time zone.
     NightWork,
@@ -65,7 +65,7 @@ pub enum Feature {
     ReservedRoom,
     /// Jobs only add protection, and only a server that fails over by itself has a lease.
     SchedulesOnlyAdd,
-    /// Hosts ask the wire before a server claims an address.
+    /// Hosts probe the network before a server claims an address.
     AddressProbes,
     /// Restarts and moves wait for a gap between calls, and a cancelled failover changes nothing.
     CallsSpared,
@@ -77,11 +77,11 @@ pub enum Feature {
     GuardedHosts,
     /// Servers have rules for their inbound ports, and the telephone templates begin closed.
     InboundPorts,
-    /// Hosts prove the service of a server with a call to its echo.
+    /// Hosts test the service of a server with a call to its echo.
     TestCalls,
     /// Hosts encrypt their tunnels.
     EncryptedTunnels,
-    /// Moves and restore tests know whether a server has answered on the phones' way.
+    /// Moves and restore tests know whether a server has answered on the route that phones use.
     PhonesWay,
     /// The log has home countries and the formats of trunks, and a burst of calls is stopped.
     TollStops,

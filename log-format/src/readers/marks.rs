@@ -1,14 +1,14 @@
 //! The mark of each text of an event. A text that is in none of these lists reaches no reader, and
 //! a test names it.
 //!
-//! A mark does not show an event: the reader's rights decide first which events he gets.
+//! A mark does not show an event: the reader's rights decide first which events are returned.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use super::{Audience, Mark, TextLocation};
 
-/// What a customer reads in the events about his own servers, networks and people.
+/// What a customer reads in the events about its own servers, networks and people.
 const FOR_CUSTOMERS: &[&str] = &[
     "Actor.Administrator",
     "Alert.error",
@@ -268,16 +268,16 @@ const FOR_VIEWERS: &[&str] = &[
 /// What a reader could use elsewhere. A check's command line may hold a password.
 const FOR_ADMINISTRATORS: &[&str] = &["LicenseApplied.file", "ServiceCheck.Command"];
 
-/// Old events hold these in clear.
+/// URLs that may hold a key. Old events hold them unencrypted.
 const SECRET_URLS: &[&str] = &["FeedSubscribed.url", "SettingChange.Webhook", "UrlSealed.shortened"];
 
-/// Why a request to such a URL has failed.
+/// The reasons why a request to a secret URL has failed, which may quote it.
 const QUOTING_URLS: &[&str] = &["FeedFailed.reason", "MessageDeferred.reason", "MessageFailed.reason"];
 
-/// The alert about a feed repeats that reason.
+/// The alert about a feed repeats the reason of the failed request.
 const ALERTS: &[&str] = &["Alert.text"];
 
-/// The marks by the names of a place, without its empty name.
+/// The marks, keyed by the names of a text's location without its empty name.
 static MARKS: LazyLock<BTreeMap<[&str; 3], Mark>> = LazyLock::new(|| {
     let lists = [
         (FOR_CUSTOMERS, Mark::For(Audience::Customer)),

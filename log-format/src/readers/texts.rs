@@ -19,7 +19,7 @@ pub struct TextLocation {
     pub field: &'static str,
 }
 
-/// As the marks write it.
+/// Formats the location as the lists of marks write it.
 impl Display for TextLocation {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         let names = [self.owner, self.variant, self.field].into_iter().filter(|name| !name.is_empty());
@@ -188,7 +188,7 @@ impl<'a, S: Serializer> Serializer for Rewriting<'a, S> {
     }
 }
 
-/// The values of several parts. A part with a name is a place of its own.
+/// Implements the serializers of compound values. A part with a name is a location of its own.
 macro_rules! parts {
     ($( $trait:ident: $($method:ident($($field:ident)?)),+; )+) => {$(
         impl<S: $trait> $trait for Rewriting<'_, S> {

@@ -106,7 +106,9 @@ impl<D: Disk> Spool<D> {
                 Step::Records(records) => {
                     last = due;
                     found.records += records.len() as u64;
-                    records.iter().for_each(|numbered| segment.count(numbered));
+                    for numbered in records.iter() {
+                        segment.count(numbered);
+                    }
                 }
                 Step::Damage { offset, detail } => {
                     found.damage.push(SpoolDamage { file: path.to_owned(), offset, detail });

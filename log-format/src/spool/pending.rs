@@ -37,7 +37,11 @@ impl<F: DiskFile> Pending<F> {
                 continue;
             };
             match scan.step()? {
-                Step::Records(records) => records.into_iter().for_each(|numbered| self.take(numbered)),
+                Step::Records(records) => {
+                    for numbered in records {
+                        self.take(numbered);
+                    }
+                }
                 Step::Damage { .. } => {}
                 Step::End(_) => self.scan = None,
             }
@@ -91,8 +95,8 @@ impl<F: DiskFile> Pending<F> {
             return;
         }
         let to = OriginSequence::new(next.sequence.get().saturating_sub(1));
-        // Some of them may be acknowledged, and some unreadable ones may be readable again, so the
-        // number is not certain.
+        // Some of the missing records may be acknowledged, and some unreadable ones may be readable
+        // again, so their number is not certain.
         let is_known = self.from <= seen.sequence.next() && count < UNKNOWN_LOSS / 2;
         let dropped = SpoolDropped { from, to, count: is_known.then_some(count) };
         self.items.push_back(SpoolItem::Dropped(dropped));

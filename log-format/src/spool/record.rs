@@ -72,7 +72,9 @@ pub(super) fn encode(bytes: &mut Vec<u8>, records: &[Numbered]) -> BatchHeader {
 fn push(bytes: &mut Vec<u8>, kind: u8, numbers: [u64; 3], payload: &[u8]) {
     bytes.extend(u32::try_from(payload.len()).unwrap_or(u32::MAX).to_le_bytes());
     bytes.extend([kind, 0, 0, 0]);
-    numbers.iter().for_each(|number| bytes.extend(number.to_le_bytes()));
+    for number in numbers.iter() {
+        bytes.extend(number.to_le_bytes());
+    }
     bytes.extend_from_slice(payload);
 }
 

@@ -90,7 +90,9 @@ impl<D: Disk> Spool<D> {
         let header = FileHeader { file_bytes, ..old.header.clone() };
         let file = self.write_whole(&header, &contents)?;
         let mut segment = Segment::new(Arc::new(file), header);
-        records.iter().for_each(|numbered| segment.count(numbered));
+        for numbered in records.iter() {
+            segment.count(numbered);
+        }
         Ok(segment)
     }
 

@@ -181,12 +181,12 @@ pub(super) fn runs(records: &[Numbered]) -> Vec<SpoolDropped> {
     let mut next = None;
     for Numbered { record, ordinal } in records {
         let dropped = SpoolDropped { from: record.sequence, to: record.sequence, count: Some(1) };
-        match runs.last_mut().filter(|_| next == Some(*ordinal)) {
-            Some(run) => {
-                run.to = record.sequence;
-                run.count = run.count.map(|count| count + 1);
-            }
-            None => runs.push(dropped),
+        let continues_run = next == Some(*ordinal);
+        if continues_run && let Some(run) = runs.last_mut() {
+            run.to = record.sequence;
+            run.count = run.count.map(|count| count + 1);
+        } else {
+            runs.push(dropped);
         }
         next = Some(ordinal + 1);
     }

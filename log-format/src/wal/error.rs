@@ -15,7 +15,6 @@ pub enum AppendError {
     /// log.
     #[error("append to the log")]
     Disk {
-        /// What failed.
         #[source]
         source: DiskError,
     },
@@ -66,7 +65,7 @@ pub enum AppendError {
 /// Entries could not be read.
 #[derive(Debug, Error)]
 pub enum ReadError {
-    /// They were retired: they are older than the log.
+    /// The entries were retired: they are older than the log's first entry.
     #[error("entry {index} was retired from the log, which begins with {first} or later")]
     Compacted {
         /// The entry asked for.
@@ -74,7 +73,7 @@ pub enum ReadError {
         /// The first that is held.
         first: LogIndex,
     },
-    /// They are not written yet.
+    /// The entries are not written yet.
     #[error("entry {index} is not in the log, which ends with {last}")]
     Unavailable {
         /// The entry asked for.
@@ -86,28 +85,25 @@ pub enum ReadError {
     #[error("batch {batch} at byte {offset} was damaged after the log was opened")]
     Damaged {
         batch: BatchNumber,
-        /// Its place in its file.
+        /// The batch's offset in its file.
         offset: u64,
     },
     /// The checksum is right, but the contents are invalid.
     #[error("batch {batch} has invalid contents")]
     Content {
         batch: BatchNumber,
-        /// Why.
         #[source]
         source: ContentError,
     },
     /// The chapter that holds them cannot be read.
     #[error("read entries of a chapter")]
     Chapter {
-        /// Why.
         #[source]
         source: Box<ChapterError>,
     },
     /// The disk failed.
     #[error("read entries of the log")]
     Disk {
-        /// What failed.
         #[source]
         source: DiskError,
     },

@@ -24,7 +24,7 @@ pub(crate) struct Span {
 /// What must not be retired.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct RetireLimits {
-    /// Entries from here on.
+    /// Entries from this index on must stay.
     pub(crate) below: LogIndex,
     /// Uncommitted entries may be replaced, but never the one before a file's beginning.
     pub(crate) commit: LogIndex,
@@ -120,13 +120,13 @@ impl<F> Index<F> {
         self.base = base;
     }
 
-    /// Whether entries from this index on could follow when they were written: the entries that
-    /// they replace may be retired since.
+    /// Whether a batch that begins at this index was valid when it was written. The entries that it
+    /// replaces may have been retired since.
     pub(crate) fn took(&self, first: LogIndex) -> bool {
         first <= self.last.next()
     }
 
-    /// Whether entries from this index on can follow.
+    /// Whether a batch that begins at this index can be appended now.
     pub(crate) fn takes(&self, first: LogIndex) -> bool {
         self.base.index < first && first <= self.last.next()
     }

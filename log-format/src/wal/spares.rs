@@ -76,7 +76,8 @@ impl<D: Disk> SpareMaker<D> {
     }
 }
 
-/// A panic elsewhere leaves the files as after a crash: unfinished ones do not count as ready.
+/// Locks the spares, also after a panic elsewhere. That leaves the files as after a crash:
+/// unfinished ones do not count as ready.
 pub(super) fn lock<D: Disk>(spares: &Mutex<Spares<D>>) -> MutexGuard<'_, Spares<D>> {
     spares.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -117,7 +117,6 @@ pub type Stamps = Box<dyn FnMut() -> FileStamp + Send>;
 pub struct WalSetup {
     /// The log's owner.
     pub identity: WalIdentity,
-    /// Its sizes.
     pub options: WalOptions,
     /// Stamps for its files.
     pub stamps: Stamps,

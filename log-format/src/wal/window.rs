@@ -45,7 +45,7 @@ impl<F: DiskFile> Window<F> {
         if read.is_err() && end < ahead { self.read(offset, end) } else { read }
     }
 
-    /// After an error nothing is held.
+    /// Fills the window. After an error it holds nothing.
     fn read(&mut self, offset: u64, end: u64) -> Result<(), DiskError> {
         let size = usize::try_from(end.saturating_sub(offset)).unwrap_or(usize::MAX);
         self.start = offset;

@@ -206,7 +206,9 @@ fn a_chapter_erased_on_every_host_is_installed_without_its_attack_data() {
     chapter::erase(&peer, data(), seal.chapter).unwrap();
     let new = MemoryDisk::new();
     new.create_dir(data()).unwrap();
-    Part::ALL.into_iter().filter(|part| *part != ATTACK).for_each(|part| stage(&new, &peer, part));
+    for part in Part::ALL.into_iter().filter(|part| *part != ATTACK) {
+        stage(&new, &peer, part);
+    }
     chapter::install(&new, data(), &seal, None).unwrap();
     assert_eq!(told(&new, &seal).unwrap(), told(&peer, &seal).unwrap());
     chapter::verify(&new, data(), &seal).unwrap();

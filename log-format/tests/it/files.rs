@@ -58,7 +58,9 @@ fn readers_on_other_threads_see_appended_entries() {
                 assert_eq!(entries.len() as u64, last.get());
             }
         });
-        (1..=30).for_each(|index| append(&mut wal, index));
+        for index in 1..=30 {
+            append(&mut wal, index);
+        }
         read.join().unwrap();
     });
 }

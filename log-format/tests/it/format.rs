@@ -296,7 +296,9 @@ fn the_trees_are_those_of_the_page() {
     }
     for (leaves, root) in trees.into_iter().zip(roots) {
         let mut tree = merkle::Tree::default();
-        leaves.into_iter().for_each(|leaf| tree.push(leaf));
+        for leaf in leaves {
+            tree.push(leaf);
+        }
         assert_eq!(tree.root(), root);
     }
 }
@@ -448,7 +450,9 @@ impl Page {
     fn take_section(&self, name: &str, left: &mut &[u8], seen: &mut Seen) {
         let table = &self.sections.get(name).unwrap_or_else(|| panic!("{name} is not on the page"))[0];
         if table[0][0] == "Field" {
-            table[2..].iter().for_each(|row| self.take(&row[1], left, seen));
+            for row in table[2..].iter() {
+                self.take(&row[1], left, seen);
+            }
             return;
         }
         let bytes_left = left.len();
@@ -457,12 +461,9 @@ impl Page {
         let row = row.unwrap_or_else(|| panic!("{name} has no variant {number}"));
         seen.insert(format!("{name} {}", row[1]), (name.to_owned(), bytes_left));
         // A comma before "schema" belongs to a name.
-        row[2]
-            .replace(", schema", "; schema")
-            .split(',')
-            .map(|field| field.trim().replace("; schema", ", schema"))
-            .filter(|field| !field.is_empty())
-            .for_each(|field| self.take(&field, left, seen));
+        for field in row[2].replace(", schema", "; schema").split(',').map(|field| field.trim().replace("; schema", ", schema")).filter(|field| !field.is_empty()) {
+            self.take(&field, left, seen);
+        }
     }
 
     /// Every variant of every choice.

@@ -57,7 +57,9 @@ fn retired_entries_come_from_chapters_and_the_rest_from_the_log() {
 fn behind_a_chapter_that_the_log_has_the_next_chapter_is_believed_and_not_the_log() {
     let ahead = Host::with_entries();
     let mut behind = Host::new();
-    ahead.written.iter().take(8).cloned().for_each(|entry| behind.append(entry));
+    for entry in ahead.written.iter().take(8).cloned() {
+        behind.append(entry);
+    }
     // Entries of a deposed leader that no other host received.
     for entry in ahead.written.iter().skip(8).take(4) {
         let data = Vec::new();
@@ -291,10 +293,9 @@ impl Host {
         let mut host = Self::new();
         for _ in 0..2 {
             let first = host.written.len() as u64 + 1;
-            samples::chapter::entries(first)
-                .into_iter()
-                .map(without_chapters)
-                .for_each(|entry| host.append(entry));
+            for entry in samples::chapter::entries(first).into_iter().map(without_chapters) {
+                host.append(entry);
+            }
         }
         host
     }

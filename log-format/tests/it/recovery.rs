@@ -63,7 +63,7 @@ proptest! {
         } else if found != before {
             prop_assert_eq!(&found, &after);
         }
-        // Life goes on, also through a second cut.
+        // The log stays usable, also through a second power cut.
         let mut model = found;
         prop_assert!(append(&mut wal, &mut model, &in_flight));
         drop(wal);

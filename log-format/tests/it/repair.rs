@@ -1,4 +1,4 @@
-//! Every byte of a log is turned in turn: each is noticed, and repaired to the same bytes from
+//! Every byte of a log is corrupted in turn: each is noticed, and repaired to the same bytes from
 //! another host's entries.
 
 use std::path::{Path, PathBuf};
@@ -260,7 +260,7 @@ impl Log {
         Self { disk, files, contents, peer: peer() }
     }
 
-    /// Turns bits of one byte, and demands that this is noticed and that the same bytes are there
+    /// Flips bits of one byte, and demands that this is noticed and that the same bytes are there
     /// in the end.
     fn survives(&self, file: &Path, byte: u64, mask: u8) -> Outcome {
         let place = format!("{} byte {byte} mask {mask:#04x}", file.display());
@@ -328,7 +328,7 @@ impl Log {
         assert_eq!(all(&wal.reader()), all(&self.peer));
     }
 
-    /// The file and offset of the batch whose bytes are so.
+    /// The file and offset of the batch whose bytes match.
     fn place_of(&self, is: impl Fn(&[u8]) -> bool) -> (PathBuf, u64) {
         for (file, contents) in self.files.iter().zip(&self.contents) {
             for (block, bytes) in contents.chunks(4_096).enumerate() {

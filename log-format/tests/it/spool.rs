@@ -52,7 +52,9 @@ fn a_group_costs_one_sync() {
 #[test]
 fn acknowledged_files_are_deleted_while_readers_keep_them() {
     let (disk, mut spool) = fresh();
-    (1..=6).for_each(|sequence| drop(spool.append(&[record(sequence, 5_000, false)]).unwrap()));
+    for sequence in 1..=6 {
+        spool.append(&[record(sequence, 5_000, false)]).unwrap();
+    }
     assert_eq!(files(&disk).len(), 6);
     let pending = spool.pending(OriginSequence::new(1));
     assert_eq!(spool.acknowledge(OriginSequence::new(4)).unwrap(), 4);
@@ -103,7 +105,9 @@ fn a_full_spool_reports_dropped_observations_after_any_power_cut() {
         spool.append(&[record(1, 9_000, true)]).unwrap();
         spool.append(&[record(2, 9_000, true)]).unwrap();
         spool.append(&[record(3, 3_000, changes % 2 == 0)]).unwrap();
-        (4..=5).for_each(|sequence| drop(spool.append(&[record(sequence, 3_000, false)]).unwrap()));
+        for sequence in 4..=5 {
+            spool.append(&[record(sequence, 3_000, false)]).unwrap();
+        }
         disk.fail_after_changes(changes / 2);
         is_over |= matches!(spool.append(&[record(6, 9_000, true)]), Ok(_) | Err(SpoolError::Full { .. }));
         drop(spool);
@@ -208,7 +212,9 @@ fn on_a_disk_that_is_low_no_file_is_begun_and_none_is_kept_for_later() {
     disk.create_dir(Path::new(DATA)).unwrap();
     let (mut spool, _) =
         Spool::open(Arc::clone(&disk), Path::new(DATA), SpoolSetup { limits, ..setup() }).unwrap();
-    (1..=4).for_each(|sequence| drop(spool.append(&[record(sequence, 5_000, false)]).unwrap()));
+    for sequence in 1..=4 {
+        spool.append(&[record(sequence, 5_000, false)]).unwrap();
+    }
     spool.acknowledge(OriginSequence::new(2)).unwrap();
     disk.set_capacity(108 * BLOCK - 1);
     let used = || disk.space(Path::new(DATA)).map(|space| space.total - space.free).unwrap();
@@ -243,7 +249,9 @@ fn opening_the_spool_makes_a_batch_durable_whose_sync_failed() {
 #[test]
 fn a_header_that_cannot_be_read_is_read_by_a_later_start_until_its_loss_is_known() {
     let (disk, mut spool) = fresh();
-    (1..=3).for_each(|sequence| drop(spool.append(&[record(sequence, 5_000, true)]).unwrap()));
+    for sequence in 1..=3 {
+        spool.append(&[record(sequence, 5_000, true)]).unwrap();
+    }
     drop(spool);
     // Read ahead with what is behind it, and then alone.
     let unreadable = |disk: &Arc<MemoryDisk>, times| {
@@ -285,7 +293,9 @@ fn a_loss_is_reported_even_after_an_earlier_loss_of_unknown_size() {
     start(&disk, 1).append(&[record(number(1, 1), 10, true)]).unwrap();
     spoil(&disk, 0, 0, Defect::Lost);
     let mut second = start(&disk, 2);
-    (1..=2).for_each(|next| drop(second.append(&[record(number(2, next), 10, true)]).unwrap()));
+    for next in 1..=2 {
+        second.append(&[record(number(2, next), 10, true)]).unwrap();
+    }
     drop(second);
     // Neither the file that says the first loss nor the one behind it can be read: nothing is known
     // of where the ordinals were.
@@ -305,7 +315,9 @@ fn a_lost_batch_is_reported_even_if_the_next_header_is_damaged_too() {
     // A bit of its magic, nonce, number, checksum.
     for byte in [1, 10, 17, 77] {
         let (disk, mut spool) = fresh();
-        (1..=3).for_each(|sequence| drop(spool.append(&[record(sequence, 10, true)]).unwrap()));
+        for sequence in 1..=3 {
+            spool.append(&[record(sequence, 10, true)]).unwrap();
+        }
         drop(spool);
         let file = &files(&disk)[0];
         disk.overwrite(file, 2 * BLOCK, &[0; 512]);
@@ -354,7 +366,9 @@ fn every_damaged_byte_costs_only_the_records_it_touches_and_says_so() {
                 continue;
             }
             let disk = Arc::new(disk.fork());
-            (0..8).for_each(|bit| assert!(disk.flip_bit(file, byte * 8 + bit)));
+            for bit in 0..8 {
+                assert!(disk.flip_bit(file, byte * 8 + bit));
+            }
             let (mut spool, found) = open(&disk);
             let items = items(&spool, 1);
             check_records(&items);
@@ -418,7 +432,7 @@ proptest! {
             prop_assert_eq!(kept(&after).len() as u64 + dropped, reached);
         }
 
-        // Life goes on.
+        // The spool stays usable.
         spool.acknowledge(OriginSequence::new(reached)).expect("acknowledge");
         let more = record(next + 5, 100, false);
         spool.append(std::slice::from_ref(&more)).expect("append");

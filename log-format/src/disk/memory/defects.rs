@@ -19,7 +19,6 @@ pub enum Defect {
     Lost,
     /// Reading it fails this many times, then succeeds again.
     Unreadable {
-        /// How many times.
         times: u32,
     },
 }

@@ -4,7 +4,7 @@ use super::*;
 use crate::reserve::{Reserve, SpaceLimits, SpaceState};
 
 const MIB: u64 = 1 << 20;
-/// Two of them do not fit into a first file.
+/// The size of an entry of which two do not fit into a first file.
 const LARGE: usize = 4 << 20;
 const OPTIONS: WalOptions = WalOptions { file_bytes: 20 * MIB };
 const LIMITS: SpaceLimits = SpaceLimits { reserve_bytes: 9 * MIB, low_bytes: MIB, low_percent: 0 };

@@ -106,7 +106,9 @@ fn reading_a_file_that_was_zeroed_meanwhile_reports_it_as_retired() {
 fn entries_that_were_replaced_across_files_do_not_come_back_when_files_are_retired() {
     let disk = Arc::new(MemoryDisk::new());
     let mut wal = create(&disk);
-    (1..=4).for_each(|index| append_committed(&mut wal, index, 0));
+    for index in 1..=4 {
+        append_committed(&mut wal, index, 0);
+    }
     // The second file begins after entry 3 of term 1, and a newer leader replaces entries 2 to 4.
     let replaced = |index| entry(index, 3, 2_000);
     wal.append(&Batch { hard_state: hard_state(3, 0), ..batch(&[replaced(2)]) }).unwrap();
@@ -285,7 +287,9 @@ fn a_disk_that_fails_while_files_are_retired_poisons_the_log() {
 fn long_log() -> (Arc<MemoryDisk>, Wal<MemoryDisk>) {
     let disk = Arc::new(MemoryDisk::new());
     let mut wal = create(&disk);
-    (1..=10).for_each(|index| append_committed(&mut wal, index, index - 1));
+    for index in 1..=10 {
+        append_committed(&mut wal, index, index - 1);
+    }
     (disk, wal)
 }
 

@@ -63,8 +63,8 @@ fn the_code_has_no_variant_that_the_page_lacks() {
     let mut counted = BTreeSet::new();
     for payload in payloads().into_iter().filter(|payload| payload.schema == payload.kind.schema()) {
         // The choices of IPv4 and IPv6 belong to libraries.
-        let own = page.take_apart(&payload).into_iter().filter(|(variant, _)| !variant.contains(" IPv"));
-        for (variant, (choice, bytes_left)) in own {
+        let variants = page.take_apart(&payload).into_iter().filter(|(variant, _)| !variant.contains(" IPv"));
+        for (variant, (choice, bytes_left)) in variants {
             let mut bytes = payload.bytes.clone();
             bytes[payload.bytes.len() - bytes_left] = 250;
             let refusal = codec::decode(payload.kind, payload.schema, &bytes).expect_err("no such variant");

@@ -1,4 +1,4 @@
-//! One event of every kind about virtual servers, and of every variant inside.
+//! One event of every kind about servers, and of every variant inside.
 
 #[path = "compute/safety.rs"]
 mod safety;

@@ -129,7 +129,7 @@ pub(crate) fn envelope() -> Envelope {
     }
 }
 
-/// The same once its erasable payloads are gone, as an old chapter tells it.
+/// The sample envelope once its erasable payloads are gone, as an old chapter returns it.
 pub(crate) fn erased() -> Envelope {
     let mut envelope = envelope();
     for recorded in envelope.events.iter_mut().filter(|recorded| recorded.event.kind().class().is_erasable())

@@ -185,7 +185,7 @@ pub(super) fn batches() -> Vec<Event> {
         let work =
             BatchWork { action, to: is_move.then_some(HostId::new(2)), idle_seconds: is_move.then_some(60) };
         let user = Some(UserId::new([0xe6; 16]));
-        let token = ApiTokenId::parse("abcd1234").filter(|_| is_move);
+        let token = if is_move { ApiTokenId::parse("abcd1234") } else { None };
         BatchOrdered { batch, work, servers: vec![SERVER], by: by.clone(), user, token }.into()
     };
     let states = [
