@@ -75,5 +75,7 @@ pub(crate) fn prefix() -> Vec<String> {
 
 /// Gives a cgroup the weights of work in the background.
 pub(crate) fn lower_weights(cgroup: &Cgroup) {
-    WEIGHTS.iter().for_each(|(_, file, value)| cgroup.set(file, value));
+    for (_, file, value) in WEIGHTS.iter() {
+        cgroup.set(file, value);
+    }
 }

@@ -48,7 +48,9 @@ impl Cgroup {
 
     /// Writes a file in each folder that has it.
     pub(crate) fn set(&self, file: &str, value: &str) {
-        self.0.iter().for_each(|folder| set_if_present(&folder.join(file), value));
+        for folder in self.0.iter() {
+            set_if_present(&folder.join(file), value);
+        }
     }
 
     /// The path of a file that one of the folders has.
@@ -64,7 +66,9 @@ impl Cgroup {
 
     /// Removes the cgroup, unless it has a process.
     pub(crate) fn remove(&self) {
-        self.0.iter().for_each(|folder| drop(fs::remove_dir(folder)));
+        for folder in self.0.iter() {
+            let _best_effort = fs::remove_dir(folder);
+        }
     }
 }
 

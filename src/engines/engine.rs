@@ -1,4 +1,4 @@
-//! Engines run virtual servers. They know nothing of epochs, leases or the order of requests.
+//! Engines run servers. They know nothing of epochs, leases or the order of requests.
 
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
@@ -23,7 +23,7 @@ pub(crate) const IDS: u32 = 65_536;
 /// How long a killed server may take to end: its last writes may wait for a busy disk.
 pub(crate) const KILL_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// The folder and the name under which a virtual server is defined on this host.
+/// The folder and the name under which a server is defined on this host.
 #[derive(Debug, Clone)]
 pub(crate) struct ServerDir {
     pub(crate) server: ServerId,
@@ -56,7 +56,7 @@ pub(crate) struct Load {
 /// The state of a running server, as its engine reports it.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct State {
-    /// The MAC address that the server's primary network card has now.
+    /// The MAC address that the server's primary NIC has now.
     pub(crate) mac: Option<Mac>,
     pub(crate) pause: Option<Pause>,
     /// Whether a reboot has undone the changes made by [`Guest::reconfigure`].
@@ -94,7 +94,7 @@ pub(crate) enum Pause {
     Other,
 }
 
-/// Creates and starts one kind of virtual server: LXC containers or QEMU machines.
+/// Creates and starts one kind of server: LXC containers or QEMU machines.
 pub(crate) trait ServerEngine: Send + Sync {
     /// The first program that this engine needs and that is not installed, if any.
     fn missing_prerequisite(&self) -> Option<MissingPrerequisite>;
@@ -135,7 +135,7 @@ pub(crate) trait ServerEngine: Send + Sync {
     fn boot_limit(&self) -> Duration;
 }
 
-/// A handle to one run of a virtual server. After a restart it does not refer to the new run.
+/// A handle to one run of a server. After a restart it does not refer to the new run.
 pub(crate) trait Guest: Send + Sync {
     /// The server's current state; the default if the server does not answer within a few seconds.
     fn state(&self) -> State;
@@ -143,7 +143,7 @@ pub(crate) trait Guest: Send + Sync {
     /// `None` while a container starts, reboots or ends.
     fn main_process(&self) -> Option<MainProcess>;
 
-    /// The host-side interfaces (veth or tap) of the server's network cards, in card order.
+    /// The host-side interfaces (veth or tap) of the server's NICs, in NIC order.
     fn ports<'a>(&self, links: &'a [Link]) -> Result<Vec<&'a Link>, Problem>;
 
     /// Whether `definition` has changed addresses or options that can be applied without a restart.
@@ -162,7 +162,7 @@ pub(crate) trait Guest: Send + Sync {
     /// budget for the first frame.
     fn announce(&self) -> Result<(), Problem>;
 
-    /// Changes the MAC address of the server's primary card.
+    /// Changes the MAC address of the server's primary NIC.
     fn set_mac(&self, mac: Mac) -> Result<(), Problem>;
 
     /// Asks the server to shut down, and returns whether it has done so within `grace`.

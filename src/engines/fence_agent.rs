@@ -52,7 +52,7 @@ const LINE_TIMEOUT: Duration = Duration::from_secs(2);
 const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(1);
 /// An agent that keeps no server on the network exits after this long without orders.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
-/// The most probe ports that are read after one wait.
+/// The maximum number of probe ports that are read after one wait.
 const MAX_EVENTS: usize = 64;
 /// The agent has priority over the guests. It uses next to no CPU time.
 const NICENESS: i32 = -10;
@@ -61,7 +61,7 @@ const NICENESS: i32 = -10;
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Instruction {
     pub(crate) orders: Orders,
-    /// `None`: this kernel has no classifier, and the agent only probes.
+    /// `None` if this kernel has no classifier, and the agent only probes.
     pub(crate) classifier: Option<KernelIds>,
 }
 
@@ -136,13 +136,13 @@ pub fn run_fence_agent(directory: &Path) -> Result<(), Problem> {
     let maintenance_state = Arc::clone(&state);
     let maintenance = thread::Builder::new().spawn(move || maintain_probe_ports(&maintenance_state, &probes)).failed_to("start a thread")?;
     let waker = maintenance.thread().clone();
-    let take_orders = move || {
+    let serve_instructions = move || {
         for stream in listener.incoming().flatten() {
             let _asked_again =
                 answer(&stream, &shared, program).map(|has_changes| has_changes.then(|| waker.unpark()));
         }
     };
-    thread::Builder::new().spawn(take_orders).failed_to("start a thread")?;
+    thread::Builder::new().spawn(serve_instructions).failed_to("start a thread")?;
     let mut events: Vec<epoll::Event> = Vec::with_capacity(MAX_EVENTS);
     while !maintenance.is_finished() {
         let next = held(&state).step(events.iter().map(|event| event.data.u64()), since_boot());

@@ -126,7 +126,7 @@ pub(crate) fn names(folder: &Path) -> Result<Vec<String>, Problem> {
 /// Whether a file system is mounted on this folder.
 pub(crate) fn is_mounted(folder: &Path) -> bool {
     let device = |path: &Path| fs::metadata(path).map(|found| found.dev()).ok();
-    device(folder).is_some_and(|other_device| Some(other_device) != folder.parent().and_then(device))
+    device(folder).is_some_and(|folder_device| Some(folder_device) != folder.parent().and_then(device))
 }
 
 /// The bytes that a file takes on its disk.

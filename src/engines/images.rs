@@ -60,7 +60,7 @@ impl<'a> Base<'a> {
         Ok(Self { fingerprint: source.fingerprint(context)?, origin: Origin::Image(source) })
     }
 
-    /// The base of a new volume; `None`: its contents are a snapshot or a small template.
+    /// The base of a new volume; `None` if its contents are a snapshot or a small template.
     pub(crate) fn of_volume(
         source: &VolumeSource<'a>,
         context: &CallContext,

@@ -2,8 +2,8 @@
 //! [`engine_protocol`] over a local socket, and drives engines and stores.
 //!
 //! It knows nothing of the log, and trusts neither its host nor an image nor a snapshot. It can be
-//! killed at any moment: virtual servers run on, and the next service finds them. [`serve`] runs
-//! it, [`Client`] talks to it, and docs/internals/engines.md gives an overview.
+//! killed at any moment: servers run on, and the next service finds them. [`serve`] runs it,
+//! [`Client`] talks to it, and docs/internals/engines.md gives an overview.
 
 #![expect(clippy::disallowed_methods, reason = "this is a shell: it starts programs and uses files")]
 

@@ -18,11 +18,11 @@ const MAX_PROCESSES: u32 = 4 << 20;
 pub(crate) struct Limits {
     pub(crate) memory_bytes: u64,
     pub(crate) swap_bytes: u64,
-    /// The most processes and threads.
+    /// The maximum number of processes and threads.
     pub(crate) processes: u32,
-    /// The most bytes of the server's files.
+    /// The maximum size of the server's files.
     pub(crate) disk_bytes: Option<u64>,
-    /// The most bytes a second that the server reads, and that it writes.
+    /// The maximum number of bytes a second that the server reads, and that it writes.
     pub(crate) io_rate: Option<u64>,
     /// The pool's disks as `major:minor`, if a container's I/O is limited on them.
     pub(crate) devices: Vec<String>,

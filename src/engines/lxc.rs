@@ -319,7 +319,7 @@ impl Guest for Container {
     }
 
     fn kill(&self) -> Result<(), Problem> {
-        // The monitor ends by itself, after it has removed the cgroups and the card.
+        // The monitor ends by itself, after it has removed the cgroups and the NIC.
         let has_ended = wait_for(KILL_TIMEOUT, || {
             if let Some(init) = self.init() {
                 init.kill();

@@ -49,7 +49,7 @@ pub(crate) fn ip(words: &str) -> Result<String, Problem> {
     program::run(program::command("ip").args(words.split(' ')), &CallContext::default())
 }
 
-/// The address that a host takes as a card's gateway.
+/// The address that a host takes as a NIC's gateway.
 fn gateway_address(nic: &NicConfig) -> IpNet {
     let length = match nic.address.contains(&nic.gateway) {
         true => nic.address.prefix_len(),
@@ -59,7 +59,7 @@ fn gateway_address(nic: &NicConfig) -> IpNet {
     IpNet::new(nic.gateway, length).unwrap_or(nic.gateway.into())
 }
 
-/// Gives an interface of the host the address of a card's gateway.
+/// Gives an interface of the host the address of a NIC's gateway.
 pub(crate) fn add_gateway_address(interface: &str, nic: &NicConfig) -> Result<(), Problem> {
     let more = match nic.gateway {
         IpAddr::V6(_) => " nodad",
@@ -80,8 +80,8 @@ fn batch(name: &str, lines: &[String]) -> Result<(), Problem> {
     })
 }
 
-/// The names and MAC addresses of a container's network cards, the primary one first. They are read
-/// over netlink, since the container could fake its own /sys.
+/// The names and MAC addresses of a container's NICs, the primary one first. They are read over
+/// netlink, since the container could fake its own /sys.
 pub(crate) fn nics(names: &NicNames) -> Result<Vec<(String, Mac)>, Problem> {
     let links = netlink::links().failed_to("read the card's MAC address")?;
     let nic = |link: &netlink::Link| Some((names.number_of(&link.name)?, link.mac?));

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::problem::IoContext;
 use crate::records;
 
-/// The file in a guest that lists its former cards. Each line has a name, and then addresses.
+/// The file in a guest that lists its former NICs. Each line has a name, and then addresses.
 pub(crate) const GUEST_FILE: &str = "etc/palisade/interfaces";
 /// The record in a server's folder with the names of its present run.
 const RECORD_FILE: &str = "card-names.json";
@@ -44,9 +44,9 @@ const VIRTUAL: [&str; 21] = [
     "zt",
     "bonding_",
 ];
-/// The starts of the names that are certainly those of cards.
+/// The starts of the names that are certainly those of NICs.
 const PHYSICAL: [&str; 4] = ["en", "em", "eth", "bond"];
-/// What is added to a card's number if another card has taken its usual name.
+/// What is added to a NIC's number if another NIC has taken its usual name.
 const SPARE_OFFSET: u16 = 100;
 
 /// A NIC of the machine from which a container was imported.
@@ -57,7 +57,7 @@ pub(crate) struct FormerNic {
 }
 
 impl FormerNic {
-    /// Reads a [`GUEST_FILE`], which is untrusted. Its first card is the primary one.
+    /// Reads a [`GUEST_FILE`], which is untrusted. Its first NIC is the primary one.
     pub(crate) fn parse_all(text: &str) -> Vec<Self> {
         let mut nics = Vec::<Self>::new();
         for line in text.lines() {
@@ -74,7 +74,7 @@ impl FormerNic {
     }
 }
 
-/// Whether a card can have this name, which then gets into LXC's configuration and into commands.
+/// Whether a NIC can have this name, which then gets into LXC's configuration and into commands.
 fn is_usable(name: &str) -> bool {
     name.len() <= MAX_NAME_BYTES
         && name.starts_with(|first: char| first.is_ascii_alphabetic())
@@ -83,13 +83,13 @@ fn is_usable(name: &str) -> bool {
         && !VIRTUAL.iter().any(|start| name.starts_with(start))
 }
 
-/// The former names by the numbers of the cards that have them. They last for one run.
+/// The former names by the numbers of the NICs that have them. They last for one run.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct NicNames(BTreeMap<u8, String>);
 
 impl NicNames {
-    /// A card gets the name of the former card with its address. With a new address, the primary
-    /// card gets that of the former primary one.
+    /// A NIC gets the name of the former NIC with its address. With a new address, the primary NIC
+    /// gets that of the former primary one.
     pub(crate) fn choose(former: &[FormerNic], definition: &RunConfig) -> Self {
         let addresses = Vec::from_iter(definition.addresses().map(|nic| (nic.number, nic.address.addr())));
         Self::choose_for(former, &addresses)

@@ -6,7 +6,7 @@ use std::io;
 use engine_protocol::format_bytes;
 use log_format::event::{Problem, ProblemCode};
 
-/// Maximum characters of a value that an error quotes.
+/// The maximum number of characters of a value that an error quotes.
 const MAX_QUOTED: usize = 200;
 
 pub(crate) fn invalid(detail: impl Display) -> Problem {

@@ -19,7 +19,7 @@ use crate::context::CallContext;
 use crate::files::{failed, poll_briefly, retry_while_blocked};
 use crate::{background, cgroups, supervisor};
 
-/// Maximum bytes that are read of a program's output or errors.
+/// The maximum number of bytes that are read of a program's output or errors.
 const MAX_OUTPUT: u64 = 16 << 20;
 /// The capacity of a pipe that carries a stream. A large one saves context switches.
 const PIPE_BYTES: usize = 1 << 20;
@@ -45,7 +45,7 @@ pub(crate) fn search_path() -> OsString {
 /// The service's variables that name a proxy, in upper and in lower case.
 pub(crate) fn proxy_variables() -> impl Iterator<Item = (OsString, OsString)> {
     let names = ["HTTPS_PROXY", "HTTP_PROXY", "NO_PROXY"];
-    std::env::vars_os().filter(move |(name, _)| names.iter().any(|other_name| name.eq_ignore_ascii_case(other_name)))
+    std::env::vars_os().filter(move |(name, _)| names.iter().any(|proxy_name| name.eq_ignore_ascii_case(proxy_name)))
 }
 
 /// Whether a program is installed.

@@ -189,7 +189,8 @@ pub(crate) fn launch(
         Some(_) => _ = command.args(["-incoming", "defer", "-S"]),
         None => image::grow(volume, &definition.options)?,
     }
-    // A guest names its cards by their slots, so later devices follow them or have slots of their own.
+    // A guest names its NICs by their slots, so later devices follow them or have slots of their
+    // own.
     command
         .args(uefi::arguments(volume, definition)?)
         .args(cloud_init::arguments(server_dir, volume, definition, &identity)?);
@@ -225,7 +226,7 @@ fn run(command: &mut Command, server_dir: &ServerDir, volume: &Path, is_arriving
     opened.and_then(|()| if is_arriving { Ok(()) } else { go_on() }).inspect_err(|_| drop(machine.kill()))
 }
 
-/// The names of the tap interfaces for all network cards that a machine can have.
+/// The names of the tap interfaces for all NICs that a machine can have.
 fn taps(server_dir: &ServerDir) -> impl Iterator<Item = String> {
     (0..ServerSpec::MAX_NICS).map(|nic| ports::tap_name(&server_dir.name, nic))
 }
@@ -519,7 +520,9 @@ impl Guest for Machine {
         // The nice value counts where there is no cgroup.
         let threads = std::fs::read_dir(self.process.path("task")).into_iter().flatten().flatten();
         let ids = threads.filter_map(|entry| Pid::from_raw(entry.file_name().to_str()?.parse().ok()?));
-        ids.for_each(background::lower_thread);
+        for id in ids {
+            background::lower_thread(id);
+        }
     }
 
     fn load(&self) -> Load {

@@ -14,7 +14,7 @@ use serde::de::DeserializeOwned;
 
 use crate::problem::IoContext;
 
-/// Maximum bytes of a file that is read whole.
+/// The maximum size of a file that is read whole.
 const MAX_BYTES: u64 = 4 << 20;
 /// How many bytes from the end of a log file an error message quotes.
 const TAIL_BYTES: usize = 300;

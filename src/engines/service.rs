@@ -437,7 +437,9 @@ fn guest(server_dir: &ServerDir) -> Option<Box<dyn Guest>> {
 }
 
 fn clean_up(server_dir: &ServerDir) {
-    ENGINES.iter().for_each(|(_, engine)| engine.clean_up(server_dir));
+    for (_, engine) in ENGINES.iter() {
+        engine.clean_up(server_dir);
+    }
 }
 
 fn spawn_background(

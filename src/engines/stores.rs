@@ -125,7 +125,7 @@ pub struct Snapshot {
 pub struct StreamHeader {
     pub server: ServerId,
     pub snapshot: Snapshot,
-    /// The snapshot on which an incremental stream builds; `None`: the stream is a full one.
+    /// The snapshot on which an incremental stream builds; `None` if the stream is a full one.
     pub base: Option<Snapshot>,
 }
 
@@ -244,7 +244,7 @@ pub trait VolumeStore: Send + Sync {
     /// The disk space that the volume uses. Counting may take long on a busy disk.
     fn size(&self, server: ServerId, context: &CallContext) -> Result<VolumeSize, Problem>;
 
-    /// The snapshots of a virtual server, in the order in which they were added to the pool.
+    /// The snapshots of a server, in the order in which they were added to the pool.
     fn snapshots(&self, server: ServerId) -> Result<Vec<Snapshot>, Problem>;
 
     /// The snapshots that can be the base of an incremental stream of `point`, the best first.

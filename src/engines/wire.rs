@@ -12,9 +12,9 @@ use log_format::event::Problem;
 use rustix::fs::{Mode, OFlags};
 use serde::{Deserialize, Serialize};
 
-/// Maximum bytes of a line: the leases of a full host fit several times.
+/// The maximum size of a line: the leases of a full host fit several times.
 pub(crate) const MAX_LINE: u64 = 1 << 20;
-/// Maximum bytes of a reply. The longest lists the manifests of a pool or a repository.
+/// The maximum size of a reply. The longest lists the manifests of a pool or a repository.
 pub(crate) const MAX_REPLY: u64 = 256 << 20;
 /// The buffer size of a socket between a host process and its service, if the system allows it.
 pub(crate) const SOCKET_BYTES: usize = 1 << 20;

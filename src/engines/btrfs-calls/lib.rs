@@ -42,7 +42,9 @@ impl<const BYTES: usize> Argument<BYTES> {
     fn with(fields: &[(usize, &[u8])]) -> Self {
         let mut bytes = [0; BYTES];
         for (offset, field) in fields {
-            bytes.iter_mut().skip(*offset).zip(*field).for_each(|(byte, value)| *byte = *value);
+            for (byte, value) in bytes.iter_mut().skip(*offset).zip(*field) {
+                *byte = *value;
+            }
         }
         Self(bytes)
     }

@@ -5,7 +5,7 @@
 //! ```
 //! Numbers are little-endian. In a beacon, a doubt and a reply, an entry has the network's number
 //! in place of the epoch, and a reply has a host in place of the server. `palisade_lease.c` reads
-//! claims and marked questions, too.
+//! claims and marked ARP requests, too.
 
 use std::hash::Hasher;
 use std::net::{IpAddr, Ipv4Addr};

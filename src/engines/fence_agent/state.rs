@@ -75,7 +75,9 @@ impl State {
     ) -> (bool, Findings) {
         let has_changes = orders.networks != self.orders.networks || classifier.is_some();
         if let Some(classifier) = classifier {
-            self.ports.keys().for_each(|port| drop(classifier.guard_probe(*port)));
+            for port in self.ports.keys() {
+                let _best_effort = classifier.guard_probe(*port);
+            }
             self.classifier = Some(classifier);
         }
         self.ordered_at = now;

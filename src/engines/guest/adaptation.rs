@@ -119,7 +119,9 @@ impl Adaptation<'_> {
         let written = self.attempt("network managers", |adaptation| {
             network::keep_managers_off_nics(adaptation.files, &former)
         })?;
-        written.iter().for_each(|path| self.note(path, "now leaves the interfaces to Palisade"));
+        for path in written.iter() {
+            self.note(path, "now leaves the interfaces to Palisade");
+        }
         adapted::note_accounts(self);
         Ok(found)
     }

@@ -23,7 +23,8 @@ use crate::volume::files::GuestFiles;
 const DRAFT_NAME: &str = ".palisade-new";
 /// The maximum number of entries that are read from one folder.
 const MAX_FOLDER_ENTRIES: usize = 4_096;
-/// The most entries below a folder that are searched, and the largest file that is found.
+/// The maximum number of entries below a folder that are searched, and the largest file that is
+/// found.
 const MAX_SEARCHED_ENTRIES: usize = 50_000;
 const MAX_FOUND_BYTES: u64 = 64 << 10;
 /// The ids that the container's root has on the host.

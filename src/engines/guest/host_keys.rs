@@ -17,7 +17,7 @@ const SETTINGS: &str = "etc/ssh/sshd_config";
 /// cannot generate one, and sshd starts without it.
 const DEFAULT_KEY_FILES: [&str; 2] = ["etc/ssh/ssh_host_ed25519_key", "etc/ssh/ssh_host_ecdsa_key"];
 const DROPBEAR_KEY: &str = "etc/dropbear/dropbear_ed25519_host_key";
-/// The most files of settings that are read, and the most key files that they may name.
+/// The maximum number of files of settings that are read, and of key files that they may name.
 const MAX_SETTINGS_FILES: usize = 64;
 const MAX_CONFIGURED_KEY_FILES: usize = 16;
 /// The position of the private key in the PKCS #8 document of a P-256 key from `ring`.

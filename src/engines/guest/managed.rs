@@ -15,7 +15,8 @@ use crate::records;
 
 /// The name of the record's file in a volume.
 pub(crate) const RECORD_FILE: &str = "written.json";
-/// The most lines of /etc/hosts that a record lists: three old ones and three new ones.
+/// The maximum number of lines of /etc/hosts that a record lists: three old ones and three new
+/// ones.
 const MAX_HOST_LINES: usize = 6;
 
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

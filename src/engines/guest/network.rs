@@ -15,7 +15,7 @@ const FORWARDS_HEADING: &str =
 const NETWORK_MANAGER_FILE: &str = "etc/NetworkManager/conf.d/90-palisade.conf";
 const NETWORK_MANAGER_HEADING: &str = "# Palisade sets the addresses and routes of these cards.\n[keyfile]\n";
 const DHCPCD_FILE: &str = "etc/dhcpcd.conf";
-/// systemd-networkd takes the first file that matches a card, so this one wins over the image's.
+/// systemd-networkd takes the first file that matches a NIC, so this one wins over the image's.
 pub(crate) const NETWORKD_FILE: &str = "etc/systemd/network/00-palisade.network";
 /// The pattern that matches all NICs except those that keep a former name.
 const USUAL_NAMES: &str = "eth*";
@@ -58,7 +58,7 @@ pub(super) fn update_forwards(files: &ConfigFiles, definition: &RunConfig) -> io
     if files.entry(FORWARDS_FILE) == wanted { Ok(()) } else { files.write(FORWARDS_FILE, &wanted, 0o644) }
 }
 
-/// Makes `ifup` give each card its present addresses and default routes.
+/// Makes `ifup` give each NIC its present addresses and default routes.
 pub(super) fn update_ifupdown_hook(
     files: &ConfigFiles,
     definition: &RunConfig,
@@ -85,7 +85,7 @@ pub(super) fn update_ifupdown_hook(
     if files.entry(IFUPDOWN_HOOK) == wanted { Ok(()) } else { files.write(IFUPDOWN_HOOK, &wanted, 0o755) }
 }
 
-/// Keeps NetworkManager, dhcpcd and systemd-networkd from clearing the cards of a new container.
+/// Keeps NetworkManager, dhcpcd and systemd-networkd from clearing the NICs of a new container.
 /// Returns the files that it has written. An image has its file for systemd-networkd already, which
 /// only lacks the former names.
 pub(super) fn keep_managers_off_nics(

@@ -109,8 +109,8 @@ pub(super) fn check_setup(name: &str, setup: &GuestSetup) -> Result<(), Problem>
     Err(invalid(format!("the template {} is no telephone system, so it takes no accounts", quoted(name))))
 }
 
-/// Opens the template's archive, and first builds it if it is missing or old. `None`: the template
-/// is small and has no archive, so [`build`] makes it for each server.
+/// Opens the template's archive, and first builds it if it is missing or old. Returns `None` if the
+/// template is small and has no archive, so [`build`] makes it for each server.
 pub(crate) fn archive(name: &str, cache: &Path, context: &CallContext) -> Result<Option<Archive>, Problem> {
     match Recipe::named(name)?.usable_source()? {
         Source::Host(_) => Ok(None),

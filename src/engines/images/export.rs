@@ -21,7 +21,7 @@ use crate::volume::launch::Launch;
 use crate::volume::root::Root;
 
 const SIGNATURE: &[u8] = b"palisade image 1\n";
-/// Maximum bytes of the preamble's line.
+/// The maximum size of the preamble's line.
 const MAX_PREAMBLE_BYTES: u64 = 1 << 20;
 /// The fastest regular level of zstd.
 const COMPRESSION_LEVEL: i32 = 1;

@@ -8,10 +8,10 @@ use log_format::event::Problem;
 
 use crate::problem::{invalid, quoted};
 
-/// The most changes that are listed, and the most characters of the path of each.
+/// The maximum number of changes that are listed, and of characters of the path of each.
 const MAX_CHANGES: usize = 1_000;
 const MAX_PATH_CHARACTERS: usize = 140;
-/// The most causes of a refusal, and the most entries that are named for each.
+/// The maximum number of causes of a refusal, and of entries that are named for each.
 const MAX_CAUSES: usize = 8;
 const MAX_NAMED_ENTRIES: usize = 3;
 
@@ -111,7 +111,9 @@ mod tests {
             findings.note_change(Path::new(path), change.to_owned());
         }
         assert_eq!(findings.lines(), ["/home/a and files in it: one", "/home/a/z: two", "/home/ab: one"]);
-        (0..MAX_CHANGES).for_each(|number| findings.note_change(Path::new("x"), number.to_string()));
+        for number in 0..MAX_CHANGES {
+            findings.note_change(Path::new("x"), number.to_string());
+        }
         assert_eq!(findings.lines().last().unwrap(), "3 further files were changed in such ways");
     }
 
@@ -119,7 +121,9 @@ mod tests {
     fn a_refusal_names_every_cause() {
         let mut findings = Findings::default();
         assert_eq!(findings.join(Ok(7)), Ok(7));
-        ["a", "b", "c", "d"].iter().for_each(|path| findings.note_refusal(Path::new(path), "one".to_owned()));
+        for path in ["a", "b", "c", "d"].iter() {
+            findings.note_refusal(Path::new(path), "one".to_owned());
+        }
         findings.note_refusal(Path::new("e"), "two".to_owned());
         assert_eq!(
             findings.join::<()>(Err(invalid("no init"))).unwrap_err().detail,

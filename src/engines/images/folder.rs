@@ -25,9 +25,9 @@ use crate::problem::{invalid, quoted};
 use crate::records;
 use crate::volume::root::Access;
 
-/// Maximum bytes of the paths of files with several names, which stay in memory.
+/// The maximum size of the paths of files with several names, which stay in memory.
 const MAX_HARD_LINK_PATH_BYTES: usize = 128 << 20;
-/// The most files with several names that a measurement counts only once.
+/// The maximum number of files with several names that a measurement counts only once.
 const MAX_HARD_LINKED_FILES: usize = 1 << 20;
 /// The file system type that `statfs` returns for FUSE.
 const FUSE_MAGIC: u32 = 0x6573_5546;
@@ -142,9 +142,9 @@ pub(super) fn measure(top: &OwnedFd, context: &CallContext) -> Result<u64, Probl
     walk(top, Path::new(""), context, &mut |&Found { metadata, .. }| {
         if metadata.is_file() && !counted.contains(&metadata.ino()) {
             bytes = bytes.saturating_add(metadata.len());
-            counted.extend(
-                (metadata.nlink() > 1 && counted.len() < MAX_HARD_LINKED_FILES).then(|| metadata.ino()),
-            );
+            if metadata.nlink() > 1 && counted.len() < MAX_HARD_LINKED_FILES {
+                counted.insert(metadata.ino());
+            }
         }
         Ok(())
     })?;

@@ -102,7 +102,9 @@ pub(super) fn hash_folder(
             // Hashing the lists is enough, since they hold the digests of all other files.
             let lists =
                 IMAGE_INDEX_FILES.iter().filter_map(|name| fs::metadata(path.join(&inner).join(name)).ok());
-            lists.for_each(|list| folder::hash_state(&list, hasher));
+            for list in lists {
+                folder::hash_state(&list, hasher);
+            }
             Ok(())
         }
     }

@@ -28,9 +28,9 @@ use crate::volume::accounts::Accounts;
 use crate::volume::files::NOBODY;
 use crate::volume::root::{Access, Root};
 
-/// Maximum bytes of the paths and ACLs of one archive that stay in memory until its end.
+/// The maximum size of the paths and ACLs of one archive that stay in memory until its end.
 const MAX_BYTES_IN_MEMORY: usize = 128 << 20;
-/// The most components that a path in an image may have.
+/// The maximum number of components that a path in an image may have.
 pub(super) const MAX_DEPTH: usize = 128;
 /// A file is written in chunks of this size.
 const CHUNK_BYTES: usize = 256 << 10;

@@ -23,12 +23,12 @@ const MOUNT_SCRIPT: &str = r#"mount --no-mtab --bind "$0" "$1" && shift && exec 
 /// How long a registry may take to answer for a manifest, and for a whole image.
 const MANIFEST_TIMEOUT: &str = "--command-timeout=2m";
 const DOWNLOAD_TIMEOUT: &str = "--command-timeout=6h";
-/// The most characters of skopeo's error that are quoted. Its end has the cause.
+/// The maximum number of characters of skopeo's error that are quoted. Its end has the cause.
 const MAX_REASON_CHARACTERS: usize = 300;
 
 pub(super) fn check(reference: &str) -> Result<(), Problem> {
     let name = reference.strip_prefix(PREFIX).unwrap_or_default();
-    if name.is_empty() || !name.chars().all(|one| one.is_ascii_alphanumeric() || "._-/:@[]".contains(one)) {
+    if name.is_empty() || !name.chars().all(|character| character.is_ascii_alphanumeric() || "._-/:@[]".contains(character)) {
         let reference = quoted(reference);
         return Err(invalid(format!(
             "{reference} is not an image in a registry, such as docker://debian:12"

@@ -14,7 +14,7 @@ use crate::problem::{IoContext, invalid, quoted};
 use crate::records;
 use crate::user::User;
 
-/// Maximum bytes of the text that names a source.
+/// The maximum size of the text that names a source.
 const MAX_TEXT_BYTES: usize = 4 << 10;
 
 /// An image outside the pools.

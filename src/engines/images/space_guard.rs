@@ -59,7 +59,7 @@ impl SpaceGuard {
         self.count(METADATA_BYTES, METADATA_BYTES / 2)
     }
 
-    /// Counts bytes that are about to be written, and fails if the pool has no room for them.
+    /// Counts bytes that are about to be written, and fails if the pool has no space for them.
     pub(crate) fn take(&mut self, bytes: u64) -> io::Result<()> {
         self.count(bytes, bytes)
     }

@@ -19,7 +19,7 @@ use super::attributes::{ACCESS_ACL, DEFAULT_ACL};
 use crate::volume::root::Access;
 
 const BLOCK_BYTES: u64 = 512;
-/// The most extents of one sparse file.
+/// The maximum number of extents of one sparse file.
 pub(super) const MAX_EXTENTS: usize = 1 << 20;
 /// The extended attribute of each kind of ACL, and the key of the PAX record with its text.
 const ACL_KEYS: [(&str, &str); 2] = [(ACCESS_ACL, "SCHILY.acl.access"), (DEFAULT_ACL, "SCHILY.acl.default")];

@@ -31,7 +31,7 @@ use crate::process::Process;
 use crate::volume::files::GuestFiles;
 use crate::{program, records};
 
-/// The most bytes that are read of the log of `lxc-attach`.
+/// The maximum number of bytes that are read of the log of `lxc-attach`.
 const MAX_LOG_BYTES: u64 = 16 << 10;
 
 /// A container whose first process runs.

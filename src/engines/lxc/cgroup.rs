@@ -23,7 +23,8 @@ const MAX_FREEZE_TIME: Duration = Duration::from_secs(10);
 /// The time over which the use of the processor is measured.
 const CPU_SAMPLE_TIME: Duration = Duration::from_millis(250);
 const TOP_PROCESSES: usize = 5;
-/// The most cgroups that one sample reads, since a container can create any number of them.
+/// The maximum number of cgroups that one sample reads, since a container can create any number of
+/// them.
 const MAX_CGROUPS: usize = 1_024;
 const MAX_PROCESSES: usize = 16_384;
 

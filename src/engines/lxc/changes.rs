@@ -39,7 +39,7 @@ const TRANSIENT_PATHS: [&str; 12] = [
 ];
 /// The kernel stamps files by a clock that is up to one tick behind.
 const CLOCK_TICK: Duration = Duration::from_millis(10);
-/// The most levels of folders that are searched. A deeper one counts as changed.
+/// The maximum number of levels of folders that are searched. A deeper one counts as changed.
 const MAX_DEPTH: usize = 128;
 
 pub(crate) struct Watch {

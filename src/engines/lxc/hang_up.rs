@@ -100,7 +100,9 @@ impl CommandProcesses {
             let is_inside = process.read("cgroup").is_some_and(|paths| paths.contains(&self.cgroup));
             if is_same && is_inside && !process.has_ended() {
                 is_any_left = true;
-                signals.iter().for_each(|signal| process.signal(signal.as_raw()));
+                for signal in signals.iter() {
+                    process.signal(signal.as_raw());
+                }
             }
         }
         is_any_left

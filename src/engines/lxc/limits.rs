@@ -20,7 +20,8 @@ use crate::limits::Limits;
 use crate::problem::{IoContext, failed};
 use crate::records::held;
 
-/// The most entries of a hierarchy's top folder that are searched for a controller's file.
+/// The maximum number of entries of a hierarchy's top folder that are searched for a controller's
+/// file.
 const MAX_SEARCHED_ENTRIES: usize = 256;
 const PROCESS_FILE: &str = "pids.max";
 const MEMORY_FILE_V1: &str = "memory.limit_in_bytes";

@@ -1,5 +1,5 @@
-//! Applies new network cards, addresses and options to a running container. Settings that its
-//! administrator added by hand are kept, and so are phone calls on unchanged addresses.
+//! Applies new NICs, addresses and options to a running container. Settings that its administrator
+//! added by hand are kept, and so are phone calls on unchanged addresses.
 
 use std::fs;
 use std::net::IpAddr;
@@ -27,7 +27,7 @@ struct AppliedChange {
     /// The PID of the container's init at the time of the change. A different PID means a reboot
     /// from inside, at which LXC goes back to the original configuration.
     init: u32,
-    /// False while a change is unfinished: the cards exist, but may lack some listed addresses.
+    /// False while a change is unfinished: the NICs exist, but may lack some listed addresses.
     is_done: bool,
     given: LiveSettings,
 }
@@ -85,7 +85,7 @@ impl Container {
             old.addresses.retain(|address| !nic.addresses.contains(address));
             old.addresses.extend(&nic.addresses);
         }
-        // Record the cards now, or each retry of a refused address would replace all cards again.
+        // Record the NICs now, or each retry of a refused address would replace all NICs again.
         note(&then, false)?;
         init.in_network(|| {
             let nics = || then.nics.iter().zip(&wanted.nics);
@@ -123,9 +123,8 @@ impl Container {
         })
     }
 
-    /// Removes and adds network cards, and returns the cards that were kept. Ports are matched with
-    /// cards by order, so cards after a new one are replaced too, and all cards if the counts
-    /// differ.
+    /// Removes and adds NICs, and returns the NICs that were kept. Ports are matched with NICs by
+    /// order, so NICs after a new one are replaced too, and all NICs if the counts differ.
     fn replace_nics(
         &self,
         init: &Process,
@@ -172,7 +171,7 @@ impl Container {
     }
 }
 
-/// Gives a card its addresses, from inside the container's network. For a new card, `old` names no
+/// Gives a NIC its addresses, from inside the container's network. For a new NIC, `old` names no
 /// bridge.
 fn update_addresses(old: &LxcNic, nic: &LxcNic, config: &NicConfig) -> Result<(), Problem> {
     let name = &nic.name;
@@ -196,7 +195,7 @@ fn update_addresses(old: &LxcNic, nic: &LxcNic, config: &NicConfig) -> Result<()
     Ok(())
 }
 
-/// Adds a default route for each gateway that the card did not have before.
+/// Adds a default route for each gateway that the NIC did not have before.
 fn add_default_routes(old: &LxcNic, nic: &LxcNic) -> Result<(), Problem> {
     let mut new = nic.gateways.iter().filter(|gateway| !old.gateways.contains(gateway));
     new.try_for_each(|gateway| set_default_route("replace", nic, *gateway))

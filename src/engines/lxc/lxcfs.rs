@@ -10,7 +10,7 @@ const FOLDER: &str = "/var/lib/lxcfs/proc";
 const FILES: [&str; 6] = ["cpuinfo", "loadavg", "meminfo", "stat", "swaps", "uptime"];
 /// How long lxcfs may take to answer before a container starts without it.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
-/// The most threads that may wait for an lxcfs that hangs.
+/// The maximum number of threads that may wait for an lxcfs that hangs.
 const MAX_WAITING_THREADS: usize = 64;
 
 /// The lines of LXC's configuration that mount the files; none unless lxcfs answers.

@@ -54,7 +54,7 @@ impl Losses {
     fn in_tables(tables: &Tables, given: &[IpNet], names: &NicNames) -> Self {
         let present = local_addresses(&tables.fib_trie, &tables.if_inet6);
         let has_v4 = given.iter().any(|network| network.addr().is_ipv4());
-        // A guest that has switched IPv6 off has not even a link-local address on its cards.
+        // A guest that has switched IPv6 off has not even a link-local address on its NICs.
         let is_nic =
             |line: &str| line.split_whitespace().last().is_some_and(|name| names.number_of(name).is_some());
         let wants_v6 = !has_v4 || tables.if_inet6.lines().any(is_nic);
@@ -207,7 +207,7 @@ mod tests {
         };
         Losses::in_tables(
             &tables,
-            &["10.0.0.7/24", "2001:db8::7/64"].map(|candidate| candidate.parse().unwrap()),
+            &["10.0.0.7/24", "2001:db8::7/64"].map(|text| text.parse().unwrap()),
             &NicNames::default(),
         )
     }

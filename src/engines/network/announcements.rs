@@ -22,14 +22,14 @@ const ROUNDS: usize = 3;
 const ROUND_INTERVAL: Duration = Duration::from_millis(50);
 const RARP_TYPE: [u8; 2] = [0x80, 0x35];
 const RARP_REQUEST: u8 = 3;
-/// The most addresses of a container that are announced. Its root can add any number.
+/// The maximum number of addresses of a container that are announced. Its root can add any number.
 const MAX_ADDRESSES: usize = 16;
 /// The capture only sends, so it gets the smallest snapshot length.
 const FRAME_BYTES: i32 = 64;
 const BUFFER_BYTES: i32 = 4 << 10;
 
-/// Sets the MAC addresses of network cards, and broadcasts from each. With `ndisc_notify` the
-/// kernel also advertises each IPv6 address, even if the MAC address is unchanged.
+/// Sets the MAC addresses of NICs, and broadcasts from each. With `ndisc_notify` the kernel also
+/// advertises each IPv6 address, even if the MAC address is unchanged.
 pub(crate) fn announce_macs(nics: &[(String, Mac)]) -> Result<(), Problem> {
     let mut senders = Vec::new();
     for (name, mac) in nics {

@@ -19,11 +19,13 @@ const OBJECT: &[u8] = include_bytes_aligned!(concat!(env!("OUT_DIR"), "/palisade
 /// This classifier runs after the one for leases, and after the filters that divert the host's own
 /// packets.
 const SLOT: Slot = Slot { name: "palisade_audio", priority: 4 };
-/// The most entries of the map `streams`. A bridged call has eight: four of RTP, and four of RTCP.
+/// The maximum number of entries of the map `streams`. A bridged call has eight: four of RTP, and
+/// four of RTCP.
 const MAX_ENTRIES: u32 = 131_072;
-/// The most entries of one port. Once half of the map is used, ports share the rest equally.
+/// The maximum number of entries of one port. Once half of the map is used, ports share the rest
+/// equally.
 const MAX_OF_A_PORT: u32 = 32_768;
-/// A stream is reported for so long after its last packet, and then forgotten.
+/// A stream is reported for this long after its last packet, and then forgotten.
 const IDLE_MICROS: u64 = 20_000_000;
 
 /// A map from the C struct `key` to the C struct `stream`.
@@ -98,7 +100,9 @@ impl AudioCounters {
                     _ => idle.push(key),
                 }
             }
-            idle.iter().for_each(|key| drop(map.remove(key)));
+            for key in idle.iter() {
+                let _best_effort = map.remove(key);
+            }
         }
         let is_crowded = MAX_ENTRIES / 2 <= held.values().sum();
         let share = MAX_ENTRIES / 2 / u32::try_from(ports.len().max(1)).unwrap_or(u32::MAX);

@@ -99,7 +99,7 @@ fn with_bridge_names<'a>(
     addresses.filter_map(|config| Some((config.bridge.as_deref()?, config)))
 }
 
-/// Makes sure that a card's bridge exists and is up. A bridge that Palisade made also gets the
+/// Makes sure that a NIC's bridge exists and is up. A bridge that Palisade made also gets the
 /// gateway's address.
 fn ensure_bridge(bridge: &str, nic: &NicConfig) -> Result<(), Problem> {
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
@@ -201,7 +201,8 @@ impl<'a> HostNetwork<'a> {
 
     fn uplink(&self) -> Option<Uplink> {
         let bridge = self.link_named(self.bridge).filter(|link| link.kind == "bridge")?;
-        // The bridge of a routed network may have the same link-local gateway as a provider's router.
+        // The bridge of a routed network may have the same link-local gateway as a provider's
+        // router.
         let is_elsewhere =
             |prefix: &Prefix| prefix.link != Some(bridge.number) && !self.range.contains(&self.gateway);
         if self.addresses.iter().any(|prefix| prefix.net.addr() == self.gateway && !is_elsewhere(prefix)) {

@@ -15,12 +15,12 @@ use super::netlink::{self, Link};
 use super::{nftables, ports};
 use crate::problem::{IoContext, failed, missing};
 
-/// The most devices that are listened on. Those that lead outside come first.
+/// The maximum number of devices that are listened on. Those that lead outside come first.
 const MAX_DEVICES: usize = 64;
 /// Buffer sizes: for a request in one frame, and for all requests of one tick.
 const FRAME_BYTES: i32 = 2_048;
 const BUFFER_BYTES: i32 = 1 << 20;
-/// The most frames of a device that one tick reads.
+/// The maximum number of frames of a device that one tick reads.
 const MAX_FRAMES: usize = 4_096;
 /// This many bytes of a token distinguish its request from all others. nftables compares no more at
 /// once.

@@ -31,7 +31,7 @@ const END_TIMEOUT: Duration = Duration::from_secs(10);
 const COMMON_SETTINGS: &str =
     "port=0\nbind-dynamic\nexcept-interface=lo\ndhcp-authoritative\nleasefile-ro\nno-ping\nquiet-dhcp\n";
 
-/// The first IPv4 address of each card that is on a bridge of Palisade's own, or on one that it
+/// The first IPv4 address of each NIC that is on a bridge of Palisade's own, or on one that it
 /// would make.
 fn served(definition: &RunConfig) -> impl Iterator<Item = (&str, &NicConfig)> {
     let first = |nic: &NicConfig| {
@@ -78,7 +78,7 @@ pub(crate) fn follow(directory: &Path, running: impl FnOnce() -> Vec<RunConfig>)
     outcomes.into_iter().collect()
 }
 
-/// The lines for one card. An option without a value keeps dnsmasq from naming itself there.
+/// The lines for one NIC. An option without a value keeps dnsmasq from naming itself there.
 fn settings_of(definition: &RunConfig, nic: &NicConfig) -> String {
     let mac = nic.mac;
     let tag = nic.mac.to_string().replace(':', "");
@@ -98,7 +98,7 @@ fn settings_of(definition: &RunConfig, nic: &NicConfig) -> String {
     )
 }
 
-/// The lines for a card behind a tunnel, and for an address in no subnet of its bridge.
+/// The lines for a NIC behind a tunnel, and for an address in no subnet of its bridge.
 fn link_settings(bridge: &str, nic: &NicConfig) -> String {
     let tag = nic.mac.to_string().replace(':', "");
     let mut lines = tunnels::mtu_of(bridge)

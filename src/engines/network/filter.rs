@@ -5,7 +5,7 @@
 //! server/port-up               the script that sets up a new port
 //! server/lease                 exists while the script must give a port the deadline of a lease
 //! server/ports/settings.json   what the server may send and receive
-//! server/ports/N.sh            the commands and rules for the port of card N
+//! server/ports/N.sh            the commands and rules for the port of NIC N
 //! server/ports/N.port          the name of that port
 //! server/ports/errors          what the script last printed
 //! server/ports/failed          exists while a filter that is needed cannot be loaded
@@ -53,7 +53,7 @@ pub(crate) fn check(definition: &RunConfig) -> Result<(), Problem> {
     }
 }
 
-/// The lines of LXC's configuration that run the script for each card with a bridge.
+/// The lines of LXC's configuration that run the script for each NIC with a bridge.
 pub(crate) fn lxc_lines(name: &str, definition: &RunConfig) -> Vec<String> {
     let bridged = definition.nics().enumerate().filter(|(_, nic)| nic.bridge.is_some());
     bridged
@@ -104,7 +104,7 @@ impl PortFiles<'_> {
         let _noted_at_the_next_repair = if is_true { fs::write(path, "") } else { records::remove(&path) };
     }
 
-    /// Writes the settings, and the script of each card. Unchanged files are left alone.
+    /// Writes the settings, and the script of each NIC. Unchanged files are left alone.
     pub(crate) fn save(self, settings: &Settings, nics: &[PortRules]) -> Result<(), Problem> {
         if !self.0.join(FOLDER).exists() {
             fs::create_dir(self.0.join(FOLDER)).failed_to("make the folder of the server's ports")?;
@@ -135,7 +135,7 @@ impl PortFiles<'_> {
         records::remove(&self.0.join(FOLDER)).failed_to("remove the files of a server's ports")
     }
 
-    /// The numbers of the cards that have a file with this extension.
+    /// The numbers of the NICs that have a file with this extension.
     fn numbers(self, extension: &str) -> Vec<u8> {
         let number = |entry: fs::DirEntry| {
             entry.file_name().to_str()?.strip_suffix(extension)?.strip_suffix('.')?.parse().ok()
@@ -143,7 +143,7 @@ impl PortFiles<'_> {
         fs::read_dir(self.0.join(FOLDER)).into_iter().flatten().flatten().filter_map(number).collect()
     }
 
-    /// The port that was last set up for a card, if it still exists.
+    /// The port that was last set up for a NIC, if it still exists.
     pub(crate) fn port(self, number: u8, links: &[Link]) -> Option<&Link> {
         ports::named(links, fs::read_to_string(self.path(&format!("{number}.port"))).ok()?.trim())
     }
@@ -160,7 +160,7 @@ impl PortFiles<'_> {
         self.numbers("port").into_iter().try_for_each(forget)
     }
 
-    /// Puts the port of a card into a bridge. The port is down until it has its VLAN and its rules.
+    /// Puts the port of a NIC into a bridge. The port is down until it has its VLAN and its rules.
     pub(crate) fn attach(self, number: u8, links: &[Link], port: &Link, bridge: &str) -> Result<(), Problem> {
         if !self.path(&format!("{number}.sh")).exists() {
             return Err(failed(format!(
@@ -184,7 +184,7 @@ impl PortFiles<'_> {
     }
 }
 
-/// The commands that `port-up` runs for a card, with the port's name in `$port`.
+/// The commands that `port-up` runs for a NIC, with the port's name in `$port`.
 fn script(rules: &PortRules) -> String {
     let mut lines = Vec::new();
     if let Some(vlan) = rules.nic.vlan {

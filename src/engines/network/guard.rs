@@ -23,12 +23,13 @@ use crate::records::{self, held};
 /// The file in the service's folder with the last [`Guard`] that has guests.
 const RECORD_FILE: &str = "guard.json";
 const FAMILIES: [Family; 2] = [Family::Ipv4, Family::Ipv6];
-/// The most reports of each kind for one server, which leaves room for those of its port.
+/// The maximum number of reports of each kind for one server, which leaves room for those of its
+/// port.
 const MAX_REPORTED: usize = PacketsFiltered::MAX / 4;
 
 /// Names a dropped packet by its target and port.
 type Describe = fn(IpAddr, u16) -> Filtered;
-/// The most services in use that one answer names.
+/// The maximum number of services in use that one answer names.
 const MAX_IN_USE: usize = 1_024;
 
 /// This service's tables, one for each family.

@@ -68,7 +68,7 @@ impl HostInterface {
             let number = link.number;
             addresses.iter().filter(move |prefix| prefix.link == Some(number)).map(|prefix| prefix.net)
         };
-        let near = |link: &Link| on(link).find(|other_network| other_network.contains(&network.gateway));
+        let near = |link: &Link| on(link).find(|subnet| subnet.contains(&network.gateway));
         let link = match network.vlan {
             Some(_) => links.iter().find(|link| {
                 link.kind == "vlan"
@@ -79,7 +79,7 @@ impl HostInterface {
             None if !bridge.filters_vlans || near(bridge).is_some() => bridge,
             None => return None,
         };
-        let address = near(link).into_iter().chain(on(link)).find_map(|other_network| match other_network.addr() {
+        let address = near(link).into_iter().chain(on(link)).find_map(|subnet| match subnet.addr() {
             IpAddr::V4(address) => Some(address),
             IpAddr::V6(_) => None,
         });

@@ -22,7 +22,7 @@ use crate::records::{self, held};
 /// The files in the service's folder with the networks, and with the commands for `nft`.
 const RECORD_FILE: &str = "nat.json";
 const SCRIPT_FILE: &str = "nat.nft";
-/// The most networks with NAT on one host.
+/// The maximum number of networks with NAT on one host.
 const MAX_NETWORKS: usize = 1_024;
 const IPV4_FORWARDING: &str = "/proc/sys/net/ipv4/ip_forward";
 /// The folder with the IPv6 settings of each interface, and of `all`.
@@ -73,7 +73,7 @@ impl Nat {
         let before = self.recorded();
         let mut networks = before.clone();
         let mut has_nat = false;
-        // Skip isolated cards, as in a test boot: they do not carry their network's NAT setting.
+        // Skip isolated NICs, as in a test boot: they do not carry their network's NAT setting.
         for config in definition.addresses().filter(|config| config.bridge.is_some()) {
             let range = config.address.trunc();
             networks.retain(|other| !range.contains(&other.range) && !other.range.contains(&range));
@@ -200,7 +200,7 @@ fn is_set(path: &str, value: &str) -> bool {
 
 /// Turns on forwarding for IPv6. A host that forwards ignores router advertisements unless
 /// `accept_ra` is 2, and would lose its default route. So the interfaces that accept them get that
-/// value first, except for those on which only virtual servers could send one.
+/// value first, except for those on which only servers could send one.
 fn forward_ipv6() -> Result<(), Problem> {
     let switch = format!("{IPV6_SETTINGS}/all/forwarding");
     if is_set(&switch, "1") {

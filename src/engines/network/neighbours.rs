@@ -38,7 +38,7 @@ const ANSWER_WAIT: Duration = Duration::from_millis(30);
 /// Enough for a neighbour advertisement with a VLAN tag.
 const FRAME_BYTES: i32 = 128;
 const BUFFER_BYTES: i32 = 256 << 10;
-/// The most frames that are read in one round, however busy the network is.
+/// The maximum number of frames that are read in one round, however busy the network is.
 const MAX_FRAMES: usize = 4_096;
 
 /// The engine service's share of the host's budget for ARP.
@@ -105,7 +105,7 @@ pub(crate) fn await_budget() {
     thread::sleep(slot.saturating_sub(since_boot()));
 }
 
-/// The address that a frame answers for, and who has it; `None`: the frame is no answer.
+/// The address that a frame answers for, and who has it; `None` if the frame is no answer.
 pub(crate) fn answer_in(frame: &[u8]) -> Option<(IpAddr, Mac)> {
     let (source, rest) = frame.get(6..)?.split_first_chunk::<6>()?;
     let (kind, payload) = rest.split_first_chunk::<2>()?;

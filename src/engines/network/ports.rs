@@ -1,4 +1,4 @@
-//! Manages ports: the host-side veth and tap interfaces of the servers' network cards.
+//! Manages ports: the host-side veth and tap interfaces of the servers' NICs.
 
 use std::fs::File;
 
@@ -23,13 +23,13 @@ pub(super) const TUNNEL_GROUP: u32 = NetworkRouting::DEVICE_GROUP + 1;
 
 /// The name of the tap interface for the NIC of a virtual machine with this index.
 pub(crate) fn tap_name(machine: &str, index: usize) -> String {
-    // The first card hashes the bare name, to match machines that an earlier version started.
+    // The first NIC hashes the bare name, to match machines that an earlier version started.
     let nic = if index == 0 { machine.to_owned() } else { format!("{machine}/{index}") };
     let hash = ring::digest::digest(&ring::digest::SHA256, nic.as_bytes());
     format!("{}{:.*}", TAP_NAME_FORMAT.0, TAP_NAME_FORMAT.1, HEXLOWER.encode(hash.as_ref()))
 }
 
-/// Gives the container of this process another card, which is down and in no bridge.
+/// Gives the container of this process another NIC, which is down and in no bridge.
 pub(crate) fn add_nic(process: u32, name: &str, nic: &NicConfig, mtu: u32) -> Result<(), Problem> {
     let mut random = [0; VETH_NAME_FORMAT.1 / 2];
     getrandom::fill(&mut random).map_err(|error| failed(format!("cannot draw a port's name: {error}")))?;
@@ -38,7 +38,7 @@ pub(crate) fn add_nic(process: u32, name: &str, nic: &NicConfig, mtu: u32) -> Re
     ip(&format!("link add name {port} type veth peer {inside}")).map(drop)
 }
 
-/// Deletes a port. Deleting a veth also deletes its other end, the container's card.
+/// Deletes a port. Deleting a veth also deletes its other end, the container's NIC.
 pub(crate) fn remove(port: &Link) -> Result<(), Problem> {
     ip(&format!("link delete dev {}", port.name)).map(drop)
 }
@@ -69,7 +69,7 @@ pub(crate) fn named<'a>(links: &'a [Link], name: &str) -> Option<&'a Link> {
 }
 
 /// The ports of the container with this network namespace, oldest first. Only the host's side is
-/// read: the container's root could name any host interface as a card's peer.
+/// read: the container's root could name any host interface as a NIC's peer.
 pub(crate) fn of_namespace<'a>(links: &'a [Link], namespace: &File) -> Result<Vec<&'a Link>, Problem> {
     let number = netlink::namespace_number(namespace).failed_to("look for the server's port")?;
     let leads_there =
@@ -97,7 +97,7 @@ pub(crate) fn unplug(port: &Link) -> Result<(), Problem> {
 
 /// Puts a port into a bridge, and sets it `up` or `down`. A bridge takes the lowest MTU and the
 /// lowest MAC address of its ports, so the port first gets the bridge's MTU and an address above
-/// those of real cards.
+/// those of real NICs.
 pub(crate) fn join(links: &[Link], port: &Link, bridge: &str, state: &str) -> Result<(), Problem> {
     let mut settings = format!("mtu {}", mtu_of(links, bridge)?);
     if let Some(Mac([first, _, _, d, e, f])) = port.mac

@@ -48,7 +48,9 @@ fn script(HiddenResets { macs, closing_ports, seconds }: &HiddenResets) -> Strin
     for mac in macs {
         replace("resetting", mac.to_string(), true);
         replace("closing", mac.to_string(), !closing_ports.is_empty());
-        closing_ports.iter().for_each(|port| replace("ports", format!("{mac} . {port}"), true));
+        for port in closing_ports.iter() {
+            replace("ports", format!("{mac} . {port}"), true);
+        }
     }
     lines.join("; ")
 }

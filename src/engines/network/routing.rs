@@ -32,7 +32,7 @@ use crate::program;
 
 /// How often everything is written again, in case another program has changed a part.
 const REPAIR_INTERVAL: Duration = Duration::from_secs(30);
-/// The most ports of the host's own that are kept out of forwards.
+/// The maximum number of ports of the host's own that are kept out of forwards.
 const MAX_TAKEN_PORTS: usize = 256;
 
 /// What this service has given the kernel.

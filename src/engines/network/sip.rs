@@ -11,7 +11,7 @@ pub(crate) mod route;
 use std::net::SocketAddr;
 
 const RESPONSE_START: &[u8; 8] = b"SIP/2.0 ";
-/// The most characters that are kept of the name of a PBX.
+/// The maximum number of characters that are kept of the name of a PBX.
 const MAX_NAME_CHARACTERS: usize = 80;
 
 /// An OPTIONS request for the server itself, without a user. `id` names its transaction.

@@ -19,8 +19,8 @@ use crate::context::CallContext;
 use crate::problem::{IoContext, failed};
 use crate::program;
 
-/// So many packets are sent between two pauses. That spreads the phones' handshakes, and keeps the
-/// queue short while the gateway's MAC address is unknown.
+/// This many packets are sent between two pauses. That spreads the phones' handshakes, and keeps
+/// the queue short while the gateway's MAC address is unknown.
 const BURST: usize = 20;
 const PAUSE: Duration = Duration::from_millis(20);
 /// How long a machine's stand-in waits for the MAC addresses of its neighbours.

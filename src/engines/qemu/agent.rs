@@ -87,7 +87,7 @@ pub(crate) fn refusal(why: &str) -> Problem {
 /// Whether a program in the guest has opened the agent's port.
 fn is_listening(machine: &Machine) -> Result<bool, Problem> {
     let all = machine.ask("query-chardev", json!({}))?;
-    let port = items(&all).find(|one| one.get("label") == Some(&json!("agent")));
+    let port = items(&all).find(|device| device.get("label") == Some(&json!("agent")));
     Ok(port.is_some_and(|port| port.get("frontend-open") == Some(&json!(true))))
 }
 
@@ -171,7 +171,7 @@ pub(crate) struct CommandExit {
 }
 
 impl CommandExit {
-    /// Reads the answer to `guest-exec-status`; `None`: the command still runs.
+    /// Reads the answer to `guest-exec-status`; `None` if the command still runs.
     pub(crate) fn read(response: &Value) -> Result<Option<Self>, Problem> {
         let is_set = |name| response.get(name) == Some(&json!(true));
         if !is_set("exited") {

@@ -14,7 +14,8 @@ use crate::problem::IoContext;
 use crate::program;
 use crate::stores::{Guid, bitmap_name};
 
-/// The most bitmaps that stay beside a new one. Older ones serve when newer snapshots are removed.
+/// The maximum number of bitmaps that stay beside a new one. Older ones serve when newer snapshots
+/// are removed.
 const MAX_KEPT: usize = 3;
 /// The bytes of the disk for one bit: a cluster of qcow2.
 const GRANULARITY: u64 = 64 << 10;

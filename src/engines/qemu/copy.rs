@@ -28,7 +28,8 @@ pub(super) const DISK_NODE: &str = "disk";
 const JOB: &str = "copy";
 /// The name of the qcow2 file beside the copy.
 const INDEX: &str = "index.qcow2";
-/// The most attempts at a copy. A copy is repeated if the machine starts or stops during it.
+/// The maximum number of attempts at a copy. A copy is repeated if the machine starts or stops
+/// during it.
 const MAX_ATTEMPTS: usize = 4;
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const LOST_BITMAP: &str = "the whole disk was read, since it has no dirty bitmap for an earlier snapshot: \

@@ -233,7 +233,7 @@ fn capabilities(accelerator: Accelerator, context: &CallContext) -> Result<Capab
     let answers = Vec::from_iter(said.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok()));
     let answer = |name: &str| {
         let found = answers.iter().find(|answer| answer.get("id") == Some(&json!(name)));
-        found.and_then(|candidate| candidate.get("return")).ok_or_else(|| failed(format!("QEMU does not answer {name}")))
+        found.and_then(|answer| answer.get("return")).ok_or_else(|| failed(format!("QEMU does not answer {name}")))
     };
     let name = |kind: &Value| Some(kind.get("name")?.as_str()?.to_owned());
     Ok(Capabilities {

@@ -25,7 +25,8 @@ const USERS: u32 = 1 << 20;
 /// The file in a machine's folder with its user, which it has for as long as the folder exists.
 const USER_FILE: &str = "user.json";
 const ROOT_FOLDER: &str = "root";
-/// The most threads and processes in a machine's cgroup. A QEMU with 255 processors has about 350.
+/// The maximum number of threads and processes in a machine's cgroup. A QEMU with 255 processors
+/// has about 350.
 const MAX_PIDS: &str = "2048";
 
 /// Whether a QEMU of ours may run as this user. It is root while it starts.
@@ -104,7 +105,9 @@ mod tests {
     fn machines_whose_names_have_one_hash_get_different_users_and_keep_them() {
         let servers = std::env::temp_dir().join(format!("jail-users-{}", std::process::id()));
         let folders = ["a", "b"].map(|name| servers.join(name));
-        folders.iter().for_each(|folder| fs::create_dir_all(folder).unwrap());
+        for folder in folders.iter() {
+            fs::create_dir_all(folder).unwrap();
+        }
         let users = |name| folders.each_ref().map(|folder| user_of(folder, name).unwrap());
         let first = users("same");
         let again = users("renamed");

@@ -31,7 +31,7 @@ impl Job {
     }
 
     pub(super) fn is(&self, status: &str) -> bool {
-        self.0.get("status").is_some_and(|candidate| candidate == status)
+        self.0.get("status").is_some_and(|actual| actual == status)
     }
 
     /// The bytes that are done, and the total that QEMU knows so far.

@@ -29,7 +29,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const PAUSE_MILLIS: (u64, u64) = (10, 2_000);
 const PASSES_PER_DOUBLING: u64 = 3;
 const MAX_PASSES: u64 = 40;
-/// A move is given up when its machine has stood still for so long.
+/// A move is given up when its machine has stood still for this long.
 const MAX_PAUSE: Duration = Duration::from_secs(20);
 /// A mirror is given up when it has copied this many times the disk's size, and a gigabyte more.
 const MAX_DISK_COPIES: u64 = 3;

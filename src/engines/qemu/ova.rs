@@ -14,7 +14,7 @@ use crate::context::CallContext;
 use crate::problem::{invalid, quoted};
 use crate::records;
 
-/// The most members: a disk of 8 TiB in the usual pieces of 2 GiB.
+/// The maximum number of members: a disk of 8 TiB in the usual pieces of 2 GiB.
 const MAX_MEMBERS: usize = 4_096;
 const CHUNK_BYTES: u64 = 1 << 20;
 const DISK_EXTENSIONS: [&str; 5] = [".vmdk", ".vhdx", ".qcow2", ".img", ".raw"];
@@ -171,7 +171,7 @@ impl<R: Read + Seek> Ova<'_, R> {
             let name = file_name(name);
             let digits = digits.trim().trim_start_matches('=').trim().to_lowercase();
             let algorithms = [&SHA1_FOR_LEGACY_USE_ONLY, &SHA256, &SHA512];
-            let algorithm = algorithms.into_iter().find(|one| one.output_len() * 2 == digits.len()).ok_or_else(|| {
+            let algorithm = algorithms.into_iter().find(|algorithm| algorithm.output_len() * 2 == digits.len()).ok_or_else(|| {
                 invalid(format!("line {number} of the OVA's manifest {shown} is not like SHA256(disk1.vmdk)= DIGITS; {AGAIN}"))
             })?;
             if !verified.insert((name, digits.clone())) {

@@ -22,7 +22,8 @@ use crate::wire::{MAX_LINE, ShortPath};
 
 /// The name of the QMP socket in a machine's folder.
 pub(super) const SOCKET: &str = "qmp.sock";
-/// The most QMP events that are skipped while waiting for an answer. A guest can cause events.
+/// The maximum number of QMP events that are skipped while waiting for an answer. A guest can cause
+/// events.
 const MAX_EVENTS: usize = 1_000;
 
 pub(super) struct Qmp {

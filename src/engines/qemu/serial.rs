@@ -47,7 +47,7 @@ pub(super) fn recover(machine: &Machine) {
     let all = machine.ask("query-chardev", json!({})).unwrap_or_default();
     let is_ring = |one: &Value| one.get("filename").is_some_and(|name| name == "ringbuf");
     let mut consoles =
-        all.as_array().into_iter().flatten().filter(|one| one.get("label") == Some(&json!("console")));
+        all.as_array().into_iter().flatten().filter(|device| device.get("label") == Some(&json!("console")));
     if consoles.any(|console| !is_ring(console)) {
         let _left_for_the_next_session = machine.ask("chardev-change", ring_buffer());
     }

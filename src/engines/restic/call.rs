@@ -60,7 +60,7 @@ struct Running(Child);
 
 /// One of restic's outputs.
 struct Lines {
-    /// `None`: the output has ended.
+    /// `None` if the output has ended.
     pipe: Option<File>,
     unfinished: Vec<u8>,
     total_bytes: u64,

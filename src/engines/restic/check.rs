@@ -24,7 +24,8 @@ use crate::records;
 
 /// One kind of damage can hide another: a bad index, then a lost pack, then a changed one.
 const MAX_REPAIRS: usize = 3;
-/// The most changed files that one repair handles. restic keeps a copy of each pack in memory.
+/// The maximum number of changed files that one repair handles. restic keeps a copy of each pack in
+/// memory.
 const MAX_CHANGED_FILES: usize = 64;
 /// The subfolder of a repository that gets the changed files which restic cannot remove.
 const DAMAGED_FOLDER: &str = "damaged";

@@ -13,7 +13,7 @@ use super::sandbox;
 use crate::problem::{invalid, quoted};
 
 const MAX_LOCATION_BYTES: usize = 1_024;
-/// The most bytes of a password or a variable: enough for a chain of certificates.
+/// The maximum size of a password or a variable: enough for a chain of certificates.
 const MAX_VALUE_BYTES: usize = 32 << 10;
 const S3_KEY: &str = "AWS_ACCESS_KEY_ID";
 const S3_SECRET: &str = "AWS_SECRET_ACCESS_KEY";

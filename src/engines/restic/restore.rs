@@ -22,9 +22,10 @@ use crate::{program, records};
 
 /// The owner that a container sees on a file of the host's root.
 const UNKNOWN_ID: u32 = 65_534;
-/// The most files beside a container's root folder or a machine's disk.
+/// The maximum number of files beside a container's root folder or a machine's disk.
 const MAX_TOP_FILES: usize = 32;
-/// The most links that are followed on the way to one file. Each costs two calls of restic.
+/// The maximum number of links that are followed on the way to one file. Each costs two calls of
+/// restic.
 const MAX_LINKS: usize = 8;
 
 /// A line of `restic ls --json`.

@@ -19,7 +19,7 @@ use crate::problem::{IoContext, invalid};
 const STATE_TAG: &str = "palisade-state";
 /// Which states of one cluster are kept.
 const RETENTION: [&str; 2] = ["--keep-last=3", "--keep-within=14d"];
-/// The most bytes of a state's first line, whose last word is the cluster's id.
+/// The maximum size of a state's first line, whose last word is the cluster's id.
 const MAX_HEADING_BYTES: u64 = 128;
 
 impl Repository<'_> {

@@ -9,7 +9,7 @@ use super::call::Call;
 use super::failure::{Cause, Failure};
 use super::snapshots::{Backup, Listing, TAG};
 
-/// The most snapshots that one call removes, so that their ids fit on a command line.
+/// The maximum number of snapshots that one call removes, so that their ids fit on a command line.
 const MAX_FORGOTTEN_PER_CALL: usize = 4_096;
 
 impl Repository<'_> {

@@ -36,9 +36,10 @@ pub(super) fn exec(server_dir: &ServerDir, exec: &Exec, mut session: &Session) -
     };
     let mut words = Vec::new();
     words.extend(exec.user.iter().flat_map(|user| ["runuser", "-u", user, "--"]));
-    words.extend(
-        (!exec.env.is_empty()).then_some("env").into_iter().chain(exec.env.iter().map(String::as_str)),
-    );
+    if !exec.env.is_empty() {
+        words.push("env");
+        words.extend(exec.env.iter().map(String::as_str));
+    }
     words.extend(exec.command.iter().map(String::as_str));
     let CommandExit { code, output, errors, is_cut } =
         run(&agent, &words, input.as_deref().unwrap_or_default(), session)?;

@@ -28,10 +28,10 @@ const HOST_WAIT: Duration = Duration::from_secs(20);
 /// The pause between two attempts to start servers. A pool or a bridge may come late.
 const RETRY_DELAY: Duration = Duration::from_secs(15);
 /// How long the host's report that another host answers stays valid.
-const HEARD_WITHIN: Duration = Duration::from_secs(10);
-/// The most servers in the list: all of a cluster.
+const PEER_REPORT_VALIDITY: Duration = Duration::from_secs(10);
+/// The maximum number of servers in the list: all of a cluster.
 const MAX_SERVERS: usize = 4_096;
-/// The most servers that start at once.
+/// The maximum number of servers that start at once.
 const MAX_STARTS: usize = 8;
 
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -109,8 +109,8 @@ impl Service {
             AloneRequest::Run { with_copies, is_trial } => {
                 let Saved { mut startable, borrowed } = held(&self.alone.saved).clone();
                 // A server that was borrowed before goes on with the volume that it has here.
-                startable.retain(|other_startable| borrowed.iter().all(|its| its.epoch_token.server != other_startable.epoch_token.server));
-                startable.retain(|other_startable| with_copies || !matches!(other_startable.exclusivity, Exclusivity::Standby(..)));
+                startable.retain(|candidate| borrowed.iter().all(|borrowed_server| borrowed_server.epoch_token.server != candidate.epoch_token.server));
+                startable.retain(|candidate| with_copies || !matches!(candidate.exclusivity, Exclusivity::Standby(..)));
                 startable.extend(borrowed);
                 Ok(EngineResponse::Alone(self.start_all(&startable, is_trial)))
             }
@@ -138,7 +138,7 @@ impl Service {
 
     fn check_holder(&self, server: &Startable) -> Result<(), Problem> {
         let Exclusivity::Standby(holder, _) = server.exclusivity else { return Ok(()) };
-        let host = held(&self.alone.host).clone().filter(|(at, _)| since_boot() < *at + HEARD_WITHIN);
+        let host = held(&self.alone.host).clone().filter(|(at, _)| since_boot() < *at + PEER_REPORT_VALIDITY);
         if host.is_some_and(|(_, heard)| heard.contains(&holder)) && !self.alone.is_borrowed(server.epoch_token.server)
         {
             return Err(Problem::new(ProblemCode::Fenced, "its own host answers"));

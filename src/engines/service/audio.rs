@@ -56,7 +56,9 @@ impl Service {
                     .or_else(|error| if has_gone(&error) { Ok(()) } else { Err(error) });
                 outcome.failed_to("attach the classifier for audio")?;
             }
-            attached.keys().filter(|port| !found.contains_key(port)).for_each(|port| counters.detach(*port));
+            for port in attached.keys().filter(|port| !found.contains_key(port)) {
+                counters.detach(*port);
+            }
             *attached = found;
             *matched = if is_whole { present } else { Default::default() };
         }

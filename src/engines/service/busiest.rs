@@ -17,7 +17,7 @@ use crate::process::{Process, Stat, TICK_MILLIS, millis, wait_for};
 use crate::records::held;
 
 const TOP_PROCESSES: usize = 5;
-/// The most processes that one scan reads.
+/// The maximum number of processes that one scan reads.
 const MAX_PROCESSES: usize = 131_072;
 /// The time over which the use of the processor is measured.
 const CPU_SAMPLE_TIME: Duration = Duration::from_millis(500);

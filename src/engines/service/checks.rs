@@ -20,14 +20,14 @@ use crate::problem::{invalid, quoted};
 
 const MAX_GRACE_SECONDS: u32 = 600;
 const MEMORY_BYTES: std::ops::RangeInclusive<u64> = 4 << 20..=64 << 40;
-/// The most characters in a host name: the limit of DNS for one label.
+/// The maximum number of characters in a host name: the limit of DNS for one label.
 const MAX_HOST_NAME: usize = 63;
-/// The most characters that Linux allows in an interface name.
+/// The maximum number of characters that Linux allows in an interface name.
 const MAX_INTERFACE_NAME: usize = 15;
 const MAX_NAME_SERVERS: usize = 128;
 const MAX_HEALTH_CHECKS: usize = 4_096;
 const MAX_GATEWAYS: usize = 16_384;
-/// The most bytes in the source of an image: the limit of Linux for a path.
+/// The maximum size of the source of an image: the limit of Linux for a path.
 const MAX_SOURCE_BYTES: usize = 4_096;
 
 pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {

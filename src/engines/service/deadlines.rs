@@ -35,7 +35,7 @@ use crate::records::{self, held};
 const HOOK_FILE: &str = "lease";
 /// The file in the service's folder with the boot's id, and the numbers of its classifier.
 const CLASSIFIER_FILE: &str = "classifier.json";
-/// The most ports with a deadline: many times those of a full host.
+/// The maximum number of ports with a deadline: many times those of a full host.
 const MAX_PORTS: u32 = 16_384;
 /// How long after a failure the classifier is not loaded again.
 const RETRY_DELAY: Duration = Duration::from_secs(60);
@@ -169,8 +169,12 @@ impl Deadlines {
         let is_done = |port: &u32, server: &mut ServerId| {
             !present.contains(port) || (!wanted.contains_key(server) && deadline::detach(*port).is_ok())
         };
-        attached.extract_if(.., is_done).for_each(|(port, _)| classifier.forget(port));
-        known.into_iter().filter(|port| !present.contains(port)).for_each(|port| classifier.forget(port));
+        for (port, _) in attached.extract_if(.., is_done) {
+            classifier.forget(port);
+        }
+        for port in known.into_iter().filter(|port| !present.contains(port)) {
+            classifier.forget(port);
+        }
         classifier.keep_fenced(|server| wanted.get(&server).is_some_and(|deadline| deadline.fenced_server.is_some()));
         let mut outcome = Ok(());
         for (server, end) in wanted {
@@ -243,7 +247,9 @@ impl Deadlines {
             for port in ports_of(server_dir, &links) {
                 deadline::detach(port.number).failed_to("remove the deadline of a port")?;
                 state.attached.remove(&port.number);
-                state.classifier.iter_mut().for_each(|classifier| classifier.forget(port.number));
+                if let Some(classifier) = &mut state.classifier {
+                    classifier.forget(port.number);
+                }
             }
         }
         Ok(())

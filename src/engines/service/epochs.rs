@@ -121,7 +121,8 @@ impl Epochs {
         self.change(epoch_token, note).map(drop)
     }
 
-    /// Refuses late requests of a move within this host. `None`: its second volume is gone already.
+    /// Refuses late requests of a move within this host. Returns `None` if its second volume is
+    /// gone already.
     pub(super) fn admit_drop(&self, epoch_token: EpochToken) -> Result<Option<Record>, Problem> {
         let record = self.change(self.after(epoch_token)?, |_| Ok(()))?;
         Ok((record.dropped < Some(epoch_token.epoch)).then_some(record))

@@ -22,11 +22,11 @@ use crate::records::{self, held};
 const FILE: &str = "fence-orders.json";
 /// How often the service checks the agent while the host sends no orders.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// After so long without orders, the service repeats the last ones.
+/// After this long without orders, the service repeats the last ones.
 const REPEAT_AFTER: Duration = Duration::from_secs(3);
 /// How long a new agent may take to answer.
 const START_TIMEOUT: Duration = Duration::from_secs(5);
-/// An agent that has let so many orders in a row time out is replaced.
+/// An agent that has let this many orders in a row time out is replaced.
 const MAX_TIMEOUTS: u8 = 3;
 
 pub(super) struct FenceAgent {
@@ -83,13 +83,13 @@ impl Service {
         // After an upgrade, a service that was not restarted can only start the new program.
         let is_current =
             fs::metadata(&agent.program.0).is_ok_and(|file| ProgramFile::of(&file) == agent.program.1);
-        let is_outdated = answer.as_ref().is_ok_and(|other_answer| is_current && other_answer.program != agent.program.1);
+        let is_outdated = answer.as_ref().is_ok_and(|answer| is_current && answer.program != agent.program.1);
         if is_outdated || (answer.is_err() && !is_slow) || MAX_TIMEOUTS <= *timeouts {
             *timeouts = 0;
             agent.start(directory)?;
             wait_for(START_TIMEOUT, || {
                 answer = fence_agent::instruct(directory, &instruction);
-                answer.as_ref().is_ok_and(|other_answer| !is_outdated || other_answer.program == agent.program.1)
+                answer.as_ref().is_ok_and(|answer| !is_outdated || answer.program == agent.program.1)
             });
         }
         answer
@@ -103,7 +103,7 @@ impl Service {
         loop {
             thread::sleep(POLL_INTERVAL);
             let Some((mut orders, at)) = held(&self.fence_agent.orders).clone() else { continue };
-            // Only a host that follows the log knows whether a takeover is still at work.
+            // Only a host that follows the log knows whether a takeover is still in progress.
             orders.watched.retain(|watched| watched.mode == WatchMode::Replace);
             if at + REPEAT_AFTER <= since_boot()
                 && self.deadlines.has_fenced_ports()

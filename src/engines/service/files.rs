@@ -33,9 +33,9 @@ use crate::lxc::attach::RunningContainer;
 use crate::problem::{failed, invalid, missing, quoted};
 use crate::volume::files::GuestFiles;
 
-/// The most bytes of a path, as in Linux.
+/// The maximum size of a path, as in Linux.
 const MAX_PATH_BYTES: usize = 4_095;
-/// The most levels of folders in a copy.
+/// The maximum number of levels of folders in a copy.
 const MAX_DEPTH: usize = 100;
 const MACHINES_NOT_SUPPORTED: &str = "single files cannot be read from a snapshot or backup of a virtual \
     machine; restore it as another server, and copy them from there";

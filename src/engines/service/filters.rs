@@ -53,7 +53,7 @@ impl Drop for Starting<'_> {
     }
 }
 
-/// A server with the rules of its cards.
+/// A server with the rules of its NICs.
 struct FilteredServer {
     server_dir: ServerDir,
     settings: Settings,

@@ -20,7 +20,7 @@ use crate::problem::IoContext;
 use crate::records::held;
 use crate::{console, lxc};
 
-/// A monitor runs at full speed again when it has not filled a file for so long.
+/// A monitor runs at full speed again when it has not filled a file for this long.
 const CALM_AFTER: Duration = Duration::from_secs(5);
 const CHECK_INTERVAL: Timespec = Timespec { tv_sec: 1, tv_nsec: 0 };
 

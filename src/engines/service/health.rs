@@ -18,7 +18,7 @@ use crate::qemu::{identity, iso};
 use crate::stores::SPARE_BYTES;
 use crate::{lxc, records};
 
-/// The file that lists a running server's bridges, one line for each card. It is empty during a
+/// The file that lists a running server's bridges, one line for each NIC. It is empty during a
 /// start and for a server without bridges. A server that an earlier version started has no such
 /// file.
 const BRIDGES_FILE: &str = "bridge";
@@ -129,7 +129,7 @@ impl Service {
         if !guest.has_live_changes(definition) {
             return Ok(());
         }
-        // A machine keeps the cards that it was started with.
+        // A machine keeps the NICs that it was started with.
         if definition.engine == EngineKind::Qemu {
             return guest.reconfigure(definition);
         }
@@ -190,7 +190,7 @@ fn restore_mac(server_dir: &ServerDir, guest: &dyn Guest) -> Result<(), Problem>
 }
 
 /// Reattaches a server's ports to their bridges. The recorded bridges are used, not those of
-/// `definition`, since a virtual machine keeps the cards that it was started with.
+/// `definition`, since a virtual machine keeps the NICs that it was started with.
 fn plug_in(server_dir: &ServerDir, guest: &dyn Guest, definition: &RunConfig) -> Result<(), Problem> {
     let links = || netlink::links().failed_to("list the host's interfaces");
     let before = links()?;

@@ -43,7 +43,7 @@ const LINK_TIMEOUT: Duration = Duration::from_millis(600);
 const GATEWAY_TIMEOUT: Duration = Duration::from_millis(2_500);
 /// How long a command may take.
 const COMMAND_TIMEOUT: Timespec = Timespec { tv_sec: 3, tv_nsec: 0 };
-/// The most commands that run at once.
+/// The maximum number of commands that run at once.
 const MAX_COMMANDS: usize = 128;
 
 /// The servers in which a command runs, or is being killed.
@@ -265,13 +265,13 @@ pub(super) fn route_inside(process: &Arc<OwnedFd>, nic: Option<&NicConfig>) -> S
     SipRoute { network: Arc::clone(process), from: address, to: address }
 }
 
-/// Whether a container has asked for the MAC address of a card's gateway, and has had no answer.
+/// Whether a container has asked for the MAC address of a NIC's gateway, and has had no answer.
 pub(super) fn misses_gateway(process: &Arc<OwnedFd>, nic: &NicConfig) -> bool {
     let unanswered = route_inside(process, Some(nic)).enter(netlink::unanswered_neighbours);
     unanswered.is_ok_and(|listed| listed.is_ok_and(|all| all.contains(&nic.gateway)))
 }
 
-/// Whether the calling thread's namespace knows the MAC address of a card's gateway, or learns it.
+/// Whether the calling thread's namespace knows the MAC address of a NIC's gateway, or learns it.
 fn resolve_gateway(nic: &NicConfig, interface: &str) -> HealthCheckResult {
     let is_known = || netlink::neighbours().is_ok_and(|all| all.iter().any(|(address, _)| *address == nic.gateway));
     let resolve = format!("neighbour replace {} dev {interface} nud none use", nic.gateway);

@@ -28,7 +28,7 @@ const DEFAULT_LIMIT_SECONDS: u32 = 30;
 const LIMIT_FILE: &str = "snapshot-hook-seconds";
 /// How many bytes from the end of a failed hook's output are added to the server's output.
 const KEPT_BYTES: usize = 4_096;
-/// The most bytes that are read from a hook's output at once.
+/// The maximum number of bytes that are read from a hook's output at once.
 const CHUNK_BYTES: u64 = 1 << 20;
 /// How often a running hook is checked for a cancelled request and for its time limit.
 const CHECK_INTERVAL: Timespec = Timespec { tv_sec: 0, tv_nsec: 100_000_000 };

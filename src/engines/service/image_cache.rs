@@ -20,7 +20,7 @@ use crate::problem::IoContext;
 
 /// The subfolder of the service's cache that has a folder of records for each pool.
 const RECORDS_FOLDER: &str = "unpacked";
-/// The most entries that a pool keeps.
+/// The maximum number of entries that a pool keeps.
 const MAX_ENTRIES: usize = 8;
 /// An entry that no new server has used for this long is evicted.
 const MAX_IDLE_TIME: Duration = Duration::from_secs(14 * 24 * 3_600);
@@ -54,7 +54,7 @@ impl Service {
         store.draft_from_image(server, image.snapshot(), context)
     }
 
-    /// Calls `create`. If the pool lacks room, it empties the pool's cache and calls `create`
+    /// Calls `create`. If the pool lacks space, it empties the pool's cache and calls `create`
     /// again. When it fails, the space of what `create` has removed is free again.
     pub(super) fn with_space<T>(
         &self,

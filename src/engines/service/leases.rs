@@ -22,7 +22,7 @@ use crate::problem::{IoContext, invalid};
 use crate::process::since_boot;
 use crate::records::{self, held};
 
-/// The most leases that the service keeps: many times the servers of a full host.
+/// The maximum number of leases that the service keeps: many times the servers of a full host.
 const MAX_LEASES: usize = 8_192;
 const GRACE_PERIODS_FILE: &str = "leased.json";
 const EXPIRY_TIMES_FILE: &str = "lease-ends.json";
@@ -98,7 +98,7 @@ pub(super) fn boot_id() -> Result<String, Problem> {
 pub(super) fn saved_deadline(directory: &Path, server: ServerId) -> Result<Option<Deadline>, Problem> {
     let times = ExpiryTimes::read(directory, &boot_id()?)?;
     let end = times.ends.iter().find_map(|(leased, end)| (*leased == server).then_some(*end));
-    let fenced_server = times.fenced.into_iter().find(|other_server| other_server.server == server);
+    let fenced_server = times.fenced.into_iter().find(|fenced| fenced.server == server);
     if !times.unplugs.contains(&server) {
     return Ok(None);
     }
@@ -203,7 +203,9 @@ impl Leases {
     pub(super) fn end_all(&self) {
         let mut table = held(&self.current);
         let now = since_boot();
-        table.leases.values_mut().for_each(|lease| lease.end = lease.end.min(now));
+        for lease in table.leases.values_mut() {
+            lease.end = lease.end.min(now);
+        }
         table.fenced.clear();
         table.sequence = now;
         table.revision = table.revision + 1;

@@ -79,7 +79,9 @@ impl Service {
             let now = Instant::now();
             if next_check <= now {
                 let runs = self.runs.live();
-                runs.iter().for_each(|(server, run)| self.check_freeze(*server, run));
+                for (server, run) in runs.iter() {
+                    self.check_freeze(*server, run);
+                }
                 self.private_links.keep_only(&runs);
                 self.check_traffic.keep_only(&runs);
                 next_check = now + CHECK_INTERVAL;
@@ -102,7 +104,9 @@ impl Service {
     fn record_unwatched_runs(&self) {
         let live = self.runs.live();
         let unwatched = self.server_dirs.all().into_iter().filter(|server_dir| !live.contains_key(&server_dir.server));
-        unwatched.for_each(|server_dir| self.record_run(server_dir.server));
+        for server_dir in unwatched {
+            self.record_run(server_dir.server);
+        }
     }
 
     fn check_freeze(&self, server: ServerId, run: &LiveRun) {

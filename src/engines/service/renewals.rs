@@ -20,9 +20,10 @@ const MAX_AHEAD: Duration = Duration::from_secs(25 * 3_600);
 /// How long the extension of leases waits for the disk. A stale end on disk is safe, since it is
 /// earlier than the real one.
 const SAVE_TIMEOUT: Duration = Duration::from_millis(250);
-/// The most saves in the background: one that writes, and one that will write the newest ends.
+/// The maximum number of saves in the background: one that writes, and one that will write the
+/// newest ends.
 const MAX_SAVES: usize = 2;
-/// The most threads that announce the servers of one request.
+/// The maximum number of threads that announce the servers of one request.
 const MAX_ANNOUNCERS: usize = 16;
 
 #[derive(Default)]
@@ -106,7 +107,9 @@ impl Service {
             change.revoked.contains(server) || change.renewed.iter().any(|(named, _)| named == server)
         };
         let unnamed = self.leases.expired().into_iter().filter(|server| !is_named(server));
-        unnamed.filter(|server| self.epochs.is_wiped(*server)).for_each(|server| self.leases.forget_if_expired(server));
+        for server in unnamed.filter(|server| self.epochs.is_wiped(*server)) {
+            self.leases.forget_if_expired(server);
+        }
     }
 
     fn save_leases(self: &Arc<Self>) -> Result<(), Problem> {

@@ -116,7 +116,8 @@ impl Service {
         self.make_volume(epoch_token, pool, &draft, &source, context)
     }
 
-    /// Finds a backup that is to replace a volume. It needs room beside the snapshot of the old data.
+    /// Finds a backup that is to replace a volume. It needs space beside the snapshot of the old
+    /// data.
     fn replacing_backup(
         &self,
         repository: &Repository<'_>,

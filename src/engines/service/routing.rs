@@ -57,8 +57,8 @@ impl Router {
         held(&self.wanted).clone()
     }
 
-    /// The addresses of servers whose packets may pass this host: those with forwards that it holds,
-    /// and the routed ranges.
+    /// The addresses of servers whose packets may pass this host: those with forwards that it
+    /// holds, and the routed ranges.
     pub(super) fn passed_addresses(&self) -> Vec<ipnet::IpNet> {
         let Some(routing) = self.wanted() else { return Vec::new() };
         let routed = routing.networks.iter().filter(|network| network.is_routed).map(|network| network.range);

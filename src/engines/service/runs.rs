@@ -34,7 +34,7 @@ use crate::{console, lxc};
 
 /// The file in a server's folder that holds the boot's id and the server's [`History`].
 const FILE: &str = "runs.json";
-/// The most ends that one wait returns.
+/// The maximum number of ends that one wait returns.
 const MAX_EVENTS: usize = 64;
 /// How long the end of a machine waits for the last events of QEMU.
 const LAST_EVENTS_TIMEOUT: Duration = Duration::from_secs(1);
@@ -295,7 +295,7 @@ impl Runs {
     /// Changes a server's entry, unless that is no longer about the process of `run`.
     fn edit_run(&self, server: ServerId, run: Run, change: impl FnOnce(&mut Entry)) {
         let mut table = held(&self.table);
-        let is_same = |entry: &&mut Entry| entry.history.run.is_some_and(|other_run| other_run.process == run.process);
+        let is_same = |entry: &&mut Entry| entry.history.run.is_some_and(|recorded| recorded.process == run.process);
         if let Some(entry) = table.get_mut(&server).filter(is_same) {
             change(entry);
         }

@@ -18,7 +18,7 @@ use crate::qemu::serial::Line;
 /// Ctrl-], with which a user leaves.
 const ESCAPE: u8 = 0x1d;
 const GREETING: &[u8] = b"This is the serial console. Press Enter for a prompt, and Ctrl-] to leave.\r\n";
-/// After the end of its input a session goes on until the machine has been silent for so long.
+/// After the end of its input a session goes on until the machine has been silent for this long.
 const SILENCE: Duration = Duration::from_secs(2);
 /// How long a write waits for a guest that reads nothing. The session ends then.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);

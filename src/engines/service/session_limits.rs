@@ -10,13 +10,14 @@ use log_format::ids::ServerId;
 use crate::problem::failed;
 use crate::records::held;
 
-/// The most sessions in one server.
+/// The maximum number of sessions in one server.
 const MAX_SESSIONS_PER_SERVER: usize = 16;
-/// The most sessions in all servers. Each needs up to eight of the service's descriptors.
+/// The maximum number of sessions in all servers. Each needs up to eight of the service's
+/// descriptors.
 const MAX_SESSIONS_IN_ALL_SERVERS: usize = 64;
-/// The most sessions for SIP reports. A host needs one.
+/// The maximum number of sessions for SIP reports. A host needs one.
 const MAX_SIP_REPORT_SESSIONS: usize = 4;
-/// The most images that are sent or received at once.
+/// The maximum number of images that are sent or received at once.
 const MAX_IMAGE_COPIES: usize = 32;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

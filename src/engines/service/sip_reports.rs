@@ -33,9 +33,9 @@ const BUDGET_BYTES: usize = 100 << 10;
 const MIN_REPORT_COST: usize = 512;
 /// The bytes that a skipped datagram takes from the budget.
 const SKIPPED_DATAGRAM_COST: usize = 64;
-/// The most reports that wait for the host. Further ones are dropped.
+/// The maximum number of reports that wait for the host. Further ones are dropped.
 const MAX_WAITING: usize = 1_024;
-/// The most bytes of a UDP datagram.
+/// The maximum size of a UDP datagram.
 const MAX_DATAGRAM: usize = 65_535;
 /// The HEP chunk that says "sent over UDP", and the offset at which Asterisk and Kamailio put it.
 const HEP_UDP_CHUNK: (usize, [u8; 7]) = (13, [0, 0, 0, 2, 0, 7, 17]);
@@ -86,7 +86,9 @@ impl Relay {
                 next_scan = now + SCAN_INTERVAL;
             }
             if next_budget <= now {
-                self.listeners.values_mut().for_each(|listener| listener.budget = BUDGET_BYTES);
+                for listener in self.listeners.values_mut() {
+                    listener.budget = BUDGET_BYTES;
+                }
                 next_budget = now + BUDGET_INTERVAL;
             }
             let is_limited = self.listeners.values().any(|listener| listener.budget == 0);
@@ -144,7 +146,7 @@ impl Relay {
 }
 
 impl Listener {
-    /// Reads one datagram and charges it to the budget; `None`: there is nothing to relay.
+    /// Reads one datagram and charges it to the budget; `None` if there is nothing to relay.
     fn receive<'a>(&mut self, buffer: &'a mut [u8]) -> Option<&'a [u8]> {
         let length = self.open.socket.recv(buffer).unwrap_or(0);
         let (offset, chunk) = HEP_UDP_CHUNK;

@@ -32,7 +32,7 @@ const MIN_AND_MAX_WAIT_STEPS: (u32, u32) = (5, 24);
 const IDLE_CPU_DIVISOR: u32 = 50;
 /// A guest that has work counts as starved if it gets no more than a quarter of a processor.
 const STARVED_CPU_DIVISOR: u32 = 4;
-/// The most steps that a starved guest gets on top: six minutes for a container.
+/// The maximum number of steps that a starved guest gets on top: six minutes for a container.
 const MAX_STARVED_STEPS: u32 = 72;
 /// How long a PBX that answers from nearby has to answer from outside. It may get its route back.
 const OUTSIDE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -65,7 +65,9 @@ impl Service {
         let marked = fs::create_dir_all(&server_dir.folder)
             .and_then(|()| fs::write(server_dir.folder.join(TEST_BOOT_MARKER), ""));
         let booted = marked.failed_to("mark a trial").and_then(|()| self.boot(epoch_token, &definition));
-        booted.iter().for_each(|guest| guest.lower_priority());
+        if let Ok(guest) = &booted {
+            guest.lower_priority();
+        }
         drop(power);
         let reply = booted.and_then(|guest| self.wait_for_sip(&server_dir, guest.as_ref(), &definition, context));
         let call = match order {
@@ -170,8 +172,8 @@ impl BootDeadline {
         self.active_polls += u32::from(is_active);
     }
 
-    /// Whether to stop waiting. A guest whose CPU time cannot be read counts as still booting. Fails
-    /// if the host has starved the guest for too long, since its silence then says nothing.
+    /// Whether to stop waiting. A guest whose CPU time cannot be read counts as still booting.
+    /// Fails if the host has starved the guest for too long, since its silence then says nothing.
     fn is_over(
         &mut self,
         waited: Duration,

@@ -20,7 +20,7 @@ use crate::network::sip::route::SipRoute;
 use crate::problem::{IoContext, failed, missing};
 use crate::records::held;
 
-/// The most calls at once. Each holds two threads for up to half a minute.
+/// The maximum number of calls at once. Each holds two threads for up to half a minute.
 const MAX_CALLS: usize = 32;
 /// The pause before a copy gets its second call. Its media relay or database may start late.
 const BOOT_PAUSE: Duration = Duration::from_secs(5);

@@ -45,7 +45,8 @@ impl Service {
         self.pools.usable().into_iter().find(has_it).map(|(pool, _)| pool)
     }
 
-    /// Records a volume that came with an adopted pool, once the cluster has named it as this host's.
+    /// Records a volume that came with an adopted pool, once the cluster has named it as this
+    /// host's.
     pub(super) fn record_found_volume(&self, epoch_token: EpochToken) -> Result<(), Problem> {
         let found = self.epochs.pool_of(epoch_token.server).is_none().then(|| self.local_pool_with(epoch_token.server));
         found.flatten().map_or(Ok(()), |pool| self.epochs.record_found(epoch_token, pool))

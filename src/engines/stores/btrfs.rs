@@ -319,7 +319,9 @@ impl VolumeStore for Btrfs {
             // Delete the subvolumes that are known to be there. After a failure, `delete` searches
             // for the rest.
             let parts = base_copy.map(|_| folder.join(stream::BASE_NAME)).into_iter().chain([arrived]);
-            parts.for_each(|part| drop(btrfs_calls::delete(&part)));
+            for part in parts {
+                let _best_effort = btrfs_calls::delete(&part);
+            }
             Ok(())
         })
     }

@@ -12,7 +12,7 @@ use crate::problem::{invalid, quoted};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Content {
     Volume(ServerId),
-    /// A snapshot of this virtual server, or an added image.
+    /// A snapshot of this server, or an added image.
     Snapshot(ServerId, RecoveryPointId),
     /// The path of a file, or the name of a dataset, that Palisade did not make.
     Foreign(String),

@@ -21,7 +21,7 @@ pub(crate) fn copy_snapshot(
     (server, point): Key,
     context: &CallContext,
 ) -> Result<(), Problem> {
-    let snapshot = from.snapshots(server)?.into_iter().find(|other_snapshot| other_snapshot.point == point);
+    let snapshot = from.snapshots(server)?.into_iter().find(|snapshot| snapshot.point == point);
     let header = StreamHeader { server, snapshot: snapshot.ok_or_else(|| no_snapshot(point))?, base: None };
     to.remove_snapshot(server, point)?;
     let _guard = to.inbox().admit(server, point, true, context)?;

@@ -25,7 +25,7 @@ const MAX_REFUSED_SNAPSHOTS: usize = 256;
 /// How long the bytes of an interrupted transfer are kept for the next attempt.
 const SPOOL_LIFETIME: Duration = Duration::from_secs(7 * 86_400);
 
-/// Identifies a snapshot in a pool: its virtual server and its id.
+/// Identifies a snapshot in a pool: its server and its id.
 pub(super) type Key = (ServerId, RecoveryPointId);
 
 /// The name of a snapshot's file or folder.

@@ -83,7 +83,9 @@ impl Pools {
             shared: Mutex::default(),
             changing: Mutex::default(),
         };
-        pools.kinds().iter().for_each(|(name, _)| pools.mount_degraded(name));
+        for (name, _) in pools.kinds().iter() {
+            pools.mount_degraded(name);
+        }
         pools.finish_removals();
         pools.sweep();
         Ok(pools)
@@ -165,7 +167,7 @@ impl Pools {
         held(&self.opened).keys().cloned().collect()
     }
 
-    /// The usable pool that has the volume of a virtual server, and its folder.
+    /// The usable pool that has the volume of a server, and its folder.
     #[expect(clippy::type_complexity, reason = "a pair")]
     pub fn find_volume(&self, server: ServerId) -> Result<Option<(Arc<dyn VolumeStore>, PathBuf)>, Problem> {
         for (_, store) in self.usable() {

@@ -68,7 +68,7 @@ impl Qcow2 {
     }
 
     /// Refuses a snapshot that would fill the pool, since QEMU pauses a machine that cannot write.
-    /// `bytes` are those of the changes; `None`: it takes the whole disk.
+    /// `bytes` are those of the changes; `None` means the whole disk.
     fn check_space(&self, disk: &Path, bytes: Option<u64>, context: &CallContext) -> Result<(), Problem> {
         let copied = bytes.unwrap_or_else(|| data_bytes(disk, context));
         let pool = self.capacity()?;

@@ -264,7 +264,7 @@ impl SharedPool {
     /// Connects a server's image. The caller holds the server's lock.
     fn connect(&self, server: ServerId) -> Result<Arc<dyn VolumeStore>, Problem> {
         let device = self.device(server);
-        let record = self.record(server)?.filter(|other_record| other_record.stage != Stage::Removed);
+        let record = self.record(server)?.filter(|record| record.stage != Stage::Removed);
         let mut record =
             record.ok_or_else(|| failed(format!("the image of {server} is not attached to this host")))?;
         if device.mounted().is_none() {
@@ -363,7 +363,7 @@ impl SharedPool {
         let _lock = self.lock(server)?;
         if let Some(record) = self
             .record(server)?
-            .filter(|other_record| other_record.stage == Stage::Left || (has_left && other_record.stage != Stage::Removed))
+            .filter(|record| record.stage == Stage::Left || (has_left && record.stage != Stage::Removed))
         {
             let store = self.ceph.size(&self.device(server).image)?.map(|_| self.connect(server)).transpose()?;
             let has_data = store.map(|store| store.servers()).transpose()?.is_some_and(|all| all.contains(&server));
@@ -374,7 +374,7 @@ impl SharedPool {
     }
 
     fn finish_removal(&self, server: ServerId) -> Result<(), Problem> {
-        let Some(record) = self.record(server)?.filter(|other_record| other_record.stage == Stage::Removed) else { return Ok(()) };
+        let Some(record) = self.record(server)?.filter(|record| record.stage == Stage::Removed) else { return Ok(()) };
         let claims = self.claims(server);
         self.release(server)?;
         if !claims.is_taken(&claims.read()?, record.opened_in) {

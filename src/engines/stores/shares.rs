@@ -49,7 +49,7 @@ pub struct Claim {
 }
 
 impl Claim {
-    /// The most headroom that the server may have.
+    /// The largest headroom that the server may have.
     fn wanted(&self) -> u64 {
         self.disk_bytes.map_or(u64::MAX, |disk| disk.saturating_sub(self.quota.used_bytes))
     }

@@ -1,8 +1,8 @@
 //! The store `zfs`, for OpenZFS and for zfs-fuse.
 //!
 //! ZFS cannot destroy a snapshot that has a clone, so a dropped one is renamed, and destroyed as
-//! soon as it can be. A clone for another virtual server is a copy; only a volume from an unpacked
-//! image shares its data with the datasets of another id.
+//! soon as it can be. A clone for another server is a copy; only a volume from an unpacked image
+//! shares its data with the datasets of another id.
 //!
 //! Other programs may take snapshots, holds and bookmarks in the pool. No call uses `-F`, `-r` or
 //! `-R` to change anything, since each of them would destroy those.
@@ -44,7 +44,7 @@ use crate::files;
 use crate::program::{self, command};
 use crate::records::held;
 
-/// The most cleanup steps in one call; the rest waits for the next call.
+/// The maximum number of cleanup steps in one call; the rest waits for the next call.
 const MAX_CLEANUP_STEPS: usize = 1_000;
 /// How much of a stream's start is buffered for a retry. It is more than a pipe holds, so ZFS has
 /// accepted the stream before the rest is read.
@@ -66,7 +66,7 @@ pub(super) struct Zfs {
     /// The folder below which volumes are mounted.
     mounts: PathBuf,
     inbox: Inbox,
-    /// Held while datasets of a virtual server are looked up and changed.
+    /// Held while datasets of a server are looked up and changed.
     changing: Locks<ServerId>,
     /// Held while a stream arrives, and by every call that would move or destroy its target
     /// dataset.
@@ -164,7 +164,7 @@ impl Zfs {
         Ok(table.map(|table| ServerDatasets::parse(&parent, &table)).unwrap_or_default())
     }
 
-    /// Calls `change` with the datasets of a virtual server, which no other call changes meanwhile.
+    /// Calls `change` with the datasets of a server, which no other call changes meanwhile.
     fn with_datasets<T>(
         &self,
         server: ServerId,
@@ -323,7 +323,7 @@ impl Zfs {
         })
     }
 
-    /// Copies a snapshot of another virtual server into a new dataset, and returns its name.
+    /// Copies a snapshot of another server into a new dataset, and returns its name.
     fn copy(
         &self,
         server: ServerId,

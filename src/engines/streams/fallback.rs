@@ -8,7 +8,7 @@ use crate::stores::REFUSED;
 
 /// The start of a target's error text when its transfer was cancelled.
 pub(super) const CANCELLED_BY_TARGET: &str = "the target gave the transfer up";
-/// Maximum characters of a store's error in the reason for a full copy.
+/// The maximum number of characters of a store's error in the reason for a full copy.
 const MAX_REASON: usize = 300;
 
 /// Whether a store has failed on this particular stream, so that a full stream may work. That is

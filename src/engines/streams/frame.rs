@@ -49,7 +49,7 @@ pub(super) enum Message {
     Ship(TransferRequest),
     /// Opens a measurement of the link; random data follows.
     Measure,
-    /// The target's store, and its snapshots of the virtual server.
+    /// The target's store, and its snapshots of the server.
     Inventory(StoreKind, Vec<(RecoveryPointId, Guid)>),
     Plan(Plan),
     /// The length and the hash of the bytes that the target has from an earlier attempt.

@@ -18,7 +18,7 @@ const TEST_DATA_BYTES: u64 = 16 << 20;
 const CHUNK_BYTES: usize = 64 << 10;
 /// The longest time that a measurement runs; the rate is computed from what has arrived by then.
 const MAX_MEASURING_TIME: Duration = Duration::from_secs(5);
-/// Maximum time for the target's first answer.
+/// The maximum time for the target's first answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Measures the link to the host at the other end of the stream, which calls [`super::receive`].

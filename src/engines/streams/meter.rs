@@ -11,7 +11,7 @@ use super::tcp::Probe;
 
 /// The rate of a running transfer is averaged over this time.
 const WINDOW_MILLIS: u64 = 15_000;
-/// The most readings that are kept for averaging the rate.
+/// The maximum number of readings that are kept for averaging the rate.
 const MAX_READINGS: usize = 64;
 
 /// Why a sender does not write: it waits for its store (starved), or for the rate limit (paced).

@@ -40,7 +40,7 @@ pub struct Admission {
 pub struct Arrival {
     /// The length of the stream; 0: the pool had the snapshot already.
     pub bytes: u64,
-    /// The snapshot on which the stream was based; `None`: it was a full one.
+    /// The snapshot on which the stream was based; `None` if it was a full one.
     pub base: Option<RecoveryPointId>,
 }
 

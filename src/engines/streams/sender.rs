@@ -65,7 +65,7 @@ pub async fn ship<S: AsyncRead + AsyncWrite + AsFd + Unpin, F: Future<Output = R
     }
 }
 
-/// The same as [`ship`] over one connection, so no second stream follows.
+/// Like [`ship`], but over one connection, so no second stream follows.
 pub async fn send(
     client: &Client,
     stream: impl AsyncRead + AsyncWrite + AsFd + Unpin,

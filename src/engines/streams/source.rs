@@ -28,7 +28,7 @@ fn plan(part: &TransferContext<'_>) -> io::Result<(StreamHeader, Plan)> {
     let server = part.request.epoch_token.server;
     let point = part.request.point;
     let snapshot =
-        part.store.snapshots(server).map_err(io::Error::other)?.into_iter().find(|other_snapshot| other_snapshot.point == point);
+        part.store.snapshots(server).map_err(io::Error::other)?.into_iter().find(|snapshot| snapshot.point == point);
     let snapshot = snapshot.ok_or_else(|| io::Error::other(no_snapshot(point)))?;
     let Message::Inventory(kind, inventory) = part.line.read_message()? else {
         return Err(frame::unexpected_message());

@@ -2,7 +2,7 @@
 
 use super::root::Root;
 
-/// The most bytes of a line in `/etc/passwd`. Longer lines are ignored.
+/// The maximum size of a line in `/etc/passwd`. Longer lines are ignored.
 const MAX_ACCOUNT_BYTES: usize = 4 << 10;
 
 /// The text of `/etc/passwd` and `/etc/group`. Their ids may be outside the containers' range.

@@ -24,9 +24,9 @@ pub(crate) const SYSTEMD_HALT: i32 = SIGRTMIN + 3;
 /// The signal names in the order of their numbers, starting at 1.
 const SIGNALS: &str = "HUP INT QUIT ILL TRAP ABRT BUS FPE KILL USR1 SEGV USR2 PIPE ALRM TERM STKFLT CHLD CONT \
                        STOP TSTP TTIN TTOU URG XCPU XFSZ VTALRM PROF WINCH IO PWR SYS";
-/// Maximum bytes of command, environment and directory together.
+/// The maximum size of command, environment and directory together.
 const MAX_BYTES: usize = 64 << 10;
-/// The most supplementary groups of the first process.
+/// The maximum number of supplementary groups of the first process.
 pub(crate) const MAX_GROUPS: usize = 256;
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]

@@ -18,8 +18,8 @@ use crate::engine::{FIRST_ID, IDS};
 use crate::problem::{IoContext, quoted};
 use crate::records;
 
-/// The most attempts at one path lookup. `openat2` returns `EAGAIN` if something was renamed or
-/// mounted during a lookup with `..`.
+/// The maximum number of attempts at one path lookup. `openat2` returns `EAGAIN` if something was
+/// renamed or mounted during a lookup with `..`.
 const MAX_LOOKUPS: usize = 100;
 
 pub(crate) struct Root(OwnedFd);
@@ -108,8 +108,8 @@ impl Root {
         Ok(folder)
     }
 
-    /// Whether a folder's path leads through a link, and then to more than so many levels. In that
-    /// case the folder is made if needed.
+    /// Whether a folder's path leads through a link, and then to more than this many levels. In
+    /// that case the folder is made if needed.
     pub(crate) fn is_deeper_through_links(&self, path: &Path, levels: usize) -> io::Result<bool> {
         let flags = OFlags::PATH | OFlags::CLOEXEC;
         let plain = ResolveFlags::IN_ROOT | ResolveFlags::NO_SYMLINKS;
@@ -166,7 +166,7 @@ impl Root {
         self.write(Path::new(path), access, text.as_bytes()).map(drop).failed_to(format_args!("write /{path}"))
     }
 
-    /// Reads a small text file, with its owner and mode; `None`: there is no such file.
+    /// Reads a small text file, with its owner and mode; `None` if there is no such file.
     pub(crate) fn read_text(&self, path: &str) -> Result<Option<(String, Access)>, Problem> {
         let read = || {
             let file = records::reopen_regular_file(&self.find(Path::new(path), OFlags::empty())?)?;

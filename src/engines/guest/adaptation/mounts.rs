@@ -10,7 +10,7 @@ const CRYPTTAB: &str = "etc/crypttab";
 const UNIT_FOLDER: &str = "etc/systemd/system";
 /// Options with which a mount comes before the services, and its failure does not end the boot.
 const HARMLESS: &str = "nofail,x-systemd.before=local-fs.target";
-/// The most folders of dependencies that are searched for the links to units.
+/// The maximum number of folders of dependencies that are searched for the links to units.
 const MAX_DEPENDENCY_FOLDERS: usize = 256;
 
 pub(super) fn adapt(adaptation: &mut Adaptation<'_>) -> io::Result<()> {
@@ -18,7 +18,9 @@ pub(super) fn adapt(adaptation: &mut Adaptation<'_>) -> io::Result<()> {
     let (text, changes) = adapted_table(&adaptation.files.read_text(FSTAB), &is_empty);
     if !changes.is_empty() {
         adaptation.rewrite(FSTAB, text)?;
-        changes.iter().for_each(|change| adaptation.note(FSTAB, change));
+        for change in changes.iter() {
+            adaptation.note(FSTAB, change);
+        }
     }
     if adaptation.has_settings(CRYPTTAB) {
         adaptation.set_aside(CRYPTTAB, "a container has no disks to unlock")?;
@@ -67,7 +69,7 @@ fn adapted_table(table: &str, is_empty: &dyn Fn(&str) -> bool) -> (String, Vec<S
             let is_for_data = folder.starts_with('/')
                 && !["/boot", "/efi", "/proc", "/sys", "/dev", "/media"]
                     .iter()
-                    .any(|candidate| folder.starts_with(candidate));
+                    .any(|prefix| folder.starts_with(prefix));
             let missing = if is_for_data && is_empty(&folder.replace("\\040", " ")) {
                 "; NO FILES of it have come"
             } else {

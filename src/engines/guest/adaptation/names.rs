@@ -11,7 +11,7 @@ use crate::nic_names::{FormerNic, GUEST_FILE};
 
 const HEADING: &str =
     "# The names that the interfaces get at a start, each with the addresses that it had.\n";
-/// The lines that give a card its address by DHCP, without spaces and quotes.
+/// The lines that give a NIC its address by DHCP, without spaces and quotes.
 const DHCP_LINES: [&str; 9] = [
     "inetdhcp",
     "dhcp4:true",
@@ -72,7 +72,7 @@ fn lines_of<'a>(files: impl Iterator<Item = (&'a str, String)>) -> String {
                 settings.map(|line| line.replace([' ', '\t', '"', '\''], "").to_ascii_lowercase());
             packed.any(|line| wanted.iter().any(|end| line.ends_with(end)))
         };
-        // An alias such as ens18:1 is a further address of its card.
+        // An alias such as ens18:1 is a further address of its NIC.
         let name = name.split(':').next().unwrap_or_default();
         let mut found = FoundSettings::default();
         found.read(&text);

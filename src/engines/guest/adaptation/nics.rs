@@ -14,7 +14,7 @@ const PACKAGED_RULES: [&str; 2] = ["usr/lib/udev/rules.d", "lib/udev/rules.d"];
 const VIRTUAL: [&str; 6] = ["tun", "tap", "wg", "dummy", "gre", "ppp"];
 /// The options of ifupdown that run a command.
 const COMMANDS: [&str; 6] = ["pre-up", "up", "post-up", "pre-down", "down", "post-down"];
-/// The most name servers and search domains that a resolver uses.
+/// The maximum number of name servers and search domains that a resolver uses.
 const MAX_NAME_SERVERS: usize = 3;
 const MAX_DOMAINS: usize = 6;
 const SETS_ADDRESSES: Option<&str> = Some("Palisade sets the addresses");
@@ -22,7 +22,7 @@ const SETS_ADDRESSES: Option<&str> = Some("Palisade sets the addresses");
 /// The folders with settings of NICs, as (folder, prefix and suffix of the file names, reason to
 /// set the files aside). Files without a reason are only read, since their programs are configured
 /// to leave the NICs alone.
-const PLACES: [(&str, &str, &str, Option<&str>); 7] = [
+const SETTINGS_FOLDERS: [(&str, &str, &str, Option<&str>); 7] = [
     (
         "etc/udev/rules.d",
         "",
@@ -37,7 +37,7 @@ const PLACES: [(&str, &str, &str, Option<&str>); 7] = [
     ("etc/NetworkManager/system-connections", "", "", None),
 ];
 
-/// What the settings of the cards say.
+/// What the settings of the NICs say.
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct FoundSettings {
     /// The first IPv4 address.
@@ -48,7 +48,7 @@ pub(super) struct FoundSettings {
 
 /// The files with settings of NICs, in the order in which [`adapt`] reads them.
 pub(super) fn settings_files(files: &ConfigFiles) -> Vec<String> {
-    let others = PLACES.iter().flat_map(|(folder, start, end, _)| files_in(files, folder, start, end));
+    let others = SETTINGS_FOLDERS.iter().flat_map(|(folder, start, end, _)| files_in(files, folder, start, end));
     ifupdown_files(files).chain(others).collect()
 }
 
@@ -60,7 +60,7 @@ fn files_in(files: &ConfigFiles, folder: &str, start: &str, end: &str) -> Vec<St
     files.list(folder, |name| name.starts_with(start) && name.ends_with(end) && name != "ifcfg-lo")
 }
 
-/// `primary` is the former name that the primary card keeps.
+/// `primary` is the former name that the primary NIC keeps.
 pub(super) fn adapt(adaptation: &mut Adaptation<'_>, primary: Option<&str>) -> io::Result<FoundSettings> {
     let files = adaptation.files;
     let mut found = FoundSettings::default();
@@ -70,10 +70,12 @@ pub(super) fn adapt(adaptation: &mut Adaptation<'_>, primary: Option<&str>) -> i
         let (text, changes) = adapted_interfaces(&before, primary);
         if !changes.is_empty() {
             adaptation.rewrite(&path, text)?;
-            changes.iter().for_each(|change| adaptation.note(&path, change));
+            for change in changes.iter() {
+                adaptation.note(&path, change);
+            }
         }
     }
-    for (folder, start, end, why) in PLACES {
+    for (folder, start, end, why) in SETTINGS_FOLDERS {
         for path in files_in(files, folder, start, end) {
             found.read(&files.read_text(&path));
             if let Some(why) = why && adaptation.has_settings(&path) {
@@ -86,7 +88,7 @@ pub(super) fn adapt(adaptation: &mut Adaptation<'_>, primary: Option<&str>) -> i
             adaptation.set_aside(&path, "the interfaces keep their names")?;
         }
     }
-    // systemd-networkd would wait for such an interface, which gets no card.
+    // systemd-networkd would wait for such an interface, which gets no NIC.
     for path in files.list("etc/systemd/network", |name| name.ends_with(".netdev")) {
         if unit_settings(&files.read_text(&path))
             .any(|line| matches!(line, ("Kind", "bond" | "bridge" | "vlan")))
@@ -97,7 +99,7 @@ pub(super) fn adapt(adaptation: &mut Adaptation<'_>, primary: Option<&str>) -> i
     Ok(found)
 }
 
-/// Whether a rule of udev gives a fixed name to the card with a MAC address.
+/// Whether a rule of udev gives a fixed name to the NIC with a MAC address.
 fn renames_by_address(line: &str) -> bool {
     let rule = words_of(line).concat();
     rule.contains("{address}==") && rule.contains(",NAME=\"") && !rule.contains(",NAME=\"$")
@@ -141,14 +143,14 @@ impl FoundSettings {
 #[derive(Clone, Copy, PartialEq)]
 enum Treatment {
     Kept,
-    /// The container may have a card of this name, so its commands still run.
+    /// The container may have a NIC of this name, so its commands still run.
     Manual,
     Removed,
 }
 
 fn treatment_of(name: &str, primary: Option<&str>) -> Treatment {
     let name = name.split('=').next().unwrap_or_default();
-    // ifdown would take such a card for a VLAN of its own, and delete it.
+    // ifdown would take such a NIC for a VLAN of its own, and delete it.
     let is_like_vlan = name.contains('.') || name.starts_with("vlan");
     if name.split(':').next() == Some("lo") || VIRTUAL.iter().any(|start| name.starts_with(start)) {
         Treatment::Kept

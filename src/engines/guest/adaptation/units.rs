@@ -14,7 +14,7 @@ const UNIT_FOLDERS: [&str; 4] =
 /// systemd reads the overrides of a unit in the order of their names.
 const OVERRIDE_NAME: &str = "zz-palisade.conf";
 const HEADING: &str = "# A container gets no real-time scheduling and no raised priority.\n[Service]\n";
-/// The most units and overrides that are read.
+/// The maximum number of units and overrides that are read.
 const MAX_FILES: usize = 8_192;
 
 pub(super) fn adapt(adaptation: &mut Adaptation<'_>) -> io::Result<()> {

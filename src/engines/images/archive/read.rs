@@ -22,9 +22,9 @@ use crate::volume::launch::{self, Launch};
 use crate::volume::root::Root;
 
 const SUBJECT: &str = "the archive";
-/// Maximum bytes of a file beside the root folder of a container.
+/// The maximum size of a file beside the root folder of a container.
 const MAX_RECORD_BYTES: u64 = 1 << 20;
-/// Maximum bytes of a file of a machine: the size of the largest pool.
+/// The maximum size of a file of a machine: the size of the largest pool.
 const MAX_DISK_BYTES: u64 = 1 << 46;
 const REPACK: &str =
     "pack it as in `tar --zstd -cf pbx.tar.zst manifest.json launch.json written.json rootfs`";

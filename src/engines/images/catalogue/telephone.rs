@@ -17,9 +17,9 @@ use crate::volume::root::{Access, Root};
 pub(crate) const TEST_ACCOUNT: &str = "palisade-test";
 /// The file in which a running server has that account's password.
 pub(crate) const TEST_PASSWORD_FILE: &str = "/run/palisade-test-call";
-/// The most accounts that a server can be created with.
+/// The maximum number of accounts that a server can be created with.
 const MAX_ACCOUNTS: usize = 1_000;
-/// The most digits of an account's number.
+/// The maximum number of digits of an account's number.
 const MAX_DIGITS: usize = 15;
 /// The fewest and the most characters of a password.
 const PASSWORD_LENGTHS: std::ops::RangeInclusive<usize> = 8..=128;

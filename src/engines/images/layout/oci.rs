@@ -38,11 +38,11 @@ impl Layout<'_> {
         let mut tag = self.source.tag;
         for _ in 0..MAX_NESTING {
             let mut listed = listing.manifests.unwrap_or_default();
-            listed.retain(|one| one.platform.as_ref().is_none_or(Platform::matches_host));
+            listed.retain(|descriptor| descriptor.platform.as_ref().is_none_or(Platform::matches_host));
             if listed.is_empty() {
                 return Err(invalid(format!("the layout has no image for linux/{}", architecture())));
             }
-            let candidates: Vec<_> = listed.iter().map(|one| (one.digest.as_str(), one.names())).collect();
+            let candidates: Vec<_> = listed.iter().map(|descriptor| (descriptor.digest.as_str(), descriptor.names())).collect();
             // Only the top index has tags.
             listing = self.read_blob(tags::choose(&candidates, tag.take())?)?;
             if let Some(config) = listing.config {

@@ -6,7 +6,7 @@ use log_format::event::Problem;
 
 use crate::problem::{invalid, quoted};
 
-/// The most tags that an error lists.
+/// The maximum number of tags that an error lists.
 const MAX_LISTED_TAGS: usize = 12;
 
 /// An image's identity, such as its digest, and its names.

@@ -9,11 +9,12 @@ use super::extensions::{Extensions, parse_number};
 use super::{BLOCK_BYTES, Entry, Extent, Kind, MAX_EXTENTS, bad_data, padding_after};
 use crate::volume::root::Access;
 
-/// Maximum bytes of the headers of one entry, which the reader keeps in memory.
+/// The maximum size of the headers of one entry, which the reader keeps in memory.
 const MAX_HEADER_BYTES: u64 = 1 << 20;
-/// Maximum bytes after the end of an archive. `tar` fills its last record, usually of 10 KiB.
+/// The maximum number of bytes after the end of an archive. `tar` fills its last record, usually of
+/// 10 KiB.
 const MAX_TRAILING_BYTES: u64 = 16 << 20;
-/// The most digits of a number of 64 bits.
+/// The maximum number of digits of a number of 64 bits.
 const MAX_DIGITS: usize = 20;
 
 /// What proves that an archive is whole.
@@ -42,7 +43,7 @@ impl<R: Read> Reader<R> {
         Self { source, end_proof, unread: 0, padding: 0, has_read_header: false }
     }
 
-    /// The next entry; `None`: the archive is whole, and its source was read to the end.
+    /// The next entry; `None` if the archive is whole, and its source was read to the end.
     pub(in crate::images) fn next_entry(&mut self) -> io::Result<Option<Entry>> {
         let mut extensions = Extensions::default();
         let mut header_bytes = 0_u64;

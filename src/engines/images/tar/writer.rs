@@ -117,7 +117,9 @@ fn new_header(entry: &Entry) -> Header {
 
 /// Copies as much of a name as fits into a field of a header, and returns whether that was all.
 fn fill_field(field: &mut [u8], name: &[u8]) -> bool {
-    field.iter_mut().zip(name).for_each(|(place, byte)| *place = *byte);
+    for (slot, byte) in field.iter_mut().zip(name) {
+        *slot = *byte;
+    }
     name.len() <= field.len()
 }
 

@@ -82,7 +82,8 @@ impl Answers {
             Reply::Accept(number) => segment(number).syn().write(&mut bytes, &[]),
             Reply::Reset => segment(tcp.acknowledgment_number()).rst().write(&mut bytes, &[]),
             Reply::Respond(text) => {
-                // Where a web server has agreed on timestamps, a client may drop a segment without them.
+                // Where a web server has agreed on timestamps, a client may drop a segment without
+                // them.
                 let echo = tcp.options_iterator().flatten().find_map(|option| {
                     let TcpOptionElement::Timestamp(theirs, ours) = option else { return None };
                     Some(TcpOptionElement::Timestamp(ours, theirs))

@@ -106,7 +106,7 @@ impl Classifier {
 
     /// Removes the gateways of the networks that `is_kept` rejects.
     pub(crate) fn keep_gateways(&mut self, is_kept: impl Fn(u64) -> bool) {
-        for network in Vec::from_iter(self.gateways.keys().map_while(Result::ok).filter(|candidate| !is_kept(*candidate)))
+        for network in Vec::from_iter(self.gateways.keys().map_while(Result::ok).filter(|network| !is_kept(*network)))
         {
             let _has_gone = self.gateways.remove(&network);
         }

@@ -1,5 +1,5 @@
-//! Limits a card's bandwidth in both directions. A queue can only delay what leaves an interface,
-//! so the filter hands what the guest sends to an `ifb` interface of the card's own.
+//! Limits a NIC's bandwidth in both directions. A queue can only delay what leaves an interface, so
+//! the filter hands what the guest sends to an `ifb` interface of the NIC's own.
 //!
 //! Voice has a queue of its own within the limit. It is known by the size of its datagrams too,
 //! since most carriers and many telephone systems set no mark.
@@ -32,7 +32,7 @@ const VOICE: [&str; 5] = [
     "prio 3 protocol arp u32 match u32 0 0",
 ];
 
-/// The shell commands that limit a port; none for a card without a limit.
+/// The shell commands that limit a port; none for a NIC without a limit.
 pub(super) fn commands(rules: &PortRules, port: &str) -> Vec<String> {
     let Some(mbps) = rules.mbps.map(|mbps| mbps.min(MAX_MBPS)) else { return Vec::new() };
     let queue = rules.queue();
@@ -80,7 +80,7 @@ pub(super) fn port_of<'a>(queue: &'a Link, table: &str) -> Option<&'a str> {
     (queue.kind == "ifb" && words.next() == Some(table)).then(|| words.next())?
 }
 
-/// Sets a card's limit unless the port has it. Returns whether anything was changed.
+/// Sets a NIC's limit unless the port has it. Returns whether anything was changed.
 pub(super) fn apply(rules: &PortRules, port: &str, links: &[Link]) -> Result<bool, Problem> {
     let is_done = |queue: &Link| queue.is_up && queue.alias == alias(rules, port);
     if rules.mbps.is_none() || ports::named(links, &rules.queue()).is_some_and(is_done) {
@@ -90,7 +90,7 @@ pub(super) fn apply(rules: &PortRules, port: &str, links: &[Link]) -> Result<boo
     program::run(program::command("sh").args(["-e", "-c", &script]), &CallContext::default()).map(|_| true)
 }
 
-/// Removes what is left of a limit that a card no longer has, once no rule leads to its queue.
+/// Removes what is left of a limit that a NIC no longer has, once no rule leads to its queue.
 pub(super) fn lift(rules: &PortRules, port: &str, links: &[Link]) -> Result<(), Problem> {
     if rules.mbps.is_some() {
     return Ok(());

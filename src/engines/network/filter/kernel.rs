@@ -70,7 +70,7 @@ impl Kernel {
         rules.hooked.iter().all(|name| self.chains.get(name).is_some_and(stands))
     }
 
-    /// Removes the chains, sets and queues of all other cards whose ports have gone. A port that
+    /// Removes the chains, sets and queues of all other NICs whose ports have gone. A port that
     /// still exists keeps its rules, whatever has become of its server.
     pub(crate) fn remove_others(&self, wanted: &BTreeSet<NicId>) -> Result<(), Problem> {
         let exists = |port: &str| ports::named(&self.links, port).is_some();

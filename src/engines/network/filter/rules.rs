@@ -24,15 +24,16 @@ use crate::network::sip::route::{SOURCES_V4, SOURCES_V6};
 const TEMPLATE: &str = include_str!("port.nft");
 /// Keeps a guest from taking an address and a route on which its filter would drop everything.
 const NO_ADVERTISEMENTS: &str = "meta protocol ip6 icmpv6 type nd-router-advert drop";
-/// The most addresses in closed networks that a card may answer, and for how long.
+/// The maximum number of addresses in closed networks that a NIC may answer, and for how long.
 const CALLERS: (usize, &str) = (1_024, "12h");
-/// The most flows of UDP from closed networks that a card may answer, and for how long.
+/// The maximum number of flows of UDP from closed networks that a NIC may answer, and for how long.
 const FLOWS: (usize, &str) = (2_048, "5m");
-/// The most calls whose INVITEs pass although their URI looks foreign, and for how long.
+/// The maximum number of calls whose INVITEs pass although their URI looks foreign, and for how
+/// long.
 const DIALOGS: (usize, &str) = (1_024, "1m");
 /// How long a kind of packet is reported after it was last seen.
 const REPORTED_FOR: &str = "1h";
-/// The most cards of a host that are reported at once.
+/// The maximum number of NICs of a host that are reported at once.
 const MAX_NOTICED_NICS: usize = 8_192;
 /// The kinds of packets without a value. A NIC's set `kinds` holds their indices in this list.
 pub(super) const KINDS: [(&str, Filtered); 3] = [
@@ -62,7 +63,7 @@ pub(crate) struct Table {
     pub(crate) has_egress: bool,
 }
 
-/// Names the chains and sets of one card: twelve hexadecimal digits.
+/// Names the chains and sets of one NIC: twelve hexadecimal digits.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct NicId(String);
 
@@ -76,23 +77,23 @@ impl NicId {
         Some(Self(name.strip_prefix('p')?.split_once('_')?.0.to_owned()))
     }
 
-    /// The name of one of the card's chains or sets.
+    /// The name of one of the NIC's chains or sets.
     pub(super) fn name(&self, part: &str) -> String {
         format!("p{}_{part}", self.0)
     }
 
-    /// The card's element in the set `noticed`.
+    /// The NIC's element in the set `noticed`.
     pub(super) fn key(&self) -> u32 {
         self.0.get(..8).and_then(|digits| u32::from_str_radix(digits, 16).ok()).unwrap_or_default()
     }
 
-    /// The name of the card's `ifb` interface.
+    /// The name of the NIC's `ifb` interface.
     pub(super) fn queue(&self) -> String {
         format!("ifb{}", self.0)
     }
 }
 
-/// The rules of one card, for whichever port it has.
+/// The rules of one NIC, for whichever port it has.
 pub(crate) struct PortRules {
     pub(super) table: String,
     pub(super) id: NicId,
@@ -170,7 +171,7 @@ impl PortRules {
         self.id.queue()
     }
 
-    /// The commands that take the card's chains off their port. A chain cannot change its port.
+    /// The commands that take the NIC's chains off their port. A chain cannot change its port.
     pub(super) fn detach(&self) -> String {
         let chains = ["sent", "received"].map(|part| self.id.name(part));
         format!("add table netdev {}\n", self.table)
@@ -215,7 +216,7 @@ fn received_chain(
     (!rules.is_empty()).then(|| format!("chain $ID_received {{\n{hook}\n{}\n}}", rules.join("\n")))
 }
 
-/// The commands that remove a card's chains, which the kernel has listed, and its sets.
+/// The commands that remove a NIC's chains, which the kernel has listed, and its sets.
 pub(super) fn removal(table: &str, id: &NicId, chains: &[String]) -> String {
     let sets = template_lines().filter_map(|line| line.trim().strip_prefix("set "));
     // Adding a set first lets its deletion succeed if there is none.
@@ -225,7 +226,7 @@ pub(super) fn removal(table: &str, id: &NicId, chains: &[String]) -> String {
         + &fill(&[added, deleted].concat().join("\n"), table, id, Vec::new())
 }
 
-/// The commands that let a card send INVITEs to these URIs for another minute.
+/// The commands that let a NIC send INVITEs to these URIs for another minute.
 pub(crate) fn sparing(table: &Table, id: &NicId, uris: &[String]) -> String {
     let keys = list(uris.iter().map(|uri| trunks::dialog_key(uri))).unwrap_or_default();
     // Adding an existing element would not renew its timeout, and only an existing one can be

@@ -1,5 +1,5 @@
 //! What a running server may send and receive. This can differ from its definition: a machine keeps
-//! its cards until its next start, and a container keeps its MAC addresses.
+//! its NICs until its next start, and a container keeps its MAC addresses.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv6Addr};
@@ -9,7 +9,8 @@ use ipnet::IpNet;
 use log_format::event::{AddressFilter, AllowedAddress, EngineKind, InboundPorts, Mac, Trunks, ServerOption};
 use serde::{Deserialize, Serialize};
 
-/// The most former MAC addresses of a card that are kept for their link-local addresses.
+/// The maximum number of former MAC addresses of a NIC that are kept for their link-local
+/// addresses.
 const MAX_FORMER_MACS: usize = 8;
 const LINK_LOCAL: Ipv6Addr = Ipv6Addr::new(0xfe80, 0, 0, 0, 0, 0, 0, 0);
 /// The length of the prefixes in which a guest derives an IPv6 address from its MAC address.
@@ -30,9 +31,9 @@ pub(crate) struct Settings {
     /// Who may reach which port.
     #[serde(default)]
     pub(super) ports: InboundPorts,
-    /// The limit of each card and direction, in Mbit/s.
+    /// The limit of each NIC and direction, in Mbit/s.
     pub(super) mbps: Option<u32>,
-    /// The cards that have a bridge, in order.
+    /// The NICs that have a bridge, in order.
     #[serde(rename = "cards")]
     pub(crate) nics: Vec<FilteredNic>,
     /// The addresses that a container is about to lose, or that a machine gets at its next start.
@@ -53,11 +54,11 @@ pub(crate) struct FilteredNic {
     pub(crate) bridge: String,
     pub(crate) vlan: Option<u16>,
     pub(crate) addresses: Vec<IpNet>,
-    /// The MAC address that the card was last given.
+    /// The MAC address that the NIC was last given.
     pub(crate) mac: Mac,
-    /// The MAC address in the server's definition, which the card gets when it is made again.
+    /// The MAC address in the server's definition, which the NIC gets when it is made again.
     next_mac: Mac,
-    /// A card keeps its link-local IPv6 address when its MAC address changes.
+    /// A NIC keeps its link-local IPv6 address when its MAC address changes.
     former_macs: Vec<Mac>,
 }
 
@@ -138,7 +139,7 @@ impl Settings {
         !self.nics.is_empty() && self.ports != *InboundPorts::OPEN
     }
 
-    /// Whether the filter would drop every IPv6 address that a card could take from a router.
+    /// Whether the filter would drop every IPv6 address that a NIC could take from a router.
     pub(super) fn has_no_ipv6(&self, nic: &FilteredNic) -> bool {
         let is_global = |allowed: &AllowedAddress| matches!(allowed, AllowedAddress::Range(IpNet::V6(range)) if !range.addr().is_unicast_link_local());
         self.mode == AddressFilter::On
@@ -146,12 +147,12 @@ impl Settings {
             && !self.allowed.iter().any(is_global)
     }
 
-    /// The addresses of all cards, with the prefixes of their networks.
+    /// The addresses of all NICs, with the prefixes of their networks.
     pub(super) fn addresses(&self) -> impl Iterator<Item = IpNet> {
         self.nics.iter().flat_map(|nic| &nic.addresses).chain(&self.more_addresses).copied()
     }
 
-    /// The MAC addresses with which a card may send.
+    /// The MAC addresses with which a NIC may send.
     pub(super) fn macs(&self, nic: &FilteredNic) -> BTreeSet<Mac> {
         let allowed = self.allowed.iter().filter_map(|allowed| match allowed {
             AllowedAddress::Mac(mac) => Some(*mac),
@@ -160,8 +161,8 @@ impl Settings {
         allowed.chain([nic.mac, nic.next_mac]).collect()
     }
 
-    /// The IP addresses with which a card may send. They include those of the other cards, since
-    /// Linux answers through its default route whichever card the request came by.
+    /// The IP addresses with which a NIC may send. They include those of the other NICs, since
+    /// Linux answers through its default route whichever NIC the request came by.
     pub(super) fn sources(&self, nic: &FilteredNic) -> Vec<IpNet> {
         let mut sources: Vec<_> = self.addresses().map(|network| IpNet::from(network.addr())).collect();
         sources.extend(self.allowed.iter().filter_map(|allowed| match allowed {
@@ -206,7 +207,7 @@ fn toll_prefixes(options: &[ServerOption]) -> Option<(Vec<TollPrefix>, Vec<Strin
     Some((prefixes, plan.emergency_numbers().map(str::to_owned).collect()))
 }
 
-/// The address that a card derives from its MAC address: modified EUI-64, as in RFC 4291.
+/// The address that a NIC derives from its MAC address: modified EUI-64, as in RFC 4291.
 fn derived_address(prefix: Ipv6Addr, Mac([a, b, c, d, e, f]): Mac) -> IpAddr {
     let interface_id = u64::from_be_bytes([a ^ 2, b, c, 0xff, 0xfe, d, e, f]);
     IpAddr::V6(Ipv6Addr::from_bits(prefix.to_bits() | u128::from(interface_id)))

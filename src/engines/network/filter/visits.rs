@@ -36,7 +36,7 @@ const RECORDS: [Record; 3] = [
     Record { name: "barred", capacity: MAX_BARRED, kept_seconds: BARRED_SECONDS, is_refused: true },
 ];
 
-/// The visits to the server with this folder; `None` if a card has no record of them.
+/// The visits to the server with this folder; `None` if a NIC has no record of them.
 pub(crate) fn read(table: &Table, folder: &Path, settings: &Settings) -> io::Result<Option<PortVisits>> {
     let mut found = PortVisits { watched_seconds: PortVisits::KEPT_SECONDS, ..PortVisits::default() };
     for nic in &settings.nics {

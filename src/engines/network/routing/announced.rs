@@ -29,7 +29,7 @@ pub(crate) enum Validity {
     Until(Duration),
 }
 
-/// The routes that this service has last written, and when; `None`: the table is unknown.
+/// The routes that this service has last written, and when; `None` if the table is unknown.
 #[derive(Default)]
 pub(crate) struct Announced(Option<(BTreeMap<IpAddr, Validity>, Instant)>);
 

@@ -42,7 +42,8 @@ impl Sender {
         format!("{QUOTED_PROTOCOL} {number} {at_address} {:#x} {at_port} {ports}", bits(address))
     }
 
-    /// The rule, without its verdict, that turns one end of a forward into the other in a quotation.
+    /// The rule, without its verdict, that turns one end of a forward into the other in a
+    /// quotation.
     fn rewrites(self, forward: &Forward, from: (IpAddr, PortRange), to: (IpAddr, PortRange)) -> String {
         let (at_address, at_port) = self.fields();
         let port = if from.1 == to.1 { String::new() } else { format!("{at_port} set {}", to.1.first) };

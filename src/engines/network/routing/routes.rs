@@ -46,8 +46,8 @@ impl Routes {
                 .map(|to| format!("route delete {to} table {SERVERS}")),
         );
         let has = |is_ipv4| {
-            routing.is_some_and(|other_routing| {
-                other_routing.networks.iter().any(|network| network.range.addr().is_ipv4() == is_ipv4)
+            routing.is_some_and(|routing| {
+                routing.networks.iter().any(|network| network.range.addr().is_ipv4() == is_ipv4)
             })
         };
         let [mut rules, rules_v6] = [true, false].map(|is_ipv4| {
@@ -55,7 +55,7 @@ impl Routes {
         });
         for server in routing
             .iter()
-            .flat_map(|other_routing| &other_routing.forwarded)
+            .flat_map(|routing| &routing.forwarded)
             .filter(|forwarded_server| underlay.peers.contains_key(&forwarded_server.holder))
         {
             let table = EXIT_TABLES + u32::from(tunnel_number(server.holder));
@@ -99,7 +99,7 @@ fn follow_rules(family: &str, wanted: &BTreeSet<String>) -> Result<(), Problem> 
     // The listing for IPv6 fails on a kernel without IPv6.
     let listed = ip(&format!("{family} -Numeric rule show")).unwrap_or_default();
     let is_own = |line: &&str| {
-        [SERVERS, EXITS].iter().any(|candidate| line.starts_with(&format!("{candidate}:"))) && line.contains(" lookup 71")
+        [SERVERS, EXITS].iter().any(|priority| line.starts_with(&format!("{priority}:"))) && line.contains(" lookup 71")
     };
     let present =
         BTreeSet::from_iter(listed.lines().filter(is_own).map(|line| line.trim().replacen(":\t", " ", 1)));

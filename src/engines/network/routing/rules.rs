@@ -262,7 +262,7 @@ fn tracked(routing: &Routing, taken: &[(Protocol, u16)]) -> String {
         taken.iter().map(|(protocol, port)| format!("{} dport {port} accept\n", protocol.name())),
     );
     for ForwardedServer { address, outside, .. } in routing.held() {
-        for forward in outside.forwards.iter().filter(|other_forward| other_forward.protocol == Protocol::Udp) {
+        for forward in outside.forwards.iter().filter(|forward| forward.protocol == Protocol::Udp) {
             let at = outside.address;
             let to = forward.to_ports();
             text += &format!(

@@ -210,7 +210,9 @@ pub(crate) fn silent_hosts(routing: &Routing) -> Result<Vec<HostId>, Problem> {
     };
     socket.set_nonblocking(true).failed_to("ask through the tunnel")?;
     let known = netlink::neighbours().failed_to("list the host's neighbours")?;
-    peers.keys().for_each(|host| drop(socket.send_to(&[], (tunnel_address(*host), DISCARD_PORT))));
+    for host in peers.keys() {
+        let _best_effort = socket.send_to(&[], (tunnel_address(*host), DISCARD_PORT));
+    }
     Ok(peers
         .into_keys()
         .filter(|host| known.iter().all(|(address, _)| *address != tunnel_address(*host)))
@@ -228,7 +230,7 @@ pub(crate) fn missed_mtu(port: &Link, links: &[Link]) -> Option<u32> {
     (port.kind == "veth" && port.mtu != bridge.mtu).then_some(bridge.mtu)
 }
 
-/// Gives both ends of the cards of the container with this process the MTU of their bridges.
+/// Gives both ends of the NICs of the container with this process the MTU of their bridges.
 pub(crate) fn follow_mtu(files: PortFiles<'_>, process: &OwnedFd, links: &[Link]) -> Result<(), Problem> {
     for nic in files.settings().into_iter().flat_map(|settings| settings.nics) {
         let Some(port) = files.port(nic.number, links) else { continue };

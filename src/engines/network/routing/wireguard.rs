@@ -36,7 +36,7 @@ const PROBES: u32 = 7_105;
 /// The priority of the first of the rules for these tables.
 const FIRST_RULE: u32 = 7_096;
 
-/// A host's key for one lane. It has no `Debug`, so that no log can show it.
+/// A host's key for one key slot. It has no `Debug`, so that no log can show it.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct KeyPair {
     pub(super) key: TunnelKey,
@@ -61,7 +61,7 @@ pub(super) struct Layout {
     pub(super) peers: Vec<Peer>,
 }
 
-/// What a probe through a lane has found.
+/// What a probe through a key slot has found.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Answer {
     /// The peer has answered in the last seconds.
@@ -104,7 +104,7 @@ impl Layout {
         self.keys.is_empty() || self.peers.is_empty()
     }
 
-    /// The part of a lane's configuration that has no secret.
+    /// The part of a key slot's configuration that has no secret.
     fn peers_of(&self, key_slot: KeySlot) -> String {
         let section = |peer: &Peer| {
             let key = peer.keys.iter().find(|key| KeySlot::of(key.generation) == key_slot)?;
@@ -156,8 +156,8 @@ fn device(key_slot: KeySlot) -> String {
     format!("palisade-wg{}", number(key_slot))
 }
 
-/// A VXLAN device that sends only through one lane. Its packets meet the firewalls of both hosts as
-/// those of the tunnels would.
+/// A VXLAN device that sends only through one key slot. Its packets meet the firewalls of both
+/// hosts as those of the tunnels would.
 fn probe_device(key_slot: KeySlot) -> String {
     format!("palisade-try{}", number(key_slot))
 }
@@ -233,7 +233,7 @@ pub(super) fn follow(layout: &Layout, underlay: &Underlay, links: &[Link]) -> Re
         return if has_devices(links) { remove(links) } else { Ok(()) };
     }
     let devices = Vec::from_iter(layout.keys.iter().map(|pair| (pair, provide_device(layout, pair, links))));
-    // Over IPv6 a probe would remember a route from before those of its lane.
+    // Over IPv6 a probe would remember a route from before those of its key slot.
     let mut outcome = follow_routes(layout, underlay);
     for (pair, provided) in devices {
         let probed = provided.and_then(|is_new| provide_probe(layout, pair, underlay, links, is_new));

@@ -41,7 +41,7 @@ const TAKE_ALL_FRAMES: &str = "add table netdev ask; \
     add chain netdev ask answers { type filter hook ingress device ask priority 0; }; \
     add rule netdev ask answers meta pkttype set host";
 
-/// Makes a link to the port of the card with this MAC address. It lasts while the returned network
+/// Makes a link to the port of the NIC with this MAC address. It lasts while the returned network
 /// namespace is open. With `gateway`, the server can also be asked from that address.
 pub(crate) fn make(port: &str, mac: Mac, gateway: Option<IpAddr>) -> Result<OwnedFd, Problem> {
     let network = OwnedFd::from(new_namespace()?);

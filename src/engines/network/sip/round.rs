@@ -29,11 +29,11 @@ const OUTSIDE_GRACE: Duration = Duration::from_millis(700);
 const START_TIMEOUT: Duration = Duration::from_millis(600);
 /// How many requests are begun before the answers are read, which frees their sockets.
 const BURST: usize = 32;
-/// The most servers that are waited for at once. Each has up to four sockets.
+/// The maximum number of servers that are waited for at once. Each has up to four sockets.
 const MAX_OPEN: usize = 256;
 /// How often the timers are checked.
 const TICK: Duration = Duration::from_millis(100);
-/// The most bytes of a response that are read at once.
+/// How many bytes of a response are read at once.
 const RESPONSE_BYTES: usize = 4_096;
 
 /// The routes to a server's SIP port.

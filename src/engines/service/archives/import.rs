@@ -52,6 +52,11 @@ pub(super) enum ArchiveContents {
     Root,
 }
 
+/// The state of an import. An ended one is remembered, so that a late task still gets its result.
+///
+/// ```text
+/// (session opens) ──> Open ──upload done, failed or cancelled──> Ended
+/// ```
 #[derive(Clone)]
 enum State {
     Open,

@@ -20,7 +20,7 @@ pub(super) struct Leftover {
     pub(super) pool: String,
     #[serde(rename = "vps")]
     pub(super) server: ServerId,
-    /// The temporary snapshot; `None`: the server's draft, unless it has become its volume.
+    /// The temporary snapshot; `None` means the server's draft, unless it has become its volume.
     pub(super) point: Option<RecoveryPointId>,
 }
 

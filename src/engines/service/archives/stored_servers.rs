@@ -16,10 +16,10 @@ use crate::stores::{SharedPool, VolumeStore, manifests, parts_of};
 use crate::volume::ROOTFS;
 use crate::volume::root::Root;
 
-/// The most volumes and snapshots in one answer.
+/// The maximum number of volumes and snapshots in one answer.
 const MAX_COPIES: usize = 65_536;
 const MAX_HOST_NAME_CHARACTERS: usize = 64;
-/// The most images in Ceph that are read at once.
+/// The maximum number of images in Ceph that are read at once.
 const MAX_READERS: usize = 16;
 
 impl Service {
@@ -62,7 +62,8 @@ impl Service {
         context.check().map(|()| found)
     }
 
-    /// The snapshots in an image go where its server goes, so an image without a volume is left out.
+    /// The snapshots in an image go where its server goes, so an image without a volume is left
+    /// out.
     fn stored_server_in_image(&self, pool: &SharedPool, server: ServerId) -> Result<Option<StoredServer>, Problem> {
         let found = pool.read_unused(server, |store, claimed| {
             self.stored_server(store, server).map(|stored_server| StoredServer { epoch: stored_server.epoch.max(claimed.next()), ..stored_server })
@@ -79,7 +80,7 @@ impl Service {
         for point in points.filter(|point| !is_temporary(*point) && point.get() != server.get()) {
             let manifest = manifests::read(&home, server, Some(point));
             let made_at =
-                manifest.as_ref().map_or_else(|| store.made_at(server, point), |other_manifest| Ok(other_manifest.taken_at))?;
+                manifest.as_ref().map_or_else(|| store.made_at(server, point), |manifest| Ok(manifest.taken_at))?;
             copies.push(StoredCopy { point: Some(point), made_at, manifest });
         }
         let newest = copies.last().and_then(|copy| copy.point);

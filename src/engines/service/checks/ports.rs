@@ -8,7 +8,7 @@ use log_format::event::{AllowedAddresses, InboundPorts, ReachRule, PortRange, Pr
 use crate::problem::invalid;
 
 const VLANS: RangeInclusive<u16> = 1..=4_094;
-/// The most entries in each list of an isolation.
+/// The maximum number of entries in each list of an isolation.
 const MAX_ENTRIES: usize = 16_384;
 
 pub(super) fn check_definition(definition: &RunConfig) -> Result<(), Problem> {

@@ -12,7 +12,7 @@ use rustix::io::{ioctl_fionbio, ioctl_fionread, retry_on_intr};
 use crate::lxc::attach::Attached;
 use crate::service::session::Session;
 
-/// The most bytes of one read, which is the usual capacity of a pipe.
+/// The maximum size of one read, which is the usual capacity of a pipe.
 const CHUNK_BYTES: usize = 64 << 10;
 /// How often the start of a command with a terminal is looked for. No event reports it.
 const START_CHECK_INTERVAL: Duration = Duration::from_millis(4);
@@ -49,7 +49,7 @@ pub(super) fn from_pipes(
 }
 
 /// Waits until `lxc-attach` has started the command, and returns a descriptor that is readable once
-/// the command has ended. `None`: `lxc-attach` has ended, or the connection is cut.
+/// the command has ended. Returns `None` if `lxc-attach` has ended, or the connection is cut.
 pub(super) fn wait_for_start(command: &Attached, session: &Session) -> Option<OwnedFd> {
     while let Ok([false]) = wait(session, [Some(command.exit_descriptor())], Some(START_CHECK_INTERVAL)) {
         if let Some(notice) = command.command_exit_descriptor() {
@@ -111,7 +111,8 @@ fn wait<const COUNT: usize>(
     Ok(watched.map(|descriptor| descriptor.is_some() && ready.next() == Some(true)))
 }
 
-/// Sends what one read gives, and returns the number of bytes. `None`: the source is closed.
+/// Sends what one read gives, and returns the number of bytes. Returns `None` if the source is
+/// closed.
 fn send_chunk(
     mut source: impl Read,
     frame: fn(Vec<u8>) -> Frame,

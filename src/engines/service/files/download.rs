@@ -106,8 +106,9 @@ impl<W: Write> Packer<'_, W> {
         packed.failed_to(format_args!("copy {}", quoted_path(&self.top_path.join(path))))
     }
 
-    /// Looks up a path below a folder without following any link. `None`: the guest has removed or
-    /// replaced the file meanwhile, or the file is on a FUSE mount that is closed to the host.
+    /// Looks up a path below a folder without following any link. Returns `None` if the guest has
+    /// removed or replaced the file meanwhile, or the file is on a FUSE mount that is closed to the
+    /// host.
     fn find_below(&self, folder: &Found, path: &Path) -> io::Result<Option<Found>> {
         let flags = OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC;
         let below = ResolveFlags::BENEATH | ResolveFlags::NO_SYMLINKS;

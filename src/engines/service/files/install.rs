@@ -33,7 +33,7 @@ use crate::volume::files::{Found, GuestFiles, Storage};
 
 /// The file in a server's folder that exists while an upload has staged files in the container.
 const RECORD: &str = "upload.json";
-/// The most bytes of folder paths in the record, which must stay small enough to be read again.
+/// The maximum size of folder paths in the record, which must stay small enough to be read again.
 const MAX_RECORD_BYTES: usize = 3 << 20;
 /// An upload may fill a file system in memory up to this size. The kernel charges that memory to
 /// the service, so the container's own limit does not bound it.

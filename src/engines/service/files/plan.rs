@@ -16,9 +16,9 @@ use crate::problem::{invalid, missing};
 use crate::records;
 use crate::volume::files::{Found, GuestFiles, Storage};
 
-/// The most links that are followed at the end of a path, as in Linux.
+/// The maximum number of links that are followed at the end of a path, as in Linux.
 const MAX_LINKS: usize = 40;
-/// The most bytes of the paths of all steps. Links in the container can make these paths long.
+/// The maximum size of the paths of all steps. Links in the container can make these paths long.
 const MAX_TOTAL_PATH_BYTES: usize = 16 << 20;
 
 pub(super) struct Plan<'a> {

@@ -19,11 +19,12 @@ use crate::problem::{IoContext, failed, invalid};
 use crate::stores::is_on_btrfs;
 use crate::volume::root::Root;
 
-/// The most entries of an archive, and the most bytes of their names and link targets together.
+/// The maximum number of entries of an archive, and of bytes of their names and link targets
+/// together.
 const MAX_ENTRIES: usize = 100_000;
 const MAX_NAME_BYTES: usize = 8 << 20;
-/// The most bytes of one entry's headers, which the tar reader keeps in memory. It also bounds the
-/// padding after the archive's end.
+/// The maximum size of one entry's headers, which the tar reader keeps in memory. It also bounds
+/// the padding after the archive's end.
 const MAX_HEADER_BYTES: u64 = 1 << 20;
 /// The space that is counted for a file beside its contents: its inode and a partly filled block.
 const FILE_OVERHEAD_BYTES: u64 = 4 << 10;

@@ -23,9 +23,9 @@ use crate::service::runs::LiveRun;
 use crate::service::test_boot::is_test_boot;
 use crate::service::{Service, guest, spawn_background};
 
-/// How long after a failure no link is made for the same card.
+/// How long after a failure no link is made for the same NIC.
 const RETRY_DELAY: Duration = Duration::from_secs(20);
-/// How often a link on which no answer comes is compared with its container's card.
+/// How often a link on which no answer comes is compared with its container's NIC.
 const COMPARISON_INTERVAL: Duration = Duration::from_secs(10);
 /// How long a container without a gateway is not checked from outside, since each answer makes it
 /// broadcast three ARP requests.
@@ -63,7 +63,7 @@ struct LinkNamespace {
     end: Option<ServerPort>,
 }
 
-/// A server's first card, as it is now.
+/// A server's first NIC, as it is now.
 #[derive(PartialEq, Eq)]
 struct ServerPort {
     port_number: u32,
@@ -103,7 +103,7 @@ impl Service {
 }
 
 impl PrivateLinks {
-    /// The link to a card in the run with this PID. It may have yet to be opened.
+    /// The link to a NIC in the run with this PID. It may have yet to be opened.
     pub(super) fn of(&self, server: ServerId, engine: EngineKind, run: u32, nic: &NicConfig) -> Arc<Link> {
         let gateway = (engine == EngineKind::Qemu).then_some(nic.gateway);
         let key = Key { run, mac: nic.mac, gateway, is_isolated: nic.bridge.is_none() };

@@ -17,7 +17,7 @@ use crate::service::runs::LiveRun;
 
 /// The file in a server's folder that keeps its [`Tally`], since a port outlasts the service.
 const FILE: &str = "check-traffic.json";
-/// The file is written whenever the checks have sent so much more: about once an hour.
+/// The file is written whenever the checks have sent this much more: about once an hour.
 const SAVE_AFTER_BYTES: u64 = 256 << 10;
 
 #[derive(Default)]

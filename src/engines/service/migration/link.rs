@@ -19,12 +19,12 @@ use crate::problem::{IoContext, failed};
 use crate::records::held;
 use crate::service::session::Session;
 
-/// A move is given up when nothing has come from the other side for so long.
+/// A move is given up when nothing has come from the other side for this long.
 const SILENCE_LIMIT: Duration = Duration::from_secs(15);
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 /// How often a side that waits for a message checks whether it should give up.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
-/// The most messages and parts of files that wait to be read.
+/// The maximum number of messages and parts of files that wait to be read.
 const QUEUE_LENGTH: usize = 8;
 const MESSAGE: u8 = 0;
 const FILE: u8 = 1;
@@ -43,7 +43,7 @@ pub(super) enum Message {
     Ready,
     Mirrored,
     Loaded,
-    /// The machine, which has stood still for so many milliseconds, may run at the target.
+    /// The machine, which has stood still for this many milliseconds, may run at the target.
     Go(u32),
 }
 
@@ -101,7 +101,9 @@ pub(super) fn with_link<T>(
         drop(beats);
         session.shut_down(Shutdown::Read);
         link.close_sockets();
-        held(&link.messages).iter().for_each(drop);
+        for message in held(&link.messages).iter() {
+            drop(message);
+        }
         result
     })
 }
@@ -168,7 +170,9 @@ impl Link<'_> {
     }
 
     fn close_sockets(&self) {
-        held(&self.sockets).iter().for_each(|(_, socket)| drop(socket.shutdown(Shutdown::Both)));
+        for (_, socket) in held(&self.sockets).iter() {
+            let _best_effort = socket.shutdown(Shutdown::Both);
+        }
     }
 }
 

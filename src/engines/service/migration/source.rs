@@ -33,8 +33,8 @@ impl Service {
         let (hardware, volume) = self.describe_machine(epoch_token.server)?;
         let mut side = Side::source(&server_dir)?;
         let pair = || UnixStream::pair().failed_to("make a socket");
-        let (disk, its_disk) = pair()?;
-        let (memory, its_memory) = pair()?;
+        let (disk, qemu_disk) = pair()?;
+        let (memory, qemu_memory) = pair()?;
         let disk_bytes = hardware.disk_bytes;
         let sent = with_link(session, |link, pumps| {
             let check = || link.check();
@@ -43,12 +43,11 @@ impl Service {
             link.send(&Message::Hardware(Box::new(hardware)))?;
             send_files(link, &volume)?;
             link.expect(&Message::Ready, &never_cancel)?;
-            let mut its_disk = Some(its_disk);
-            if let Some(socket) = its_disk.take_if(|_| !is_in_shared_pool(&server_dir)) {
-                side.mirror_disk(socket, disk_bytes, &check)?;
+            if !is_in_shared_pool(&server_dir) {
+                side.mirror_disk(qemu_disk, disk_bytes, &check)?;
             }
             link.send(&Message::Mirrored).and_then(|()| link.expect(&Message::Ready, &never_cancel))?;
-            let paused = side.send_memory(its_memory, &check)?;
+            let paused = side.send_memory(qemu_memory, &check)?;
             link.expect(&Message::Loaded, &|| migration::check_pause(paused))?;
             self.epochs.admit(epoch_token)?;
             // A power cut ends QEMU too, so the pause need not wait for this file to be synced.

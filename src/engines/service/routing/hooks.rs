@@ -21,9 +21,9 @@ use crate::program;
 
 /// A provider may take a minute to switch an address.
 const TIMEOUT: Duration = Duration::from_secs(120);
-/// The most hooks that run at once.
+/// The maximum number of hooks that run at once.
 const MAX_RUNNING: usize = 64;
-/// The most characters of an error that are kept.
+/// The maximum number of characters of an error that are kept.
 const MAX_ERROR_CHARACTERS: usize = 1_000;
 /// The line with which a hook names its provider's limit, and the bytes in which it is looked for.
 const LIMIT_LINE: (&str, u64) = ("# palisade-requests-an-hour:", 4_096);
@@ -48,7 +48,9 @@ struct Attempts {
 /// Ends the running hook, which must not fetch an address that has gone to another host meanwhile.
 impl Drop for Attempts {
     fn drop(&mut self) {
-        self.running.iter().for_each(|(_, context)| context.cancel());
+        if let Some((_, context)) = &self.running {
+            context.cancel();
+        }
     }
 }
 
@@ -67,7 +69,7 @@ impl Attempts {
     fn collect(&mut self, pace: &mut Pace) {
         if let Some((thread, _)) = self.running.take_if(|(thread, _)| thread.is_finished()) {
             self.end(thread.join().unwrap_or_else(|_| Err(failed("a thread failed"))), pace);
-        } else if let Some((_, context)) = self.running.take_if(|_| self.since + TIMEOUT <= since_boot()) {
+        } else if self.since + TIMEOUT <= since_boot() && let Some((_, context)) = self.running.take() {
             context.cancel();
             self.end(Err(failed(format!("the hook has not ended within {} s", TIMEOUT.as_secs()))), pace);
         }
@@ -134,7 +136,9 @@ impl Hooks {
         for (hook, mut all) in by_hook {
             let mut pace = paces.remove(hook).unwrap_or_default();
             let now = since_boot();
-            all.iter_mut().for_each(|(_, attempts)| attempts.collect(&mut pace));
+            for (_, attempts) in all.iter_mut() {
+                attempts.collect(&mut pace);
+            }
             let running = all.iter().filter(|(_, attempts)| attempts.running.is_some()).count();
             let waiting =
                 all.iter_mut().filter(|(_, attempts)| attempts.running.is_none() && attempts.result != Some(Ok(())));

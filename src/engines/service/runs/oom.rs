@@ -13,11 +13,11 @@ use rustix::fs::OFlags;
 use crate::process::since_boot;
 
 const MAX_KILLS: usize = 256;
-/// The most containers whose last kill is remembered.
+/// The maximum number of containers whose last kill is remembered.
 const MAX_CONTAINERS: usize = 8_192;
 /// The kernel's limit for the name of a process.
 const MAX_PROGRAM_CHARACTERS: usize = 15;
-/// The most records that are read at once.
+/// The maximum number of records that are read at once.
 const MAX_RECORDS: usize = 16_384;
 /// The kernel's limit for one record.
 const RECORD_BYTES: usize = 8_192;
@@ -54,7 +54,8 @@ impl OomKills {
     }
 
     pub(super) fn read_new(&mut self) {
-        let (Some(log), mut record) = (&mut self.log, [0; RECORD_BYTES]) else { return };
+        let Some(log) = &mut self.log else { return };
+        let mut record = [0; RECORD_BYTES];
         for _ in 0..MAX_RECORDS {
             let length = match log.read(&mut record) {
                 // The kernel has overwritten records, and goes on with its oldest one.

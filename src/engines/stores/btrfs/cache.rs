@@ -17,12 +17,12 @@ use crate::records;
 
 /// The bytes of a stream in one batch. The kernel is advised (`fadvise`) after each batch.
 const BATCH_BYTES: usize = 16 << 20;
-/// The most files in one batch.
+/// The maximum number of files in one batch.
 const BATCH_FILES: usize = 1_024;
 /// The fewest bytes of a file for which `fadvise` is called; below that it costs more than it
 /// saves.
 const MIN_FILE_BYTES: usize = 128 << 10;
-/// The most batches that wait for a slow disk. Further ones are left to the kernel.
+/// The maximum number of batches that wait for a slow disk. Further ones are left to the kernel.
 const MAX_BATCHES: usize = 4;
 
 /// For each path in a stream: the bytes transferred, and the offset at which the last chunk ends.

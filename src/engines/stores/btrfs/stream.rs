@@ -286,12 +286,12 @@ fn encode(number: u16, attributes: &Attributes) -> Vec<u8> {
 fn copy(input: &mut dyn BufRead, out: &mut dyn Write, mut length: usize) -> io::Result<()> {
     while 0 < length {
         let ready = input.fill_buf()?;
-        let piece = ready.get(..length).unwrap_or(ready);
-        if piece.is_empty() {
+        let chunk = ready.get(..length).unwrap_or(ready);
+        if chunk.is_empty() {
             return Err(refuse("it ends within a command"));
         }
-        out.write_all(piece)?;
-        let count = piece.len();
+        out.write_all(chunk)?;
+        let count = chunk.len();
         input.consume(count);
         length -= count;
     }
@@ -358,7 +358,9 @@ mod tests {
             let mut at_source = Vec::new();
             let mut at_target = Vec::new();
             let mut watched = ChunkReporter::new(&mut at_source, &mut note);
-            sent.chunks(size).for_each(|piece| watched.write_all(piece).unwrap());
+            for chunk in sent.chunks(size) {
+                watched.write_all(chunk).unwrap();
+            }
             assert_eq!((watched.to_skip, watched.head.len()), (0, 0), "{size}");
             validate_and_forward(&mut input, &mut at_target, &announced(), Some(COPY), note).unwrap();
             assert!(at_source == sent && at_target == stream(NAME, COPY), "{size}");

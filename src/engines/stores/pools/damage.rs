@@ -16,11 +16,11 @@ use crate::problem::IoContext;
 use crate::records::reopen_regular_file;
 use crate::stores::VolumeStore;
 
-/// The most files that are named of one server, and of one pool.
+/// The maximum number of files that are named of one server, and of one pool.
 const MAX_FILES: (usize, usize) = (5, 50);
 /// Deeper folders are not searched.
 const MAX_DEPTH: usize = 64;
-/// The most characters of a path that are kept, from its end.
+/// The maximum number of characters of a path that are kept, from its end.
 const MAX_PATH_CHARACTERS: usize = 200;
 const CHUNK_BYTES: usize = 1 << 20;
 

@@ -14,7 +14,7 @@ use crate::program::{command, run};
 use crate::records::held;
 use crate::stores::zfs;
 
-/// The most files of a pool of ZFS, which gets another one each time that it grows.
+/// The maximum number of files of a pool of ZFS, which gets another one each time that it grows.
 const MAX_FILES: usize = 64;
 
 impl Pools {

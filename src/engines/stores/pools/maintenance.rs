@@ -216,7 +216,8 @@ impl Pools {
             }
             return false;
         };
-        let (Ok(Some(pool)), context) = (self.with_disks(name), CallContext::default()) else { return false };
+        let Ok(Some(pool)) = self.with_disks(name) else { return false };
+        let context = CallContext::default();
         *held(&self.maintenance.maintenance_work) = Some((maintenance_work, context.clone()));
         tracing::info!(pool = name, chore = ?maintenance_work, "looks after a pool");
         let done = pool.disks.await_replacement(&context).and_then(|()| match maintenance_work {
@@ -245,7 +246,9 @@ impl Pools {
 
     /// Cancels the running maintenance, which would keep its pool from being unmounted.
     pub(crate) fn end_maintenance(&self) {
-        held(&self.maintenance.maintenance_work).iter().for_each(|(_, context)| context.cancel());
+        if let Some((_, context)) = held(&self.maintenance.maintenance_work).as_ref() {
+            context.cancel();
+        }
     }
 
     fn scrub_pool(

@@ -5,7 +5,7 @@ use std::ops::Range;
 /// A range of a disk, and what is there. The extents of a list are sorted and do not overlap.
 pub type Extent<T> = (Range<u64>, T);
 
-/// The most extents of a list. A disk of 512 GiB has fewer, however it is written.
+/// The maximum number of extents of a list. A disk of 512 GiB has fewer, however it is written.
 pub(crate) const MAX_EXTENTS: usize = 8 << 20;
 
 /// Appends an extent, and joins it with the last one if they are alike and touch.
@@ -58,7 +58,9 @@ mod tests {
     fn extents_of(cells: &[Option<u8>]) -> Vec<Extent<u8>> {
         let mut extents = Vec::new();
         for (at, cell) in (0..).zip(cells) {
-            cell.iter().for_each(|value| push(&mut extents, (at..at + 1, *value)));
+            if let Some(value) = cell {
+                push(&mut extents, (at..at + 1, *value));
+            }
         }
         extents
     }

@@ -23,9 +23,10 @@ use crate::stores::{Capacity, RAW_DISK};
 
 pub(super) const FOLDER: &str = "disk.layers";
 const MAP: &str = "map";
-/// The most layers of a disk. The data of the smallest further ones is copied into the newest.
+/// The maximum number of layers of a disk. The data of the smallest further ones is copied into the
+/// newest.
 const MAX_LAYERS: usize = 32;
-/// The most bytes that are copied between two checks for a cancelled call.
+/// The maximum number of bytes that are copied between two checks for a cancelled call.
 const STEP_BYTES: u64 = 16 << 20;
 
 /// A file of a snapshot. It stays readable if the snapshot is dropped.

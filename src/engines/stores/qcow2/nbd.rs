@@ -1,5 +1,5 @@
 //! Writes a disk of layers into a new qcow2 file through `qemu-nbd`. `qemu-img` could read it only
-//! from a raw copy, which would double the time and the room that a takeover needs.
+//! from a raw copy, which would double the time and the space that a takeover needs.
 
 use std::io::{self, Read, Write};
 use std::os::unix::net::UnixStream;

@@ -28,7 +28,7 @@ const COPY_STEP_BYTES: u64 = 16 << 20;
 const MAX_UNCOMPARED_BYTES: u64 = 64 << 20;
 const MAX_FILES: usize = 32;
 const MAX_NAME: u64 = 64;
-/// Maximum length of a file: 64 TiB.
+/// The maximum length of a file: 64 TiB.
 const MAX_LENGTH: u64 = 1 << 46;
 
 fn refuse(what: &str) -> io::Error {

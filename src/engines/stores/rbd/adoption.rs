@@ -23,8 +23,8 @@ impl SharedPool {
         Ok(all.filter(|server| !self.has(*server)).collect())
     }
 
-    /// Calls `read` with the store in an image, and the epoch of the newest claim. `None`: a host has
-    /// the image open.
+    /// Calls `read` with the store in an image, and the epoch of the newest claim. Returns `None`
+    /// if a host has the image open.
     pub(crate) fn read_unused<T>(
         &self,
         server: ServerId,

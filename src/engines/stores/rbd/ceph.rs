@@ -175,7 +175,7 @@ impl Ceph {
     pub(super) fn watchers(&self, image: &str) -> Result<BTreeSet<String>, Problem> {
         let status: Value = unless_missing(self.json("rbd", &["status", image]))?.unwrap_or_default();
         let all = status.get("watchers").and_then(Value::as_array).into_iter().flatten();
-        Ok(all.filter_map(|candidate| Some(candidate.get("address")?.as_str()?.to_owned())).collect())
+        Ok(all.filter_map(|watcher| Some(watcher.get("address")?.as_str()?.to_owned())).collect())
     }
 
     pub(super) fn locks(&self, image: &str) -> Result<Vec<Lock>, Problem> {

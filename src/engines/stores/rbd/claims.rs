@@ -17,7 +17,7 @@ use crate::{files, records};
 const ENDED_FOLDER: &str = "ended-clients";
 /// The kernel may send a dead client's last packets again for some minutes.
 const LIFT_AFTER: Duration = Duration::from_secs(3_600);
-/// The most fenced clients that are named for the log.
+/// The maximum number of fenced clients that are named for the log.
 const MAX_NAMED: usize = 32;
 
 #[derive(Clone, PartialEq, Eq)]
@@ -167,8 +167,8 @@ impl Claims<'_> {
         self.check(epoch).map(|_| opened)
     }
 
-    /// Forgets this host's clients of an image, which have all ended. One that was killed is fenced,
-    /// since its lock would hold up the next one.
+    /// Forgets this host's clients of an image, which have all ended. One that was killed is
+    /// fenced, since its lock would hold up the next one.
     pub(super) fn forget_own(&self, image: &str) -> Result<(), Problem> {
         for (host, entry) in self.read()?.0.iter().filter(|(host, _)| *host == self.ceph.host) {
             if let Entry::Client(candidate, client) = entry

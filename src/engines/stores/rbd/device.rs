@@ -194,7 +194,7 @@ impl Device<'_> {
         for number in files::names(Path::new(KERNEL_DEVICES)).unwrap_or_default() {
             let has = |(name, value): (&str, &String)| {
                 fs::read_to_string(format!("{KERNEL_DEVICES}/{number}/{name}"))
-                    .is_ok_and(|candidate| candidate.trim() == value)
+                    .is_ok_and(|contents| contents.trim() == value)
             };
             if [("name", &self.image), ("pool", &self.ceph.access.pool), ("cluster_fsid", &self.ceph.fsid)]
                 .into_iter()

@@ -12,7 +12,7 @@ use super::{SharedPool, claims, device};
 use crate::records::held;
 use crate::stores::Capacity;
 
-/// A write that waits for so long counts as a stall.
+/// A write that waits for this long counts as a stall.
 const STALL: Duration = Duration::from_secs(10);
 /// A Ceph that takes longer for a write is asked whether it is full.
 const QUICK_PROBE: Duration = Duration::from_secs(2);
@@ -177,7 +177,7 @@ impl SharedPool {
                 break;
             };
             let value = value.trim();
-            if value.parse::<u32>().map_or(value != wanted, |other_value| wanted.parse().ok() < Some(other_value)) {
+            if value.parse::<u32>().map_or(value != wanted, |number| wanted.parse().ok() < Some(number)) {
                 let what = format!("{name} is {value}, so a dead disk stalls calls for longer than needed");
                 add(&what, &format!("ceph config set global {name} {wanted}"));
             }

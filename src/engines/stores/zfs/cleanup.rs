@@ -1,5 +1,5 @@
-//! ZFS cleanup: destroys the datasets and snapshots that a virtual server no longer needs, and
-//! warns about those that cannot be destroyed.
+//! ZFS cleanup: destroys the datasets and snapshots that a server no longer needs, and warns about
+//! those that cannot be destroyed.
 //!
 //! No call here is recursive or forced, so ZFS itself refuses to destroy a snapshot that is held or
 //! cloned, and a dataset that has snapshots or children.
@@ -16,7 +16,7 @@ use super::{MAX_CLEANUP_STEPS, Zfs, mount};
 use crate::files;
 use crate::records::held;
 
-/// The most distinct warnings that a pool logs between two sweeps.
+/// The maximum number of distinct warnings that a pool logs between two sweeps.
 const MAX_WARNINGS: usize = 1_000;
 
 impl Zfs {
@@ -63,7 +63,9 @@ impl Zfs {
             return false;
         }
         let Some(step) = family.cleanup_steps().find(|step| !skipped.contains(step)) else {
-            family.cleanup_warnings().for_each(|obstacle| self.warn(server, obstacle));
+            for obstacle in family.cleanup_warnings() {
+                self.warn(server, obstacle);
+            }
             return false;
         };
         let done = match &step {

@@ -1,5 +1,5 @@
-//! A model of all ZFS datasets and snapshots of one virtual server, which decides what can be
-//! removed. It does no IO.
+//! A model of all ZFS datasets and snapshots of one server, which decides what can be removed. It
+//! does no IO.
 //!
 //! A *line* is a dataset with its snapshots. A takeover from a snapshot, or a stream whose base is
 //! not the last of its line, starts a new line as a clone.
@@ -18,6 +18,12 @@ pub(super) const ROLE: &str = "palisade:role";
 /// The properties that [`ServerDatasets::parse`] reads.
 pub(super) const PROPERTIES: &str = "createtxg,guid,origin,referenced,userrefs,defer_destroy,palisade:role";
 
+/// What a dataset is used for, as its property [`ROLE`] records it.
+///
+/// ```text
+/// Draft ──finished──> Volume
+///   └──────wiped────────┴──> SnapshotHolder ──only foreign items are left──> Emptied
+/// ```
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Role {
     Draft,

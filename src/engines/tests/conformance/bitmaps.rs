@@ -108,7 +108,9 @@ fn a_snapshot_holds_what_has_changed_also_after_a_restart_and_says_why_not() {
     let source = &pair.source;
     let numbers = std::cell::Cell::new(1);
     let changes = |commands: &[&str], most_bytes: u64| {
-        commands.iter().for_each(|command| pair.write(command));
+        for command in commands.iter() {
+            pair.write(command);
+        }
         let sent = pair.copy_and_compare(numbers.replace(numbers.get() + 1) + 1);
         assert!(sent.base.is_some() && sent.rate.bytes < most_bytes + 4_096, "{commands:?}: {sent:?}");
         sent.fallback
@@ -198,7 +200,9 @@ fn ten_megabytes_of_writes_to_a_gigabyte_cost_less_than_twenty() {
     let pair = Pair::new(1_024);
     pair.source.start(1);
     pair.copy(1);
-    (1..=10).for_each(|chunk| pair.write(&format!("write -P {chunk} {}M 1M", chunk * 100)));
+    for chunk in 1..=10 {
+        pair.write(&format!("write -P {chunk} {}M 1M", chunk * 100));
+    }
     assert!(pair.run_in_qemu("flush"));
     let hosts =
         [vec![pair.source.service_id(), pair.source.process(1, "qemu.pid")], vec![pair.target.service_id()]];

@@ -13,7 +13,9 @@ use crate::machines::empty_disk;
 const UNMARKED: &str = "address 02:00:00:00:00:77 up type bridge forward_delay 0";
 
 fn ip(host: &Host, lines: &str) {
-    lines.split("; ").for_each(|line| drop(host.run(&format!("ip {line}"))));
+    for line in lines.split("; ") {
+        host.run(&format!("ip {line}"));
+    }
 }
 
 fn with_nic(host: &Host, number: u8, edit: impl FnOnce(&mut NicConfig)) -> RunConfig {
@@ -46,7 +48,7 @@ fn port_of(host: &Host, bridge: &str) -> String {
     listed.split([' ', '@', '\n']).find(|word| word.starts_with('v')).unwrap().to_owned()
 }
 
-/// A host with the volumes of so many servers.
+/// A host with the volumes of this many servers.
 fn host_with(kind: StoreKind, servers: u8) -> Host {
     let host = Host::new(kind);
     for number in 1..=servers {
@@ -186,9 +188,9 @@ fn lose_the_bridge(kind: StoreKind) {
         assert_eq!(port_of(&host, "br9"), port);
         wait_until(fault, || kind == StoreKind::Qcow2 || host.reaches("10.9.0.1"));
     };
-    ["link set PORT nomaster", "link set PORT down", "link set br9 down", "link delete br9"]
-        .into_iter()
-        .for_each(mends);
+    for fault in ["link set PORT nomaster", "link set PORT down", "link set br9 down", "link delete br9"] {
+        mends(fault);
+    }
     mends("link add other up type bridge; link set PORT master other");
     // Imitate a server that an earlier version has started.
     fs::remove_file(host.client.directory().join(format!("servers/{}/bridge", server(1)))).unwrap();

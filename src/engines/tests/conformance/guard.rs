@@ -118,11 +118,15 @@ fn opening(reaches: &[&str]) -> Guard {
 fn a_guest_reaches_hosts_and_private_networks_only_where_they_are_opened() {
     require_root!();
     let mut lab = Lab::new();
-    lab.services().for_each(|(machine, to)| lab.is_open(machine, to));
+    for (machine, to) in lab.services() {
+        lab.is_open(machine, to);
+    }
     services_in_use_are_found(&lab);
 
     lab.follow(opening(&[]));
-    lab.services().for_each(|(machine, to)| lab.is_closed(machine, to));
+    for (machine, to) in lab.services() {
+        lab.is_closed(machine, to);
+    }
     let dropped = lab.follow(opening(&[]));
     assert!(dropped.contains(&Filtered::Host(address("198.51.100.2"), 2_222)), "{dropped:?}");
     assert!(dropped.contains(&Filtered::PrivateNetwork(address("fd07::2"), 2_222)), "{dropped:?}");

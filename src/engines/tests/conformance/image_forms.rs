@@ -198,7 +198,9 @@ fn a_tag_chooses_the_image_of_a_layout_an_archive_or_a_registry() {
     let listener = host.as_user(|| TcpListener::bind("127.0.0.1:5000").unwrap());
     let layout = host.scratch.0.join("oci");
     std::thread::spawn(move || {
-        listener.incoming().flatten().for_each(|client| answer_as_registry(client, &layout))
+        for client in listener.incoming().flatten() {
+            answer_as_registry(client, &layout);
+        }
     });
     host.prepare(
         "printf '[[registry]]\\nlocation = \"127.0.0.1:5000\"\\ninsecure = true\\n' >registries.conf",

@@ -83,7 +83,9 @@ pub(crate) fn leave_leases_to_the_watchdog(host: &mut Host, number: u8) {
 
 fn host_with(servers: &[u8]) -> Host {
     let host = Host::new(StoreKind::Btrfs);
-    servers.iter().for_each(|number| host.make_script(*number, GUEST, "USR1"));
+    for number in servers.iter() {
+        host.make_script(*number, GUEST, "USR1");
+    }
     host
 }
 

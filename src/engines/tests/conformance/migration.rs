@@ -78,7 +78,7 @@ impl Pair {
         let strike = Mutex::new(Some(strike));
         let forward = |from: &Session, to: &Session| {
             while let Some(Frame::Data(bytes)) = next_frame(from) {
-                if strike.lock().unwrap().take_if(|_| bytes.starts_with(step)).is_some_and(|strike| !strike())
+                if bytes.starts_with(step) && strike.lock().unwrap().take().is_some_and(|strike| !strike())
                 {
                     drop(from.0.shutdown(Shutdown::Both));
                     break;

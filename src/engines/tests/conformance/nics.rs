@@ -1,4 +1,4 @@
-//! Several cards and addresses, the limit for the processor, and how a running container gets them.
+//! Several NICs and addresses, the limit for the processor, and how a running container gets them.
 
 use std::fs;
 
@@ -9,7 +9,7 @@ use crate::host::{Host, epoch_token, image, mac, make, make_template, require_ro
 use crate::machines::empty_disk;
 use crate::health_checks::check_health;
 
-/// Card 0 is on br9, card 1 on br8, and so on. The gateways end in 254 and fe.
+/// NIC 0 is on br9, NIC 1 on br8, and so on. The gateways end in 254 and fe.
 fn with(host: &Host, addresses: &[(u8, &str)], hundredths: Option<u32>) -> RunConfig {
     let config = |(number, address): &(u8, &str)| {
         let (network, _) = address.rsplit_once(['.', ':']).unwrap();
@@ -57,7 +57,9 @@ fn a_container_gets_nics_addresses_and_a_limit_at_its_start_and_while_it_runs() 
         seen(&host),
         "eth0 10.9.0.1/24, eth0 10.9.0.2/24, eth0 fd09::1/64, eth1 10.8.0.1/24, 10.9.0.254, fd09::fe"
     );
-    first.iter().for_each(|(_, address)| wait_until(address, || host.reaches(address)));
+    for (_, address) in first.iter() {
+        wait_until(address, || host.reaches(address));
+    }
     assert_eq!((quota(&host), host.running()), (Some(150_000), vec![running(1)]));
 
     host.run("ip link delete br8");

@@ -105,7 +105,9 @@ fn a_filter_stands_before_the_first_packet_and_holds_without_the_service() {
 
     // The filter follows a new MAC address, which a reboot takes away for a moment.
     host.ok(EngineRequest::SetMac(epoch_token(1), mac(7)));
-    definition.nic.iter_mut().chain(&mut definition.more_addresses).for_each(|config| config.mac = mac(7));
+    for config in definition.nic.iter_mut().chain(&mut definition.more_addresses) {
+        config.mac = mac(7);
+    }
     wait_until("the new MAC address works", || host.reaches("10.9.0.1") && host.reaches("fd09::1"));
     assert_eq!(filtered(&host, 1), [Filtered::Address(FOREIGN.parse().unwrap())]);
     reboot(&host);
@@ -195,18 +197,22 @@ fn a_nic_is_held_to_its_bandwidth_in_both_directions() {
         let shown = host.run("tc -statistics qdisc show");
         shown
             .split("qdisc ")
-            .filter(|one| one.contains(&format!("parent {class} ")) && one.contains(words))
+            .filter(|queue| queue.contains(&format!("parent {class} ")) && queue.contains(words))
             .count()
     };
     wait_until("both queues of downloads overflow", || {
         for (socket, to) in &ends {
-            (0..100).for_each(|_| drop(socket.send_to(&[0; 1_400], to)));
+            for _ in 0..100 {
+                let _best_effort = socket.send_to(&[0; 1_400], to);
+            }
         }
         count("1:3", "dropped 0,") == 0
     });
     // A packet of audio arrives although that queue is full.
     for ((from, to), (receiver, _)) in ends.iter().zip(ends.iter().rev()) {
-        (0..100).for_each(|_| drop(from.send_to(&[0; 1_400], to)));
+        for _ in 0..100 {
+            let _best_effort = from.send_to(&[0; 1_400], to);
+        }
         from.send_to(&[0; 172], to).unwrap();
         receiver.set_read_timeout(Some(std::time::Duration::from_secs(60))).unwrap();
         while receiver.recv(&mut [0; 1_400]).unwrap() != 172 {}

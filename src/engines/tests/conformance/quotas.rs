@@ -18,7 +18,7 @@ fn with_disk(host: &Host, number: u8, mib: u64) -> RunConfig {
     RunConfig { options: vec![ServerOption::Disk(mib * MIB)], ..host.definition(number) }
 }
 
-/// Whether a guest can add so many MiB to a file.
+/// Whether a guest can add this many MiB to a file.
 fn writes(host: &Host, number: u8, file: &str, mib: u64) -> bool {
     let write = format!("dd if=/dev/urandom bs=1M count={mib} conv=fsync >>{file}");
     host.shell(number, &format!("({write}) && echo written; true")) == "written\n"

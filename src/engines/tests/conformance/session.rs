@@ -68,7 +68,9 @@ impl Session {
     }
 
     pub(crate) fn send_data(&self, bytes: &[u8]) {
-        bytes.chunks(MAX_BODY).for_each(|part| self.send(Frame::Data(part.to_vec())));
+        for part in bytes.chunks(MAX_BODY) {
+            self.send(Frame::Data(part.to_vec()));
+        }
     }
 
     #[track_caller]

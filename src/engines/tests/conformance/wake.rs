@@ -43,7 +43,7 @@ fn heard(mut peer: &TcpStream) -> Result<usize, ErrorKind> {
     peer.read(&mut [0]).map_err(|error| error.kind())
 }
 
-/// An ACK for each address of a machine reaches the bridge, addressed to the gateway's card.
+/// An ACK for each address of a machine reaches the bridge, addressed to the gateway's NIC.
 pub(crate) fn a_machine_s_peers_are_woken(host: &Host, definition: &RunConfig) {
     host.run("nft add table bridge woken");
     host.run("nft add chain bridge woken acks { type filter hook prerouting priority 0 ; }");
@@ -81,7 +81,7 @@ fn a_peer_notices_a_restart_only_when_it_is_woken() {
     assert_eq!(heard(&phone), Err(ErrorKind::WouldBlock));
 
     host.ok(hide(&[], 0));
-    let own = phone.peer_addr().unwrap();
+    let local = phone.peer_addr().unwrap();
     let peer = phone.local_addr().unwrap();
     host.refuses(
         wake(&definition, "10.9.0.77:5060".parse().unwrap(), peer),
@@ -90,7 +90,7 @@ fn a_peer_notices_a_restart_only_when_it_is_woken() {
     );
     host.refuses(hide(&[], 601), ProblemCode::Invalid, "600 s");
     wait_until("the phone's connection is reset", || {
-        host.ok(wake(&definition, own, peer));
+        host.ok(wake(&definition, local, peer));
         heard(&phone) == Err(ErrorKind::ConnectionReset)
     });
     assert_eq!(filtered(&host, 1), []);

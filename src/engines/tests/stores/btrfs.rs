@@ -20,7 +20,9 @@ fn an_idle_volume_costs_under_4_kib_more_than_btrfs_send() {
         let a = Host::serving("a", StoreKind::Btrfs).await;
         let b = Host::serving("b", StoreKind::Btrfs).await;
         a.create(MIB);
-        (1..=2).for_each(|number| a.snapshot(number));
+        for number in 1..=2 {
+            a.snapshot(number);
+        }
         a.ship(&b, &shipment(1, None)).await.unwrap();
         let (near, mut left) = connection().await;
         let (mut right, far) = connection().await;
@@ -41,7 +43,9 @@ fn a_snapshot_that_was_made_writable_is_no_base() {
         let a = Host::serving("a", StoreKind::Btrfs).await;
         let b = Host::serving("b", StoreKind::Btrfs).await;
         let data = a.create(MIB);
-        (1..=3).for_each(|number| a.snapshot(number));
+        for number in 1..=3 {
+            a.snapshot(number);
+        }
         a.ship(&b, &shipment(1, None)).await.unwrap();
         a.ship(&b, &shipment(2, Some(1))).await.unwrap();
         let path = path_of(&b, 2);

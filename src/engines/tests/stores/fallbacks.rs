@@ -89,7 +89,9 @@ fn a_copy_within_a_host_turns_to_a_full_stream_too() {
         host.start(&[]).await;
         host.create(MIB);
         let backup = |number, base| TransferRequest { to_pool: "backup".into(), ..shipment(number, base) };
-        (1..=2).for_each(|number| host.snapshot(number));
+        for number in 1..=2 {
+            host.snapshot(number);
+        }
         streams::copy(&host.client, &backup(1, None), |_| {}).await.unwrap();
         sh(&format!("cd {}/pools/backup/palisade/points/*; rm -r files", host.client.directory().display()));
         let full = streams::copy(&host.client, &backup(2, Some(1)), |_| {}).await.unwrap();

@@ -36,8 +36,8 @@ enum Fault {
     KillTargetAtEnd,
 }
 
-/// Passes bytes on both ways. After so many bytes of the source, or else after its last message, it
-/// calls `strike` with the bytes that follow. It goes on if that returns true.
+/// Passes bytes on both ways. After this many bytes of the source, or else after its last message,
+/// it calls `strike` with the bytes that follow. It goes on if that returns true.
 async fn proxy(
     mut source: TcpStream,
     mut target: TcpStream,
@@ -159,7 +159,7 @@ async fn no_fault_corrupts_or_loses_a_snapshot(kind: StoreKind) {
                 tokio::join!(a.drop_point(number), b.drop_point(number));
             }
             // Every third copy is full.
-            if let Some((number, _)) = earlier.take_if(|_| attempts % 3 == 0) {
+            if attempts % 3 == 0 && let Some((number, _)) = earlier.take() {
                 tokio::join!(a.drop_point(number), b.drop_point(number));
             }
         }

@@ -101,7 +101,7 @@ impl Host {
         service.wait().unwrap();
     }
 
-    /// Makes the volume, with so many bytes of data, and returns them.
+    /// Makes the volume, with this many bytes of data, and returns them.
     pub(crate) fn create(&self, length: usize) -> Vec<u8> {
         let draft = self.store.draft(SERVER, None, &CallContext::default()).unwrap();
         let data = noise(0, length);
@@ -151,7 +151,7 @@ impl Host {
         self.client.execute(request).await.unwrap();
     }
 
-    /// All that the pool has of virtual servers.
+    /// All that the pool has of servers.
     pub(crate) fn contents(&self) -> String {
         let folder = self.folder().display().to_string();
         let files = sh(&format!("find {folder} -printf '/%P\\n' | grep -E '[0-9a-f]{{32}}' || true"));

@@ -44,9 +44,9 @@ fn run(wrapper: &[&str], test: impl Future<Output = ()>) {
         .unwrap();
     let said = String::from_utf8_lossy(&output.stdout);
     assert!(said.contains("ok. 1 passed"), "{said}{}", String::from_utf8_lossy(&output.stderr));
-    said.lines()
-        .filter_map(|line| line.split_once("figures: "))
-        .for_each(|(_, line)| println!("{name}: {line}"));
+    for (_, line) in said.lines().filter_map(|line| line.split_once("figures: ")) {
+        println!("{name}: {line}");
+    }
 }
 
 /// Runs a script, and returns its output.

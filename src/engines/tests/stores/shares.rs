@@ -61,7 +61,9 @@ impl Pool {
 
     fn commit(&mut self) {
         self.write_back();
-        self.claims.iter_mut().for_each(|claim| claim.quota.unwritten_bytes = 0);
+        for claim in self.claims.iter_mut() {
+            claim.quota.unwritten_bytes = 0;
+        }
     }
 }
 

@@ -67,7 +67,9 @@ fn they_arrive_as_plain_folders_and_are_not_sent_twice() {
         a.store.wipe(SERVER).unwrap();
         assert_eq!(describe(&a.restore(SERVER, 4)), expected);
         a.store.wipe(SERVER).unwrap();
-        (1..=4).for_each(|number| a.store.drop_snapshot(SERVER, point(number)).unwrap());
+        for number in 1..=4 {
+            a.store.drop_snapshot(SERVER, point(number)).unwrap();
+        }
         assert_eq!(a.contents() + &sh("ls /mnt/outside"), "");
     });
 }

@@ -100,14 +100,18 @@ fn a_held_or_cloned_point_stays_and_all_later_ones_are_freed() {
     isolated_with_zfs(async {
         let host = Host::new("a", StoreKind::Zfs, &PoolSite::Loop(256 << 20));
         host.create(MIB);
-        (1..=4).for_each(|number| host.snapshot(number));
+        for number in 1..=4 {
+            host.snapshot(number);
+        }
         let held = named(&host, point(1));
         let clone = format!("{}/theirs", root_of(&host));
         sh(&format!(
             "zfs hold backup {held}; zfs clone -o mountpoint=none {} {clone}",
             named(&host, point(2))
         ));
-        (1..=4).for_each(|number| host.store.drop_snapshot(SERVER, point(number)).unwrap());
+        for number in 1..=4 {
+            host.store.drop_snapshot(SERVER, point(number)).unwrap();
+        }
         assert_eq!((host.points(), named(&host, ".*").lines().count()), (vec![], 2), "{}", host.contents());
         sh(&format!("zfs release backup {held}; zfs destroy {clone}"));
         host.store.wipe(SERVER).unwrap();

@@ -13,9 +13,11 @@ use super::{list, raw_mac};
 use crate::network::filter::access::Access;
 use crate::network::filter::settings::FilteredNic;
 
-/// The most addresses of a card and a family that get rules here. The others pass all checks.
+/// The maximum number of addresses of a NIC and a family that get rules here. The others pass all
+/// checks.
 const MAX_ADDRESSES: usize = 4;
-/// The most prefixes, and the most ports, that are compared one by one instead of being looked up.
+/// The maximum number of prefixes, and of ports, that are compared one by one instead of being
+/// looked up.
 const MAX_COMPARISONS: usize = 6;
 /// Ports below 1,024 are left to the full checks, since those of DHCP are among them.
 const LOW_PORTS: u16 = 0x3ff;

@@ -32,7 +32,8 @@ pub(in crate::network::filter) const PARTIAL: u32 = 1;
 const PACE: &str = "2/hour burst 128 packets";
 /// The maximum number of ports whose rate is tracked, and for how long.
 const PACED_PORTS: (usize, &str) = (256, "1d");
-/// The most flows of UDP that others have begun, and how long the guest has for an answer.
+/// The maximum number of flows of UDP that others have begun, and how long the guest has for an
+/// answer.
 const ASKED: (usize, &str) = (1_536, "10s");
 /// How long answers pass unchecked after a flow that the guest began did not fit into its set.
 const CROWDED: (usize, &str) = (1, "30s");

@@ -21,7 +21,7 @@ const NUMBER_AT: usize = 152;
 const REFUSAL: &[u8; 12] = b"SIP/2.0 480 ";
 /// How many bytes of a URI form its key in the set `dialogs`.
 const DIALOG_BYTES: usize = 16;
-/// The most bytes that the kernel compares at once.
+/// The maximum number of bytes that the kernel compares at once.
 const COMPARED_BYTES: usize = 16;
 /// What follows the number in a URI.
 const NUMBER_ENDS: [&str; 3] = ["@", ";", " "];
