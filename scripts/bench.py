@@ -146,7 +146,7 @@ class Session:
         values = figures.read_values(name, benchmark.told_apart_by, log.read_text(errors="replace"))
         spared = tuple(benchmark.only_in_full if self.is_smallest else [])
         try:
-            found = figures.summarise([own for own in figures.names(self.tables, name) if not own.startswith(spared)], values)
+            found = figures.summarise([figure for figure in figures.names(self.tables, name) if not figure.startswith(spared)], values)
         except ValueError as error:
             raise Failed(str(error)) from error
         return Record(self.commit or "no commit", describe_machine(), rounds, peers, found)

@@ -136,15 +136,15 @@ def caption(table: str, records: dict[str, Record]) -> str:
     for name in dict.fromkeys(field["benchmark"] for field in FIELD.finditer(table)):
         groups.setdefault((records[name].commit, records[name].machine) if name in records else None, []).append(name)
     lines = []
-    for place, group in groups.items():
-        if place is None:
+    for origin, group in groups.items():
+        if origin is None:
             lines.append(f"Not measured: {command_of(group)}.")
             continue
         rounds = [str(records[name].rounds) for name in group]
         counted = rounds[0] if len(set(rounds)) == 1 else f"{', '.join(rounds[:-1])} and {rounds[-1]}"
         peers = ", ".join(dict.fromkeys(peer for name in group for peer in records[name].peers))
         beside = f", beside {peers}" if peers else ""
-        lines.append(f"{command_of(group)}: {counted} rounds of the release build of {place[0]}{beside},\non {place[1]}.")
+        lines.append(f"{command_of(group)}: {counted} rounds of the release build of {origin[0]}{beside},\non {origin[1]}.")
     return "\n".join(lines)
 
 

@@ -109,13 +109,13 @@ class Pool:
     def run(self, jobs: list[Job], begin: Callable[[Job], None] = lambda _: None) -> Iterator[Ended]:
         """Starts the jobs in their order."""
         waiting, running = list(jobs), list[Job]()
-        places, looked, before = self.least, time.monotonic(), ticks()
+        slots, looked, before = self.least, time.monotonic(), ticks()
         while running or (waiting and not self.is_stopped):
             if looked + self.look_seconds <= time.monotonic():
                 looked, now = time.monotonic(), ticks()
                 has_room = now[0] - before[0] > FREE_SHARE * (now[1] - before[1])
-                places, before = max(self.least, min(self.most, len(running) + (1 if has_room else -1))), now
-            fits = len(running) < places and not any(job.is_alone for job in running + waiting[:1])
+                slots, before = max(self.least, min(self.most, len(running) + (1 if has_room else -1))), now
+            fits = len(running) < slots and not any(job.is_alone for job in running + waiting[:1])
             if waiting and not self.is_stopped and (fits or not running):
                 running.append(waiting.pop(0))
                 begin(running[-1])

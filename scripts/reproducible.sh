@@ -46,15 +46,15 @@ run() {
 }
 
 check() {
-    local path status=0 own=$checkout
+    local path status=0 checkout_path=$checkout
     [ -r "$1" ] || { echo "cannot read $1" >&2; exit 2; }
     # A checkout such as /src or /palisade is also a part of paths that every build has.
-    [[ $checkout == /*/* ]] || own=$checkout/target/
+    [[ $checkout == /*/* ]] || checkout_path=$checkout/target/
     while read -r path; do
         grep --quiet --fixed-strings -- "$path" "$1" || continue
         echo "$1 holds the path $path of this machine; build it with \`make build\`, or find the path with \`strings\`" >&2
         status=1
-    done < <(echo "$own" && spellings "$cargo_home/registry" && spellings "$toolchain/lib/rustlib")
+    done < <(echo "$checkout_path" && spellings "$cargo_home/registry" && spellings "$toolchain/lib/rustlib")
     return $status
 }
 

@@ -62,7 +62,7 @@ def read_suites() -> dict[str, Suite]:
     try:
         table = tomllib.loads(TABLE.read_text())
         return {
-            name: Suite(name=name, **row | {"inputs": [table["inputs"].get(own, [own]) for own in row["inputs"]]})
+            name: Suite(name=name, **row | {"inputs": [table["inputs"].get(pathspec, [pathspec]) for pathspec in row["inputs"]]})
             for name, row in table["suites"].items()
         }
     except (ValueError, TypeError, KeyError) as error:

@@ -137,8 +137,8 @@ def read_runs(file: Path) -> list[Run]:
 
 
 def load() -> list[Run]:
-    own = read_runs(RESULTS)
-    return sorted([run for run in read_runs(KEPT) if run not in own] + own, key=lambda run: run.began)
+    local_runs = read_runs(RESULTS)
+    return sorted([run for run in read_runs(KEPT) if run not in local_runs] + local_runs, key=lambda run: run.began)
 
 
 def save(runs: list[Run], file: Path = RESULTS) -> None:
@@ -150,8 +150,8 @@ def save(runs: list[Run], file: Path = RESULTS) -> None:
 def outcome_of(ended: Ended) -> str:
     if ended.code != 0:
         return FAILED
-    said = [Path(file).read_text(errors="replace") for file in (ended.job.log, ended.job.variables["PALISADE_NOT_RUN"])]
-    missing = left_out("\n".join(said), MAY_NOT_RUN.read_text().splitlines())
+    texts = [Path(file).read_text(errors="replace") for file in (ended.job.log, ended.job.variables["PALISADE_NOT_RUN"])]
+    missing = left_out("\n".join(texts), MAY_NOT_RUN.read_text().splitlines())
     with ended.job.log.open("a") as log:
         log.writelines(f"verify: did not run: {test}\n" for test in missing)
     return INCOMPLETE if missing else PASSED
@@ -176,9 +176,9 @@ def run_suites(suites: list[Suite], runs: list[Run], scratch: Path) -> bool:
         not_run.touch()
         # Some tests act as other users.
         not_run.chmod(0o666)
-        own = {"PALISADE_NOT_RUN": str(not_run), "PALISADE_MAY_NOT_RUN": str(MAY_NOT_RUN), "NEXT_SEED": str(run.seed)}
+        suite_variables = {"PALISADE_NOT_RUN": str(not_run), "PALISADE_MAY_NOT_RUN": str(MAY_NOT_RUN), "NEXT_SEED": str(run.seed)}
         command = ["bash", "-e", "-o", "pipefail", "-c", built + suite.command]
-        jobs.append(Job(suite.name, command, run.log, variables | own, is_alone=suite.alone or suite.soak))
+        jobs.append(Job(suite.name, command, run.log, variables | suite_variables, is_alone=suite.alone or suite.soak))
         planned[suite.name] = (suite, run)
 
     def begin(job: Job) -> None:

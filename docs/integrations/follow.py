@@ -23,7 +23,7 @@ customers: set[str] = set()
 
 def apply(event: EntryEvent) -> None:
     # A change has each field twice: first the new value, then the old one.
-    field = {own.name: str(own.value) for own in reversed(event.fields)}
+    field = {field.name: str(field.value) for field in reversed(event.fields)}
     match event.kind:
         case "PartitionCreated":
             customers.add(field["partition"])

@@ -25,7 +25,7 @@ from failover import until
 from replication import INSIDE, alone, run
 from restart import CHECKPOINTS
 
-PATIENCE = 1800
+TIMEOUT = 1800
 
 
 def get(configuration: Path, path: str) -> Any:
@@ -33,7 +33,7 @@ def get(configuration: Path, path: str) -> Any:
     try:
         token = (configuration.parent / "data/local-token").read_text().strip()
         request = urllib.request.Request(f"http://127.0.0.1:7091/api/v1{path}", headers={"authorization": f"Bearer {token}"})
-        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=PATIENCE) as answer:
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=TIMEOUT) as answer:
             return json.load(answer)
     except OSError:
         return None
@@ -41,7 +41,7 @@ def get(configuration: Path, path: str) -> Any:
 
 def seconds_until(what: str, holds: Callable[[], bool]) -> float:
     began = time.monotonic()
-    until(what, holds, PATIENCE, pause=0.01)
+    until(what, holds, TIMEOUT, pause=0.01)
     return time.monotonic() - began
 
 
@@ -56,8 +56,8 @@ def seconds_until_serving(configuration: Path) -> float:
 def settle(program: Path, data: Path) -> None:
     """Waits until every chapter is sealed, and a state stands at the end of the last."""
     last = [line for line in run(program, "log", "dump", "--data", data).splitlines() if "ChapterCut" in line]
-    until("the chapters are sealed", (data / f"chapters/{len(last):08x}/seal").exists, PATIENCE)
-    until("the state is saved", (data / f"states/{len(last):08x}.state").exists, PATIENCE)
+    until("the chapters are sealed", (data / f"chapters/{len(last):08x}/seal").exists, TIMEOUT)
+    until("the state is saved", (data / f"states/{len(last):08x}.state").exists, TIMEOUT)
 
 
 def join(program: Path, configuration: Path, folder: Path) -> float:

@@ -35,7 +35,7 @@ class Call:
 class EchoPhone(Phone):
     def __init__(self, account: str, address: str, system: str) -> None:
         super().__init__(account, address)
-        self.system, self.far_port, self.call_now, self.heard = system, 0, Call(0), 0.0
+        self.system, self.far_port, self.call_now, self.last_echo = system, 0, Call(0), 0.0
         # `offer` names this port.
         self.media = socket.socket(type=socket.SOCK_DGRAM)
         self.media.bind((address, 4000))
@@ -49,14 +49,14 @@ class EchoPhone(Phone):
         self.media.recv(2048)
         call, now = self.call_now, time.monotonic()
         if self.far_port:
-            call.longest_gap = max(call.longest_gap, now - self.heard if call.answered else 0)
-            call.answered, self.heard = call.answered or now, now
+            call.longest_gap = max(call.longest_gap, now - self.last_echo if call.answered else 0)
+            call.answered, self.last_echo = call.answered or now, now
 
     async def invite(self, message: Any, number: int) -> Any:
-        said = await super().invite(message, number)
-        if said.status == 200:
-            self.far_port = int(said.text.partition("m=audio ")[2].split()[0])
-        return said
+        response = await super().invite(message, number)
+        if response.status == 200:
+            self.far_port = int(response.text.partition("m=audio ")[2].split()[0])
+        return response
 
     async def talk(self, call: Call, is_over: Callable[[], bool]) -> None:
         """Calls the echo. The call is cut if its echo stops, or if the server has forgotten it."""
@@ -66,15 +66,15 @@ class EchoPhone(Phone):
         except (TimeoutError, SetupError, AttributeError):
             # The last one is an answer without a challenge, such as a 503.
             return
-        self.heard, sent = time.monotonic(), 0
-        while time.monotonic() - self.heard < GIVES_UP and not (call.answered and is_over()):
+        self.last_echo, sent = time.monotonic(), 0
+        while time.monotonic() - self.last_echo < GIVES_UP and not (call.answered and is_over()):
             head = struct.pack("!BBHII", 0x80, 0, sent % 65536, sent * 160, 1)
             self.media.sendto(head + b"\xff" * 160, (self.system, self.far_port))
             sent += 1
             await asyncio.sleep(PACKET_SECONDS)
-        has_echo = time.monotonic() - self.heard < GIVES_UP
-        said = await self.exchange(bye, GIVES_UP if has_echo else 0.1)
-        call.is_cut = not (has_echo and said and said.status == 200)
+        has_echo = time.monotonic() - self.last_echo < GIVES_UP
+        response = await self.exchange(bye, GIVES_UP if has_echo else 0.1)
+        call.is_cut = not (has_echo and response and response.status == 200)
 
 
 class Caller:

@@ -133,8 +133,8 @@ def compare(name, clients, events, rounds):
         "p99": median([ours["p99_us"] / theirs["p99_us"] for ours, theirs in rounds]),
     }
     medians = {
-        f"{who}_{figure}": round(median([pair[place][figure] for pair in rounds]), 1)
-        for place, who in enumerate(("palisade", "etcd"))
+        f"{who}_{figure}": round(median([pair[index][figure] for pair in rounds]), 1)
+        for index, who in enumerate(("palisade", "etcd"))
         for figure in ("events_per_second", "p50_us", "p99_us")
     }
     line = {"bench": "log", "figure": name, "clients": clients, "events_per_request": events, "rounds": len(rounds)}

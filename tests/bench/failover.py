@@ -119,8 +119,8 @@ def measure_failover(program, folder, kills):
         others = [n for n in cluster.folders if n != leader]
         started = time.monotonic()
         cluster.kill(leader)
-        turn = iter(range(1 << 30))
-        until("a write is acknowledged", lambda others=others, turn=turn, kill=kill: cluster.write(others[next(turn) % 2], f"20.2.{kill}.1"), WAIT, pause=0.002)
+        attempts = iter(range(1 << 30))
+        until("a write is acknowledged", lambda others=others, attempts=attempts, kill=kill: cluster.write(others[next(attempts) % 2], f"20.2.{kill}.1"), WAIT, pause=0.002)
         times.append(time.monotonic() - started)
         cluster.start(leader)
     cluster.leader()

@@ -49,8 +49,8 @@ def order(folder, request):
 def start_server(folder, number):
     """Returns the PID of the container's first process."""
     fence = {"vps": [number] * 16, "epoch": 1}
-    card = {"bridge": "br9", "awaits_bridge": True, "mac": [2, 0, 0, 0, 9, number]}
-    first, second = (card | {"address": f"{on}{number}/{bits}", "gateway": f"{on}{WIRE}"} for _, on, bits in FAMILIES.values())
+    nic = {"bridge": "br9", "awaits_bridge": True, "mac": [2, 0, 0, 0, 9, number]}
+    first, second = (nic | {"address": f"{on}{number}/{bits}", "gateway": f"{on}{WIRE}"} for _, on, bits in FAMILIES.values())
     definition = {"name": "pbx", "engine": "Lxc", "pool": "main", "memory_bytes": 64 << 20, "may_emulate": False}
     definition |= {"card": first, "more_addresses": [second], "options": [{"AddressFilter": "On"}]}
     if SERVERS[number] == "ports":
@@ -63,10 +63,10 @@ def start_server(folder, number):
 
 def start_namespace(number):
     """A namespace on the bridge. It ends with the process that is returned."""
-    keeper = subprocess.Popen(["unshare", "--net", "cat"], stdin=subprocess.PIPE)
-    until("the namespace exists", lambda: Path(f"/proc/{keeper.pid}/comm").read_text() == "cat\n", WAIT)
-    run(f"ip link add port{number} up master br9 type veth peer name eth0 netns {keeper.pid}")
-    ip = f"nsenter --net --target {keeper.pid} ip"
+    holder = subprocess.Popen(["unshare", "--net", "cat"], stdin=subprocess.PIPE)
+    until("the namespace exists", lambda: Path(f"/proc/{holder.pid}/comm").read_text() == "cat\n", WAIT)
+    run(f"ip link add port{number} up master br9 type veth peer name eth0 netns {holder.pid}")
+    ip = f"nsenter --net --target {holder.pid} ip"
     run(f"{ip} link set eth0 up")
     for phone, on, bits in FAMILIES.values():
         at_once = "nodad" if ":" in on else ""
@@ -79,7 +79,7 @@ def start_namespace(number):
         for phone, on, _ in FAMILIES.values():
             for guest in (*SERVERS, BARE):
                 run(f"{ip} route add {on}{guest} dev eth0 src {phone}")
-    return keeper
+    return holder
 
 
 def measure(sender, pids, family, options):
@@ -90,16 +90,16 @@ def measure(sender, pids, family, options):
         ping = ["nsenter", f"--net={namespace[WIRE]}", "busybox", "ping", "-c", "1", "-W", "1", f"{on}{guest}"]
         until("a guest answers", lambda ping=ping: not subprocess.run(ping, capture_output=True, check=False).returncode, WAIT)
     paths = [f"{namespace[n]} {namespace[WIRE]} {phone} {namespace[WIRE]} {namespace[n]} {on}{n}" for n in guests]
-    turns = [[*map(float, line.split())] for line in run(f"{sender} {options.turns} {options.packets} {' '.join(paths)}").splitlines()]
+    samples = [[*map(float, line.split())] for line in run(f"{sender} {options.turns} {options.packets} {' '.join(paths)}").splitlines()]
 
     def ratios(guest, beside):
         def ratio(ways):
-            return round(median(sum(turn[2 * guest + way] for way in ways) / sum(turn[2 * beside + way] for way in ways) for turn in turns), 3)
+            return round(median(sum(sample[2 * guest + way] for way in ways) / sum(sample[2 * beside + way] for way in ways) for sample in samples), 3)
 
         return {"sent": ratio([0]), "received": ratio([1]), "call": ratio([0, 1])}
 
     for guest, name in SERVERS.items():
-        line = {"family": family, "closed": name, "bare_ns": round(median(turn[0] for turn in turns))} | ratios(guest, 0)
+        line = {"family": family, "closed": name, "bare_ns": round(median(sample[0] for sample in samples))} | ratios(guest, 0)
         if name == "ports":
             line["beside_open"] = ratios(guest, 1)
         print(json.dumps(line), flush=True)
@@ -113,19 +113,19 @@ def bench(scratch, options):
         setting.write_text("0")
     run("ip link add br9 up type bridge")
     program = [options.palisade, "engines", "--directory", folder]
-    service, keepers = subprocess.Popen([*program, "--user", "root"]), {}
+    service, holders = subprocess.Popen([*program, "--user", "root"]), {}
     try:
         until("the service listens", (folder / "orders.sock").exists, WAIT)
         order(folder, {"MakePool": {"name": "main", "kind": "Btrfs", "site": {"Loop": 1 << 30}}})
         private = [network for n in range(9, 109) for network in (f"10.{n}.0.0/24", f"fd{n:02x}::/64")]
         isolation = {"hosts": ["192.0.2.1"], "peer_ports": [7100], "console_ports": [8443], "private_networks": private}
         order(folder, {"Isolate": isolation | {"servers": [{"vps": [n] * 16, "networks": None, "console": False} for n in (1, 3)]}})
-        keepers = {number: start_namespace(number) for number in (BARE, WIRE)}
-        pids = {number: keeper.pid for number, keeper in keepers.items()} | {n: start_server(folder, n) for n in SERVERS}
+        holders = {number: start_namespace(number) for number in (BARE, WIRE)}
+        pids = {number: holder.pid for number, holder in holders.items()} | {n: start_server(folder, n) for n in SERVERS}
         for family in FAMILIES:
             measure(sender, pids, family, options)
     finally:
-        for process in [service, *keepers.values()]:
+        for process in [service, *holders.values()]:
             process.kill()
             process.wait()
         subprocess.run([*program, "--stop-servers"], check=True)

@@ -79,7 +79,7 @@ def end_lxd(lxd):
     until("LXD has ended", lambda: lxd.poll() is not None, WAIT)
 
 
-def in_turns(rounds, sides, peer="lxd"):
+def alternate(rounds, sides, peer="lxd"):
     """Each side is a command for a round's number, and what undoes it."""
     seconds = {name: [] for name in sides}
     for number in range(rounds):
@@ -134,7 +134,7 @@ def measure(hosts, folder, image, rounds):
             "lxd": (lambda number: lxc(f"snapshot first s{number}"), nothing),
         },
     }
-    return figures | {name: in_turns(rounds, sides) for name, sides in works.items()}
+    return figures | {name: alternate(rounds, sides) for name, sides in works.items()}
 
 
 def main():

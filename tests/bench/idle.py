@@ -26,20 +26,20 @@ MIB = 1 << 20
 
 def resident(processes):
     """MiB of pages that these processes have in memory; a page that several have counts once."""
-    own, shared = 0, set()
+    private, shared = 0, set()
     size = os.sysconf("SC_PAGE_SIZE")
     for process in processes:
         with open(f"/proc/{process}/pagemap", "rb", buffering=0) as pages:
             for mapping in re.split(r"\n(?=[0-9a-f]+-)", Path(f"/proc/{process}/smaps").read_text()):
                 first, last = (int(address, 16) // size for address in mapping.split()[0].split("-"))
                 if " /" not in mapping.partition("\n")[0]:
-                    own += kilobytes(mapping, "Rss:") * 1_024
+                    private += kilobytes(mapping, "Rss:") * 1_024
                     continue
                 pages.seek(first * 8)
                 entries = memoryview(pages.read((last - first) * 8)).cast("Q")
                 # Bit 63: the page is there; the lowest 55 bits: its frame.
                 shared.update(entry % (1 << 55) for entry in entries if entry >> 63)
-    return (own + len(shared) * size) / MIB
+    return (private + len(shared) * size) / MIB
 
 
 def kilobytes(text, field):

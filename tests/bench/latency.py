@@ -41,8 +41,8 @@ def run(*words, **options):
     return subprocess.run([str(word) for word in words], check=True, text=True, stdin=subprocess.DEVNULL, **options)
 
 
-def inside(place, *words):
-    return ["ip", "netns", "exec", SPACES[place], *[str(word) for word in words]]
+def inside(namespace, *words):
+    return ["ip", "netns", "exec", SPACES[namespace], *[str(word) for word in words]]
 
 
 def create_namespaces():
@@ -50,10 +50,10 @@ def create_namespaces():
     for name in SPACES.values():
         run("ip", "netns", "add", name)
     run("ip", "link", "add", "eth0", "netns", SPACES["host"], "type", "veth", "peer", "name", "eth0", "netns", SPACES["attacker"])
-    for place, address in (("host", HOST), ("attacker", ATTACKER)):
-        run(*inside(place, "ip", "address", "add", f"{address}/24", "dev", "eth0"))
+    for namespace, address in (("host", HOST), ("attacker", ATTACKER)):
+        run(*inside(namespace, "ip", "address", "add", f"{address}/24", "dev", "eth0"))
         for device in ("lo", "eth0"):
-            run(*inside(place, "ip", "link", "set", device, "up"))
+            run(*inside(namespace, "ip", "link", "set", device, "up"))
     until("the veth link is up", lambda: "LOWER_UP" in run(*inside("attacker", "ip", "link", "show", "eth0"), capture_output=True).stdout, 60)
 
 
@@ -135,8 +135,8 @@ def palisade(folder, _log, arguments):
         serve = subprocess.Popen(inside("host", arguments.palisade, "serve", "--config", config), stdout=subprocess.DEVNULL, stderr=output)
 
     def is_ready():
-        said = subprocess.run(inside("host", arguments.palisade, "cluster", "status", "--config", config, "--format", "jsonl"), capture_output=True, text=True, check=False).stdout
-        return said and json.loads(said)["leader"] and json.loads(said)["hosts"][0]["firewall"]["mode"] == "enforcing" and "capture started" in (folder / "palisade.log").read_text()
+        printed = subprocess.run(inside("host", arguments.palisade, "cluster", "status", "--config", config, "--format", "jsonl"), capture_output=True, text=True, check=False).stdout
+        return printed and json.loads(printed)["leader"] and json.loads(printed)["hosts"][0]["firewall"]["mode"] == "enforcing" and "capture started" in (folder / "palisade.log").read_text()
 
     until("palisade is ready", is_ready, 60)
     return [serve]
@@ -153,9 +153,9 @@ def fail2ban(folder, log, _arguments):
         f"[registrar]\nenabled = true\nfilter = registrar\nlogpath = {log}\nbackend = pyinotify\nmaxretry = {TIP}\nfindtime = 60\nbantime = 600\nprotocol = tcp,udp\nbanaction = nftables-allports\n"
     )
     (config / "fail2ban.local").write_text("[Definition]\ndbfile = None\n")
-    own = ["-c", config, "-s", folder / "f2b.sock", "-p", folder / "f2b.pid"]
-    server = subprocess.Popen(inside("host", "fail2ban-server", *own, "-xf", "--logtarget", folder / "fail2ban.log", "start"), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-    until("fail2ban is ready", lambda: subprocess.run(inside("host", "fail2ban-client", *own, "status", "registrar"), capture_output=True, check=False).returncode == 0, 60)
+    paths = ["-c", config, "-s", folder / "f2b.sock", "-p", folder / "f2b.pid"]
+    server = subprocess.Popen(inside("host", "fail2ban-server", *paths, "-xf", "--logtarget", folder / "fail2ban.log", "start"), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    until("fail2ban is ready", lambda: subprocess.run(inside("host", "fail2ban-client", *paths, "status", "registrar"), capture_output=True, check=False).returncode == 0, 60)
     return [server]
 
 

@@ -23,7 +23,7 @@ from failover import WAIT, Cluster, until
 PORT = 25801
 READERS = 40
 WRITES = 50
-TURNS = 15
+ROUNDS = 15
 
 
 def deny(cluster, first, last):
@@ -44,11 +44,11 @@ def read(cluster, path):
 def timed(work):
     """The median in milliseconds."""
     times = []
-    for _ in range(TURNS):
+    for _ in range(ROUNDS):
         started = time.monotonic()
         work()
         times.append(1000 * (time.monotonic() - started))
-    return round(sorted(times)[TURNS // 2], 2)
+    return round(sorted(times)[ROUNDS // 2], 2)
 
 
 def whole_list(cluster, expected):
@@ -60,7 +60,7 @@ def whole_list(cluster, expected):
     return round(1000 * (time.monotonic() - started))
 
 
-def slowest_write(cluster, turn):
+def slowest_write(cluster, round_number):
     """The slowest of some writes while others read pages, searches and counts."""
     stop = threading.Event()
     paths = ["/blocks?per=200", "/blocks?per=200&sort=address", "/blocks?q=30.0.7", "/blocks/countries", "/summary"]
@@ -73,19 +73,19 @@ def slowest_write(cluster, turn):
     for thread in readers:
         thread.start()
     try:
-        return write_beside(cluster, turn)
+        return write_beside(cluster, round_number)
     finally:
         stop.set()
         for thread in readers:
             thread.join()
 
 
-def write_beside(cluster, turn):
+def write_beside(cluster, round_number):
     times = []
     for n in range(WRITES):
         started = time.monotonic()
         # With so many connections of one address the host refuses some, and the client tries again.
-        address = f"40.{turn}.1.{n}"
+        address = f"40.{round_number}.1.{n}"
         until("a write is acknowledged", lambda wanted=address: cluster.write(1, wanted), WAIT, pause=0.002)
         times.append(1000 * (time.monotonic() - started))
     return round(max(times), 1)
@@ -118,11 +118,11 @@ def main():
     try:
         until("a write is acknowledged", lambda: cluster.write(1, "40.255.1.1"), WAIT, pause=0.01)
         held = 0
-        for turn, denied in enumerate(map(int, arguments.denied.split(","))):
+        for round_number, denied in enumerate(map(int, arguments.denied.split(","))):
             deny(cluster, held, denied)
             held = denied
             print(json.dumps(measure(cluster, denied)), flush=True)
-            slowest = {"bench": "lists", "denied": denied, "slowest_write": slowest_write(cluster, turn)}
+            slowest = {"bench": "lists", "denied": denied, "slowest_write": slowest_write(cluster, round_number)}
             print(json.dumps(slowest), flush=True)
     finally:
         cluster.end()

@@ -76,7 +76,7 @@ def main():
     folder = Path(tempfile.mkdtemp(prefix="bench-load-", dir=arguments.dir)).resolve()
     cluster = Cluster(arguments.palisade, folder / "one", 1, PORT)
     config = cluster.folders[1] / "palisade.toml"
-    own = lambda *words: subprocess.run([arguments.palisade, *words, "--config", config], check=True, stdout=subprocess.DEVNULL)
+    palisade = lambda *words: subprocess.run([arguments.palisade, *words, "--config", config], check=True, stdout=subprocess.DEVNULL)
     try:
         cluster.kill(1)
         text = re.sub(r"\[firewall\]\nenabled = false", "[firewall]\ndevices = []", config.read_text())
@@ -84,12 +84,12 @@ def main():
         cluster.log_level = "info,palisade::runtime::firewall::worker=debug"
         cluster.start(1)
         cluster.leader()
-        own("settings", "geo", "deny", arguments.country)
+        palisade("settings", "geo", "deny", arguments.country)
         blocked = re.compile(r"country networks loaded into nftables.* networks=([1-9][0-9]*) took=(\S+)")
         log = cluster.folders[1] / "log"
         networks, took = until("the country is blocked", lambda: blocked.search(log.read_text()), WAIT).groups()
-        own("settings", "geo", "off")
-        own("feeds", "add", "million", f"http://127.0.0.1:{FILES}/list.txt")
+        palisade("settings", "geo", "off")
+        palisade("feeds", "add", "million", f"http://127.0.0.1:{FILES}/list.txt")
         loaded = re.compile(rf"(\S+)Z .*feed addresses loaded into nftables v4={arguments.addresses} ")
         until("the feed is blocked", lambda: loaded.search(log.read_text()), WAIT)
         starts = []

@@ -64,8 +64,8 @@ def frame(source, target, text):
 
 def phones(per_second):
     frames = []
-    for place in range(PHONES):
-        phone, number = f"10.97.{place // 250}.{1 + place % 250}", 2 * place + 1
+    for index in range(PHONES):
+        phone, number = f"10.97.{index // 250}.{1 + index % 250}", 2 * index + 1
         asks, nonce = challenge(phone, number)
         frames += [frame(phone, SYSTEM, request(phone, number)), frame(SYSTEM, phone, asks),
                    frame(phone, SYSTEM, request(phone, number + 1, nonce)),
@@ -101,15 +101,15 @@ def registrar():
 def attackers(count, pace):
     """Prints, by source, when each probe was sent."""
     sent = {}
-    for turn in range(count):
-        source, nonce = f"10.99.{turn // 250}.{1 + turn % 250}", None
+    for round_number in range(count):
+        source, nonce = f"10.99.{round_number // 250}.{1 + round_number % 250}", None
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as client:
             client.bind((source, 5070))
             client.connect((HOST, 5060))
             client.settimeout(1)
             for guess in range(TIP + 1):
                 time.sleep(1 / pace)
-                client.send(request(source, 10_000 + 100 * turn + guess, nonce))
+                client.send(request(source, 10_000 + 100 * round_number + guess, nonce))
                 nonce = re.search(rb'nonce="([^"]+)"', client.recv(4096))[1].decode()
             for number in range(PROBES):
                 sent.setdefault(source, []).append(time.monotonic())
@@ -121,8 +121,8 @@ def attackers(count, pace):
 
 def measure(folder, arguments):
     """Returns the delays in milliseconds, and the frames a second that were sent."""
-    def start(place, *words):
-        command = inside(place, sys.executable, "-B", __file__, *words)
+    def start(namespace, *words):
+        command = inside(namespace, sys.executable, "-B", __file__, *words)
         return subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 
     run(*inside("attacker", "ip", "route", "add", "local", "10.99.0.0/16", "dev", "lo"))

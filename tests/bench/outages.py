@@ -83,34 +83,34 @@ def create_many(rack: Rack, count: int, options: str) -> None:
 
 def deaths(rack: Rack, rounds: int, prepare: Callable[[int], object]) -> Iterator[tuple[int, float]]:
     """Cuts the power of h1, which leads in every second round. Yields the round and the time of the cut."""
-    for turn in range(rounds):
-        if turn:
+    for round_number in range(rounds):
+        if round_number:
             rack.heal()
             rack.when_free("server failback --all-of h1 --now")
-        rack.lead(rack.hosts[turn % 2 * 2])
-        prepare(turn)
+        rack.lead(rack.hosts[round_number % 2 * 2])
+        prepare(round_number)
         rack.copy_routinely()
         died = time.monotonic()
         rack.hosts[0].power_off()
-        yield turn, died
+        yield round_number, died
 
 
 def death(rack: Rack, options: argparse.Namespace) -> Row:
     """All systems run on h1, and die together."""
     board = Switchboard(rack, options.systems, options.phones, options.guest)
 
-    def called_in(turn: int) -> list[Extension]:
-        return [own for own in board.extensions if own.returns_at_once or turn < options.patient_rounds]
+    def called_in(round_number: int) -> list[Extension]:
+        return [extension for extension in board.extensions if extension.returns_at_once or round_number < options.patient_rounds]
 
     seconds: dict[str, list[float]] = {}
-    for turn, died in deaths(rack, options.rounds, lambda turn: board.make_ready(called_in(turn))):
-        rings = board.await_rings(called_in(turn), died)
-        for own, at in rings.items():
-            seconds.setdefault(own.name, []).append(round(at - died, 2))
-        say(f"round {turn + 1}: {describe(rings, died)}")
+    for round_number, died in deaths(rack, options.rounds, lambda round_number: board.make_ready(called_in(round_number))):
+        rings = board.await_rings(called_in(round_number), died)
+        for extension, at in rings.items():
+            seconds.setdefault(extension.name, []).append(round(at - died, 2))
+        say(f"round {round_number + 1}: {describe(rings, died)}")
     summarise(seconds)
     on_udp = [values for name, values in seconds.items() if name.endswith("-udp")]
-    return seconds | {"last_on_udp": [max(own) for own in zip(*on_udp)], "patient_rounds": min(options.patient_rounds, options.rounds)}
+    return seconds | {"last_on_udp": [max(delays) for delays in zip(*on_udp)], "patient_rounds": min(options.patient_rounds, options.rounds)}
 
 
 def move(rack: Rack, options: argparse.Namespace) -> Row:
@@ -118,22 +118,22 @@ def move(rack: Rack, options: argparse.Namespace) -> Row:
     board = Switchboard(rack, [REFERENCE], options.phones, options.guest)
     rack.copy_routinely()
     seconds: dict[str, list[float]] = {}
-    for turn in range(options.rounds):
+    for round_number in range(options.rounds):
         rack.settle()
         board.make_ready(board.extensions)
         target = rack.hosts[0].standby_of(REFERENCE)
         began = time.monotonic()
-        board.dialler.dial([own.line for own in board.extensions], math.inf)
+        board.dialler.dial([extension.line for extension in board.extensions], math.inf)
         rack.when_free(f"server move {REFERENCE} --to {target} --now")
         board.await_rings(board.extensions, time.monotonic())
-        rings = {own.phone.kind: [at for at in own.line.rings if began < at] for own in board.extensions}
+        rings = {extension.phone.kind: [at for at in extension.line.rings if began < at] for extension in board.extensions}
         rings["all"] = [at for times in rings.values() for at in times]
         # Once the first phone is back it is no longer dialled, so later gaps say nothing of all.
         back = min(max(times) for times in rings.values())
         rings["all"] = sorted(at for at in rings["all"] if at <= back)
         for name, times in rings.items():
             seconds.setdefault(name, []).append(round(max(late - early for early, late in pairwise([began, *times])), 2))
-        say(f"round {turn + 1}: " + ", ".join(f"{name} {values[-1]:.1f}" for name, values in seconds.items()))
+        say(f"round {round_number + 1}: " + ", ".join(f"{name} {values[-1]:.1f}" for name, values in seconds.items()))
     summarise(seconds)
     return seconds
 
@@ -150,7 +150,7 @@ def many(rack: Rack, options: argparse.Namespace) -> Row:
         return time.monotonic()
 
     create_many(rack, options.servers, "--template registrar --memory 128M")
-    return {"seconds": [await_all(turn) - died for turn, died in deaths(rack, options.rounds, await_all)]}
+    return {"seconds": [await_all(round_number) - died for round_number, died in deaths(rack, options.rounds, await_all)]}
 
 
 def upgrade(rack: Rack, options: argparse.Namespace) -> Row:
@@ -179,10 +179,10 @@ def drain(rack: Rack, options: argparse.Namespace) -> Row:
     """Each host has a system, whose caller leaves gaps at other times."""
     first, callers = rack.hosts[0], []
     with contextlib.ExitStack() as calling:
-        for place, host in enumerate(rack.hosts):
-            name, system = f"pbx{host.number}", options.systems[place % len(options.systems)]
+        for index, host in enumerate(rack.hosts):
+            name, system = f"pbx{host.number}", options.systems[index % len(options.systems)]
             address = create_system(rack, name, system, options.guest, host)
-            callers.append(calling.enter_context(Caller(place, address, length=10 + 3 * place, pause=8)))
+            callers.append(calling.enter_context(Caller(index, address, length=10 + 3 * index, pause=8)))
         rack.copy_routinely()
         for caller in callers:
             caller.await_answer(0)
@@ -261,17 +261,17 @@ def audio(rack: Rack, options: argparse.Namespace) -> Row:
     first.inside("busy", "systemd-run", "--quiet", "sh", "-c", "while :; do rm -rf /srv/usr; tar -c /usr | tar -xC /srv; done")
     gaps: list[list[float]] = []
     for _ in range(options.rounds):
-        with Caller(0, addresses[0], length=3600, pause=1) as own, Caller(1, addresses[1], length=3600, pause=1) as control:
-            for caller in (own, control):
+        with Caller(0, addresses[0], length=3600, pause=1) as long_call, Caller(1, addresses[1], length=3600, pause=1) as control:
+            for caller in (long_call, control):
                 caller.await_answer(0)
             for line in ["server copy bank"] * options.snapshots + ["server backup bank", "storage scrub btrfs --host h1"]:
                 first.palisade(line)
-        if any(len(caller.calls) != 1 or caller.calls[0].is_cut for caller in (own, control)):
-            raise Failure(f"a call was cut: {own.calls}, {control.calls}")
-        gaps.append([round(1000 * caller.calls[0].longest_gap) for caller in (own, control)])
+        if any(len(caller.calls) != 1 or caller.calls[0].is_cut for caller in (long_call, control)):
+            raise Failure(f"a call was cut: {long_call.calls}, {control.calls}")
+        gaps.append([round(1000 * caller.calls[0].longest_gap) for caller in (long_call, control)])
         say(f"longest gaps in ms: {gaps[-1]}")
-    return {"gap_ms": [own for own, _ in gaps], "control_ms": [control for _, control in gaps],
-            "beyond_ms": [max(0, own - control) for own, control in gaps], "snapshots": options.snapshots}
+    return {"gap_ms": [gap for gap, _ in gaps], "control_ms": [control for _, control in gaps],
+            "beyond_ms": [max(0, gap - control) for gap, control in gaps], "snapshots": options.snapshots}
 
 
 def written_bytes() -> int:

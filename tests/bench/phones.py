@@ -38,7 +38,7 @@ def frame(source, destination, text):
     return destination[0] + source[0] + b"\x08\0" + packet + datagram
 
 
-def registration(systems, number, turn, seconds):
+def registration(systems, number, round_number, seconds):
     """The four frames of one phone. The phones of a system are in four offices."""
     system, user = number % systems, 100 + number // systems
     pbx = (bytes([2, 0, 0, 0, 0, system]), f"198.51.100.{1 + system}", 5060)
@@ -48,20 +48,20 @@ def registration(systems, number, turn, seconds):
                    f'response="{hashlib.md5(nonce.encode()).hexdigest()}"\r\n')
     steps = (("", "401 Unauthorized", f'WWW-Authenticate: Digest realm="pbx", nonce="{nonce}"\r\n'),
              (credentials, "200 OK", contact))
-    for count, (given, status, said) in enumerate(steps, 2 * turn + 1):
+    for count, (authorization, status, headers) in enumerate(steps, 2 * round_number + 1):
         both = (f"Via: SIP/2.0/UDP {phone[1]}:{phone[2]};rport;branch=z9hG4bK{secrets.token_hex(6)}\r\n"
                 f"From: <sip:{user}@{pbx[1]}>;tag=t{number}\r\nTo: <sip:{user}@{pbx[1]}>\r\n"
                 f"Call-ID: phone-{number}\r\nCSeq: {count} REGISTER\r\n")
         yield frame(phone, pbx, f"REGISTER sip:{pbx[1]} SIP/2.0\r\n{both}Max-Forwards: 70\r\n{contact}"
-                                f"User-Agent: Tischtelefon 7.1\r\n{given}")
-        yield frame(pbx, phone, f"SIP/2.0 {status}\r\n{both}{said}")
+                                f"User-Agent: Tischtelefon 7.1\r\n{authorization}")
+        yield frame(pbx, phone, f"SIP/2.0 {status}\r\n{both}{headers}")
 
 
-def send_period(device, arguments, turn):
+def send_period(device, arguments, round_number):
     began, count = time.monotonic(), arguments.systems * PHONES
     for number in range(count):
         time.sleep(max(0, began + arguments.period * number / count - time.monotonic()))
-        for data in registration(arguments.systems, number, turn, 2 * arguments.period):
+        for data in registration(arguments.systems, number, round_number, 2 * arguments.period):
             device.send(data)
 
 
@@ -69,9 +69,9 @@ def last_entry(cluster):
     return cluster.ask(1, "GET", "/log?per=1")[1]["items"][0]["index"]
 
 
-def measure_period(cluster, device, arguments, turn):
+def measure_period(cluster, device, arguments, round_number):
     entry, used, began = last_entry(cluster), processor_seconds(cluster.processes[1]), time.monotonic()
-    send_period(device, arguments, turn)
+    send_period(device, arguments, round_number)
     used = processor_seconds(cluster.processes[1]) - used
     figures = {"percent_of_a_core": round(100 * used / (time.monotonic() - began), 2),
                "resident_mib": round(resident(family(cluster.processes[1].pid)), 1),
@@ -98,10 +98,10 @@ def measure(arguments, folder):
             cluster.ask(1, "PUT", f"/endpoints/198.51.100.{system}", {"name": f"pbx{system}"})
         with socket.socket(socket.AF_PACKET, socket.SOCK_RAW) as device:
             device.bind((HERE, 0))
-            for turn in range(2):
-                send_period(device, arguments, turn)
-            for turn in range(arguments.rounds):
-                measure_period(cluster, device, arguments, 2 + turn)
+            for round_number in range(2):
+                send_period(device, arguments, round_number)
+            for round_number in range(arguments.rounds):
+                measure_period(cluster, device, arguments, 2 + round_number)
     finally:
         cluster.end()
 

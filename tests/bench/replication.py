@@ -41,8 +41,8 @@ INSIDE = "PALISADE_BENCH_INSIDE"
 PROBE = 0.001
 
 
-def run(*words, given=""):
-    ended = subprocess.run([str(word) for word in words], input=given, capture_output=True, text=True, check=False)
+def run(*words, stdin=""):
+    ended = subprocess.run([str(word) for word in words], input=stdin, capture_output=True, text=True, check=False)
     if ended.returncode:
         fail(f"`{' '.join(ended.args)}` has failed: {ended.stderr}")
     return ended.stdout
@@ -96,8 +96,8 @@ class Hosts(Cluster):
         for folder in self.folders.values():
             run(self.program, "engines", "--stop-servers", "--directory", folder / "data-engines")
 
-    def palisade(self, line, host=1, given=""):
-        return run(self.program, *line.split(), "--config", self.folders[host] / "palisade.toml", given=given)
+    def palisade(self, line, host=1, stdin=""):
+        return run(self.program, *line.split(), "--config", self.folders[host] / "palisade.toml", stdin=stdin)
 
     def pool(self, host):
         return self.folders[host] / "data-engines/pools/btrfs/mount"
@@ -180,11 +180,11 @@ def with_netcat(hosts: Hosts, volume: Path) -> dict[str, float]:
 
 def compare(hosts: Hosts, server: str, rounds: int) -> dict[str, object]:
     volume = hosts.volume(server)
-    turns = [lambda: with_palisade(hosts, server), lambda: with_netcat(hosts, volume)]
+    sides = [lambda: with_palisade(hosts, server), lambda: with_netcat(hosts, volume)]
     rows = []
     for _ in range(rounds):
-        rows.append(turns[0]() | turns[1]())
-        turns.reverse()
+        rows.append(sides[0]() | sides[1]())
+        sides.reverse()
     middle = {name: median(row[name] for row in rows) for name in rows[0]}
     ratios = [row["nc_and_sync"] / row["task"] for row in rows]
     return {
@@ -241,7 +241,7 @@ def measure(hosts: Hosts, options: argparse.Namespace) -> dict[str, object]:
     run("dd", "if=/dev/urandom", f"of={hosts.volume('pbx')}/rootfs/data", "bs=1M", f"count={options.mib}")
     figures: dict[str, object] = {"large_file": compare(hosts, "pbx", options.rounds)}
     if options.guest:
-        hosts.palisade(f"server add guest --image {options.guest.resolve()} --no-start --root-password-stdin", given="only a bench")
+        hosts.palisade(f"server add guest --image {options.guest.resolve()} --no-start --root-password-stdin", stdin="only a bench")
         figures["guest"] = compare(hosts, "guest", options.rounds)
     return figures | take_over(hosts, options.rounds)
 

@@ -44,7 +44,7 @@ def compare(cluster):
         subprocess.run(words, check=True, stdout=subprocess.DEVNULL)
 
 
-def start(cluster, turn):
+def start(cluster, round_number):
     """Starts all hosts; returns the seconds until the last one responds and a write succeeds."""
     started = time.monotonic()
     for n in cluster.folders:
@@ -53,7 +53,7 @@ def start(cluster, turn):
         until("the host responds", lambda n=n: cluster.ask(n, "GET", "/cluster"), WAIT, pause=0.002)
     answers = time.monotonic() - started
     used = max(map(processor_seconds, cluster.processes.values()))
-    until("a write is acknowledged", lambda: cluster.write(1, f"20.3.1.{turn}"), WAIT, pause=0.002)
+    until("a write is acknowledged", lambda: cluster.write(1, f"20.3.1.{round_number}"), WAIT, pause=0.002)
     times = {"api_answers": round(answers, 3), "takes_writes": round(time.monotonic() - started, 3)}
     return times | {"processor_until_answers": round(used, 2)}
 
@@ -70,15 +70,15 @@ def measure(cluster, arguments):
     about = {"bench": "log", "figure": "restart-seconds", "hosts": arguments.hosts, "events": events}
     about |= {"entries": cluster.ask(1, "GET", "/cluster")[1]["commit"], "filled_in": round(time.monotonic() - began, 1)}
     kill(cluster)
-    for turn in range(arguments.starts):
-        if turn:
+    for round_number in range(arguments.starts):
+        if round_number:
             for folder in cluster.folders.values():
                 shutil.rmtree(folder / "data" / CHECKPOINTS)
-        times = start(cluster, turn)
-        if turn + 1 == arguments.starts:
+        times = start(cluster, round_number)
+        if round_number + 1 == arguments.starts:
             compare(cluster)
         kill(cluster)
-        print(json.dumps(about | {"checkpoints": "as killed" if turn == 0 else "none"} | times), flush=True)
+        print(json.dumps(about | {"checkpoints": "as killed" if round_number == 0 else "none"} | times), flush=True)
 
 
 def main():

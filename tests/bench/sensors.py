@@ -96,7 +96,7 @@ def compare(palisade, capture, rounds, peers):
     ours = seconds["palisade capture"]
     for name, times in seconds.items():
         rates = [round(messages / time) for time in times]
-        ratio = statistics.median(theirs / own for theirs, own in zip(times, ours))
+        ratio = statistics.median(theirs / our_time for theirs, our_time in zip(times, ours))
         rate = statistics.median(rates)
         show(name, rate, rounds=rates, palisade_capture_times=round(ratio, 2), detection_times=round(detection / rate, 2))
     if missing:

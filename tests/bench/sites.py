@@ -23,7 +23,7 @@ from pathlib import Path
 from statistics import median
 from typing import Any
 
-from guests import BOOT, KEY, end_lxd, in_turns, lxc, pack, prepare_lxd, start_lxd
+from guests import BOOT, KEY, alternate, end_lxd, lxc, pack, prepare_lxd, start_lxd
 from replication import INSIDE, Hosts, alone, run, timed
 
 LINK_MBPS, ONE_WAY_SECONDS = 100, 0.040
@@ -83,7 +83,7 @@ def exports(hosts: Hosts, folder: Path, rounds: int) -> Figures:
             "palisade": (lambda _: hosts.palisade(f"server export first --out {ours}"), lambda: weigh(ours)),
             "lxd": (lambda _: lxc(f"export first {theirs} --compression zstd"), lambda: weigh(theirs)),
         }
-        figures: Figures = in_turns(rounds, sides)
+        figures: Figures = alternate(rounds, sides)
     finally:
         end_lxd(lxd)
     size, lxd_size = map(median, sizes.values())
@@ -121,7 +121,7 @@ def backups(hosts: Hosts, folder: Path, rounds: int) -> Figures:
         "palisade": (lambda _: hosts.palisade("backup job run nightly"), renew_ours),
         "restic": (lambda _: run("restic", "backup", snapshot), renew_theirs),
     }
-    figures: Figures = in_turns(rounds, sides, "restic")
+    figures: Figures = alternate(rounds, sides, "restic")
     return figures
 
 
@@ -134,7 +134,7 @@ def far_copies(hosts: Hosts, folder: Path, rounds: int, mib: int, far: list[str]
             return str(run(*far, site.program, *line.split(), "--config", site.folders[2] / "palisade.toml"))
 
         at_site("storage init --loop 4G")
-        hosts.palisade("site add offsite", given=at_site("site invite main"))
+        hosts.palisade("site add offsite", stdin=at_site("site invite main"))
         hosts.palisade("server add noise --template busybox --grace 0")
         hosts.palisade("replication add geo --to-site offsite --every 24h --servers noise --no-measure")
         hosts.palisade("replication run geo")

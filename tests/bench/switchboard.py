@@ -43,7 +43,7 @@ def create_system(rack: Rack, name: str, system: str, guest: Path, host: Host | 
         open_to_offices(host, name)
     else:
         accounts = "".join(f"{number} {sip.password_of(number)}\n" for number in range(100, 110))
-        host.inside(name, "sh", "-c", f"cat >/etc/{system}/accounts && systemctl reload {system}", given=accounts)
+        host.inside(name, "sh", "-c", f"cat >/etc/{system}/accounts && systemctl reload {system}", stdin=accounts)
     return address
 
 
@@ -61,7 +61,7 @@ class Extension:
 
 
 def describe(rings: dict[Extension, float], since: float) -> str:
-    return ", ".join(f"{own.name} {at - since:.1f}" for own, at in rings.items())
+    return ", ".join(f"{line.name} {at - since:.1f}" for line, at in rings.items())
 
 
 class Switchboard:
@@ -72,32 +72,32 @@ class Switchboard:
         for number, system in enumerate(systems):
             address = create_system(rack, system, system, guest)
             office = rack.enter_context(Office(f"10.77.0.{240 + number}"))
-            for place, kind in enumerate(own for own in phones if system != REFERENCE or own not in SLOW_PHONES):
+            for index, kind in enumerate(phone_kind for phone_kind in phones if system != REFERENCE or phone_kind not in SLOW_PHONES):
                 program, transport = kind.split("-")
                 # These do not recognise their contact in Asterisk's answer, and so miss what it grants.
                 seconds = 120 if system == "asterisk" and kind in SLOW_PHONES else 3600
-                phone = PROGRAMS[program](rack.folder / f"phone-{system}-{kind}", office, address, place, transport, seconds)
+                phone = PROGRAMS[program](rack.folder / f"phone-{system}-{kind}", office, address, index, transport, seconds)
                 rack.callback(phone.close)
                 line = Line(f"10.77.0.{210 + len(self.extensions)}", address, phone.account)
                 self.extensions.append(Extension(f"{system}.{kind}", phone, line))
-        self.dialler = rack.enter_context(Dialler(own.line for own in self.extensions))
+        self.dialler = rack.enter_context(Dialler(extension.line for extension in self.extensions))
         self.await_rings(self.extensions, time.monotonic(), STARTS_WITHIN)
 
     def await_rings(self, called: list[Extension], since: float, seconds: float = RETURNS_WITHIN) -> dict[Extension, float]:
         """When each phone has first rung after `since`."""
-        self.dialler.silent([own.line for own in called], since, seconds)
+        self.dialler.silent([extension.line for extension in called], since, seconds)
         if blocks := self.rack.hosts[1].read("/blocks")["items"]:
             raise Failure(f"a caller or a phone is blocked: {blocks}")
-        rings = {own: at for own in called if (at := own.line.first_ring(since))}
-        if lost := [f"{own.name} ({own.line.last_answer})" for own in called if own not in rings]:
+        rings = {extension: at for extension in called if (at := extension.line.first_ring(since))}
+        if lost := [f"{extension.name} ({extension.line.last_answer})" for extension in called if extension not in rings]:
             raise Failure(f"not within {seconds} s: a call rings {', '.join(lost)}. The others: {describe(rings, since)}")
         return rings
 
     def make_ready(self, called: list[Extension]) -> None:
         """Restarts the phones that the way to this round has left unregistered, and waits until all ring."""
         wait("all systems answer", self.rack.all_answer)
-        silent = self.dialler.silent([own.line for own in called], time.monotonic(), RINGS_WITHIN)
-        restarted = [own for own in called if own.line in silent]
-        for own in restarted:
-            own.phone.restart()
+        silent = self.dialler.silent([extension.line for extension in called], time.monotonic(), RINGS_WITHIN)
+        restarted = [extension for extension in called if extension.line in silent]
+        for extension in restarted:
+            extension.phone.restart()
         self.await_rings(restarted, time.monotonic(), STARTS_WITHIN)

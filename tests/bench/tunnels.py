@@ -25,7 +25,7 @@ from rack import GATEWAY, Host, Rack, command_of, exit_on_signals, run, wait
 NEAR, FAR, BEHIND = "10.1.0.11", "10.1.0.12", "10.1.0.13"
 PORTS = "10000-10199"
 # With br_netfilter the bare bridges would be slower, and Palisade's share smaller.
-PLAIN_BRIDGES = ("sysctl", "--ignore", *(f"net.bridge.bridge-nf-call-{own}tables=0" for own in ("ip", "ip6", "arp")))
+PLAIN_BRIDGES = ("sysctl", "--ignore", *(f"net.bridge.bridge-nf-call-{family}tables=0" for family in ("ip", "ip6", "arp")))
 
 
 class PlainHost(Host):
@@ -34,7 +34,7 @@ class PlainHost(Host):
     device = "eth0"
 
     def make_bridge(self) -> None:
-        self.run("ip", "-batch", "-", given=f"""link set eth0 up
+        self.run("ip", "-batch", "-", stdin=f"""link set eth0 up
             address add {self.address}/24 dev eth0
             route add default via {GATEWAY}""")
         self.run(*PLAIN_BRIDGES)
@@ -49,8 +49,8 @@ def add_bare(rack: Rack, number: int, address: str) -> tuple[Host, int]:
     rack.callback(guest.communicate)
     wait("a namespace is made", lambda: command_of(guest.pid)[:1] == ["cat"], pause=0.02)
     run(*f"ip link add port netns {host.init} type veth peer name eth0 netns {guest.pid}".split())
-    host.run("ip", "-batch", "-", given="link add guests up type bridge\nlink set port master guests up")
-    run("nsenter", f"--target={guest.pid}", "--net", "ip", "-batch", "-", given=f"""link set eth0 up
+    host.run("ip", "-batch", "-", stdin="link add guests up type bridge\nlink set port master guests up")
+    run("nsenter", f"--target={guest.pid}", "--net", "ip", "-batch", "-", stdin=f"""link set eth0 up
         address add {address}/24 dev eth0
         route add default via 10.1.0.1""")
     return host, guest.pid
@@ -60,8 +60,8 @@ def path(sender: int, receiver: int, address: str, dialled: str) -> list[str]:
     return [f"/proc/{sender}/ns/net", f"/proc/{receiver}/ns/net", f"{address}={dialled}"]
 
 
-def bare_ways(rack: Rack) -> dict[str, list[str]]:
-    (left, near), (right, far), (front, behind) = (add_bare(rack, *own) for own in enumerate((NEAR, FAR, BEHIND), 4))
+def bare_paths(rack: Rack) -> dict[str, list[str]]:
+    (left, near), (right, far), (front, behind) = (add_bare(rack, *address) for address in enumerate((NEAR, FAR, BEHIND), 4))
     for host, other in ((left, right), (right, left)):
         host.run(*f"ip link add tunnel up master guests type vxlan id 1 dstport 4789 local {host.address} remote {other.address}".split())
     front.run("ip", "address", "add", "10.1.0.1/24", "dev", "guests")
@@ -71,7 +71,7 @@ def bare_ways(rack: Rack) -> dict[str, list[str]]:
     return {"across": path(near, far, FAR, FAR), "forward": path(os.getpid(), behind, BEHIND, front.address)}
 
 
-def own_ways(rack: Rack, network: str) -> dict[str, list[str]]:
+def palisade_paths(rack: Rack, network: str) -> dict[str, list[str]]:
     first, _, front = rack.hosts
     first.palisade(f"network add INSIDE 10.1.0.0/24 {'--nat' if network == 'nat' else ''}")
     for host, address in zip(rack.hosts, (NEAR, FAR, BEHIND)):
@@ -84,8 +84,8 @@ def own_ways(rack: Rack, network: str) -> dict[str, list[str]]:
 
 def measure(sender: Path, paths: list[str], options: argparse.Namespace) -> dict[str, float]:
     wait("both ways are open", lambda: not subprocess.run([sender, "1", "1", *paths], stdout=subprocess.DEVNULL, check=False).returncode, 60)
-    turns = [[*map(float, line.split())] for line in run(sender, str(options.turns), str(options.packets), *paths).splitlines()]
-    bare_ns, times_bare = round(median(bare for bare, _ in turns) / 2), round(median(own / bare for bare, own in turns), 3)
+    samples = [[*map(float, line.split())] for line in run(sender, str(options.turns), str(options.packets), *paths).splitlines()]
+    bare_ns, times_bare = round(median(bare for bare, _ in samples) / 2), round(median(with_palisade / bare for bare, with_palisade in samples), 3)
     # A call has 50 packets of RTP a second in each direction.
     return {"bare_ns": bare_ns, "times_bare": times_bare, "calls_a_core": round(1e9 / (100 * bare_ns * times_bare))}
 
@@ -96,11 +96,11 @@ def bench(rack: Rack, network: str, options: argparse.Namespace) -> None:
     rack.start(kind=PlainHost, has_network=False)
     run(*PLAIN_BRIDGES)
     run("nft", "delete table bridge rack")
-    own, bare = own_ways(rack, network), bare_ways(rack)
+    through_palisade, bare = palisade_paths(rack, network), bare_paths(rack)
     for sensors in ("on", "off"):
         for host in rack.hosts if sensors == "off" else []:
             host.signal("serve", signal.SIGKILL)
-        for way, words in own.items():
+        for way, words in through_palisade.items():
             print(json.dumps({"way": way, "network": network, "sensors": sensors} | measure(sender, bare[way] + words, options)), flush=True)
 
 

@@ -44,17 +44,17 @@ class Wire:
 
     def __init__(self):
         run("ip", "link", "set", "lo", "up")
-        self.keeper = subprocess.Popen(["unshare", "--net", "sleep", "infinity"])
+        self.holder = subprocess.Popen(["unshare", "--net", "sleep", "infinity"])
         # Until the process is in its own namespace, the other end would be created in this one.
-        own = os.readlink("/proc/self/ns/net")
-        until("the other namespace exists", lambda: os.readlink(f"/proc/{self.keeper.pid}/ns/net") != own, WAIT, pause=0.01)
-        pid = str(self.keeper.pid)
+        our_namespace = os.readlink("/proc/self/ns/net")
+        until("the other namespace exists", lambda: os.readlink(f"/proc/{self.holder.pid}/ns/net") != our_namespace, WAIT, pause=0.01)
+        pid = str(self.holder.pid)
         run("ip", "link", "add", HERE, "type", "veth", "peer", "name", THERE, "netns", pid)
         run("ip", "link", "set", HERE, "up")
         self.run("ip", "link", "set", THERE, "up")
 
     def start(self, *words):
-        words = ["nsenter", "--target", str(self.keeper.pid), "--net", "--", *words]
+        words = ["nsenter", "--target", str(self.holder.pid), "--net", "--", *words]
         return subprocess.Popen(words, stdout=subprocess.PIPE, text=True)
 
     def run(self, *words):
@@ -62,14 +62,14 @@ class Wire:
 
     @staticmethod
     def end_of(process):
-        said, _ = process.communicate()
+        output, _ = process.communicate()
         if process.returncode != 0:
             sys.exit(f"veth: {process.args}: exit code {process.returncode}")
-        return said
+        return output
 
     def end(self):
-        self.keeper.kill()
-        self.keeper.wait()
+        self.holder.kill()
+        self.holder.wait()
 
 
 def run(*words):
@@ -101,9 +101,9 @@ def measure(cluster, wire, arguments):
         before, used = settled(cluster), processor_seconds(cluster.processes[1])
         words = ["tcpreplay", "--quiet", "--preload-pcap", "--pps", str(rate // SENDERS), "--duration", str(arguments.seconds)]
         words += ["--loop", "0", "--intf1", THERE, arguments.capture]
-        said = [wire.end_of(sender) for sender in [wire.start(*words) for _ in range(SENDERS)]]
-        sent = sum(int(re.search(r"Actual: (\d+) packets", text)[1]) for text in said)
-        seconds = max(float(re.search(r"sent in ([\d.]+) seconds", text)[1]) for text in said)
+        output = [wire.end_of(sender) for sender in [wire.start(*words) for _ in range(SENDERS)]]
+        sent = sum(int(re.search(r"Actual: (\d+) packets", text)[1]) for text in output)
+        seconds = max(float(re.search(r"sent in ([\d.]+) seconds", text)[1]) for text in output)
         after, used = settled(cluster), processor_seconds(cluster.processes[1]) - used
         taken, lost = after[0] - before[0], after[1] - before[1]
         line = {"bench": "sensors", "figure": "veth", "rate_asked": rate, "rate_sent": round(sent / seconds), "sent": sent}

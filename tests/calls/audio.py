@@ -30,7 +30,7 @@ class Voice:
     # Seconds for each tick.
     delays: Sequence[float] = ()
     # The ticks at which what comes from the server does not arrive.
-    unheard: Collection[int] = ()
+    lost_inbound: Collection[int] = ()
     muted: range = range(0)
     has_comfort_noise: bool = False
     keys: Collection[int] = ()
@@ -89,7 +89,7 @@ class Audio:
         self.ssrc, self.sequence = random.getrandbits(32), voice.first_sequence
         # SDP sets these three.
         self.target, self.may_send, self.is_fax = ("", 0), True, False
-        self.sent = self.heard = 0
+        self.sent = self.received = 0
         # When each of its own words was spoken, when each word of others has arrived, and when its network has dropped a packet for it.
         self.spoken: dict[bytes, float] = {}
         self.arrivals: dict[bytes, float] = {}
@@ -152,14 +152,14 @@ class Audio:
         for packet in waiting(self.media):
             if len(packet) < 12 or packet[0] >> 6 != 2:
                 continue
-            if tick in self.voice.unheard:
+            if tick in self.voice.lost_inbound:
                 self.dropped.append(time.monotonic())
                 continue
             sequence, ssrc = struct.unpack_from("!2xH4xI", packet)
             if not self.reception or self.reception.ssrc != ssrc:
                 self.reception = Reception(ssrc, sequence)
             self.reception.count(sequence)
-            self.heard += 1
+            self.received += 1
             self.arrivals.setdefault(packet[12:12 + WORD.size], time.monotonic())
 
     def read_reports(self) -> None:
@@ -171,8 +171,8 @@ class Audio:
         stamp, came = self.last_report
         block = self.reception.block(stamp, time.monotonic() - came if stamp else 0) if self.reception else b""
         count = self.sequence - self.voice.first_sequence
-        own = struct.pack("!Q3I", int((time.time() + NTP_EPOCH) * 2**32) % 2**64, tick * SAMPLES, count, count * SAMPLES)
-        kind, body = (RECEIVER_REPORT, block) if self.has_paused else (SENDER_REPORT, own + block)
+        sender_info = struct.pack("!Q3I", int((time.time() + NTP_EPOCH) * 2**32) % 2**64, tick * SAMPLES, count, count * SAMPLES)
+        kind, body = (RECEIVER_REPORT, block) if self.has_paused else (SENDER_REPORT, sender_info + block)
         packet = struct.pack("!BBHI", 0x80 | bool(block), kind, len(body) // 4 + 1, self.ssrc) + body
         packet += struct.pack("!BBHI", 0x81, DESCRIPTION, 3, self.ssrc) + b"\x01\x05phone\0"
         self.control.sendto(packet, (self.target[0], self.target[1] + 1))

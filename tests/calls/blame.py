@@ -10,7 +10,7 @@ from collections.abc import Iterator
 
 from audio import RATE, Voice, losses
 from checks import expect
-from hoster import FINAL_AFTER, Hoster, Server, eventually, note, require
+from hoster import FINAL_AFTER, ProviderLab, Server, eventually, note, require
 from peers import Call, Peer, place
 from rack import Row
 
@@ -22,22 +22,22 @@ FEATURES = ("plain", "hold", "inactive", "mute", "comfort noise", "DTMF", "fax",
 RIGHT_OF_100 = 95
 
 
-def ordinary(lab: Hoster, server: Server, peer: Peer | None = None, seconds: int = SECONDS) -> Call:
+def ordinary(lab: ProviderLab, server: Server, peer: Peer | None = None, seconds: int = SECONDS) -> Call:
     """A call between a phone and this peer, or any, in either direction."""
     ends = [peer or lab.chance.choice((server.phone, server.carrier))(), server.phone()]
     lab.chance.shuffle(ends)
     return Call(*ends, seconds, callee_hangs_up=lab.chance.random() < 0.5)
 
 
-def delays(lab: Hoster, most: float) -> list[float]:
+def delays(lab: ProviderLab, most: float) -> list[float]:
     return [lab.chance.uniform(0, most) for _ in range(SECONDS * RATE)]
 
 
-def faulty(lab: Hoster, server: Server, side: str, fault: str) -> Call:
+def faulty(lab: ProviderLab, server: Server, side: str, fault: str) -> Call:
     peer = server.phone() if side == "phone" else server.carrier()
     lost = losses(lab.chance, SECONDS, lab.chance.uniform(6, 30), burst=lab.chance.randint(3, 12) if fault == "bursts" else 1)
     peer.voice = {"jitter": Voice(delays=delays(lab, lab.chance.uniform(0.09, 0.15))), "one-way": Voice(is_blocked=True),
-                  "loss on the way out": Voice(unheard=lost)}.get(fault, Voice(lost=lost))
+                  "loss on the way out": Voice(lost_inbound=lost)}.get(fault, Voice(lost=lost))
     call = ordinary(lab, server, peer)
     call.kind, call.blame = fault, side
     return call
@@ -51,7 +51,7 @@ async def interrupt(peer: Peer, mode: str, _: Call) -> None:
         await peer.change("sendrecv")
 
 
-def featured(lab: Hoster, server: Server, feature: str) -> Call:
+def featured(lab: ProviderLab, server: Server, feature: str) -> Call:
     call = ordinary(lab, server)
     call.kind, peer, muted = feature, lab.chance.choice(call.peers), range(PAUSE.start * RATE, PAUSE.stop * RATE)
     peer.voice = {"mute": Voice(muted=muted), "comfort noise": Voice(muted=muted, has_comfort_noise=True), "DTMF": Voice(keys=muted[::27]),
@@ -63,7 +63,7 @@ def featured(lab: Hoster, server: Server, feature: str) -> Call:
 
 
 @contextlib.contextmanager
-def throttled(lab: Hoster, server: Server) -> Iterator[None]:
+def throttled(lab: ProviderLab, server: Server) -> Iterator[None]:
     """Another program in the server uses up its share of the processor."""
     lab.host.inside(server.name, "systemd-run", "--unit=busy", "--collect", "timeout", "90", "sha256sum", "/dev/zero")
     lab.host.palisade(f"server set {server.name} --cpus {lab.chance.choice((0.1, 0.15))}")
@@ -74,7 +74,7 @@ def throttled(lab: Hoster, server: Server) -> Iterator[None]:
         lab.host.inside(server.name, "systemctl", "stop", "busy")
 
 
-def all_suffer(lab: Hoster, server: Server, side: str, count: int) -> list[Call]:
+def all_suffer(lab: ProviderLab, server: Server, side: str, count: int) -> list[Call]:
     calls = [ordinary(lab, server) for _ in range(count)]
     for call in calls:
         call.kind, call.blame = "throttling" if side == "server" else "loss", side
@@ -86,7 +86,7 @@ def is_right(call: Call, record: Row) -> bool:
     return (record["blame"], record["one_way"]) == (call.blame, call.kind == "one-way") and record["mos"] is not None
 
 
-def score(lab: Hoster, name: str, judged: list[tuple[Call, Row]]) -> int:
+def score(lab: ProviderLab, name: str, judged: list[tuple[Call, Row]]) -> int:
     """Prints the wrong verdicts, and returns the number of right ones."""
     wrong = [(call, record) for call, record in judged if not is_right(call, record)]
     kinds = Counter(f"{call.kind}, {call.blame}: blame {record['blame']}, one-way {record['one_way']}" for call, record in wrong)
@@ -97,7 +97,7 @@ def score(lab: Hoster, name: str, judged: list[tuple[Call, Row]]) -> int:
     return len(judged) - len(wrong)
 
 
-def planted(lab: Hoster, server: Server) -> None:
+def planted(lab: ProviderLab, server: Server) -> None:
     calls = []
     for each in (2, 1) if lab.is_brief else (2, 2, 2, 1):
         calls += place([*(faulty(lab, server, side, fault) for side in ("phone", "carrier") for fault in PEER_FAULTS * each),
@@ -116,9 +116,9 @@ def planted(lab: Hoster, server: Server) -> None:
         expect("causes", {record["finding"]["cause"] for call, record in judged if call.blame == record["blame"] == "server"}, {"throttling"})
 
 
-def clean(lab: Hoster, server: Server) -> None:
+def clean(lab: ProviderLab, server: Server) -> None:
     calls = [call for _ in range(1 if lab.is_brief else 5) for call in place(featured(lab, server, feature) for feature in FEATURES * 2)]
-    require(all(RATE < peer.audio.heard for call in calls for peer in call.peers), "the server has not carried the audio of every call")
+    require(all(RATE < peer.audio.received for call in calls for peer in call.peers), "the server has not carried the audio of every call")
     judged = list(zip(calls, server.records(calls), strict=True))
     with lab.checks.that(f"nobody is blamed in {len(calls)} clean calls"):
         expect("right", score(lab, f"{server.kind}-clean", judged), len(calls))
@@ -131,7 +131,7 @@ def clean(lab: Hoster, server: Server) -> None:
             require(SECONDS <= record["seconds"] <= SECONDS + 1, f"{record['id']} has {record['seconds']} s")
 
 
-def alerts(lab: Hoster) -> None:
+def alerts(lab: ProviderLab) -> None:
     server = lab.server("asterisk", "alerted")
     trunk = server.carrier()
 
@@ -140,8 +140,8 @@ def alerts(lab: Hoster) -> None:
                 and alert["subject"]["name"] in (server.name, lab.host.name)]
 
     def three_calls(side: str, percent: int) -> None:
-        peers = [Peer(server.address, f"040555010{own}", trunk.address, None, 5060 + own) if side == "carrier" else server.desk(100 + own)
-                 for own in range(3)]
+        peers = [Peer(server.address, f"040555010{index}", trunk.address, None, 5060 + index) if side == "carrier" else server.desk(100 + index)
+                 for index in range(3)]
         for peer in peers:
             peer.voice = Voice(lost=losses(lab.chance, SECONDS, percent))
         place(Call(peer, server.phone(), SECONDS) for peer in peers)

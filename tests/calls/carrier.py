@@ -37,9 +37,9 @@ class Carrier:
         with bound(self.address, 5060) as wire:
             def read() -> None:
                 for data in waiting(wire):
-                    said = sip.Received(data)
-                    host, _, port = said.fields["Via"].split()[1].partition(";")[0].partition(":")
-                    self.receive(said, "udp", lambda message, to=(host, int(port or 5060)): wire.sendto(bytes(message), to))
+                    message = sip.Received(data)
+                    host, _, port = message.fields["Via"].split()[1].partition(";")[0].partition(":")
+                    self.receive(message, "udp", lambda message, to=(host, int(port or 5060)): wire.sendto(bytes(message), to))
 
             loop.add_reader(wire, read)
             async with (await asyncio.start_server(lambda *ends: self.read_stream("tcp", *ends), self.address, 5060),
@@ -53,35 +53,35 @@ class Carrier:
                 body = await reader.readexactly(int(sip.Received(head).fields.get("Content-Length", 0)))
                 self.receive(sip.Received(head + body), transport, lambda message: writer.write(bytes(message)))
 
-    def receive(self, said: sip.Received, transport: str, send: Callable[[sip.Message], object]) -> None:
-        method, item = said.text.partition(" ")[0], self.bill.get(said.fields.get("Call-ID", ""))
-        if said.status or method == "ACK" or "CSeq" not in said.fields:
+    def receive(self, message: sip.Received, transport: str, send: Callable[[sip.Message], object]) -> None:
+        method, item = message.text.partition(" ")[0], self.bill.get(message.fields.get("Call-ID", ""))
+        if message.status or method == "ACK" or "CSeq" not in message.fields:
             return
-        response = sip.response("200 OK", said.fields)
+        response = sip.response("200 OK", message.fields)
         if method == "INVITE" and not item:
-            return self.ring(said, transport, send)
+            return self.ring(message, transport, send)
         if method == "INVITE":
             response = item.final if item.answered else sip.Message("SIP/2.0 100 Trying", response.headers)
-        elif method == "CANCEL" and item and not item.answered and values(said, "Via") == values(item.invite, "Via"):
+        elif method == "CANCEL" and item and not item.answered and values(message, "Via") == values(item.invite, "Via"):
             item.ended = item.ended or time.monotonic()
             send(sip.Message("SIP/2.0 487 Request Terminated", item.final.headers))
-        elif method == "BYE" and item and self.is_within(said, item):
+        elif method == "BYE" and item and self.is_within(message, item):
             item.ended = item.ended or time.monotonic()
         elif method == "BYE":
             response.first = "SIP/2.0 481 Call Does Not Exist"
         return send(response)
 
     @staticmethod
-    def is_within(said: sip.Received, item: Item) -> bool:
-        tags = [[fields[name].partition(";tag=")[2] for name in ("From", "To")] for fields in (said.fields, item.final.headers)]
-        numbers = [int(own.fields["CSeq"].split()[0]) for own in (item.invite, said)]
-        return tags[0] == tags[1] and numbers[0] < numbers[1] and said.text.startswith("BYE sip:leg@")
+    def is_within(message: sip.Received, item: Item) -> bool:
+        tags = [[fields[name].partition(";tag=")[2] for name in ("From", "To")] for fields in (message.fields, item.final.headers)]
+        numbers = [int(request.fields["CSeq"].split()[0]) for request in (item.invite, message)]
+        return tags[0] == tags[1] and numbers[0] < numbers[1] and message.text.startswith("BYE sip:leg@")
 
-    def ring(self, said: sip.Received, transport: str, send: Callable[[sip.Message], object]) -> None:
-        final = sip.response("200 OK", said.fields)
+    def ring(self, message: sip.Received, transport: str, send: Callable[[sip.Message], object]) -> None:
+        final = sip.response("200 OK", message.fields)
         final.headers["Contact"] = f"<sip:leg@{self.address}:{5061 if transport == 'tls' else 5060};transport={transport}>"
-        item = Item(said.text.split()[1].partition(":")[2].partition("@")[0], transport, said, final, time.monotonic())
-        self.bill[said.fields["Call-ID"]] = item
+        item = Item(message.text.split()[1].partition(":")[2].partition("@")[0], transport, message, final, time.monotonic())
+        self.bill[message.fields["Call-ID"]] = item
         send(sip.Message("SIP/2.0 180 Ringing", dict(final.headers)))
 
         def answer() -> None:

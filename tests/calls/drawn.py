@@ -9,7 +9,7 @@ from collections import Counter
 from random import Random
 
 from audio import RATE, WORD, Voice, losses
-from hoster import FINAL_AFTER, Hoster, Server, note, require
+from hoster import FINAL_AFTER, ProviderLab, Server, note, require
 from rack import Row
 from talkers import LONGEST, Talker
 
@@ -40,10 +40,10 @@ echo 'load = res_musiconhold.so' >>modules.conf
 
 def worst_percent(missed: list[float]) -> float:
     missed = sorted(missed)
-    return max((bisect.bisect(missed, at + 10) - place for place, at in enumerate(missed)), default=0) * 10 / RATE
+    return max((bisect.bisect(missed, at + 10) - index for index, at in enumerate(missed)), default=0) * 10 / RATE
 
 
-class Scene:
+class Scenario:
     """What one caller lives through."""
 
     def __init__(self, chance: Random, server: Server, feature: str, fault: str | None) -> None:
@@ -72,9 +72,9 @@ class Scene:
         chance, ticks = self.chance, range(self.onset * RATE, LONGEST * RATE)
         lost = losses(chance, LONGEST, chance.uniform(8, 30), chance.randint(3, 12) if self.fault == "bursts" else 1) & set(ticks)
         most = chance.uniform(0.12, 0.2)
-        voices = {"loss": Voice(lost=lost), "bursts": Voice(lost=lost), "loss on the way out": Voice(unheard=lost),
+        voices = {"loss": Voice(lost=lost), "bursts": Voice(lost=lost), "loss on the way out": Voice(lost_inbound=lost),
                   # It hears its first second: a peer that never sends a report block gives no evidence.
-                  "deaf": Voice(unheard=range(max(ticks.start, RATE), ticks.stop)),
+                  "deaf": Voice(lost_inbound=range(max(ticks.start, RATE), ticks.stop)),
                   "jitter": Voice(delays=[chance.uniform(0, most) * (tick in ticks) for tick in range(ticks.stop)]),
                   "gap": Voice(lost=range(LATE * RATE, chance.randint(LATE + 2, LATE + 8) * RATE))}
         self.victim.voice = voices.get(self.fault, self.victim.voice)
@@ -156,15 +156,15 @@ class Scene:
         """The percent of the worst ten seconds that one of the two has lacked."""
         if self.has_failed:
             return 100
-        own = self.caller.audio
+        caller_audio = self.caller.audio
         if self.has_own_mailbox:
             # The message is what has left the caller's network in time.
-            ticks = {WORD.unpack(word)[1]: at for word, at in own.spoken.items()}
-            is_cut = [own.voice.is_blocked and self.onset * RATE <= tick for tick in range(LONGEST * RATE)]
-            missed = [at for tick, at in ticks.items() if is_cut[tick] or tick in own.voice.lost or (own.voice.delays and BUFFER < own.voice.delays[tick])]
-            return max(worst_percent(missed), worst_percent(own.dropped)) if own.heard else 100
+            ticks = {WORD.unpack(word)[1]: at for word, at in caller_audio.spoken.items()}
+            is_cut = [caller_audio.voice.is_blocked and self.onset * RATE <= tick for tick in range(LONGEST * RATE)]
+            missed = [at for tick, at in ticks.items() if is_cut[tick] or tick in caller_audio.voice.lost or (caller_audio.voice.delays and BUFFER < caller_audio.voice.delays[tick])]
+            return max(worst_percent(missed), worst_percent(caller_audio.dropped)) if caller_audio.received else 100
         figures = []
-        for speaker, listener in itertools.permutations((own, self.partner.audio)):
+        for speaker, listener in itertools.permutations((caller_audio, self.partner.audio)):
             spoken = {word: at for word, at in speaker.spoken.items() if any(begin <= at <= end for begin, end in self.talks)}
             transits = {word: listener.arrivals[word] - at for word, at in spoken.items() if word in listener.arrivals}
             latest = min(transits.values(), default=0) + BUFFER
@@ -189,40 +189,40 @@ class Scene:
         return "faulty" if causes & FAULTS.get(self.fault, set()) else "faulty, NO CAUSE"
 
 
-async def play(scenes: list[Scene]) -> None:
+async def play(scenarios: list[Scenario]) -> None:
     async with contextlib.AsyncExitStack() as undo:
-        for peer in (peer for scene in scenes for peer in scene.peers):
+        for peer in (peer for scenario in scenarios for peer in scenario.peers):
             await undo.enter_async_context(peer.switched_on())
             require(not peer.password or await peer.register() == 200, f"{peer.system} has refused the account {peer.account}")
-        await asyncio.gather(*(scene.run(0.213 * turn) for turn, scene in enumerate(scenes)))
+        await asyncio.gather(*(scenario.run(0.213 * index) for index, scenario in enumerate(scenarios)))
         await asyncio.sleep(0.5)
 
 
-def systems(lab: Hoster) -> list[Server]:
+def systems(lab: ProviderLab) -> list[Server]:
     made = [lab.server("asterisk", "template"), lab.server("asterisk", "stock"), lab.server("kamailio", "proxy")]
     for server, script in zip(made, (PICKUP, PICKUP + STOCK), strict=False):
-        lab.host.inside(server.name, "sh", "-e", given=f"{script}systemctl restart asterisk")
+        lab.host.inside(server.name, "sh", "-e", stdin=f"{script}systemctl restart asterisk")
         server.await_sip()
     return made
 
 
-def search(lab: Hoster) -> None:
+def search(lab: ProviderLab) -> None:
     servers, count, judged = systems(lab), BRIEF if lab.is_brief else CALLS, []
-    for place, server in enumerate(servers):
-        scenes = [Scene(lab.chance, server, lab.chance.choice(FEATURES), lab.chance.choice([*FAULTS, *[None] * 6]))
-                  for _ in range(place, count, len(servers))]
-        for first in range(0, len(scenes), AT_ONCE):
-            asyncio.run(play(scenes[first:first + AT_ONCE]))
+    for index, server in enumerate(servers):
+        scenarios = [Scenario(lab.chance, server, lab.chance.choice(FEATURES), lab.chance.choice([*FAULTS, *[None] * 6]))
+                  for _ in range(index, count, len(servers))]
+        for first in range(0, len(scenarios), AT_ONCE):
+            asyncio.run(play(scenarios[first:first + AT_ONCE]))
         time.sleep(FINAL_AFTER + 2)
         rows = server.calls()
-        for scene in scenes:
-            records = [row for row in rows if {leg["address"] for leg in row["legs"]} & {peer.address for peer in scene.peers}]
-            judged.append({"verdict": scene.verdict(records), "system": server.customer, "feature": scene.feature, "fault": scene.fault,
-                           "victim": scene.victim.address, "onset": scene.onset, "lacking": scene.lacking(), "records": records})
+        for scenario in scenarios:
+            records = [row for row in rows if {leg["address"] for leg in row["legs"]} & {peer.address for peer in scenario.peers}]
+            judged.append({"verdict": scenario.verdict(records), "system": server.customer, "feature": scenario.feature, "fault": scenario.fault,
+                           "victim": scenario.victim.address, "onset": scenario.onset, "lacking": scenario.lacking(), "records": records})
         lab.remove_customer(server)
-    verdicts, wrong = Counter(own["verdict"] for own in judged), [own for own in judged if not own["verdict"].islower()]
-    for own in wrong:
-        print(f"          {own['verdict']}: {own['feature']} with {own['fault']} at {own['system']}")
+    verdicts, wrong = Counter(verdict["verdict"] for verdict in judged), [verdict for verdict in judged if not verdict["verdict"].islower()]
+    for verdict in wrong:
+        print(f"          {verdict['verdict']}: {verdict['feature']} with {verdict['fault']} at {verdict['system']}")
     note("; ".join(f"{verdict}: {times}" for verdict, times in verdicts.most_common()) + f"; the evidence is in {lab.keep('search', judged)}")
     with lab.checks.that(f"of {count} calls no healthy one is blamed, and no side wrongly"):
         require(verdicts["healthy"] and not verdicts["healthy, BLAMED"] and not verdicts["WRONG SIDE"], "see above")

@@ -11,7 +11,7 @@ from typing import NamedTuple
 import sip
 from audio import RATE, Voice, losses
 from checks import expect
-from hoster import FINAL_AFTER, Hoster, Server, note, require
+from hoster import FINAL_AFTER, ProviderLab, Server, note, require
 from nat import Office
 from peers import ECHO, Call, Peer, in_uri, place
 from rack import GATEWAY, Row, run, wait
@@ -37,18 +37,18 @@ def of_tshark(capture: Path) -> dict[Key, Counts]:
 
 
 def agree(records: list[Row], judged: dict[Key, Counts]) -> None:
-    own = {(stream["source"], stream["destination"], stream["ssrc"]): Counts(*(stream[name] for name in Counts._fields))
+    recorded = {(stream["source"], stream["destination"], stream["ssrc"]): Counts(*(stream[name] for name in Counts._fields))
            for record in records for leg in record["legs"] for stream in leg["streams"]}
-    apart = {key: abs(counts.jitter_ms - judged[key].jitter_ms) for key, counts in own.items()
+    apart = {key: abs(counts.jitter_ms - judged[key].jitter_ms) for key, counts in recorded.items()
              if key in judged and counts[:2] == judged[key][:2] and counts.jitter_ms is not None}
     note(f"{len(apart)} of {len(judged)} streams have equal packets and loss; their jitter differs by up to {max(apart.values(), default=0):.3f} ms")
-    wrong = [f"\n            {key}: {own.get(key)}, tshark {judged.get(key)}" for key in sorted(own | judged)
+    wrong = [f"\n            {key}: {recorded.get(key)}, tshark {judged.get(key)}" for key in sorted(recorded | judged)
              if key not in apart or JITTER_WITHIN_MS < apart[key]]
     require(not wrong, "".join(wrong))
 
 
 @contextlib.contextmanager
-def compared(lab: Hoster, server: Server, title: str, streams: int) -> Iterator[None]:
+def compared(lab: ProviderLab, server: Server, title: str, streams: int) -> Iterator[None]:
     """Judges the calls that are made meanwhile, which have at least so many streams."""
     lab.logs.mkdir(exist_ok=True)
     name = re.sub(r"\W+", "-", f"{server.kind} {title}")
@@ -65,17 +65,17 @@ def compared(lab: Hoster, server: Server, title: str, streams: int) -> Iterator[
         agree(lab.rows(f"capture {capture} --calls"), judged)
 
 
-def uneven(lab: Hoster, most: float) -> Voice:
+def uneven(lab: ProviderLab, most: float) -> Voice:
     """Its first and last packets keep their places: tshark would otherwise report a loss below zero."""
     return Voice(delays=[0] * 10 + [lab.chance.uniform(0, most) for _ in range(SECONDS * RATE - 11)] + [most])
 
 
-def voices(lab: Hoster) -> list[Voice]:
+def voices(lab: ProviderLab) -> list[Voice]:
     return [Voice(), Voice(lost=losses(lab.chance, SECONDS, 28)), Voice(lost=losses(lab.chance, SECONDS, 6, burst=4), first_sequence=65400),
             uneven(lab, 0.015), uneven(lab, 0.07)]
 
 
-def scripted(lab: Hoster, server: Server) -> None:
+def scripted(lab: ProviderLab, server: Server) -> None:
     for title, is_ipv6 in (("IPv4", False), ("IPv6", True)):
         calls = []
         for voice in voices(lab):
@@ -85,11 +85,11 @@ def scripted(lab: Hoster, server: Server) -> None:
             place(calls)
 
 
-def machine(lab: Hoster) -> None:
+def machine(lab: ProviderLab) -> None:
     lab.host.palisade("storage init --kind qcow2 --name machines")
     server = lab.server("machine")
     # It has no default route, so its phones are on the switch.
-    calls = [Call(Peer(server.address, str(own), GATEWAY, sip.password_of(own), 5000 + own), ECHO, SECONDS) for own in (100, 101, 102)]
+    calls = [Call(Peer(server.address, str(account), GATEWAY, sip.password_of(account), 5000 + account), ECHO, SECONDS) for account in (100, 101, 102)]
     for call, voice in zip(calls, voices(lab), strict=False):
         call.caller.voice = voice
     with compared(lab, server, "a virtual machine", 2 * len(calls)):
@@ -139,13 +139,13 @@ class EncryptingLinphone(TalkingLinphone):
     encryption = "srtp"
 
 
-def softphones(lab: Hoster, server: Server) -> None:
+def softphones(lab: ProviderLab, server: Server) -> None:
     """Linphone calls baresip, each behind NAT, while the switch loses some of their audio."""
-    for turn, programs in enumerate(((TalkingLinphone, TalkingBaresip), (EncryptingLinphone, EncryptingBaresip))):
+    for index, programs in enumerate(((TalkingLinphone, TalkingBaresip), (EncryptingLinphone, EncryptingBaresip))):
         with contextlib.ExitStack() as undo:
             caller, callee = (undo.enter_context(contextlib.closing(program(
-                lab.folder / f"phone-{server.kind}-{own}", undo.enter_context(Office(f"10.77.0.{200 + 10 * server.place + own}")),
-                server.address, own))) for own, program in enumerate(programs, 6 + 2 * turn))
+                lab.folder / f"phone-{server.kind}-{number}", undo.enter_context(Office(f"10.77.0.{200 + 10 * server.index + number}")),
+                server.address, number))) for number, program in enumerate(programs, 6 + 2 * index))
             wait("the phones register", lambda accounts=frozenset((caller.account, callee.account)): accounts <= {
                 phone["account"] for phone in lab.host.read(f"/vps/{server.name}/phones")["items"]}, 30)
             caller.order("soundcard use files")

@@ -10,7 +10,7 @@ from random import Random
 
 import sip
 from carrier import Carrier, Item
-from hoster import Hoster, note, require
+from hoster import ProviderLab, note, require
 from peers import Peer
 from rack import Failure, run
 
@@ -90,11 +90,11 @@ async def dial(peer: Peer, number: str) -> int:
 class Office:
     """A customer whose toll fraud is stopped, with his carrier. He keeps no records of calls."""
 
-    def __init__(self, lab: Hoster, customer: str, country: str, certificate: Path, is_enforced: bool = True) -> None:
+    def __init__(self, lab: ProviderLab, customer: str, country: str, certificate: Path, is_enforced: bool = True) -> None:
         self.lab, self.plan, self.chance = lab, PLANS[country], Random(lab.chance.random())
         self.server = server = lab.server("asterisk", customer)
-        self.carrier = Carrier(f"198.19.{server.place}.1", certificate)
-        lab.host.inside(server.name, "sh", "-e", given=SET_UP.format(carrier=self.carrier.address, **vars(self.plan)))
+        self.carrier = Carrier(f"198.19.{server.index}.1", certificate)
+        lab.host.inside(server.name, "sh", "-e", stdin=SET_UP.format(carrier=self.carrier.address, **vars(self.plan)))
         server.await_sip()
         if is_enforced:
             lab.host.palisade(f"calls fraud {customer} --mode enforce --home-country {country}")
@@ -109,12 +109,12 @@ class Office:
 
     def alert(self) -> dict[str, str]:
         alerts = self.lab.host.read("/alerts")["items"]
-        return next((own for own in alerts if own["kind"] == "toll-fraud" and own["subject"]["name"] == self.server.name), {"text": ""})
+        return next((alert for alert in alerts if alert["kind"] == "toll-fraud" and alert["subject"]["name"] == self.server.name), {"text": ""})
 
     async def peer(self, undo: contextlib.AsyncExitStack, account: int | str, last: int) -> Peer:
         """A phone, or with a number for its account a caller from outside."""
         is_phone = isinstance(account, int)
-        address = f"198.{18 if is_phone else 19}.{self.server.place}.{last}"
+        address = f"198.{18 if is_phone else 19}.{self.server.index}.{last}"
         made = Peer(self.server.address, str(account), address, sip.password_of(account) if is_phone else None, next(self.ports))
         await undo.enter_async_context(made.switched_on())
         return made
@@ -126,12 +126,12 @@ class Office:
         require(status == 200 and items, f"the call to {number} has failed with {status}")
         return phone, items[0]
 
-    async def steal(self, undo: contextlib.AsyncExitStack, thief: str, transport: str, turn: int, number: str) -> None:
+    async def steal(self, undo: contextlib.AsyncExitStack, thief: str, transport: str, attempt: int, number: str) -> None:
         if thief == "from inside":
             return await self.asterisk(f"channel originate PJSIP/{number}@by-{transport} application Echo")
         if thief == "forwarding":
-            return await dial(await self.peer(undo, "0305550123", 100), f"77{turn:02}")
-        phone = await self.peer(undo, 1001 + turn * (thief == "many accounts"), 66)
+            return await dial(await self.peer(undo, "0305550123", 100), f"77{attempt:02}")
+        phone = await self.peer(undo, 1001 + attempt * (thief == "many accounts"), 66)
         if await dial(phone, number) == 200 and thief == "fast":
             await asyncio.sleep(0.5)
             await phone.ask(phone.in_dialog("BYE"))
@@ -147,8 +147,8 @@ class Office:
             known, pause = set(self.carrier.bill), THIEVES.get(thief, 1)
 
             async def attack() -> None:
-                for turn in range(TRIES * 2 if thief == "fast" else TRIES if thief in THIEVES else FEW):
-                    undo.callback(asyncio.create_task(self.steal(undo, thief, transport, turn, f"{targets[0]}00{turn:02}")).cancel)
+                for attempt in range(TRIES * 2 if thief == "fast" else TRIES if thief in THIEVES else FEW):
+                    undo.callback(asyncio.create_task(self.steal(undo, thief, transport, attempt, f"{targets[0]}00{attempt:02}")).cancel)
                     await asyncio.sleep(pause)
 
             attacking = asyncio.create_task(attack())
@@ -169,7 +169,7 @@ class Office:
             await until(f"the calls to {targets[0]} end", lambda: all(item.ended for item in stolen()), ENDED_WITHIN + 5)
             require(not any(item.ended for _, item in [*honest, (talking, at_home)]), "an honest call was ended")
             origin = {"from inside": "the system itself", "forwarding": "that the system has forwarded"}.get(thief, "the account 10")
-            await until(f"the alert names {origin}", lambda: all(own in self.alert()["text"] for own in (origin, "only domestic calls")), 20)
+            await until(f"the alert names {origin}", lambda: all(phrase in self.alert()["text"] for phrase in (origin, "only domestic calls")), 20)
             for phone, _ in [*honest, (talking, at_home)]:
                 await phone.ask(phone.in_dialog("BYE"))
         return len(stolen()), max(item.ended - max(item.began, restricted_at) for item in stolen())
@@ -181,8 +181,8 @@ class Office:
             honest = [await self.honest_call(undo, number) for number in (self.plan.home, PARTNER)]
 
             async def attack() -> None:
-                for turn in range(DEFAULT_TRIES):
-                    undo.callback(asyncio.create_task(self.steal(undo, "one account", transport, turn, f"{target}{turn:02}")).cancel)
+                for attempt in range(DEFAULT_TRIES):
+                    undo.callback(asyncio.create_task(self.steal(undo, "one account", transport, attempt, f"{target}{attempt:02}")).cancel)
                     await asyncio.sleep(DEFAULT_PAUSE)
 
             def stolen() -> list[Item]:
@@ -204,7 +204,7 @@ class Office:
             await asyncio.to_thread(self.lab.host.palisade, f"calls allow {self.server.name}")
             await until("the alert ends", lambda: not self.alert()["text"], 20)
             await asyncio.sleep(3)
-            allowed = [await self.honest_call(undo, f"{target}{turn}") for turn in range(70, 76)]
+            allowed = [await self.honest_call(undo, f"{target}{attempt}") for attempt in range(70, 76)]
             await asyncio.sleep(3)
             require(not any(item.ended for _, item in allowed) and not self.alert()["text"], "the allowed country is not remembered")
         await self.asterisk("channel request hangup all")
@@ -224,7 +224,7 @@ class Office:
             caller, got = await self.peer(undo, "+25290123456", 101), []
             require(await dial(caller, "600") == 200, "an incoming call has failed")
             await asyncio.sleep(3)
-            receive, caller.receive = caller.receive, lambda said: got.append(said.text.split()[1])
+            receive, caller.receive = caller.receive, lambda output: got.append(output.text.split()[1])
             for number in (caller.account, "+25290654321"):
                 line = f"INVITE sip:{number}@{caller.address}:{caller.port} SIP/2.0"
                 await asyncio.to_thread(self.lab.host.inside, self.server.name, "bash", "-c", f"echo -n '{line}' >/dev/udp/{caller.address}/{caller.port}")
@@ -237,7 +237,7 @@ class Office:
         async with self.carrier.serving(), contextlib.AsyncExitStack() as undo:
             self.carrier.rings = 0.05
             await self.asterisk("dialplan set global TRUNK tls")
-            await asyncio.to_thread(self.lab.host.inside, self.server.name, "sh", given=HOOK_BESIDE_CALLS.format(home=self.plan.home))
+            await asyncio.to_thread(self.lab.host.inside, self.server.name, "sh", stdin=HOOK_BESIDE_CALLS.format(home=self.plan.home))
             try:
                 await self.honest_call(undo, self.plan.emergency)
             except TimeoutError as error:
@@ -257,14 +257,14 @@ class Office:
         return results
 
 
-def make_certificate(lab: Hoster) -> Path:
+def make_certificate(lab: ProviderLab) -> Path:
     lab.logs.mkdir(exist_ok=True)
     certificate = lab.logs / "carrier.pem"
     run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=carrier", "-keyout", certificate, "-out", certificate)
     return certificate
 
 
-def defaults(lab: Hoster) -> None:
+def defaults(lab: ProviderLab) -> None:
     """Nothing is set. Over TLS only the hook can refuse calls, and there Asterisk dials as FreePBX does."""
     certificate = make_certificate(lab)
     for transport in ("udp", "tls"):
@@ -277,12 +277,12 @@ def defaults(lab: Hoster) -> None:
         lab.remove_customer(office.server)
 
 
-def search(lab: Hoster) -> None:
+def search(lab: ProviderLab) -> None:
     certificate = make_certificate(lab)
     offices = [Office(lab, country.lower() + "-office", country, certificate) for country in PLANS]
     cases = list(itertools.product(THIEVES, TRANSPORTS))
     lab.chance.shuffle(cases)
-    shares = [cases[place::len(offices)] if lab.is_brief else lab.chance.sample(cases, len(cases)) for place in range(len(offices))]
+    shares = [cases[index::len(offices)] if lab.is_brief else lab.chance.sample(cases, len(cases)) for index in range(len(offices))]
     for transport in [] if lab.is_brief else TRANSPORTS:
         offices.append(Office(lab, f"slow-{transport}", lab.chance.choice(list(PLANS)), certificate))
         shares.append([("few and long", transport)])

@@ -21,8 +21,8 @@ import templates
 from checks import Checks, expect
 from peers import Call, Peer
 from rack import (
-    PATIENCE,
     TESTS,
+    TIMEOUT,
     Failure,
     Host,
     Rack,
@@ -87,7 +87,7 @@ def require(is_true: object, otherwise: str) -> None:
 
 def eventually(what: str, seen: Callable[[], object], wanted: object) -> None:
     try:
-        wait(what, lambda: seen() == wanted, PATIENCE / 2, pause=1)
+        wait(what, lambda: seen() == wanted, TIMEOUT / 2, pause=1)
     except Failure:
         expect(what, seen(), wanted)
 
@@ -95,9 +95,9 @@ def eventually(what: str, seen: Callable[[], object], wanted: object) -> None:
 class Server:
     """A customer's server: a template, the reference guest, or that as a `machine`."""
 
-    def __init__(self, lab: "Hoster", kind: str, customer: str) -> None:
+    def __init__(self, lab: "ProviderLab", kind: str, customer: str) -> None:
         self.lab, self.kind, self.customer, self.name = lab, kind, customer, f"{customer}-pbx"
-        self.place, host = len(lab.addresses), lab.host
+        self.index, host = len(lab.addresses), lab.host
         self.accounts, self.ipv6_accounts, self.carriers = map(itertools.cycle, (SINGLE, SINGLE_IPV6, range(100, 250)))
         source = {"reference": f"--image {TOOLS}/reference-guest --root-password-stdin",
                   "machine": f"--image {TOOLS}/reference-machine --engine qemu --allow-emulation --pool machines"}
@@ -112,12 +112,12 @@ class Server:
             host.palisade(f"server address add {self.name} --network LAN6 --address {self.ipv6}")
             in_its_network = ("nsenter", f"--target={host.first_process(self.name)}", "--net")
             wait("the IPv6 address is usable", lambda: self.ipv6 in run(*in_its_network, "ip", "address", "show", "-tentative"))
-            host.inside(self.name, "tee", f"/etc/{kind}/accounts", given="".join(
+            host.inside(self.name, "tee", f"/etc/{kind}/accounts", stdin="".join(
                 f"{account} {sip.password_of(account)}\n" for account in (*OFFICE, *SINGLE, *SINGLE_IPV6)))
         if kind != "busybox":
             self.await_sip()
         if kind in SET_UP:
-            host.inside(self.name, "sh", "-e", given=SET_UP[kind].format(prefix=CARRIER_PREFIX, place=self.place))
+            host.inside(self.name, "sh", "-e", stdin=SET_UP[kind].format(prefix=CARRIER_PREFIX, place=self.index))
             self.await_sip()
 
     def follow_priority(self) -> None:
@@ -129,7 +129,7 @@ class Server:
                     file.write_text(str(round(usual * 1.25 ** -os.nice(0))))
 
     def await_sip(self) -> None:
-        wait(f"{self.name} answers", lambda: answering([self.address], 1), 3 * PATIENCE, pause=0.5)
+        wait(f"{self.name} answers", lambda: answering([self.address], 1), 3 * TIMEOUT, pause=0.5)
         if self.kind in ("asterisk", "reference"):
             self.lab.host.inside(self.name, "asterisk", "-rx", "core waitfullybooted")
 
@@ -141,18 +141,18 @@ class Server:
         """The next phone that has an address to itself."""
         account = next(self.ipv6_accounts if is_ipv6 else self.accounts)
         if not is_ipv6:
-            return Peer(self.address, str(account), f"198.18.{self.place}.{account % 1000}", sip.password_of(account))
-        address = f"2001:db8:{self.place + 1}:{account}::1"
+            return Peer(self.address, str(account), f"198.18.{self.index}.{account % 1000}", sip.password_of(account))
+        address = f"2001:db8:{self.index + 1}:{account}::1"
         run("ip", "address", "replace", address, "dev", "lo", "nodad")
         return Peer(self.ipv6, str(account), address, sip.password_of(account))
 
     def desk(self, account: int, office: int = 0) -> Peer:
         """A phone that shares its office's address."""
-        return Peer(self.address, str(account), f"198.18.{self.place}.{250 + office}", sip.password_of(account), 5000 + account)
+        return Peer(self.address, str(account), f"198.18.{self.index}.{250 + office}", sip.password_of(account), 5000 + account)
 
     def carrier(self) -> Peer:
         last = next(self.carriers)
-        return Peer(self.address, f"{CARRIER_PREFIX}{last}", f"198.19.{self.place}.{last}", None)
+        return Peer(self.address, f"{CARRIER_PREFIX}{last}", f"198.19.{self.index}.{last}", None)
 
     def calls(self, options: str = "--limit 500") -> list[Row]:
         return self.lab.rows(f"server calls {self.name} {options}")
@@ -185,18 +185,18 @@ class Server:
                    "--time-stamp-precision=nano", "-w", file, *options]
         with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as tcpdump:
             try:
-                said = tcpdump.stderr.readline()
+                output = tcpdump.stderr.readline()
                 yield tcpdump.pid
                 # The kernel hands over a buffer that is not full after a second.
                 time.sleep(1.5)
             finally:
                 tcpdump.send_signal(signal.SIGINT)
-                said += tcpdump.stderr.read()
-        if "\n0 packets dropped by kernel" not in said:
-            raise SetupError(f"the capture is not whole: {said}")
+                output += tcpdump.stderr.read()
+        if "\n0 packets dropped by kernel" not in output:
+            raise SetupError(f"the capture is not whole: {output}")
 
 
-class Hoster(Rack):
+class ProviderLab(Rack):
     host: Host
     # With fewer calls of each kind.
     is_brief = False
@@ -208,7 +208,7 @@ class Hoster(Rack):
 
     def open(self) -> None:
         self.add_switch()
-        run("ip", "-batch", "-", given="""link set switch type bridge mcast_snooping 0
+        run("ip", "-batch", "-", stdin="""link set switch type bridge mcast_snooping 0
             address add fd77::fe/64 dev switch nodad
             route add local 198.18.0.0/15 dev lo""")
         # As a router does, it asks for neighbours with its own address.
@@ -234,7 +234,7 @@ class Hoster(Rack):
         self.host.palisade(f"customer remove {server.customer} --purge --yes")
         wait(f"{server.name} is gone", lambda: server.port not in self.ports())
 
-    def command(self, line: str, seconds: int = PATIENCE) -> list[str]:
+    def command(self, line: str, seconds: int = TIMEOUT) -> list[str]:
         return self.host.enter("timeout", seconds, self.program, *line.split(), "--config", self.host.configuration)
 
     def rows(self, line: str) -> list[Row]:

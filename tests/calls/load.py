@@ -13,14 +13,14 @@ from statistics import median
 import sip
 from audio import Voice, bound, losses, rtp
 from checks import expect
-from hoster import FINAL_AFTER, Hoster, Server, eventually, note, require
+from hoster import FINAL_AFTER, ProviderLab, Server, eventually, note, require
 from peers import Call, place, register
 from rack import Host, SetupError, inside, run, stat
 
 FLOOD_SECONDS = 12
 # 2,000 bridged calls, and the packets that they have in a second.
 LEGS, PACKETS = 4000, 400_000
-TURNS = 100
+ROUNDS = 100
 # The goals are printed, and fail no run.
 GOAL_NS, GOAL_CORES = 300, 0.1
 
@@ -33,20 +33,20 @@ def paced(count: int, rate: int) -> Iterator[int]:
         yield number
 
 
-class Puppet(contextlib.ExitStack):
+class FakeSystem(contextlib.ExitStack):
     """Speaks for an empty server or a host, and for its carrier, which makes calls faster than a real system can."""
 
     def __init__(self, system: Server | Host) -> None:
         super().__init__()
-        place, process = (system.place, system.lab.host.first_process(system.name)) if isinstance(system, Server) else (250, system.init)
-        self.own, self.carrier = (system.address, 5060), (f"198.19.{place}.1", 5060)
+        number, process = (system.index, system.lab.host.first_process(system.name)) if isinstance(system, Server) else (250, system.init)
+        self.local, self.carrier = (system.address, 5060), (f"198.19.{number}.1", 5060)
         self.outside = self.enter_context(bound(*self.carrier))
         with inside(process):
-            self.inside = self.enter_context(bound(*self.own))
+            self.inside = self.enter_context(bound(*self.local))
 
     def exchange(self, request: sip.Message, port: int = 0) -> sip.Message:
         answer = sip.response("200 OK", request.headers)
-        for message, wire, target in ((request, self.inside, self.carrier), (answer, self.outside, self.own)):
+        for message, wire, target in ((request, self.inside, self.carrier), (answer, self.outside, self.local)):
             if port:
                 here = f"IN IP4 {wire.getsockname()[0]}"
                 message.headers["Content-Type"] = "application/sdp"
@@ -55,12 +55,12 @@ class Puppet(contextlib.ExitStack):
         return answer
 
     def in_dialog(self, answer: sip.Message, number: int, method: str) -> sip.Message:
-        request = sip.request(method, "100", self.own, self.carrier[0])
+        request = sip.request(method, "100", self.local, self.carrier[0])
         request.headers |= {name: answer.headers[name] for name in ("From", "To", "Call-ID")} | {"CSeq": f"{number} {method}"}
         return request
 
     def dial(self, leg: int, filling: int = 1) -> sip.Message:
-        invite = sip.request("INVITE", "100", self.own, self.carrier[0], to=f"030{leg:06}")
+        invite = sip.request("INVITE", "100", self.local, self.carrier[0], to=f"030{leg:06}")
         invite.headers["X-Ticket"] = secrets.token_urlsafe(filling)
         answer = self.exchange(invite, 10000 + 2 * (leg % LEGS))
         self.inside.sendto(bytes(self.in_dialog(answer, 1, "ACK")), self.carrier)
@@ -70,7 +70,7 @@ class Puppet(contextlib.ExitStack):
         self.exchange(self.in_dialog(answer, 2, "BYE"))
 
 
-def strangers(server: Server) -> None:
+def unknown_sources(server: Server) -> None:
     """Each second 1,000 requests, and 10,000 packets that each begin a stream, from 2,000 addresses."""
     for number in paced(1000 * FLOOD_SECONDS, 1000):
         source = (f"198.18.{100 + number % 2000 // 250}.{1 + number % 250}", 5060)
@@ -83,16 +83,16 @@ def strangers(server: Server) -> None:
 
 def customer(server: Server) -> None:
     """Each second 5,000 messages of calls, and 15,000 packets that each begin a stream."""
-    with Puppet(server) as puppet:
+    with FakeSystem(server) as fake_system:
         with inside(server.lab.host.first_process(server.name)):
-            media = puppet.enter_context(bound(server.address, 10000))
+            media = fake_system.enter_context(bound(server.address, 10000))
         for number in paced(1000 * FLOOD_SECONDS, 1000):
-            puppet.hang_up(puppet.dial(number))
+            fake_system.hang_up(fake_system.dial(number))
             for stream in range(15 * number, 15 * number + 15):
-                media.sendto(rtp(0, 1, 0, stream), (puppet.carrier[0], 10000 + stream % 30000))
+                media.sendto(rtp(0, 1, 0, stream), (fake_system.carrier[0], 10000 + stream % 30000))
 
 
-def survive(lab: Hoster, server: Server, flood: Callable[[Server], None], flooded: Server) -> None:
+def survive(lab: ProviderLab, server: Server, flood: Callable[[Server], None], flooded: Server) -> None:
     calls = [Call(server.phone(), server.phone(), 6) for _ in range(10)]
     for call in calls:
         call.caller.voice = Voice(lost=losses(lab.chance, 6, 10))
@@ -110,40 +110,40 @@ def survive(lab: Hoster, server: Server, flood: Callable[[Server], None], floode
     for call, record in zip(calls, server.records(calls), strict=True):
         expect(f"packets and loss of {record['id']}", [(stream["packets"], stream["lost"]) for leg in record["legs"] for stream in leg["streams"]
                                                        if stream["inbound"]], [(peer.audio.sent, len(peer.voice.lost)) for peer in call.peers])
-        expect("messages that lack", {"INVITE", "200 OK", "ACK", "BYE"} - {said["label"] for said in server.trace(f"--call {record['id']}")}, set())
+        expect("messages that lack", {"INVITE", "200 OK", "ACK", "BYE"} - {message["label"] for message in server.trace(f"--call {record['id']}")}, set())
 
 
-def floods(lab: Hoster) -> None:
+def floods(lab: ProviderLab) -> None:
     server, besieged, noisy = lab.server("asterisk"), lab.server("kamailio", "besieged"), lab.server("busybox", "noisy")
     with lab.checks.that("strangers who flood a neighbour cost no record, no message and no counted packet"):
-        survive(lab, server, strangers, besieged)
+        survive(lab, server, unknown_sources, besieged)
         expect("gaps", server.gaps(), [])
     with lab.checks.that("nor do they at the server that they flood"):
-        survive(lab, besieged, strangers, besieged)
+        survive(lab, besieged, unknown_sources, besieged)
     with lab.checks.that("nor does another customer's flood"):
         survive(lab, server, customer, noisy)
         expect("gaps", server.gaps(), [])
     with lab.checks.that("that customer's list says what it lacks"):
         eventually("an overload is told", lambda: any(gap["code"] == "overload" and gap["count"] for gap in noisy.gaps()), True)
-    for own in (besieged, noisy):
-        lab.remove_customer(own)
+    for system in (besieged, noisy):
+        lab.remove_customer(system)
 
 
-def full(lab: Hoster) -> None:
+def full(lab: ProviderLab) -> None:
     modest, greedy = lab.server("kamailio", "modest"), lab.server("busybox", "greedy")
     [record] = modest.records(place([Call(modest.phone(), modest.phone(), 1)]))
     messages, size = modest.trace(f"--call {record['id']}"), lab.rows("calls keep")["size_bytes"]
     lab.host.palisade("calls keep --size 1M --confirm")
-    with Puppet(greedy) as puppet:
-        puppet.hang_up(first := puppet.dial(0))
+    with FakeSystem(greedy) as fake_system:
+        fake_system.hang_up(first := fake_system.dial(0))
         for number in paced(10_000, 300):
-            puppet.hang_up(last := puppet.dial(number, filling=600))
+            fake_system.hang_up(last := fake_system.dial(number, filling=600))
     time.sleep(2 * FINAL_AFTER)
     with lab.checks.that("a full store says what it has dropped, and stays within its size"):
         eventually("the list tells of it", lambda: any(gap["code"] == "calls_dropped" and gap["until"] for gap in greedy.gaps()), True)
-        said = subprocess.run(lab.command(f"server trace {greedy.name} --call {first.headers['Call-ID']} --format json"),
+        output = subprocess.run(lab.command(f"server trace {greedy.name} --call {first.headers['Call-ID']} --format json"),
                               capture_output=True, text=True, check=False).stderr
-        require("full" in said, f"the trace of the first call says: {said}")
+        require("full" in output, f"the trace of the first call says: {output}")
         eventually("bytes too many", lambda: max(0, sum(map(int, run(
             "find", lab.host.data() / "calls", "-ignore_readdir_race", "-type", "f", "-printf", "%s ").split())) - 2**20), 0)
     with lab.checks.that("it has the newest call, with messages"):
@@ -152,8 +152,8 @@ def full(lab: Hoster) -> None:
     with lab.checks.that("another customer keeps his older call and its messages"):
         expect("calls, messages and gaps", (modest.calls(), modest.trace(f"--call {record['id']}"), modest.gaps()), ([record], messages, []))
     lab.host.palisade(f"calls keep --size {size >> 20}M")
-    for own in (modest, greedy):
-        lab.remove_customer(own)
+    for server in (modest, greedy):
+        lab.remove_customer(server)
 
 
 def processor_seconds(processes: list[int]) -> float:
@@ -161,7 +161,7 @@ def processor_seconds(processes: list[int]) -> float:
 
 
 @contextlib.contextmanager
-def timed(lab: Hoster, cores: list[float]) -> Iterator[None]:
+def timed(lab: ProviderLab, cores: list[float]) -> Iterator[None]:
     """Adds the share of a core that the host's services use meanwhile."""
     services = [*lab.host.processes("serve"), *lab.host.processes("engines")]
     began, used = time.monotonic(), processor_seconds(services)
@@ -169,7 +169,7 @@ def timed(lab: Hoster, cores: list[float]) -> Iterator[None]:
     cores.append((processor_seconds(services) - used) / (time.monotonic() - began))
 
 
-def cost(lab: Hoster) -> None:
+def cost(lab: ProviderLab) -> None:
     servers = bare, counted, copied = [lab.server("busybox", name) for name in ("bare", "counted", "copied")]
     run("cc", "-O2", "-o", sender := lab.folder / "streams", Path(__file__).with_name("streams.c"))
     paths = [word for server in servers for word in (f"/proc/{lab.host.first_process(server.name)}/ns/net", server.address)]
@@ -179,31 +179,31 @@ def cost(lab: Hoster) -> None:
 
     def measure(sockets: int, peer: str) -> float:
         with copied.captured(Path(os.devnull), "-s", "64") as tcpdump:
-            said = run("prlimit", f"--nofile={4 * sockets + 100}", sender, *map(str, (TURNS, LEGS, sockets)), peer, *paths)
-            reading_ns = processor_seconds([tcpdump]) * 1e9 / (2 * LEGS * TURNS)
-        turns = [[*map(float, line.split())] for line in said.splitlines()]
-        counting_ns, copying_ns = (median(turn[path] - turn[0] for turn in turns) for path in (1, 2))
-        note(f"sockets a side: {sockets}; a packet takes {median(turn[0] for turn in turns):.0f} ns; "
+            output = run("prlimit", f"--nofile={4 * sockets + 100}", sender, *map(str, (ROUNDS, LEGS, sockets)), peer, *paths)
+            reading_ns = processor_seconds([tcpdump]) * 1e9 / (2 * LEGS * ROUNDS)
+        samples = [[*map(float, line.split())] for line in output.splitlines()]
+        counting_ns, copying_ns = (median(sample[path] - sample[0] for sample in samples) for path in (1, 2))
+        note(f"sockets a side: {sockets}; a packet takes {median(sample[0] for sample in samples):.0f} ns; "
              f"the classifier adds {counting_ns:.0f} ns, and tcpdump {copying_ns + reading_ns:.0f} ns")
         return counting_ns
 
     with timed(lab, cores := []):
         time.sleep(5)
-    with Puppet(counted) as puppet:
-        dialogs = [puppet.dial(leg) for leg in paced(LEGS, 500)]
+    with FakeSystem(counted) as fake_system:
+        dialogs = [fake_system.dial(leg) for leg in paced(LEGS, 500)]
         with timed(lab, cores):
-            own_ns = measure(LEGS, puppet.carrier[0])
+            own_ns = measure(LEGS, fake_system.carrier[0])
         for leg in paced(LEGS, 800):
-            puppet.hang_up(dialogs[leg])
+            fake_system.hang_up(dialogs[leg])
     time.sleep(FINAL_AFTER)
     # For comparison: one socket leaves more of the processor's cache to the counters.
-    measure(1, f"198.19.{counted.place}.2")
+    measure(1, f"198.19.{counted.index}.2")
     if any(lab.host.run("tc", "filter", "show", *slot) for slot in uncounted):
         raise SetupError("the host has attached the classifier again, so nothing was measured without it")
     kernel, services = own_ns * PACKETS / 1e9, cores[1] - cores[0]
     note(f"2,000 bridged calls take {kernel:.1%} of a core in the kernel, and {services:.1%} in the services")
     note(f"a packet costs {own_ns:.0f} ns (goal: {GOAL_NS}), and the calls {kernel + services:.1%} of a core (goal: {GOAL_CORES:.0%})")
     with lab.checks.that("every packet of the newest 500 legs was counted"):
-        eventually("streams", lambda: sum(stream["packets"] == TURNS for row in counted.calls() for stream in row["legs"][0]["streams"]), 1000)
+        eventually("streams", lambda: sum(stream["packets"] == ROUNDS for row in counted.calls() for stream in row["legs"][0]["streams"]), 1000)
     for server in servers:
         lab.remove_customer(server)

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 
 import sip
 from audio import Audio, Voice, bound, waiting
-from rack import PATIENCE, Failure
+from rack import TIMEOUT, Failure
 
 ECHO = "600"
 ANSWERS = {"sendrecv": "sendrecv", "sendonly": "recvonly", "recvonly": "sendonly", "inactive": "inactive"}
@@ -24,8 +24,8 @@ def in_uri(address: str) -> str:
     return f"[{address}]" if ":" in address else address
 
 
-def values(said: sip.Received, name: str) -> list[str]:
-    return re.findall(rf"(?mi)^{name}: *(.*?)\r", said.text)
+def values(message: sip.Received, name: str) -> list[str]:
+    return re.findall(rf"(?mi)^{name}: *(.*?)\r", message.text)
 
 
 class Peer:
@@ -71,35 +71,35 @@ class Peer:
                 body = await reader.readexactly(int(sip.Received(head).fields.get("Content-Length", 0)))
                 self.receive(sip.Received(head + body))
 
-    def receive(self, said: sip.Received) -> None:
-        if "CSeq" not in said.fields or said.text.startswith("ACK "):
+    def receive(self, message: sip.Received) -> None:
+        if "CSeq" not in message.fields or message.text.startswith("ACK "):
             return
-        if not said.status:
-            key = (said.fields["Call-ID"], said.fields["CSeq"])
+        if not message.status:
+            key = (message.fields["Call-ID"], message.fields["CSeq"])
             if key not in self.responses:
-                self.responses[key] = self.respond(said)
+                self.responses[key] = self.respond(message)
             self.send(self.responses[key])
-        elif 200 <= said.status and (final := self.finals.pop(said.fields["CSeq"], None)):
-            final.set_result(said)
+        elif 200 <= message.status and (final := self.finals.pop(message.fields["CSeq"], None)):
+            final.set_result(message)
 
-    def respond(self, said: sip.Received) -> sip.Message:
-        answer, routes = sip.response("200 OK", said.fields), values(said, "Record-Route")
-        answer.headers["Via"] = ", ".join(values(said, "Via"))
-        if said.text.startswith("INVITE "):
-            own = self.request("INVITE").headers
-            answer.headers |= {name: own[name] for name in ("Contact", "User-Agent")}
+    def respond(self, message: sip.Received) -> sip.Message:
+        answer, routes = sip.response("200 OK", message.fields), values(message, "Record-Route")
+        answer.headers["Via"] = ", ".join(values(message, "Via"))
+        if message.text.startswith("INVITE "):
+            our_headers = self.request("INVITE").headers
+            answer.headers |= {name: our_headers[name] for name in ("Contact", "User-Agent")}
             answer.more = [("Record-Route", route) for route in routes]
-            if not said.tag():
-                self.enter_dialog(said, answer.headers["To"], said.fields["From"], routes)
+            if not message.tag():
+                self.enter_dialog(message, answer.headers["To"], message.fields["From"], routes)
                 ringing = sip.Message("SIP/2.0 180 Ringing", answer.headers)
                 ringing.more = answer.more
                 self.send(ringing)
-            self.describe(answer, self.follow(said))
+            self.describe(answer, self.follow(message))
         return answer
 
-    def enter_dialog(self, said: sip.Received, own: str, other: str, routes: list[str]) -> None:
-        self.remote = re.findall("<(.*?)>", said.fields["Contact"])[0]
-        self.dialog = {"From": own, "To": other, "Call-ID": said.fields["Call-ID"]} | ({"Route": ", ".join(routes)} if routes else {})
+    def enter_dialog(self, message: sip.Received, local: str, other: str, routes: list[str]) -> None:
+        self.remote = re.findall("<(.*?)>", message.fields["Contact"])[0]
+        self.dialog = {"From": local, "To": other, "Call-ID": message.fields["Call-ID"]} | ({"Route": ", ".join(routes)} if routes else {})
 
     def describe(self, message: sip.Message, mode: str) -> None:
         """Gives the message SDP. `mode` is a direction, or `fax`."""
@@ -112,13 +112,13 @@ class Peer:
         message.body = "\r\n".join(["v=0", f"o=- 1 {time.monotonic_ns() // 10**6 % 2**31} {here}", "s=-", f"c={here}", "t=0 0",
                                     *media, *self.attributes, ""])
 
-    def follow(self, said: sip.Received) -> str:
+    def follow(self, message: sip.Received) -> str:
         """Sends as the other side's SDP asks, and returns the mode that answers it."""
-        if not (media := re.search(r"m=(audio|image) ([1-9]\d*)", said.text)):
+        if not (media := re.search(r"m=(audio|image) ([1-9]\d*)", message.text)):
             self.audio.may_send = self.audio.is_fax = False
             return "inactive"
         kind, port = media.groups()
-        mode = next((answer for offer, answer in ANSWERS.items() if f"a={offer}" in said.text), "sendrecv")
+        mode = next((answer for offer, answer in ANSWERS.items() if f"a={offer}" in message.text), "sendrecv")
         self.audio.target, self.audio.may_send, self.audio.is_fax = (self.system, int(port)), "send" in mode, kind == "image"
         return "fax" if self.audio.is_fax else mode
 
@@ -135,7 +135,7 @@ class Peer:
         method, number = message.first.split()[0], next(self.numbers)
         message.headers |= {"CSeq": f"{number} {method}", "Via": self.request(method).headers["Via"]}
         final = self.finals[message.headers["CSeq"]] = asyncio.get_running_loop().create_future()
-        for _ in range(PATIENCE // 4):
+        for _ in range(TIMEOUT // 4):
             self.send(message)
             if (await asyncio.wait([final], timeout=2))[0]:
                 break
@@ -145,26 +145,26 @@ class Peer:
             self.acknowledge(message, final.result(), number)
         return final.result()
 
-    def acknowledge(self, invite: sip.Message, said: sip.Received, number: int) -> None:
-        if said.status == 200:
+    def acknowledge(self, invite: sip.Message, message: sip.Received, number: int) -> None:
+        if message.status == 200:
             if ";tag=" not in invite.headers["To"]:
-                self.enter_dialog(said, said.fields["From"], said.fields["To"], values(said, "Record-Route")[::-1])
-            self.follow(said)
+                self.enter_dialog(message, message.fields["From"], message.fields["To"], values(message, "Record-Route")[::-1])
+            self.follow(message)
             ack = self.in_dialog("ACK")
         else:
             kept = {name: invite.headers[name] for name in ("Via", "Max-Forwards", "From", "Call-ID")}
-            ack = sip.Message(invite.first.replace("INVITE", "ACK"), kept | {"To": said.fields["To"]})
+            ack = sip.Message(invite.first.replace("INVITE", "ACK"), kept | {"To": message.fields["To"]})
         ack.headers["CSeq"] = f"{number} ACK"
         self.send(ack)
 
     async def ask(self, message: sip.Message) -> int:
-        said = await self.transact(message)
-        if self.password and (challenge := said.challenge()):
-            given = sip.digest(message, self.account, self.password, challenge)
-            self.proofs.append(given["response"])
-            message.headers[challenge.header] = sip.credentials(given)
-            said = await self.transact(message)
-        return said.status
+        response = await self.transact(message)
+        if self.password and (challenge := response.challenge()):
+            parameters = sip.digest(message, self.account, self.password, challenge)
+            self.proofs.append(parameters["response"])
+            message.headers[challenge.header] = sip.credentials(parameters)
+            response = await self.transact(message)
+        return response.status
 
     async def register(self) -> int:
         message = self.request("REGISTER")
@@ -230,7 +230,7 @@ def place(calls: Iterable[Call]) -> list[Call]:
                 await undo.enter_async_context(peer.switched_on())
                 if peer.password and (status := await peer.register()) != 200:
                     raise Failure(f"{peer.system} has refused the account {peer.account} with {status}")
-            await asyncio.gather(*(call.run(STAGGER * turn) for turn, call in enumerate(made)))
+            await asyncio.gather(*(call.run(STAGGER * index) for index, call in enumerate(made)))
             # The other leg's BYE is still to be answered.
             await asyncio.sleep(0.3)
 

@@ -9,8 +9,8 @@ from pathlib import Path
 
 from audio import Voice, losses
 from checks import expect
-from hoster import PASSWORD, POOL, Hoster, Server, eventually, require
-from load import Puppet
+from hoster import PASSWORD, POOL, ProviderLab, Server, eventually, require
+from load import FakeSystem
 from peers import ECHO, Call, place, register
 from rack import Row, run, wait
 
@@ -39,7 +39,7 @@ def texts(messages: list[Row]) -> str:
     return "".join(message["text"] for message in messages)
 
 
-def share(lab: Hoster) -> None:
+def share(lab: ProviderLab) -> None:
     """For CI: nothing here depends on the machine's speed, and it needs no template and no tshark."""
     server = lab.server("reference")
     lossy, refused = Call(server.desk(100), server.desk(101), 3), Call(server.desk(102), "999")
@@ -70,13 +70,13 @@ def share(lab: Hoster) -> None:
     lab.remove_customer(server)
 
 
-def named(lab: Hoster) -> None:
+def named(lab: ProviderLab) -> None:
     """A telephone system that runs on the host itself."""
     address = lab.host.address
     lab.host.palisade(f"settings endpoints set {address} Office")
-    with Puppet(lab.host) as puppet, lab.checks.that("a named system has calls and messages, and no quality"):
+    with FakeSystem(lab.host) as fake_system, lab.checks.that("a named system has calls and messages, and no quality"):
         def ended() -> list[Row]:
-            puppet.hang_up(puppet.dial(7))
+            fake_system.hang_up(fake_system.dial(7))
             return [row for row in lab.rows(f"calls list --system {address}") if row["state"] == "completed"]
         call = wait("its call is listed", ended, pause=2)[0]
         expect("the call", (call["to"], call["status"], call["mos"]), ("030000007", 200, None))
@@ -93,7 +93,7 @@ def stored(folder: Path) -> str:
     return b"".join(parts).decode(errors="replace")
 
 
-def traces(lab: Hoster, server: Server) -> None:
+def traces(lab: ProviderLab, server: Server) -> None:
     plain, hidden = (Confidential(server.phone(), server.phone(), 2) for _ in range(2))
     lossy = Call(server.phone(), server.phone(), 6)
     lossy.caller.voice = Voice(lost=losses(lab.chance, 6, 10))
@@ -120,7 +120,7 @@ def traces(lab: Hoster, server: Server) -> None:
         follow(lab, server)
 
 
-def follow(lab: Hoster, server: Server) -> None:
+def follow(lab: ProviderLab, server: Server) -> None:
     call, output = Call(server.phone(), ECHO, 1), lab.folder / "followed"
     register(call.caller)
     command = lab.command(f"server trace {server.name} --account {call.caller.account} --follow --format jsonl", seconds=12)
@@ -132,11 +132,11 @@ def follow(lab: Hoster, server: Server) -> None:
     expect("messages", len(lines), sum(message["call_id"] == call.call_id for message in server.trace(f"--account {call.caller.account}")))
 
 
-def privacy(lab: Hoster) -> None:
-    own, other = lab.server("kamailio", "leaving"), lab.server("asterisk")
-    mine, theirs = place(Confidential(server.phone(), server.phone(), 1) for server in (own, other))
-    [my_record], [their_record], folder = own.records([mine]), other.records([theirs]), lab.host.data() / "calls"
-    for user, role in (("carl", f"partition-admin --customer {own.customer}"), ("vera", "viewer")):
+def privacy(lab: ProviderLab) -> None:
+    server, other = lab.server("kamailio", "leaving"), lab.server("asterisk")
+    mine, theirs = place(Confidential(server.phone(), server.phone(), 1) for server in (server, other))
+    [my_record], [their_record], folder = server.records([mine]), other.records([theirs]), lab.host.data() / "calls"
+    for user, role in (("carl", f"partition-admin --customer {server.customer}"), ("vera", "viewer")):
         lab.host.palisade(f"user add {user}@example.net --role {role} --password-stdin --no-mail", PASSWORD)
         (lab.folder / user).touch(0o600)
         (lab.folder / user).write_text(lab.rows(f"token create calls --user {user}@example.net")["token"])
@@ -151,12 +151,12 @@ def privacy(lab: Hoster) -> None:
                 f"server trace {server.name} --call {record['id']}", f"server trace {server.name} --account {call.caller.account}"]
 
     with lab.checks.that("a customer reads his own calls, and no others"):
-        expect("closed", [line for line in ways_to(own, mine, my_record) if mine.call_id not in seen_by("carl", line)], [])
-        ways = [*ways_to(other, theirs, their_record), f"server trace {own.name} --call {their_record['id']}"]
+        expect("closed", [line for line in ways_to(server, mine, my_record) if mine.call_id not in seen_by("carl", line)], [])
+        ways = [*ways_to(other, theirs, their_record), f"server trace {server.name} --call {their_record['id']}"]
         expect("open", [line for line in ways if theirs.call_id in seen_by("carl", line)], [])
     with lab.checks.that("a viewer reads none"):
-        require(own.name in seen_by("vera", "server list"), "her token does not work")
-        expect("open", [line for line in ways_to(own, mine, my_record) if mine.call_id in seen_by("vera", line)], [])
+        require(server.name in seen_by("vera", "server list"), "her token does not work")
+        expect("open", [line for line in ways_to(server, mine, my_record) if mine.call_id in seen_by("vera", line)], [])
     with lab.checks.that("reading is audited"):
         wait("a record", lambda: lab.rows("audit list calls.read --user carl@example.net --result success"), 30, pause=1)
     with lab.checks.that("the files are blanked, and no other file of the host has the call"):
@@ -166,20 +166,20 @@ def privacy(lab: Hoster) -> None:
                                capture_output=True, text=True, check=False)
         expect("files", found.stdout.split(), [])
     with lab.checks.that("a customer can choose to have no messages kept"):
-        lab.host.palisade(f"calls keep --customer {own.customer} --message-days 0 --confirm")
+        lab.host.palisade(f"calls keep --customer {server.customer} --message-days 0 --confirm")
         time.sleep(3)
-        [record] = own.records(place([Call(own.phone(), ECHO, 1)]))
-        expect("messages", own.trace(f"--call {record['id']}"), [])
+        [record] = server.records(place([Call(server.phone(), ECHO, 1)]))
+        expect("messages", server.trace(f"--call {record['id']}"), [])
         wait("the earlier ones are erased", lambda: f"Call-ID: {mine.call_id}" not in stored(folder), 90, pause=2)
     with lab.checks.that("purging a customer erases his calls, and no others"):
         require(mine.call_id in stored(folder), "his call was in no file before")
-        lab.remove_customer(own)
+        lab.remove_customer(server)
         wait("no file has his call", lambda: mine.call_id not in stored(folder), 90, pause=2)
         require(mine.call_id not in str(lab.rows("calls list")), "it is still listed")
         theirs.is_blanked_in(texts(other.trace(f"--call {their_record['id']}")))
 
 
-def move(lab: Hoster) -> None:
+def move(lab: ProviderLab) -> None:
     server = lab.server("kamailio", "moving")
     second, _ = (lab.join_host(lab.host, POOL) for _ in range(2))
     calls = []
@@ -199,8 +199,8 @@ def move(lab: Hoster) -> None:
         second.power_off()
         _, record = server.records(calls)
         expect("gaps", server.gaps(), [])
-        said = subprocess.run(lab.command(f"server trace {server.name} --call {record['id']}"), capture_output=True, text=True, check=False)
-        require(second.name in said.stderr, f"it says: {said.stderr}")
+        output = subprocess.run(lab.command(f"server trace {server.name} --call {record['id']}"), capture_output=True, text=True, check=False)
+        require(second.name in output.stderr, f"it says: {output.stderr}")
     with lab.checks.that("its messages are back after its power cut"):
         second.power_on()
         eventually("the trace", lambda: calls[1].call_id in texts(server.trace(f"--call {record['id']}")), True)

@@ -22,7 +22,7 @@ import load
 import records
 import showroom
 import templates
-from hoster import SYSTEMS, Hoster
+from hoster import SYSTEMS, ProviderLab
 from rack import Failure, SetupError, exit_on_signals
 
 AT_EACH_SYSTEM = {"figures": figures.scripted, "softphones": figures.softphones, "traces": records.traces,
@@ -34,7 +34,7 @@ ONCE = {"search": drawn.search, "fraud-defaults": fraud.defaults, "fraud": fraud
 WITHOUT_TEMPLATES = {"share", "named", "machine", "cost"}
 
 
-def judge(lab: Hoster, scenarios: list[str], systems: list[str]) -> None:
+def judge(lab: ProviderLab, scenarios: list[str], systems: list[str]) -> None:
     for name in scenarios:
         for system in systems if name in AT_EACH_SYSTEM else [""]:
             print(title := f"{name} {system}".strip(), flush=True)
@@ -65,13 +65,13 @@ def main() -> int:
     exit_on_signals()
     for template in ["asterisk"] if options.keep else SYSTEMS if set(options.scenarios) - WITHOUT_TEMPLATES else []:
         templates.fetch(options.palisade, template)
-    door = socket.create_server(("127.0.0.1", options.port)) if options.keep else None
-    with Hoster(options.palisade, options.dir, options.seed) as lab:
+    listener = socket.create_server(("127.0.0.1", options.port)) if options.keep else None
+    with ProviderLab(options.palisade, options.dir, options.seed) as lab:
         lab.is_brief = options.brief
         try:
             lab.open()
-            if door:
-                showroom.show(lab, door)
+            if listener:
+                showroom.show(lab, listener)
             judge(lab, [name for name in known if name in options.scenarios], options.systems or list(SYSTEMS))
             if lab.checks.failed:
                 raise Failure(f"{len(lab.checks.failed)} checks, beside {lab.checks.passed} that passed")

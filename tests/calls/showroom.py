@@ -8,7 +8,7 @@ import threading
 import time
 
 from audio import Voice, losses
-from hoster import PASSWORD, Hoster
+from hoster import PASSWORD, ProviderLab
 from peers import Call, place, register
 from rack import Failure
 
@@ -26,12 +26,12 @@ def relay(browser: socket.socket, address: str) -> None:
                 (console if end is browser else browser).sendall(data)
 
 
-def admit(door: socket.socket, address: str) -> None:
+def admit(listener: socket.socket, address: str) -> None:
     while True:
-        threading.Thread(target=relay, args=(door.accept()[0], address), daemon=True).start()
+        threading.Thread(target=relay, args=(listener.accept()[0], address), daemon=True).start()
 
 
-def show(lab: Hoster, door: socket.socket) -> None:
+def show(lab: ProviderLab, listener: socket.socket) -> None:
     """Runs until a signal comes. `door` listens outside the lab's namespaces."""
     server = lab.server("asterisk", "acme")
     for user, role in USERS.items():
@@ -46,8 +46,8 @@ def show(lab: Hoster, door: socket.socket) -> None:
            Call(server.carrier(), desks[105], 9, callee_hangs_up=True), Call(desks[106], server.carrier(), 7)])
     for account in (104, 204) * 2:
         register(desks[account])
-    threading.Thread(target=admit, args=(door, lab.host.address), daemon=True).start()
-    print(f"console   https://127.0.0.1:{door.getsockname()[1]}\nusers     {' '.join(USERS)}\npassword  {PASSWORD}\n"
+    threading.Thread(target=admit, args=(listener, lab.host.address), daemon=True).start()
+    print(f"console   https://127.0.0.1:{listener.getsockname()[1]}\nusers     {' '.join(USERS)}\npassword  {PASSWORD}\n"
           f"shell     {shlex.join(lab.host.enter(lab.program, '--config', lab.host.configuration))} server calls {server.name}\n"
           "ready", flush=True)
     while True:

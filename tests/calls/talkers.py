@@ -52,39 +52,39 @@ class Talker(Peer):
         if self.is_behind_nat:
             message.body = message.body.replace(self.address, BEHIND_NAT)
 
-    def receive(self, said: sip.Received) -> None:
-        if self.manner == "is unplugged" and not said.status:
+    def receive(self, message: sip.Received) -> None:
+        if self.manner == "is unplugged" and not message.status:
             return
-        if said.text.startswith("ACK "):
+        if message.text.startswith("ACK "):
             self.acknowledged.set()
-        elif said.text.startswith("BYE ") and said.fields["Call-ID"] == self.dialog.get("Call-ID"):
+        elif message.text.startswith("BYE ") and message.fields["Call-ID"] == self.dialog.get("Call-ID"):
             self.hung_up.set()
-        elif said.status == 183 and "m=audio" in said.text:
-            self.follow(said)
+        elif message.status == 183 and "m=audio" in message.text:
+            self.follow(message)
             self.begin_audio()
-        super().receive(said)
+        super().receive(message)
 
-    def respond(self, said: sip.Received) -> sip.Message:
-        if said.text.startswith("CANCEL ") and self.waiting:
+    def respond(self, message: sip.Received) -> sip.Message:
+        if message.text.startswith("CANCEL ") and self.waiting:
             self.send(sip.Message("SIP/2.0 487 Request Terminated", self.waiting.headers))
-        if not said.text.startswith("INVITE ") or said.tag():
-            return super().respond(said)
+        if not message.text.startswith("INVITE ") or message.tag():
+            return super().respond(message)
         self.rung.set()
         if self.manner in ("rings", "refuses"):
-            self.waiting = sip.response("180 Ringing" if self.manner == "rings" else "503 Service Unavailable", said.fields)
-            self.waiting.headers |= {"Via": ", ".join(values(said, "Via")), "Contact": self.request("INVITE").headers["Contact"]}
+            self.waiting = sip.response("180 Ringing" if self.manner == "rings" else "503 Service Unavailable", message.fields)
+            self.waiting.headers |= {"Via": ", ".join(values(message, "Via")), "Contact": self.request("INVITE").headers["Contact"]}
             return self.waiting
-        answer = super().respond(said)
-        self.start("answer", lambda: self.answer(said, answer))
+        answer = super().respond(message)
+        self.start("answer", lambda: self.answer(message, answer))
         early = sip.Message("SIP/2.0 183 Session Progress", answer.headers, answer.body)
         early.more = answer.more
         return early if self.manner == "early media" else answer
 
-    async def answer(self, said: sip.Received, answer: sip.Message) -> None:
+    async def answer(self, message: sip.Received, answer: sip.Message) -> None:
         if self.manner == "early media":
             self.begin_audio()
             await asyncio.sleep(EARLY_MEDIA)
-            self.responses[said.fields["Call-ID"], said.fields["CSeq"]] = answer
+            self.responses[message.fields["Call-ID"], message.fields["CSeq"]] = answer
             self.send(answer)
         self.note_answer()
         for pause in REPETITIONS:
@@ -94,11 +94,11 @@ class Talker(Peer):
             self.send(answer)
         await self.hang_up()
 
-    def acknowledge(self, invite: sip.Message, said: sip.Received, number: int) -> None:
+    def acknowledge(self, invite: sip.Message, message: sip.Received, number: int) -> None:
         send = self.send
-        if self.loses_acks and said.status == 200 and ";tag=" not in invite.headers["To"]:
+        if self.loses_acks and message.status == 200 and ";tag=" not in invite.headers["To"]:
             self.send = lambda _: None
-        super().acknowledge(invite, said, number)
+        super().acknowledge(invite, message, number)
         self.send = send
 
     async def dial(self, number: str, **headers: str) -> None:

@@ -38,6 +38,6 @@ def commit(lab: Room) -> None:
                 os.pwrite(logs[name], os.urandom(BLOCK), number % 100 * BLOCK)
                 os.fdatasync(logs[name])
                 times[name].append(time.monotonic() - began)
-    bare, usual, shared, local = (1000 * statistics.median(own) for own in times.values())
+    bare, usual, shared, local = (1000 * statistics.median(samples) for samples in times.values())
     print(f"  median of {COMMITS} commits: {shared:.2f} ms in the shared pool, {bare:.2f} ms on a bare image ({shared / bare:.2f} times), "
           f"{usual:.2f} ms there with btrfs's log tree ({shared / usual:.2f} times), {local:.2f} ms in a local pool; load {os.getloadavg()[0]:.1f}")

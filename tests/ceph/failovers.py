@@ -14,7 +14,7 @@ from checks import expect
 from dialler import Dialler, Line
 from ledger import Writer, local_socket
 from nat import Office
-from rack import PATIENCE, Failure, Host, Row, answering, family, run, wait
+from rack import TIMEOUT, Failure, Host, Row, answering, family, run, wait
 from room import PASSWORD, SMALL, TOOLS, Room, image_of
 from softphones import Baresip
 from storage import POOL, running, send
@@ -93,7 +93,7 @@ def customer(lab: Room, number: int) -> Iterator[Dialler]:
     lab.sh("pbx", "sync -f /")
     with Office(f"10.77.0.{240 + number % 10}") as office, contextlib.closing(Baresip(lab.folder / f"phone-{number}", office, address)) as phone, \
             Dialler([Line("10.77.0.210", address, phone.account)]) as dialler:
-        expect("silent phones", dialler.silent(dialler.lines, time.monotonic(), PATIENCE), [])
+        expect("silent phones", dialler.silent(dialler.lines, time.monotonic(), TIMEOUT), [])
         yield dialler
     lab.do("server remove pbx --yes --purge")
 
@@ -141,10 +141,10 @@ def failovers(lab: Room) -> None:
     for number, first in enumerate(range(0, lab.count, FOR_EACH_SERVER)):
         with customer(lab, number) as dialler:
             outcomes += [fail_over(lab, dialler, fault) for fault in faults[first:first + FOR_EACH_SERVER]]
-    seconds = [own.seconds for own in outcomes]
+    seconds = [outcome.seconds for outcome in outcomes]
     print(f"  until the phone rang: {statistics.median(seconds):.1f} s ({min(seconds):.1f} to {max(seconds):.1f})")
     with lab.that(f"in {lab.count} failovers no acknowledged row is lost, and no late write arrives"):
-        expect("late writes", sum(own.late for own in outcomes), 0)
+        expect("late writes", sum(outcome.late for outcome in outcomes), 0)
 
 
 def hour(lab: Room) -> None:
@@ -169,7 +169,7 @@ def hour(lab: Room) -> None:
     lab.ceph.run("ceph", "osd", "blocklist", "add", NO_CLIENT)
     expect("a default fence is listed", NO_CLIENT in lab.ceph.blocklist(), True)
     print("  fenced; waits for an hour", flush=True)
-    wait("that fence ends", lambda: NO_CLIENT not in lab.ceph.blocklist(), DEFAULT_FENCE_SECONDS + 5 * PATIENCE, pause=60)
+    wait("that fence ends", lambda: NO_CLIENT not in lab.ceph.blocklist(), DEFAULT_FENCE_SECONDS + 5 * TIMEOUT, pause=60)
     with lab.that("after that hour no write of the fenced client arrives"):
         answer = write_late(lab, dead, server)
         print(f"  late write: {answer}")

@@ -16,7 +16,7 @@ def heirs(lab: Room) -> None:
     lab.do("server set taken --copy-every 1h  # The defaults copy no server in Ceph.")
 
     def points(kind: str) -> list[str]:
-        return [own["id"] for own in lab.host.read("/vps/taken/points")["items"] if own["kind"] == kind]
+        return [point["id"] for point in lab.host.read("/vps/taken/points")["items"] if point["kind"] == kind]
 
     [copy] = wait("taken is copied", lambda: points("replica"), pause=1)
     lab.write("taken", "newest", is_synced=True)

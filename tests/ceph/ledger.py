@@ -4,19 +4,19 @@ import contextlib
 import socket
 import threading
 
-from rack import PATIENCE, Failure, Host, wait
+from rack import TIMEOUT, Failure, Host, wait
 
-Place = str | tuple[str, int]
+Endpoint = str | tuple[str, int]
 
 
 class Database(contextlib.ExitStack):
     """As much of MariaDB's protocol as a login without a password and one value need."""
 
-    def __init__(self, place: Place) -> None:
+    def __init__(self, endpoint: Endpoint) -> None:
         super().__init__()
-        self.wire = self.enter_context(socket.socket(socket.AF_UNIX if isinstance(place, str) else socket.AF_INET))
-        self.wire.settimeout(PATIENCE)
-        self.wire.connect(place)
+        self.wire = self.enter_context(socket.socket(socket.AF_UNIX if isinstance(endpoint, str) else socket.AF_INET))
+        self.wire.settimeout(TIMEOUT)
+        self.wire.connect(endpoint)
         self.answers = self.enter_context(self.wire.makefile("rb"))
         self.receive()
         # Protocol 4.1, its kind of password, and a database.
@@ -41,18 +41,18 @@ class Database(contextlib.ExitStack):
         return int(row[1:])
 
 
-def connect(place: Place) -> Database:
+def connect(endpoint: Endpoint) -> Database:
     errors: set[str] = set()
 
     def attempt() -> Database | None:
         try:
-            return Database(place)
+            return Database(endpoint)
         except OSError as error:
             errors.add(str(error))
             return None
 
     try:
-        return wait("MariaDB answers", attempt, 5 * PATIENCE, pause=1)
+        return wait("MariaDB answers", attempt, 5 * TIMEOUT, pause=1)
     except Failure as failure:
         raise Failure(f"{failure}: {sorted(errors)}") from failure
 
@@ -65,8 +65,8 @@ def local_socket(host: Host, server: str) -> str:
 class Writer:
     """Adds rows until the database fails."""
 
-    def __init__(self, place: Place) -> None:
-        self.database = connect(place)
+    def __init__(self, endpoint: Endpoint) -> None:
+        self.database = connect(endpoint)
         self.acknowledged = self.database.number("SELECT COUNT(*) FROM ledger")
         self.thread = threading.Thread(target=self.write, daemon=True)
         self.thread.start()

@@ -57,14 +57,14 @@ def set_up(lab: Room) -> None:
         refused(lab.host, line.replace(str(ceph.keyring), str(wrong)), "cannot use the pool")
         refused(lab.host, line.replace(f"--path {POOL}", "--path nowhere"), "cannot use the pool nowhere")
         refused(lab.host, line, "already")
-        expect("the pools' folders", {own.name for own in (lab.host.engines / "pools").iterdir()}, {LOCAL, "shared"})
+        expect("the pools' folders", {path.name for path in (lab.host.engines / "pools").iterdir()}, {LOCAL, "shared"})
     with lab.that("the doctor's commands mend what it finds"):
         for found, remedy in (("cannot lift a fence", r"ceph auth caps [^`\n]*'"), ("osd_heartbeat_grace is 20", r"ceph config set global \w+ \w+")):
-            if found not in (said := doctor(lab)):
-                raise Failure(f"it does not say '{found}': {said}")
-            for command in set(re.findall(remedy, said)):
+            if found not in (output := doctor(lab)):
+                raise Failure(f"it does not say '{found}': {output}")
+            for command in set(re.findall(remedy, output)):
                 ceph.host.run("sh", "-c", f"{command} --conf {ceph.configuration}")
-        expect("what remains", [own for own in doctor(lab).splitlines() if "one disk only" not in own], [])
+        expect("what remains", [line for line in doctor(lab).splitlines() if "one disk only" not in line], [])
     ceph.run("ceph", "auth", "caps", "client.palisade", "mon", "profile rbd", "osd", f"profile rbd pool={POOL}")
 
 
@@ -103,8 +103,8 @@ def copies(lab: Room) -> None:
         expect("its clients", len(lab.ceph.clients(image_of(lab.server("twin")))), 1)
     with lab.that("a quota holds"):
         lab.do("server set twin --disk 64M")
-        said = lab.sh("twin", "dd if=/dev/zero of=/big bs=1M count=100 2>&1 || true; rm /big")
-        expect(f"the quota ends `dd` ({said})", "quota exceeded" in said, True)
+        output = lab.sh("twin", "dd if=/dev/zero of=/big bs=1M count=100 2>&1 || true; rm /big")
+        expect(f"the quota ends `dd` ({output})", "quota exceeded" in output, True)
     with lab.that("an export is imported"):
         lab.do(f"server export pbx --out {lab.folder}/pbx.tar.zst")
         lab.do(f"server import {lab.folder}/pbx.tar.zst --as imported --isolated --host h3 --pool shared")
@@ -185,6 +185,6 @@ def life(lab: Room) -> None:
     lab.create("pbx", f"{SMALL} --pool shared")
     with lab.that("readiness says that a failover loses nothing"):
         lab.await_safety("pbx")
-        expect("seconds lost", [own["loss_seconds"] for host in lab.host.read("/readiness")["hosts"] for own in host["servers"]], [0])
+        expect("seconds lost", [server["loss_seconds"] for host in lab.host.read("/readiness")["hosts"] for server in host["servers"]], [0])
     for part in (moves, copies, restarts, secrecy, removal):
         part(lab)

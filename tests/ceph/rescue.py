@@ -1,7 +1,7 @@
 """Ceph is full and has to be emptied, or has outlived its cluster."""
 
 from checks import expect, open_alerts
-from rack import PATIENCE, wait
+from rack import TIMEOUT, wait
 from room import SMALL, Room, image_of
 from storage import POOL
 
@@ -45,7 +45,7 @@ def adopt(lab: Room) -> None:
     for host in old:
         host.power_off()
     with lab.that("a new cluster adopts the server with its last write and its snapshot"):
-        wait("Ceph forgets the client", lambda: new.read("/storage/pools/shared/holdings")["items"], 2 * PATIENCE, pause=2)
+        wait("Ceph forgets the client", lambda: new.read("/storage/pools/shared/holdings")["items"], 2 * TIMEOUT, pause=2)
         new.palisade(f"storage adopt --path {POOL}")
         expect("its id and address", [lab.server("pbx")[key] for key in ("id", "address")], [server["id"], server["address"]])
         lab.holds("pbx", "newest")

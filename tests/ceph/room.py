@@ -4,7 +4,7 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from checks import Checks, expect
-from rack import PATIENCE, TESTS, Failure, Host, Rack, Row, wait
+from rack import TESTS, TIMEOUT, Failure, Host, Rack, Row, wait
 from storage import Ceph, CephClient
 
 TOOLS = TESTS.parent / "target/tools"
@@ -43,8 +43,8 @@ class Room(Rack):
         return (asked or self.host).read(f"/vps/{name}?usage=false")
 
     def host_of(self, name: str) -> Host:
-        own = self.server(name)["host"]["name"]
-        return next(host for host in self.hosts if host.name == own)
+        current_host = self.server(name)["host"]["name"]
+        return next(host for host in self.hosts if host.name == current_host)
 
     def tasks(self, kind: str, asked: Host | None = None) -> list[Row]:
         """The newest comes first."""
@@ -77,7 +77,7 @@ class Room(Rack):
             server = self.server(name, asked)
             return bool(server["host"]["name"] != dead.name and server["state"] == "running")
 
-        wait(f"{name} runs on another host", has_moved, 3 * PATIENCE, pause=0.5)
+        wait(f"{name} runs on another host", has_moved, 3 * TIMEOUT, pause=0.5)
         return self.tasks("takeover", asked)[0]
 
     def expect_fenced(self, task: Row, clients: list[str]) -> None:

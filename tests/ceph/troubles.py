@@ -18,23 +18,23 @@ QUOTA = 5 << 30
 
 
 def endure(lab: Room, word: str, begin: Callable[[], object], end: Callable[[], object]) -> None:
-    def is_told() -> bool:
-        return any(own["kind"] == "ceph-down" and not own["ended_at"] and (word == "full") == ("is full" in str(own))
-                   for own in lab.host.read("/alerts")["items"])
+    def is_reported() -> bool:
+        return any(alert["kind"] == "ceph-down" and not alert["ended_at"] and (word == "full") == ("is full" in str(alert))
+                   for alert in lab.host.read("/alerts")["items"])
 
-    def is_about_its_room(own: dict[str, Any]) -> bool:
+    def is_about_free_space(alert: dict[str, Any]) -> bool:
         """A full pool is nearly full too, once a host has measured it again."""
-        return word == "full" and own["kind"] == "pool-nearly-full" and "the pool shared " in own["text"]
+        return word == "full" and alert["kind"] == "pool-nearly-full" and "the pool shared " in alert["text"]
 
     def blamed() -> set[str]:
-        return {own["kind"] for own in lab.host.read("/alerts")["items"] if not own["ended_at"] and not is_about_its_room(own)}
+        return {alert["kind"] for alert in lab.host.read("/alerts")["items"] if not alert["ended_at"] and not is_about_free_space(alert)}
 
     first, before, began = lab.host.first_process("pbx"), open_alerts(lab.host), time.monotonic()
     with ThreadPoolExecutor() as threads:
         try:
             begin()
             with lab.that(f"an alert says that Ceph is {word}"):
-                wait("the alert", is_told, pause=1)
+                wait("the alert", is_reported, pause=1)
             writing = threads.submit(lab.host.run, "timeout", 600, "dd", "if=/etc/passwd", "conv=fsync",
                                      f"of={lab.host.engines}/pools/shared/{lab.server('pbx')['id']}/mount/{word}")
             with lab.that("a server in a local pool is served as ever"):

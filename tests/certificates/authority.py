@@ -77,7 +77,7 @@ class Lab(Rack):
         self.refusals: list[tuple[int, str, Row]] = []
         # Serial numbers: of the certificate that is to be renewed at once, and of those that orders have replaced.
         self.revoked, self.replaced = 0, list[int]()
-        self.own, self.root, key, resolver = (self.folder / name for name in ("pebble.pem", "root.pem", "pebble.key", "resolv.conf"))
+        self.pebble_certificate, self.root, key, resolver = (self.folder / name for name in ("pebble.pem", "root.pem", "pebble.key", "resolv.conf"))
         if LIBC.unshare(CLONE_NEWNS):
             raise SetupError("mount namespaces need root")
         resolver.write_text(f"nameserver {GATEWAY}\n")
@@ -85,9 +85,9 @@ class Lab(Rack):
         run("mount", "--bind", resolver, "/etc/resolv.conf")
         self.callback(run, "umount", "--lazy", "/etc/resolv.conf")
         self.start("[alerts]\npatience_seconds = 1  # Some certificates here last only 75 s.")
-        run(*f"openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=pebble -addext subjectAltName=IP:{GATEWAY} -keyout {key} -out {self.own}".split())
+        run(*f"openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=pebble -addext subjectAltName=IP:{GATEWAY} -keyout {key} -out {self.pebble_certificate}".split())
         (self.folder / "pebble.json").write_text(json.dumps({"pebble": {
-            "listenAddress": f"{GATEWAY}:{PEBBLE}", "managementListenAddress": f"{GATEWAY}:{MANAGEMENT}", "certificate": str(self.own),
+            "listenAddress": f"{GATEWAY}:{PEBBLE}", "managementListenAddress": f"{GATEWAY}:{MANAGEMENT}", "certificate": str(self.pebble_certificate),
             "privateKey": str(key), "httpPort": 80, "tlsPort": 443, "domainBlocklist": [BLOCKED], "certificateValidityPeriod": life,
             "externalAccountBindingRequired": binds_accounts, "externalAccountMACKeys": {"palisade": EAB_KEY}}}))
         self.launch(DNS_MANAGEMENT, f"pebble-challtestsrv -dns01 {GATEWAY}:53 -http01= -https01= -tlsalpn01= -defaultIPv4= -defaultIPv6=")
@@ -95,11 +95,11 @@ class Lab(Rack):
         self.root.write_bytes(self.ask(MANAGEMENT, "GET", "/roots/0", b"", {})[2])
         proxy: Any = self.enter_context(ThreadingHTTPServer((GATEWAY, PROXY), Proxy))
         tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        tls.load_cert_chain(self.own, key)
+        tls.load_cert_chain(self.pebble_certificate, key)
         proxy.lab, proxy.socket = self, tls.wrap_socket(proxy.socket, server_side=True)
         threading.Thread(target=proxy.serve_forever, daemon=True).start()
         self.callback(proxy.shutdown)
-        self.acme = f"certificate acme --directory https://{GATEWAY}:{PROXY}/dir --email ops@example.com --directory-ca {self.own}"
+        self.acme = f"certificate acme --directory https://{GATEWAY}:{PROXY}/dir --email ops@example.com --directory-ca {self.pebble_certificate}"
         if not binds_accounts:
             self.do(self.acme)
 
@@ -116,7 +116,7 @@ class Lab(Rack):
         wait(f"port {port} is open", listens)
 
     def ask(self, port: int, method: str, path: str, body: bytes, headers: Row) -> tuple[int, Row, bytes]:
-        with contextlib.closing(http.client.HTTPSConnection(GATEWAY, port, context=ssl.create_default_context(cafile=self.own))) as link:
+        with contextlib.closing(http.client.HTTPSConnection(GATEWAY, port, context=ssl.create_default_context(cafile=self.pebble_certificate))) as link:
             link.request(method, path, body, headers)
             answer = link.getresponse()
             return answer.status, dict(answer.headers), answer.read()
@@ -140,12 +140,12 @@ class Lab(Rack):
 
     def refuses(self, line: str, *words: str) -> None:
         try:
-            said = f"success: {self.do(line)}"
+            output = f"success: {self.do(line)}"
         except Failure as failure:
             if all(word in str(failure) for word in words):
                 return print(f"    {failure}")
-            said = str(failure)
-        raise Failure(f"`{line}` does not fail with {words}, but with {said}")
+            output = str(failure)
+        raise Failure(f"`{line}` does not fail with {words}, but with {output}")
 
     def listed(self, name: str) -> Row:
         return self.host.read(f"/certificates/{name}")

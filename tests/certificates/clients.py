@@ -9,7 +9,7 @@ from authority import Lab
 from checks import expect
 from nat import Office
 from orders import CONSOLE, PBX, add_console
-from rack import PATIENCE, TESTS, run, wait
+from rack import TESTS, TIMEOUT, run, wait
 from softphones import ECHOES, EchoingBaresip, Linphone
 
 # isort: split
@@ -17,7 +17,7 @@ import sip
 
 
 class PatientBaresip(EchoingBaresip):
-    tone_seconds = 3 * PATIENCE
+    tone_seconds = 3 * TIMEOUT
 
 
 def checking_phone(lab: Lab, office: Office) -> Linphone:
@@ -31,8 +31,8 @@ def registers(phone: Linphone) -> bool:
     def outcome() -> str | None:
         phone.process.stdin.write(b"register-status ALL\n")
         phone.process.stdin.flush()
-        said = phone.log.read_text(errors="replace")[start:]
-        return next((word for word in ("RegistrationOk", "RegistrationFailed") if word in said), None)
+        output = phone.log.read_text(errors="replace")[start:]
+        return next((word for word in ("RegistrationOk", "RegistrationFailed") if word in output), None)
 
     phone.restart()
     start = len(phone.log.read_text(errors="replace"))
@@ -48,7 +48,7 @@ def rings(phone: Linphone, caller: EchoingBaresip) -> None:
 
 def add_accounts(lab: Lab, template: str) -> None:
     lab.host.inside("pbx", "sh", "-ec", f"cat >/etc/{template}/accounts; systemctl is-system-running --wait || true; systemctl reload {template}",
-                    given="".join(f"{own} {sip.password_of(own)}\n" for own in ("100", "101")))
+                    stdin="".join(f"{account} {sip.password_of(account)}\n" for account in ("100", "101")))
 
 
 def telephone(lab: Lab, template: str) -> None:
@@ -73,8 +73,8 @@ def telephone(lab: Lab, template: str) -> None:
         expect("connected phones", len(before), 2)
         lab.do(f"certificate renew {PBX}")
         lab.await_shown(PBX, address, 5061)
-        heard = caller.echoes()
-        wait("the echo goes on", lambda: heard + ECHOES < caller.echoes(), pause=1)
+        received = caller.echoes()
+        wait("the echo goes on", lambda: received + ECHOES < caller.echoes(), pause=1)
         expect("is it new, and the connections", (lab.listed(PBX)["serial"] != first, connections(office)), (True, before))
         caller.order("hangup")
         caller.await_consent("BYE", start)

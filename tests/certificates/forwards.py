@@ -71,7 +71,7 @@ def forwarded(lab: Lab) -> None:
         is_reached()
     with lab.that("the phone rings after a restore into a new cluster"):
         restore(lab, new)
-        expect("its forwards", [own["ports"] for own in new.read("/vps/pbx")["forwards"]], ["10000-10199", "5061"])
+        expect("its forwards", [forward["ports"] for forward in new.read("/vps/pbx")["forwards"]], ["10000-10199", "5061"])
         wait("the countries are blocked", lambda: provider.routes[PUBLIC] == new.address and is_closed_to_the_authority())
         is_reached()
 

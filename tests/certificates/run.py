@@ -22,7 +22,7 @@ from checks import Checks
 from rack import exit_on_signals
 
 TEMPLATES = ("asterisk", "kamailio")
-SCENARIOS = {own.__name__: own for own in (orders.proofs, orders.guests, orders.refusals, orders.renewals, orders.fleet, clients.browser,
+SCENARIOS = {scenario.__name__: scenario for scenario in (orders.proofs, orders.guests, orders.refusals, orders.renewals, orders.fleet, clients.browser,
                                           forwards.forwarded)}
 SCENARIOS |= {name: partial(clients.telephone, template=name) for name in TEMPLATES}
 

@@ -93,30 +93,30 @@ class Line:
             self.follow(attempt.invite, "CANCEL", {})
 
     def receive(self) -> None:
-        said = sip.Received(self.wire.recv(65535))
-        attempt = self.attempts.get(said.fields.get("Call-ID", ""))
-        if not said.status:
-            self.send(sip.response("200 OK", said.fields))
-        elif attempt and said.fields["CSeq"] == attempt.invite.headers["CSeq"]:
-            self.take(attempt, said)
+        message = sip.Received(self.wire.recv(65535))
+        attempt = self.attempts.get(message.fields.get("Call-ID", ""))
+        if not message.status:
+            self.send(sip.response("200 OK", message.fields))
+        elif attempt and message.fields["CSeq"] == attempt.invite.headers["CSeq"]:
+            self.take(attempt, message)
 
-    def take(self, attempt: Attempt, said: sip.Received) -> None:
-        invite, attempt.is_pending = attempt.invite, said.status < 200 and not attempt.has_rung
-        self.last_answer = said.text.partition("\r\n")[0]
-        if said.status == 180 and not attempt.has_rung:
+    def take(self, attempt: Attempt, message: sip.Received) -> None:
+        invite, attempt.is_pending = attempt.invite, message.status < 200 and not attempt.has_rung
+        self.last_answer = message.text.partition("\r\n")[0]
+        if message.status == 180 and not attempt.has_rung:
             attempt.has_rung = True
             self.rings.append(time.monotonic())
             self.cancel(attempt)
-        elif said.status == 200:
+        elif message.status == 200:
             # Voicemail has answered.
-            self.follow(invite, "ACK", {"To": said.fields["To"], "Via": invite.headers["Via"] + "a"})
-            self.follow(invite, "BYE", {"To": said.fields["To"], "Via": invite.headers["Via"] + "b", "CSeq": "3 BYE"})
-        elif 300 <= said.status:
-            self.follow(invite, "ACK", {"To": said.fields["To"]})
-            if (challenge := said.challenge()) and not attempt.is_challenged:
+            self.follow(invite, "ACK", {"To": message.fields["To"], "Via": invite.headers["Via"] + "a"})
+            self.follow(invite, "BYE", {"To": message.fields["To"], "Via": invite.headers["Via"] + "b", "CSeq": "3 BYE"})
+        elif 300 <= message.status:
+            self.follow(invite, "ACK", {"To": message.fields["To"]})
+            if (challenge := message.challenge()) and not attempt.is_challenged:
                 attempt.is_challenged = True
-                given = sip.digest(invite, ACCOUNT, sip.password_of(ACCOUNT), challenge)
-                invite.headers |= {"Via": invite.headers["Via"] + "c", "CSeq": "2 INVITE", challenge.header: sip.credentials(given)}
+                parameters = sip.digest(invite, ACCOUNT, sip.password_of(ACCOUNT), challenge)
+                invite.headers |= {"Via": invite.headers["Via"] + "c", "CSeq": "2 INVITE", challenge.header: sip.credentials(parameters)}
                 self.send(invite)
 
 
@@ -148,8 +148,8 @@ class Dialler:
         """These lines dial, in turn, until their phones ring after that time. All others stop."""
         for line in self.lines:
             line.wanted_after = until_ring_after if line in lines else -math.inf
-        for place, line in enumerate(lines):
-            line.next_attempt = time.monotonic() + PACE * place / len(lines)
+        for index, line in enumerate(lines):
+            line.next_attempt = time.monotonic() + PACE * index / len(lines)
 
     def silent(self, lines: list[Line], since: float, seconds: float) -> list[Line]:
         """Dials until each phone has rung after `since`. Returns the lines on which none has in time."""

@@ -144,15 +144,15 @@ def one_round(host, load, mount, number):
     filler.start()
     load.until_full()
     ended = host.has_ended()
-    said = host.log.read_text(errors="replace").splitlines()[-12:]
+    output = host.log.read_text(errors="replace").splitlines()[-12:]
     stop.set()
     filler.join()
     (mount / "filler").unlink()
     refusals = {f"{answer}": count for answer, count in load.refusals.items()}
     load.refusals = {}
     if ended:
-        if not any(re.search("No space left|disk is full|os error 28", line) for line in said):
-            fail("the host exited without reporting the reason:\n" + "\n".join(said))
+        if not any(re.search("No space left|disk is full|os error 28", line) for line in output):
+            fail("the host exited without reporting the reason:\n" + "\n".join(output))
         host.start()
     until("the host accepts writes again", load.write_one, WAIT)
     missing = load.acknowledged - kept(host)

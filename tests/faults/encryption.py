@@ -41,7 +41,7 @@ from rack import (
     run,
     wait,
 )
-from span import Place, echoes
+from span import Endpoint, echoes
 
 # Once the range of the relays for 6to4: it is public, and no machine has it.
 PUBLIC, PUBLIC6 = "192.88.99.", "2002:c058:6300::"
@@ -71,7 +71,7 @@ class PublicHost(Host):
         self.address = f"{PUBLIC}{number}"
 
     def make_bridge(self) -> None:
-        self.run("ip", "-batch", "-", given=f"""link set eth0 up
+        self.run("ip", "-batch", "-", stdin=f"""link set eth0 up
             address add {self.address}/24 dev eth0
             route add default via {GATEWAY} dev eth0 onlink""")
         self.run("sysctl", "net.ipv4.conf.all.rp_filter=1")
@@ -83,7 +83,7 @@ class PublicHost6(Host):
         self.address = f"{PUBLIC6}{number}"
 
     def make_bridge(self) -> None:
-        self.run("ip", "-batch", "-", given=f"link set eth0 up\naddress add {self.address}/64 dev eth0 nodad")
+        self.run("ip", "-batch", "-", stdin=f"link set eth0 up\naddress add {self.address}/64 dev eth0 nodad")
 
 
 class Pair:
@@ -106,20 +106,20 @@ class Pair:
             self.clients[host.number] = rack.enter_context(subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
         self.places = [self.add_guest(rack, host) for host in self.hosts]
 
-    def add_guest(self, rack: Rack, host: Host) -> Place:
+    def add_guest(self, rack: Rack, host: Host) -> Endpoint:
         """A network namespace on a bridge like those that the service makes."""
         guest = subprocess.Popen(["unshare", "--net", "cat"], stdin=subprocess.PIPE)
         rack.callback(guest.communicate)
         wait("the guest has its namespace", lambda: command_of(guest.pid)[:1] == ["cat"])
         address = f"10.1.0.1{host.number}"
-        host.run("ip", "-batch", "-", given="link add pal-inside type bridge\nlink set pal-inside alias made-by-palisade up")
+        host.run("ip", "-batch", "-", stdin="link add pal-inside type bridge\nlink set pal-inside alias made-by-palisade up")
         self.report(host)
         mtu = json.loads(host.run("ip", "-json", "link", "show", "pal-inside"))[0]["mtu"]
         with inside(guest.pid):
-            run("ip", "-batch", "-", given=f"""link add eth0 mtu {mtu} up type veth peer name {GUEST_PORT} mtu {mtu} netns {host.init}
+            run("ip", "-batch", "-", stdin=f"""link add eth0 mtu {mtu} up type veth peer name {GUEST_PORT} mtu {mtu} netns {host.init}
                 address add {address}/24 dev eth0""")
         host.run("ip", "link", "set", GUEST_PORT, "master", "pal-inside", "up")
-        return Place(guest.pid, address)
+        return Endpoint(guest.pid, address)
 
     def lane_of(self, number: int) -> str | None:
         return next((end["lane"] for end in self.seen[number]["tunnels"]), None)
@@ -130,7 +130,7 @@ class Pair:
     def report(self, host: Host) -> None:
         other = 3 - host.number
         network = {"bridge": "pal-inside", "tunnel": 1, "range": "10.1.0.0/24", "is_routed": False, "servers": []}
-        routing: Row = {"host": host.number, "host_name": host.name, "peers": [(own.number, own.address) for own in self.hosts],
+        routing: Row = {"host": host.number, "host_name": host.name, "peers": [(member.number, member.address) for member in self.hosts],
                         "networks": [network], "masqueraded": [], "forwarded": [], "claims": [], "hooks": []}
         if self.encrypts:
             peer = {"host": other, "keys": self.seen[other]["keys"], "lane": self.lane_of(other), "refuses_clear": self.is_encrypted()}
@@ -187,15 +187,15 @@ class Packet:
 class Call:
     """Numbered packets of RTP in both directions between two servers."""
 
-    def __init__(self, places: list[Place]) -> None:
-        self.ends = [place.open() for place in places]
-        for end, place in zip(self.ends, places, strict=True):
+    def __init__(self, endpoints: list[Endpoint]) -> None:
+        self.ends = [endpoint.open() for endpoint in endpoints]
+        for end, endpoint in zip(self.ends, endpoints, strict=True):
             end.setsockopt(socket.IPPROTO_IP, socket.IP_TOS, EXPEDITED << 2)
-            end.bind((place.address, 10000))
+            end.bind((endpoint.address, 10000))
             end.setblocking(False)
-        self.targets = [(place.address, 10000) for place in reversed(places)]
+        self.targets = [(endpoint.address, 10000) for endpoint in reversed(endpoints)]
         self.sent = 0
-        self.heard: list[set[int]] = [set(), set()]
+        self.received: list[set[int]] = [set(), set()]
         self.has_ended = threading.Event()
         self.talker = threading.Thread(target=self.talk, daemon=True)
         self.talker.start()
@@ -203,18 +203,18 @@ class Call:
     def talk(self) -> None:
         while not self.has_ended.wait(1 / PACKETS_A_SECOND):
             packet = (b"\x80\x08\0\0" + self.sent.to_bytes(4, "big") + b"call" + 4 * VOICE)[:RTP_BYTES]
-            for end, target, heard in zip(self.ends, self.targets, self.heard, strict=True):
+            for end, target, received in zip(self.ends, self.targets, self.received, strict=True):
                 with contextlib.suppress(OSError):
                     end.sendto(packet, target)
                 with contextlib.suppress(OSError):
                     while True:
-                        heard.add(int.from_bytes(end.recv(RTP_BYTES)[4:8], "big"))
+                        received.add(int.from_bytes(end.recv(RTP_BYTES)[4:8], "big"))
             self.sent += 1
 
     def go_on(self, seconds: int) -> None:
         """Returns once both ends have heard that much more."""
         number = self.sent + seconds * PACKETS_A_SECOND
-        wait("both ends hear the call", lambda: all(number <= max(heard.copy(), default=0) for heard in self.heard))
+        wait("both ends hear the call", lambda: all(number <= max(received.copy(), default=0) for received in self.received))
 
     @contextlib.contextmanager
     def losing(self, most: int = 0) -> Iterator[None]:
@@ -223,7 +223,7 @@ class Call:
         self.go_on(1)
         numbers = set(range(first, self.sent))
         self.go_on(1)
-        lost = sum(len(numbers - heard.copy()) for heard in self.heard)
+        lost = sum(len(numbers - received.copy()) for received in self.received)
         print(f"          {lost} of {2 * len(numbers)} packets were lost", flush=True)
         if most < lost:
             raise Failure(f"{lost} packets of the call were lost")
@@ -270,8 +270,8 @@ def exposure(rack: Rack) -> str:
     return " ".join(f"{alert['text']}; {alert['remedy']}" for alert in alerts if alert["kind"] == "tunnel-exposed" and not alert["ended_at"])
 
 
-def begin_call(rack: Rack, places: list[Place]) -> Call:
-    call = Call(places)
+def begin_call(rack: Rack, endpoints: list[Endpoint]) -> Call:
+    call = Call(endpoints)
     rack.callback(call.end)
     call.go_on(1)
     return call
@@ -284,12 +284,12 @@ def call_through_clear_tunnel(rack: Rack) -> Call:
     # This leaves a clear tunnel, as an earlier version does.
     first.palisade("network tunnels --encrypt never")
     first.palisade("network add INSIDE 10.1.0.0/24")
-    places = []
+    endpoints = []
     for host in rack.hosts[:2]:
         name = f"pbx{host.number}"
         address = rack.create(name, "--template busybox --memory 64M --grace 2", host=host.name, on="10.1.0.")
-        places.append(Place(host.first_process(name), address))
-    return begin_call(rack, places)
+        endpoints.append(Endpoint(host.first_process(name), address))
+    return begin_call(rack, endpoints)
 
 
 def tunnel_states(rack: Rack) -> set[str]:
@@ -305,10 +305,10 @@ def lacking(rack: Rack, checks: Checks) -> None:
         expect("the tunnels", tunnel_states(rack), {"exposed"})
     with checks.that("a new tunnel is refused with the remedy"):
         try:
-            said = first.palisade("network add OTHER 10.2.0.0/24")
+            output = first.palisade("network add OTHER 10.2.0.0/24")
         except Failure as refusal:
-            said = str(refusal)
-        expect(said, "has no WireGuard in its kernel; boot it" in said, True)
+            output = str(refusal)
+        expect(output, "has no WireGuard in its kernel; boot it" in output, True)
     with checks.that("control: `--encrypt never` ends the refusal and the alert"):
         first.palisade("network tunnels --encrypt never")
         first.palisade("network add OTHER 10.2.0.0/24")
@@ -344,7 +344,7 @@ def takes_clear_frame(rack: Rack) -> bool:
         tap.bind(("palisade-hosts", 0x88B5))
     tap.settimeout(3)
     run("ip", "route", "replace", second.address, "dev", "switch")
-    with tap, Place(os.getpid(), first.address).open() as sender, contextlib.suppress(TimeoutError):
+    with tap, Endpoint(os.getpid(), first.address).open() as sender, contextlib.suppress(TimeoutError):
         sender.setsockopt(socket.IPPROTO_IP, socket.IP_TRANSPARENT, 1)
         sender.bind((first.address, 0))
         sender.sendto(tunnel_head(tunnels(second)["palisade-hosts"]) + frame, (second.address, TUNNEL_PORT))
@@ -410,7 +410,7 @@ def check_no_way_back(rack: Rack, checks: Checks, pair: Pair, call: Call) -> Non
             first.run("nft", "flush ruleset")
             wait("the rules are back", lambda: first.run("nft", "list tables"))
             first.signal("engines", signal.SIGKILL)
-            first.run("ip", "-batch", "-", given="link delete palisade-wg0\nlink delete palisade-wg1")
+            first.run("ip", "-batch", "-", stdin="link delete palisade-wg0\nlink delete palisade-wg1")
             # Without a word from the log, as after a boot.
             first.start("engines")
             call.go_on(2)

@@ -149,15 +149,15 @@ class OutboundCarrier(Carrier):
         # The status with which it refuses each method.
         self.refusals: dict[str, str] = {}
 
-    def receive(self, said: sip.Received, sender: tuple[str, int]) -> None:
-        method = said.text.partition(" ")[0]
-        if said.status or method == "ACK":
+    def receive(self, message: sip.Received, sender: tuple[str, int]) -> None:
+        method = message.text.partition(" ")[0]
+        if message.status or method == "ACK":
             return
         refusal = self.refusals.get(method)
         if method == "REGISTER" and not refusal:
-            super().receive(said, sender)
+            super().receive(message, sender)
             return
-        answer = sip.response(refusal or "200 OK", said.fields)
+        answer = sip.response(refusal or "200 OK", message.fields)
         if method == "INVITE" and not refusal:
             answer.headers |= {"Contact": f"<sip:{CARRIER[0]}>", "Content-Type": "application/sdp"}
             answer.body = self.session()
@@ -181,9 +181,9 @@ class Caller(Baresip):
     settings = "module aubridge.so\naudio_source aubridge,room\naudio_player aubridge,room\n"
     numbers = itertools.count(301230001)
 
-    def __init__(self, folder: Path, place: int, calls: list[Call]) -> None:
+    def __init__(self, folder: Path, index: int, calls: list[Call]) -> None:
         add_address(OFFICE)
-        super().__init__(folder, OFFICE, ADDRESS, place, registers_for=20)
+        super().__init__(folder, OFFICE, ADDRESS, index, registers_for=20)
         self.calls, self.unread, self.must_register = calls, b"", False
         self.is_over, self.thread = False, threading.Thread(target=self.keep_calling)
         self.thread.start()
@@ -281,7 +281,7 @@ class Lab:
         self.rack = rack
         self.calls: list[Call] = []
         self.phones: list[Caller] = []
-        self.strangers = (f"{OFFICE.rpartition('.')[0]}.{last}" for last in range(100, 250))
+        self.unknown_sources = (f"{OFFICE.rpartition('.')[0]}.{last}" for last in range(100, 250))
         write_countries(countries := rack.folder / "countries.mmdb", {f"{OFFICE}/24": COUNTRY})
         rack.start(f'[geo]\ndatabase = "{countries}"  # The office needs a country.\n'
                    f'[outside]\nallow = ["{GATEWAY}/32"]  # The feed has a private address.', pool="6G", kind=SplitHost)
@@ -293,8 +293,8 @@ class Lab:
                            f"--image {guest.resolve()} --memory 384M --grace 30 --root-password-stdin", "Vb7-kq2-Lm9x")
         self.inside(SET_UP)
         rack.copy_routinely()
-        for place in range(3):
-            self.phones.append(Caller(rack.folder / f"phone-{place}", place, self.calls))
+        for index in range(3):
+            self.phones.append(Caller(rack.folder / f"phone-{index}", index, self.calls))
             rack.callback(self.phones[-1].close)
             time.sleep(CALLS_EVERY / 3)
 
@@ -302,11 +302,11 @@ class Lab:
         return self.other.palisade(line, seconds=60)
 
     def inside(self, script: str) -> None:
-        self.host.inside(SERVER, "sh", given=script)
+        self.host.inside(SERVER, "sh", stdin=script)
 
     def look(self) -> View:
         alerts = self.other.read("/alerts")["items"]
-        return View(self.other.read(f"/vps/{SERVER}?usage=false"), [own for own in alerts if own["kind"] in SIDE_OF])
+        return View(self.other.read(f"/vps/{SERVER}?usage=false"), [alert for alert in alerts if alert["kind"] in SIDE_OF])
 
     def calls_since(self, moment: float) -> list[Call]:
         if not all(phone.thread.is_alive() for phone in self.phones):
@@ -319,9 +319,9 @@ class Lab:
         calls = self.calls_since(begin)
         return since <= begin and len(self.phones) <= len(calls) and all(call.works for call in calls)
 
-    def answers_a_stranger(self) -> bool:
+    def answers_unknown_source(self) -> bool:
         """Whether a neighbour of the office gets through, who has never been seen."""
-        add_address(address := next(self.strangers))
+        add_address(address := next(self.unknown_sources))
         with socket.socket(type=socket.SOCK_DGRAM) as phone:
             phone.bind((address, 0))
             phone.sendto(bytes(sip.request("OPTIONS", "104", phone.getsockname(), ADDRESS)), (ADDRESS, 5060))
@@ -355,12 +355,12 @@ class Lab:
 
     def port(self) -> Iterator[None]:
         ports = json.loads(self.host.run("ip", "-json", "link", "show", "master", "br0"))
-        [port] = [own["ifname"] for own in ports if own["ifname"] != "eth0" and not own["ifname"].startswith("probe")]
+        [port] = [port["ifname"] for port in ports if port["ifname"] != "eth0" and not port["ifname"].startswith("probe")]
         self.host.run("ip", "link", "set", port, "nomaster")
         yield
         self.host.run("ip", "link", "set", port, "master", "br0")
 
-    def card(self) -> Iterator[None]:
+    def nic(self) -> Iterator[None]:
         self.inside("ip link set eth0 down")
         yield
         self.inside(f"ip link set eth0 up && ip route replace default via {GATEWAY}")
@@ -372,7 +372,7 @@ class Lab:
 
     def firewall(self) -> Iterator[None]:
         # The guest has no `nft`, so that of this machine writes the rules of its network.
-        process = next(own for own in family(self.host.init) if command_of(own)[:1] == ["/usr/sbin/asterisk"])
+        process = next(pid for pid in family(self.host.init) if command_of(pid)[:1] == ["/usr/sbin/asterisk"])
         nft = ("nsenter", f"--target={process}", "--net", "nft")
         run(*nft, "add table inet guest; add chain inet guest input { type filter hook input priority 0; }; "
                   "add rule inet guest input iifname eth0 udp dport 5060 drop")
@@ -420,25 +420,25 @@ class Lab:
         yield
         self.do(f"deny remove {OFFICE} --customer {CUSTOMER}")
 
-    def against_strangers(self, line: str, undo: str) -> Iterator[None]:
+    def against_unknown_sources(self, line: str, undo: str) -> Iterator[None]:
         """A list that may spare known phones. A stranger shows that it is in force."""
-        wait("a stranger is answered", self.answers_a_stranger, 30)
+        wait("a stranger is answered", self.answers_unknown_source, 30)
         self.do(line)
-        wait(f"`{line}` drops a stranger", lambda: not self.answers_a_stranger(), 30, pause=1)
+        wait(f"`{line}` drops a stranger", lambda: not self.answers_unknown_source(), 30, pause=1)
         yield
         self.do(undo)
 
     def countries(self) -> Iterator[None]:
-        return self.against_strangers(f"settings geo deny {COUNTRY} --confirm", "settings geo off")
+        return self.against_unknown_sources(f"settings geo deny {COUNTRY} --confirm", "settings geo off")
 
     def customers_countries(self) -> Iterator[None]:
-        return self.against_strangers(f"customer countries {CUSTOMER} --deny {COUNTRY}", f"customer countries {CUSTOMER} --off")
+        return self.against_unknown_sources(f"customer countries {CUSTOMER} --deny {COUNTRY}", f"customer countries {CUSTOMER} --off")
 
     def feed(self) -> Iterator[None]:
         with http.server.HTTPServer((GATEWAY, 0), Feed) as server:
             threading.Thread(target=server.serve_forever, daemon=True).start()
             try:
-                yield from self.against_strangers(f"feeds add list http://{GATEWAY}:{server.server_port}/", "feeds remove list")
+                yield from self.against_unknown_sources(f"feeds add list http://{GATEWAY}:{server.server_port}/", "feeds remove list")
             finally:
                 server.shutdown()
 
@@ -473,7 +473,7 @@ LINKS = {
     "bridge": Link(Lab.bridge, OFF_NETWORK, LASTS_WITHOUT_TRUNK, REPAIRED),
     "port": Link(Lab.port, OFF_NETWORK, LASTS_WITHOUT_TRUNK, REPAIRED),
     # The port's other end, which Palisade cannot repair.
-    "card": Link(Lab.card, OFF_NETWORK),
+    "card": Link(Lab.nic, OFF_NETWORK),
     "address": Link(Lab.address, OFF_NETWORK, LASTS_WITHOUT_TRUNK),
     "firewall": Link(Lab.firewall, ("system-silent", "server-silent")),
     "sip-process": Link(Lab.sip_process, ("server-silent",), LASTS_WITHOUT_TRUNK),
@@ -533,7 +533,7 @@ class Trial:
     def await_alert(self) -> str:
         # A list needs a moment to reach the kernel.
         in_force = time.monotonic() + 2
-        alerted, shown, said = None, None, ""
+        alerted, shown, alert_kind = None, None, ""
         # Good news, with its time. It is a fault once a later call fails: Palisade may have repaired the link.
         claims: dict[str, float] = {}
         for view in self.views():
@@ -547,10 +547,10 @@ class Trial:
                 elif self.lab.has_worked(in_force, WORKS_FOR) and view.is_fine and not view.kinds:
                     failed = [call.ended - self.began for call in self.lab.calls_since(self.began) if not call.works]
                     gap = f"calls fail for {max(failed):.0f} s" if failed else "no call fails"
-                    return f"{gap}: {self.link.if_calls_work}" + (f"; {alerted:.0f} s to {said}" if alerted else "")
+                    return f"{gap}: {self.link.if_calls_work}" + (f"; {alerted:.0f} s to {alert_kind}" if alerted else "")
                 continue
             if named := view.kinds.intersection(self.link.kinds):
-                alerted, said = alerted or self.seconds(), said or min(named)
+                alerted, alert_kind = alerted or self.seconds(), alert_kind or min(named)
             elif alerted:
                 claims.setdefault("the alert ends while calls fail", time.monotonic())
             if not view.is_fine:
@@ -560,7 +560,7 @@ class Trial:
             for side in set(view.sides) - {self.side} if named else ():
                 self.fault(f"the server's page blames the {side}, unlike the alert")
             if calls and named and not view.is_fine and self.link.lasts <= self.seconds():
-                return (f"{alerted:3.0f} s to {said}{late(alerted, ALERT_GOAL)}; after {shown:.0f} s not fine, then {view}; "
+                return (f"{alerted:3.0f} s to {alert_kind}{late(alerted, ALERT_GOAL)}; after {shown:.0f} s not fine, then {view}; "
                         f"phones: {calls[-1].outcome}")
         if self.lab.has_worked(in_force, WORKS_FOR):
             self.fault("calls work, but the server is not shown as fine, or an alert is open")

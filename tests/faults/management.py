@@ -270,7 +270,7 @@ def in_words(harm: Counter[str]) -> str:
 def play(rack: Rack, kinds: list[str], chance: random.Random) -> None:
     lab, failed = Lab(rack), []
     customers = (lab.server, lab.control)
-    before = [own.harm() for own in customers]
+    before = [customer.harm() for customer in customers]
     for number, kind in enumerate(kinds, 1):
         lab.prepare(leader := chance.choice(rack.hosts))
         print(f"{number:3} {time.strftime('%H:%M:%S', time.gmtime())} {kind} ({leader.name} led): ", end="", flush=True)
@@ -278,7 +278,7 @@ def play(rack: Rack, kinds: list[str], chance: random.Random) -> None:
             step(lab)
         time.sleep(LASTS)
         lab.repair()
-        after = [own.harm() for own in customers]
+        after = [customer.harm() for customer in customers]
         server, control = (new - old for new, old in zip(after, before))
         print(f"server {in_words(server)}; container {in_words(control)}; load {os.getloadavg()[0]:.0f}", flush=True)
         if control["cut calls"]:
@@ -287,9 +287,9 @@ def play(rack: Rack, kinds: list[str], chance: random.Random) -> None:
             raise Failure(f"the call has ended at fault {number}")
         failed += [str(number)] * bool(server - control)
         before = after
-    for own, harm in zip(customers, before):
-        own.hang_up()
-        print(f"{own.name}: {in_words(harm)} in {len(kinds)} faults, with {own.packets:,} packets and {len(own.acknowledged):,} rows")
+    for customer, harm in zip(customers, before):
+        customer.hang_up()
+        print(f"{customer.name}: {in_words(harm)} in {len(kinds)} faults, with {customer.packets:,} packets and {len(customer.acknowledged):,} rows")
     if failed:
         raise Failure(f"the server was worse off than the plain container at the faults {', '.join(failed)}")
 

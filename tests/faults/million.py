@@ -67,15 +67,15 @@ class Host:
         return done.returncode, (done.stdout if done.returncode == 0 else done.stderr).strip()
 
     def must(self, *words):
-        code, said = self.command(*words)
+        code, output = self.command(*words)
         if code != 0:
-            fail(f"host {self.number}: {' '.join(words)} exits with {code}: {said}")
-        return said
+            fail(f"host {self.number}: {' '.join(words)} exits with {code}: {output}")
+        return output
 
     def status(self, *also):
         """The output of `cluster status`; None if the host does not respond or knows no leader."""
-        code, said = self.command("cluster", "status", *also, "--format", "jsonl")
-        return json.loads(said) if code == 0 else None
+        code, output = self.command("cluster", "status", *also, "--format", "jsonl")
+        return json.loads(output) if code == 0 else None
 
     def row(self, number):
         status = self.status() or {"hosts": []}
@@ -121,12 +121,12 @@ class Writer(threading.Thread):
         self.host, self.stop, self.longest, self.written = host, threading.Event(), 0.0, 0
 
     def run(self):
-        connection, last, turn = None, time.monotonic(), 0
+        connection, last, attempts = None, time.monotonic(), 0
         while not self.stop.is_set():
-            turn += 1
+            attempts += 1
             try:
                 connection = connection or self.host.connect()
-                if self.host.block(connection, [f"21.0.{turn >> 8 & 255}.{turn & 255}"], 200_000 + turn)[0] == 201:
+                if self.host.block(connection, [f"21.0.{attempts >> 8 & 255}.{attempts & 255}"], 200_000 + attempts)[0] == 201:
                     now = time.monotonic()
                     self.longest, last, self.written = max(self.longest, now - last), now, self.written + 1
                     continue
@@ -247,8 +247,8 @@ def main():
         say("same state", hosts=[host.number for host in hosts], index=state["index"], hash=state["hash"])
         for host in hosts:
             done = subprocess.run([program, "log", "verify", "--data", str(host.folder / "data")], capture_output=True, text=True, check=False)
-            said = (done.stdout.strip() or done.stderr.strip()).splitlines()
-            say("log verify", host=host.number, exit=done.returncode, says=said[-1] if said else "")
+            output = (done.stdout.strip() or done.stderr.strip()).splitlines()
+            say("log verify", host=host.number, exit=done.returncode, says=output[-1] if output else "")
             if done.returncode != 0:
                 fail(f"host {host.number}: its log is not valid")
         shown = hosts[0].status()

@@ -58,7 +58,7 @@ class AddressWatcher(Watcher):
 
     def __init__(self, hosts: list[Host], servers: list[Row]) -> None:
         super().__init__(hosts, [*servers, servers[0] | {"address": FLOATING}])
-        self.turns = {server["name"]: [] for server in servers}
+        self.spans = {server["name"]: [] for server in servers}
         self.holders: dict[str, set[str]] = {}
 
     def note(self, link: str, frame: bytes, at: float) -> None:
@@ -81,16 +81,16 @@ class Script:
     def __init__(self, seed: int) -> None:
         self.chance = random.Random(seed)
         self.steps: list[str] = []
-        self.given: list[str] = []
+        self.choices: list[str] = []
 
     def begin(self, step: str) -> str:
         """Returns the step's kind."""
-        kind, *self.given = step.split(":")
+        kind, *self.choices = step.split(":")
         self.steps.append(kind)
         return kind
 
     def choose(self, among: dict[str, Found]) -> Found:
-        word = self.given.pop(0) if self.given else self.chance.choice(list(among))
+        word = self.choices.pop(0) if self.choices else self.chance.choice(list(among))
         if word not in among:
             raise SetupError(f"step {len(self.steps)} cannot choose '{word}' now, only {' or '.join(among)}")
         self.steps[-1] += f":{word}"
@@ -98,12 +98,12 @@ class Script:
 
 
 def by_name(things: Iterable[Named]) -> dict[str, Named]:
-    return {own.name: own for own in things}
+    return {thing.name: thing for thing in things}
 
 
-def knock(customer: Customer, port: int, place: Iterable[str] = ()) -> str:
+def knock(customer: Customer, port: int, prefix: Iterable[str] = ()) -> str:
     """Connects from the switch, or from where the words of `place` lead."""
-    line = [*place, sys.executable, "-c", KNOCK, customer.address, str(port)]
+    line = [*prefix, sys.executable, "-c", KNOCK, customer.address, str(port)]
     return subprocess.run(line, capture_output=True, text=True, check=True).stdout.strip()
 
 
@@ -140,7 +140,7 @@ class Month:
             self.share()
         self.protect()
         self.watcher = rack.enter_context(AddressWatcher(rack.hosts, self.host.servers()))
-        self.probe = rack.enter_context(Probe({own.server: own.address for own in self.customers}))
+        self.probe = rack.enter_context(Probe({customer.server: customer.address for customer in self.customers}))
         self.followers = [Follower(options.client, self.hosts, whose) for whose in (None, "acme") if options.client]
         for follower in self.followers:
             rack.callback(follower.close)
@@ -164,7 +164,7 @@ class Month:
         first = self.customers[0].server
         self.host.palisade(f"server set {first} --allow-address {FLOATING}")
         unit = f"[Service]\nExecStartPre=-+/bin/ip address add {FLOATING}/24 dev eth0\n"
-        self.host.inside(first, "tee", "/etc/systemd/system/asterisk.service.d/floating.conf", given=unit)
+        self.host.inside(first, "tee", "/etc/systemd/system/asterisk.service.d/floating.conf", stdin=unit)
         self.host.inside(first, "ip", "address", "add", f"{FLOATING}/24", "dev", "eth0")
         if knock(self.customers[0], SSH) == "dropped":
             raise Failure(f"a port of {first} is closed without a rule")
@@ -209,9 +209,9 @@ class Month:
         for attempts_left in (2, 1, 0):
             self.settle()
             try:
-                said = self.host.palisade(line)
+                output = self.host.palisade(line)
                 self.watcher.judge() if hasattr(self, "watcher") else None
-                return said
+                return output
             except Failure as failure:
                 if not attempts_left or not re.search("is busy|runs already|is not ready|does not answer", str(failure)):
                     raise
@@ -223,7 +223,7 @@ class Month:
 
     def at_home(self) -> Customer | None:
         """A customer whose server runs at the source."""
-        running = [own for own in self.customers if own.name not in self.at_site and own.name not in self.silent]
+        running = [customer for customer in self.customers if customer.name not in self.at_site and customer.name not in self.silent]
         return self.choose(by_name(running)) if running and self.has_source() else None
 
     def other_host(self, than: Host | None) -> Host | None:
@@ -234,7 +234,7 @@ class Month:
         if self.off() or len(self.at_site) == len(self.customers):
             return None
         # The defaults copy no server in a shared pool.
-        if any(own.name not in self.at_site | self.with_own_job and not self.is_shared(own.server) for own in self.customers):
+        if any(customer.name not in self.at_site | self.with_own_job and not self.is_shared(customer.server) for customer in self.customers):
             self.settle()
             self.host.copy_routinely()
         for job in [*self.with_own_job - self.at_site, "geo"]:
@@ -279,9 +279,9 @@ class Month:
             self.do(f"server snapshot {customer.server} s{self.count}")
             return f"snapshot of {customer.server}"
         had = voicemails_in(self.host, customer.server)
-        said = self.do(f"server rollback {customer.server} {label} --yes")
-        [kept] = set(re.findall(r"before-rollback-\d+", said))
-        [point] = [own["id"] for own in self.host.read(f"/vps/{customer.server}/points?per=200")["items"] if own["keeper"] == kept]
+        output = self.do(f"server rollback {customer.server} {label} --yes")
+        [kept] = set(re.findall(r"before-rollback-\d+", output))
+        [point] = [point["id"] for point in self.host.read(f"/vps/{customer.server}/points?per=200")["items"] if point["keeper"] == kept]
         if lost := had - self.look_at(f"backup restore {point} --as {customer.server}-old --isolated"):
             raise Failure(f"the snapshot {kept} lacks the voicemails {sorted(lost)}")
         customer.voicemails -= had - voicemails_in(self.host, customer.server)
@@ -365,18 +365,18 @@ class Month:
         if self.off() or not (customer := self.at_home()):
             return None
         dead = self.host_of(customer.server)
-        lost = [own for own in self.customers if self.host_of(own.server) is dead]
+        lost = [resident for resident in self.customers if self.host_of(resident.server) is dead]
         # The backups are on h3. Without them, a server needs the copy that may be on its way.
         can_restore = dead.name != "h3" and not self.drained and not self.copies
         if not can_restore:
             self.settle()
-        running = [own for own in lost if own.name not in self.at_site and own.name not in self.silent]
-        for own in running:
-            if CUSTOMERS[own.name] == "automatic":
-                self.await_protection(own.server)
-        newest = {own.server: str(time.time()) for own in running if self.is_shared(own.server)}
+        running = [resident for resident in lost if resident.name not in self.at_site and resident.name not in self.silent]
+        for resident in running:
+            if CUSTOMERS[resident.name] == "automatic":
+                self.await_protection(resident.server)
+        newest = {resident.server: str(time.time()) for resident in running if self.is_shared(resident.server)}
         for server, text in newest.items():
-            self.host.inside(server, "dd", "of=/newest", given=text)
+            self.host.inside(server, "dd", "of=/newest", stdin=text)
             # Asterisk does not sync a voicemail.
             self.host.inside(server, "sync", "--file-system", "/")
         answers = [self.forecast(dead)]
@@ -385,17 +385,17 @@ class Month:
         answers.append(self.forecast(dead))
         self.settle()
         done = []
-        for own in running:
-            hold = self.await_failover(own.server, dead) if CUSTOMERS[own.name] == "automatic" else "manual"
-            self.compare(own.server, dead, [answer.get(own.server) for answer in answers])
-            if can_restore and own.server not in newest and hold == "manual":
-                self.do(f"server remove {own.server} --yes")
-                self.do(f"backup restore {own.server}")
-                self.snapshots.pop(own.name, None)
-                done.append(f", {own.server} is restored ({hold})")
+        for resident in running:
+            hold = self.await_failover(resident.server, dead) if CUSTOMERS[resident.name] == "automatic" else "manual"
+            self.compare(resident.server, dead, [answer.get(resident.server) for answer in answers])
+            if can_restore and resident.server not in newest and hold == "manual":
+                self.do(f"server remove {resident.server} --yes")
+                self.do(f"backup restore {resident.server}")
+                self.snapshots.pop(resident.name, None)
+                done.append(f", {resident.server} is restored ({hold})")
             elif hold:
-                self.do(f"server takeover {own.server} --force --i-know-the-source-is-off")
-                done.append(f", {own.server} is taken over ({hold})")
+                self.do(f"server takeover {resident.server} --force --i-know-the-source-is-off")
+                done.append(f", {resident.server} is taken over ({hold})")
         for server, text in newest.items():
             self.settle()
             if self.host.inside(server, "cat", "/newest") != text:
@@ -406,33 +406,33 @@ class Month:
     def await_protection(self, server: str) -> None:
         """Whatever the steps before have done, the defaults must make the server ready for a failover again."""
         def is_protected() -> bool:
-            said = self.host.read("/readiness")
-            return any(server in host["fail_over"] for host in said["hosts"]) or any(
-                gap["kind"] == "held" and server in gap["servers"] for gap in said["gaps"])
+            readiness = self.host.read("/readiness")
+            return any(server in host["fail_over"] for host in readiness["hosts"]) or any(
+                gap["kind"] == "held" and server in gap["servers"] for gap in readiness["gaps"])
 
         wait(f"the defaults protect {server}", is_protected, pause=1)
 
     def forecast(self, host: Host) -> dict[str, tuple[str, str | None]]:
         """What `readiness` says of each server of a host: its fate, and the host to which it would fail over."""
-        other = next(own for own in self.hosts if own is not host)
-        [answer] = [own for own in other.read("/readiness")["hosts"] if own["name"] == host.name]
-        return {own["name"]: (own["fate"], own["to"]["name"] if own["fate"] == "fails_over" else None) for own in answer["servers"]}
+        other = next(candidate for candidate in self.hosts if candidate is not host)
+        [answer] = [row for row in other.read("/readiness")["hosts"] if row["name"] == host.name]
+        return {server["name"]: (server["fate"], server["to"]["name"] if server["fate"] == "fails_over" else None) for server in answer["servers"]}
 
-    def compare(self, server: str, dead: Host, said: list[tuple[str, str | None] | None]) -> None:
+    def compare(self, server: str, dead: Host, readiness: list[tuple[str, str | None] | None]) -> None:
         points = self.host.read(f"/vps/{server}/points?per=200")["items"]
         has_copy = self.is_shared(server) or any(point["kind"] == "replica" and point["host"]["name"] != dead.name for point in points)
         now = self.host_of(server)
-        fate = ("needs_person" if has_copy else "no_copy", None) if now is dead else ("fails_over", now.name)
-        if fate not in said:
-            raise Failure(f"`readiness` said {said[0]} of {server}, and it came to {fate}")
+        outcome = ("needs_person" if has_copy else "no_copy", None) if now is dead else ("fails_over", now.name)
+        if outcome not in readiness:
+            raise Failure(f"`readiness` said {readiness[0]} of {server}, and it came to {outcome}")
         self.forecasts += 1
 
     def await_failover(self, server: str, dead: Host) -> str | None:
         """Why a failover waits for a person, as an alert must say: only if it would be the third of an hour."""
         def hold() -> str | None:
             reason = (self.host.read(f"/vps/{server}?usage=false")["failover"] or {}).get("reason")
-            is_told = any(alert["kind"] == "failover-held" for alert in self.host.read("/alerts")["items"])
-            return str(reason) if is_told and reason == "repeated" else None
+            is_reported = any(alert["kind"] == "failover-held" for alert in self.host.read("/alerts")["items"])
+            return str(reason) if is_reported and reason == "repeated" else None
 
         wait(f"{server} fails over", lambda: self.host_of(server) is not dead or hold(), pause=1)
         return hold() if self.host_of(server) is dead else None
@@ -455,7 +455,7 @@ class Month:
         for host in self.hosts:
             host.power_off()
         self.site.palisade("site takeover main --all --i-know-the-source-is-off")
-        self.at_site = {own.name for own in self.customers if own.name not in self.silent}
+        self.at_site = {customer.name for customer in self.customers if customer.name not in self.silent}
         self.unwoken |= self.at_site
         return f"the site runs {', '.join(sorted(self.at_site))}"
 
@@ -489,9 +489,9 @@ class Month:
                 follower.compare(self.host)
 
     def judge_records(self) -> str:
-        wait("the last outages end", lambda: all(own["until"] for own in self.host.read("/outages")["items"]), pause=1)
+        wait("the last outages end", lambda: all(outage["until"] for outage in self.host.read("/outages")["items"]), pause=1)
         self.probe.collect(self.host, is_site=False)
-        moves = trace_moves(self.host, [own.server for own in self.customers])
+        moves = trace_moves(self.host, [customer.server for customer in self.customers])
         return f"{self.probe.judge()}; {moves} moves lead back to a person or a fault"
 
     def close(self) -> str:
@@ -504,7 +504,7 @@ class Month:
             self.do(self.silent.pop(name))
         self.check()
         records = self.judge_records()
-        missing = set().union(*(own.voicemails - voicemails_in(self.host, own.server) for own in self.customers))
+        missing = set().union(*(customer.voicemails - voicemails_in(self.host, customer.server) for customer in self.customers))
         count, looks = len(missing), 0
         self.settle()
         while alerts := [alert for alert in self.host.read("/alerts")["items"] if alert["kind"] == "left-behind"]:
@@ -512,7 +512,7 @@ class Month:
             looks += 1
         if missing:
             raise Failure(f"the voicemails {sorted(missing)} are in no server, and in nothing that an alert has named")
-        total = sum(len(own.voicemails) for own in self.customers)
+        total = sum(len(customer.voicemails) for customer in self.customers)
         return f"{total} voicemails: {total - count} in their servers, {count} in the {looks} volumes that alerts have named; {records}"
 
 

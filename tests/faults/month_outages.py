@@ -43,25 +43,25 @@ class Probe:
     def ask(self) -> None:
         while not self.is_over.is_set():
             began = time.time()
-            heard = answering(self.addresses.values(), PACE)
+            answered = answering(self.addresses.values(), PACE)
             for server, address in self.addresses.items():
-                if address in heard:
+                if address in answered:
                     self.answers[server].append(began)
             self.is_over.wait(began + PACE - time.time())
 
     def collect(self, host: Host, is_site: bool) -> None:
         """After each step, since a removed server takes its planned outages along."""
-        self.records = {key: own for key, own in self.records.items() if key[0] != is_site or own["until"]}
-        for own in host.read("/outages?per=200")["items"]:
-            if own["server"] in self.answers and self.answers[own["server"]][0] < seconds(own["until"]):
-                self.records[is_site, own["server_id"], own["from"]] = own
+        self.records = {key: record for key, record in self.records.items() if key[0] != is_site or record["until"]}
+        for outage in host.read("/outages?per=200")["items"]:
+            if outage["server"] in self.answers and self.answers[outage["server"]][0] < seconds(outage["until"]):
+                self.records[is_site, outage["server_id"], outage["from"]] = outage
 
     def judge(self) -> str:
         count, worst = 0, 0.0
         for server, times in self.answers.items():
-            records = [own for own in self.records.values() if own["server"] == server]
+            records = [record for record in self.records.values() if record["server"] == server]
             for last, back in itertools.pairwise(times):
-                met = [own for own in records if seconds(own["from"]) < back and last < seconds(own["until"])]
+                met = [record for record in records if seconds(record["from"]) < back and last < seconds(record["until"])]
                 if back - last < 2 * PACE - 0.1 or (not met and back - last < SILENCE + PACE):
                     continue
                 span = f"{server} was silent from {datetime.fromtimestamp(last):%T} for {back - last:.1f} s"
@@ -73,7 +73,7 @@ class Probe:
                     worst = max(worst, off)
                 count += 1
             # `unknown` claims no silence.
-            if unmet := [own for own in records if "was_met" not in own and own["cause"] != "unknown"]:
+            if unmet := [record for record in records if "was_met" not in record and record["cause"] != "unknown"]:
                 raise Failure(f"{server} has answered all through {unmet}")
         return f"{count} silences have one record each, off by {worst:.1f} s at most (goal: {TOLERANCE} s)"
 
@@ -90,7 +90,7 @@ def trace_moves(host: Host, servers: list[str]) -> int:
                 continue
             while not entry["by"] and entry["caused_by"]:
                 [entry] = host.read(f"/log?since={entry['caused_by']}&until={entry['caused_by']}")["items"]
-            if not entry["by"] and not {"HostInactive", "FaultObserved", "HostSurveyed"} & {own["kind"] for own in entry["events"]}:
+            if not entry["by"] and not {"HostInactive", "FaultObserved", "HostSurveyed"} & {event["kind"] for event in entry["events"]}:
                 raise Failure(f"a move of {server} leads back to no person and no fault, but to {entry}")
             count += 1
     return count
@@ -105,7 +105,7 @@ class Follower:
         host.palisade(f"user add {email} --role auditor {reach}")
         token = re.findall(r"\S{40,}", host.palisade(f"token add follow --user {email}"))[0]
         self.output = host.folder.parent / f"follow-{customer or 'all'}.jsonl"
-        servers = [f"https://{own.address}:8443" for own in hosts]
+        servers = [f"https://{host.address}:8443" for host in hosts]
         with self.output.open("w") as output:
             self.process = subprocess.Popen([python, FOLLOWER, host.setting("cluster", "ca"), *servers], stdout=output,
                                             env={"TOKEN": token, "PYTHONPATH": str(python.absolute().parents[1])})
@@ -120,9 +120,9 @@ class Follower:
             return json.loads(lines[-1]) if lines else {}
 
         def listed() -> Row:
-            servers = {own["id"]: {"name": own["name"], "customer": own["partition"], "host": own["host"]["id"]}
-                       for own in host.servers() if self.customer in (None, own["partition"])}
-            names = [own["name"] for own in host.read("/partitions")["items"] if own["name"] != "system"]
+            servers = {server["id"]: {"name": server["name"], "customer": server["partition"], "host": server["host"]["id"]}
+                       for server in host.servers() if self.customer in (None, server["partition"])}
+            names = [customer["name"] for customer in host.read("/partitions")["items"] if customer["name"] != "system"]
             return {"servers": servers, "customers": sorted(name for name in names if self.customer in (None, name))}
 
         try:

@@ -27,8 +27,8 @@ from dialler import Dialler, Line
 from nat import Office
 from rack import (
     GATEWAY,
-    PATIENCE,
     TESTS,
+    TIMEOUT,
     Failure,
     Rack,
     SetupError,
@@ -153,8 +153,8 @@ class OldMachine:
                     path.chmod(state.st_mode)
 
     def run(self, line: str) -> str:
-        said: str = run("ssh", ADDRESS, line)
-        return said
+        output: str = run("ssh", ADDRESS, line)
+        return output
 
     def guard_state(self) -> str:
         with contextlib.suppress(OSError):
@@ -190,28 +190,28 @@ class Trial:
             raise Failure(f"the phone does not ring: {self.line.last_answer}")
 
     def command(self, line: str) -> str:
-        began, said = time.monotonic(), self.host.palisade(line)
-        print(f"$ palisade {line}  # {time.monotonic() - began:.1f} s\n{said}", flush=True)
-        return said
+        began, output = time.monotonic(), self.host.palisade(line)
+        print(f"$ palisade {line}  # {time.monotonic() - began:.1f} s\n{output}", flush=True)
+        return output
 
     def inside(self, line: str, server: str = "pbx1") -> str:
         return self.host.inside(server, "sh", "-c", line).strip()
 
     def move(self) -> None:
         identity = self.old.run(IDENTITY).strip()
-        said = self.command(f"{FIRST_PASS} --dry-run")
-        expect("the survey names what does not come", "/lost+found" in said, True)
+        output = self.command(f"{FIRST_PASS} --dry-run")
+        expect("the survey names what does not come", "/lost+found" in output, True)
         expect("the servers after a dry run", self.host.servers(), [])
-        said = self.command(FIRST_PASS)
-        expect("the test boot has answered", "and answered SIP" in said, True)
+        output = self.command(FIRST_PASS)
+        expect("the test boot has answered", "and answered SIP" in output, True)
         self.ring()
-        said = self.command(f"{FIRST_PASS} --update")
-        expect("the server stays stopped while the old machine serves", "stays stopped" in said, True)
+        output = self.command(f"{FIRST_PASS} --update")
+        expect("the server stays stopped while the old machine serves", "stays stopped" in output, True)
         self.old.run(f"rm {INBOX}/msg0000.wav; echo new >{INBOX}/msg0001.wav; mariadb -e 'insert into pbx.calls values (7)'")
         began = time.monotonic()
         self.dialler.dial([self.line], float("inf"))
-        said = self.command(SWITCH)
-        expect("the removal is told", f"{INBOX}/msg0000.wav" in said, True)
+        output = self.command(SWITCH)
+        expect("the removal is told", f"{INBOX}/msg0000.wav" in output, True)
         self.ring()
         rings = [at for at in self.line.rings if began < at]
         silence = max(later - earlier for earlier, later in zip([began, *rings], rings, strict=False))
@@ -245,7 +245,7 @@ class Trial:
         os.sync()
         began = time.monotonic()
         with self.started(FIRST_PASS) as command:
-            wait("the files are brought", lambda: "brought" in self.said() or command.poll() is not None, 1800, pause=0.05)
+            wait("the files are brought", lambda: "brought" in self.output() or command.poll() is not None, 1800, pause=0.05)
             print(f"the first pass took {time.monotonic() - began:.1f} s with its survey, and without its test boot", flush=True)
             expect("its exit code", command.wait(), 0)
 
@@ -258,13 +258,13 @@ class Trial:
         try:
             yield command
         except Failure as failure:
-            raise Failure(f"{failure}. The command has said:\n{self.said()}") from failure
+            raise Failure(f"{failure}. The command has said:\n{self.output()}") from failure
         finally:
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(command.pid, signal.SIGKILL)
             command.wait()
 
-    def said(self) -> str:
+    def output(self) -> str:
         return (self.rack.folder / "said").read_text()
 
     def has_booted(self) -> bool:
@@ -302,7 +302,7 @@ class Trial:
         elif step in holds:
             holds[step].touch()
         with self.started(SWITCH) as command:
-            wait(f"the switch is at the step '{step}'", lambda: reached[step]() or command.poll() is not None, 2 * PATIENCE, pause=0.005)
+            wait(f"the switch is at the step '{step}'", lambda: reached[step]() or command.poll() is not None, 2 * TIMEOUT, pause=0.005)
             expect("the exit code before the interruption", command.poll(), None)
             if way == "lost connection":
                 self.rack.drop("tcp dport 22", "tcp sport 22")
@@ -311,11 +311,11 @@ class Trial:
             if step in holds:
                 holds[step].unlink()
             if way == "Ctrl-C":
-                command.wait(PATIENCE)
+                command.wait(TIMEOUT)
             serving = self.who_serves()
             self.rack.mend_links()
-            code = command.wait(PATIENCE)
-            print(f"{way} at the step '{step}': exit code {code}, and the {serving} machine serves\n  {self.said().splitlines()[-1]}", flush=True)
+            code = command.wait(TIMEOUT)
+            print(f"{way} at the step '{step}': exit code {code}, and the {serving} machine serves\n  {self.output().splitlines()[-1]}", flush=True)
             if code >= 0:
                 expect("the machine that the exit code stands for", serving, "old" if code else "server")
         return serving
@@ -324,9 +324,9 @@ class Trial:
         """The copy passes its test boot, but on the wire its gateway does not hear it."""
         with self.started(SWITCH) as command:
             self.rack.drop(f'iifname "{self.host.name}" ether saddr {MAC}')
-            expect("the exit code after a failed check", command.wait(3 * PATIENCE), 1)
+            expect("the exit code after a failed check", command.wait(3 * TIMEOUT), 1)
             self.rack.mend_links()
-            print(f"a server that nobody hears:\n  {self.said().splitlines()[-1]}", flush=True)
+            print(f"a server that nobody hears:\n  {self.output().splitlines()[-1]}", flush=True)
             expect("the serving machine", self.who_serves(), "old")
 
     def cuts(self, steps: list[str]) -> None:
@@ -336,7 +336,7 @@ class Trial:
             # Once the old machine has left the network, it has no connection to lose.
             for way in ("Ctrl-C", "kill -9", "lost connection")[:3 if step in ("stopping", "last pass") else 2]:
                 if self.cut(step, way) == "server":
-                    expect("the way back is told", "palisade server stop pbx1" in self.said(), True)
+                    expect("the way back is told", "palisade server stop pbx1" in self.output(), True)
                     self.command("server stop pbx1")
                     expect("the serving machine after that command", self.who_serves(), "old")
                 self.ring()

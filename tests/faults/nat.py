@@ -23,19 +23,19 @@ class Office(contextlib.ExitStack):
         super().__init__()
         # Two processes that each hold a network namespace.
         self.router, self.room = self.add_namespace(), self.add_namespace()
-        run("ip", "-batch", "-", given=f"""link add office{address.rpartition(".")[2]} up master switch type veth peer name wan netns {self.router}
+        run("ip", "-batch", "-", stdin=f"""link add office{address.rpartition(".")[2]} up master switch type veth peer name wan netns {self.router}
             link add lan netns {self.router} type veth peer name eth0 netns {self.room}""")
         at_router = ("nsenter", f"--target={self.router}", "--net")
-        run(*at_router, "ip", "-batch", "-", given=f"""address add {address}/24 dev wan
+        run(*at_router, "ip", "-batch", "-", stdin=f"""address add {address}/24 dev wan
             address add 192.168.1.1/24 dev lan
             link set wan up
             link set lan up""")
         if gateway:
             run(*at_router, "ip", "route", "add", "default", "via", gateway)
-        run(*at_router, "nft", "--file", "-", given=RULES)
+        run(*at_router, "nft", "--file", "-", stdin=RULES)
         timeouts = (f"net.netfilter.nf_conntrack_udp_{name}={KEEPS_PORTS}" for name in ("timeout", "timeout_stream"))
         run(*at_router, "sysctl", "net.ipv4.ip_forward=1", *timeouts)
-        run(*self.enter(), "ip", "-batch", "-", given=f"""address add {PHONES}/24 dev eth0
+        run(*self.enter(), "ip", "-batch", "-", stdin=f"""address add {PHONES}/24 dev eth0
             link set lo up
             link set eth0 up
             route add default via 192.168.1.1""")

@@ -96,9 +96,9 @@ class Client(socket.socket):
             self.connect((self.system.address, self.system.port))
             self.send(bytes(request))
             while True:
-                said = sip.Received(self.recv(65535))
-                if 200 <= said.status and all(said.fields[name] == request.headers[name] for name in ("Call-ID", "CSeq")):
-                    return said
+                message = sip.Received(self.recv(65535))
+                if 200 <= message.status and all(message.fields[name] == request.headers[name] for name in ("Call-ID", "CSeq")):
+                    return message
         return None
 
     def is_answered(self, size: int = 0) -> bool:
@@ -110,10 +110,10 @@ class Client(socket.socket):
     def guess(self) -> bool:
         """Whether a wrong password was answered."""
         request = self.request("REGISTER")
-        if not (said := self.ask(request)) or not (challenge := said.challenge()):
-            return bool(said)
-        given = sip.credentials(sip.digest(request, "105", sip.token(), challenge))
-        request.headers |= {"Via": request.headers["Via"] + "a", "CSeq": "2 REGISTER", challenge.header: given}
+        if not (response := self.ask(request)) or not (challenge := response.challenge()):
+            return bool(response)
+        authorization = sip.credentials(sip.digest(request, "105", sip.token(), challenge))
+        request.headers |= {"Via": request.headers["Via"] + "a", "CSeq": "2 REGISTER", challenge.header: authorization}
         return bool(self.ask(request))
 
 
@@ -146,7 +146,7 @@ class Lab:
         wait(f"{system.name} has booted", lambda: self.first.inside(
             system.name, "sh", "-c", f"systemctl is-active {template} || true").strip() == "active", pause=1)
         self.first.inside(system.name, "sh", "-c", f"cat >/etc/{template}/accounts && systemctl reload {template}",
-                          given="".join(f"{account} {sip.password_of(account)}\n" for account in range(100, 110)))
+                          stdin="".join(f"{account} {sip.password_of(account)}\n" for account in range(100, 110)))
         return system
 
     def create_behind(self, address: str) -> None:
@@ -202,18 +202,18 @@ class Lab:
             if answered in (0, MAX_GUESSES):
                 raise Failure(f"{answered} of {MAX_GUESSES} guesses were answered")
             attacks = wait("the attack is listed", lambda: [
-                own for own in self.first.read("/attacks?per=200")["items"] if own["source"] == address], SOON)
+                attack for attack in self.first.read("/attacks?per=200")["items"] if attack["source"] == address], SOON)
             self.await_answer(system)
             expect("the guesser is answered again", guesser.guess(), False)
-        expect("the victim", {(own["victim_name"], own["victim_customer"]) for own in attacks}, {(system.name, CUSTOMERS[system.template])})
+        expect("the victim", {(attack["victim_name"], attack["victim_customer"]) for attack in attacks}, {(system.name, CUSTOMERS[system.template])})
 
     def check_listing(self, system: System) -> None:
         office = self.offices[system.name][1]
         phones = wait("the phone is listed", lambda: [
-            own for own in self.first.read("/phones")["items"] if own["address"] == office and own["registered"]], SOON, pause=1)
-        expect("its server", {((own["server"] or {}).get("name"), own["partition"]) for own in phones},
+            phone for phone in self.first.read("/phones")["items"] if phone["address"] == office and phone["registered"]], SOON, pause=1)
+        expect("its server", {((phone["server"] or {}).get("name"), phone["partition"]) for phone in phones},
                {(system.name, CUSTOMERS[system.template])})
-        expect("the server's phones", {own["address"] for own in self.first.read(f"/vps/{system.name}/phones")["items"]}, {office})
+        expect("the server's phones", {phone["address"] for phone in self.first.read(f"/vps/{system.name}/phones")["items"]}, {office})
 
     def check_forwards(self, system: System) -> None:
         with self.checks.that(f"{system.name}: a phone on TCP hears its echo"), contextlib.closing(self.new_phone(system, "tcp")) as phone:
@@ -273,7 +273,7 @@ class Lab:
         self.rack.hosts[1].power_off()
         seconds = self.ring(self.systems, died, 2 * AFTER_START)
         self.check("h2 has died; " + ", ".join(
-            f"{system.name} rang from {self.show(system)['host']['name']} after {own:.1f} s" for system, own in zip(self.systems, seconds)))
+            f"{system.name} rang from {self.show(system)['host']['name']} after {delay:.1f} s" for system, delay in zip(self.systems, seconds)))
         return seconds
 
     def play(self) -> list[float]:
@@ -312,13 +312,13 @@ def single(rack: Rack, checks: Checks) -> list[float]:
     api.is_locked, system = True, lab.systems[0]
     rack.when_free(f"server move {system.name} --to h3")
     with checks.that("while the provider refuses, the hook is repeated, the server is not shown as reachable, and an alert opens"):
-        def has_told() -> bool:
+        def has_reported() -> bool:
             shown = lab.show(system)
             if not shown["unreachable"] or (shown["service"] or {}).get("state") == "answering":
                 raise Failure(f"`unreachable` is {shown['unreachable']}, and `service` is {shown['service']}")
             return 4 <= api.refusals and shown["unreachable"]["code"] == "hook_failed" and "address-unreachable" in open_alerts(lab.first)
 
-        wait("four refusals, `hook_failed` and the alert", has_told, AFTER_START, pause=0.5)
+        wait("four refusals, `hook_failed` and the alert", has_reported, AFTER_START, pause=0.5)
     api.is_locked = False
     with checks.that("once the provider consents, the address follows and the alert ends"):
         lab.await_answer(system)
@@ -389,7 +389,7 @@ def play(options: argparse.Namespace, checks: Checks) -> None:
                 keep_networks(rack, logs)
                 print(f"  logs in {logs}", flush=True)
     for name, seconds in rings.items():
-        print(f"from the host's death until a phone rings, {name}: " + ", ".join(f"{own} {at:.1f} s" for own, at in zip(CUSTOMERS, seconds)))
+        print(f"from the host's death until a phone rings, {name}: " + ", ".join(f"{template} {at:.1f} s" for template, at in zip(CUSTOMERS, seconds)))
     if {"switch", "bgp"} <= rings.keys():
         print(f"the last phone with BGP beside one switch: {max(rings['bgp']) - max(rings['switch']):+.1f} s (goal: at most +{GOAL} s)")
 

@@ -108,12 +108,12 @@ class Trial:
         if self.network == "spanning":
             # Through the host that will not run the server, a request is answered only if the tunnel leads to the right one.
             for name, address in self.rack.addresses.items():
-                run("ip", "route", "replace", address, "via", next(own.address for own in self.others if own is not self.target_of(name)))
+                run("ip", "route", "replace", address, "via", next(host.address for host in self.others if host is not self.target_of(name)))
         self.await_home()
 
     def target_of(self, server: str) -> Host:
-        points = [own for own in self.source.read(f"/vps/{server}/points")["items"] if own["kind"] == "replica"]
-        return self.rack.named(max(points, key=lambda own: own["taken_at"])["host"]["name"])
+        points = [point for point in self.source.read(f"/vps/{server}/points")["items"] if point["kind"] == "replica"]
+        return self.rack.named(max(points, key=lambda point: point["taken_at"])["host"]["name"])
 
     def await_home(self) -> None:
         wait("the servers answer on h1", lambda: self.watcher.speakers() == dict.fromkeys(SERVERS, "h1") and self.rack.all_answer())
@@ -226,7 +226,7 @@ class Trial:
             self.rack.drop(f"arp saddr ip {HOSTS} arp daddr ip {GATEWAY} arp operation request")
             for name in SERVERS:
                 self.source.await_fence(name, "majority")
-            if faults := [own for own in self.source.read("/networks")["items"][0]["paths"] if own["reached"] is False]:
+            if faults := [path for path in self.source.read("/networks")["items"][0]["paths"] if path["reached"] is False]:
                 raise Failure(f"a dropped probe counts as a lost uplink: {faults}")
 
     def flush(self) -> None:
@@ -281,7 +281,7 @@ class Trial:
         self.watcher.judge()
 
 
-class Fate(Enum):
+class FailoverOutcome(Enum):
     """What becomes of the servers. Unless they move, the same processes must go on at h1."""
 
     MOVES = auto()
@@ -295,11 +295,11 @@ class Fate(Enum):
 class Kind:
     steps: tuple[Callable[[Trial], None], ...]
     # With the gateway's fence, and with the majority's lease.
-    fates: tuple[Fate, Fate] = (Fate.MOVES, Fate.MOVES)
+    outcomes: tuple[FailoverOutcome, FailoverOutcome] = (FailoverOutcome.MOVES, FailoverOutcome.MOVES)
     leaders: tuple[int, ...] = (0, 1, 2)
 
 
-MANAGEMENT, HARMLESS = (Fate.STAYS, Fate.MOVES), (Fate.STAYS, Fate.STAYS)
+MANAGEMENT, HARMLESS = (FailoverOutcome.STAYS, FailoverOutcome.MOVES), (FailoverOutcome.STAYS, FailoverOutcome.STAYS)
 # A flush must neither unplug a server, nor plug one in whose lease has ended.
 FLUSHES = (Trial.flush, Trial.outlast_lease, Trial.flush)
 KINDS = {
@@ -331,8 +331,8 @@ KINDS = {
     "rules flushed": Kind((Trial.flush,), HARMLESS),
     "clocks jump ahead": Kind((Trial.clocks_ahead,), HARMLESS),
     "cluster link for half a lease": Kind((Trial.cut, Trial.half_a_lease, Trial.heal), HARMLESS),
-    "all links for half a lease": Kind((Trial.all_links, Trial.half_a_lease, Trial.heal), (Fate.RETURNS, Fate.STAYS)),
-    "no majority for more than a lease": Kind((Trial.cut_all, Trial.outlast_lease, Trial.heal), (Fate.STAYS, Fate.RETURNS)),
+    "all links for half a lease": Kind((Trial.all_links, Trial.half_a_lease, Trial.heal), (FailoverOutcome.RETURNS, FailoverOutcome.STAYS)),
+    "no majority for more than a lease": Kind((Trial.cut_all, Trial.outlast_lease, Trial.heal), (FailoverOutcome.STAYS, FailoverOutcome.RETURNS)),
     "host frozen": Kind((Trial.freeze_host,), leaders=(1, 2)),
     "probes dropped": Kind((Trial.drop_probes,), HARMLESS),
 }
@@ -360,7 +360,7 @@ class Fault:
 
 def play(trial: Trial, fault: Fault) -> None:
     kind, watcher = KINDS[fault.kind], trial.watcher
-    fate = kind.fates[0 if trial.has_gateway_fence else 1]
+    outcome = kind.outcomes[0 if trial.has_gateway_fence else 1]
     trial.prepare(fault.leader)
     time.sleep(fault.delay)
     guests, frames, began = trial.source.processes("registrar"), watcher.frames, time.monotonic()
@@ -374,7 +374,7 @@ def play(trial: Trial, fault: Fault) -> None:
         trial.await_home()
         if sorted(trial.source.processes("registrar")) != sorted(guests):
             raise Failure("a server has been started again")
-        if fate is Fate.STAYS and trial.network == "switch":
+        if outcome is FailoverOutcome.STAYS and trial.network == "switch":
             try:
                 wait("the last answers arrive", lambda: watcher.unanswered() <= trial.unanswered, 10, pause=0.05)
             except Failure:
@@ -382,20 +382,20 @@ def play(trial: Trial, fault: Fault) -> None:
 
     for step in kind.steps:
         step(trial)
-    if fate is Fate.MOVES:
+    if outcome is FailoverOutcome.MOVES:
         wait("the servers answer on another host", trial.have_moved, pause=0.05)
         fault.back_after = time.monotonic() - began
         time.sleep(OVERLAP)
-        fault.silences = [turns[1].first - turns[0].last for turns in watcher.turns.values()]
+        fault.silences = [spans[1].first - spans[0].last for spans in watcher.spans.values()]
         trial.heal()
         trial.fail_back()
     else:
         time.sleep(QUIET)
         check_that_they_stay()
         trial.heal()
-        wait("the log has all hosts as active", lambda: all(own["active"] for own in trial.leader.read("/storage")["items"]))
+        wait("the log has all hosts as active", lambda: all(pool["active"] for pool in trial.leader.read("/storage")["items"]))
     trial.rack.copy_routinely()
-    if fate is not Fate.MOVES:
+    if outcome is not FailoverOutcome.MOVES:
         check_that_they_stay()
     fault.frames = watcher.frames - frames
 
@@ -412,8 +412,8 @@ def play_and_report(trial: Trial, fault: Fault, logs: Path) -> None:
         trial.rack.keep_logs(logs / f"fault-{fault.number}")
     good = "stayed" if fault.back_after is None else f"answered elsewhere after {fault.back_after:.1f} s"
     versions = f", upgraded: {' and '.join(fault.upgraded)}" if fault.upgraded else ""
-    said = f"FAILED: {fault.failure}; logs in {logs}/fault-{fault.number}" if fault.failure else good
-    print(f"{fault.number:3} {fault.kind} ({fault.network}, h{fault.leader + 1} led{versions}): {said}{trial.note and '; '}{trial.note}", flush=True)
+    summary = f"FAILED: {fault.failure}; logs in {logs}/fault-{fault.number}" if fault.failure else good
+    print(f"{fault.number:3} {fault.kind} ({fault.network}, h{fault.leader + 1} led{versions}): {summary}{trial.note and '; '}{trial.note}", flush=True)
 
 
 def play_all(options: argparse.Namespace, faults: list[Fault]) -> list[Fault]:
@@ -461,31 +461,31 @@ def control(options: argparse.Namespace, network: str) -> None:
 def draw(options: argparse.Namespace) -> list[list[Fault]]:
     """The faults of each rack. Neighbours in `KINDS` are alike, and go to different networks; the next seed or round shifts them."""
     chance, networks, racks = random.Random(options.seed), list(NETWORKS), []
-    dealt = [(kind, networks[(place + options.seed + turn) % len(networks)]) for turn in range(options.rounds) for place, kind in enumerate(KINDS)]
+    dealt = [(kind, networks[(index + options.seed + round_number) % len(networks)]) for round_number in range(options.rounds) for index, kind in enumerate(KINDS)]
     chance.shuffle(dealt)
     faults = [Fault(number, kind, network, chance.choice(KINDS[kind].leaders), chance.uniform(0, 2))
               for number, (kind, network) in enumerate(dealt, 1)]
     # Few racks run under libfaketime.
     faults.sort(key=Fault.needs_clocks)
     for network in [options.network] if options.network else networks:
-        if own := [fault for fault in faults if fault.network == network and re.search(options.only, fault.kind)]:
-            size = -(-len(own) // options.jobs)
-            racks += [own[start:start + size] for start in range(0, len(own), size)]
-    for place, own in enumerate(racks if options.older else [], options.seed):
-        for fault in own:
-            fault.upgraded = UPGRADED[place % len(UPGRADED)]
+        if selected := [fault for fault in faults if fault.network == network and re.search(options.only, fault.kind)]:
+            size = -(-len(selected) // options.jobs)
+            racks += [selected[start:start + size] for start in range(0, len(selected), size)]
+    for index, selected in enumerate(racks if options.older else [], options.seed):
+        for fault in selected:
+            fault.upgraded = UPGRADED[index % len(UPGRADED)]
     return racks
 
 
 def summarize(faults: list[Fault]) -> None:
     print(f"\n{'fault':48}{'tried':>6}{'failed':>7}{'twice':>6}{'back: median':>14}{'slowest':>9}{'shortest silence':>18}")
     for kind in KINDS:
-        if own := [fault for fault in faults if fault.kind == kind]:
-            times = [fault.back_after for fault in own if fault.back_after is not None]
-            silences = [silence for fault in own for silence in fault.silences]
+        if of_kind := [fault for fault in faults if fault.kind == kind]:
+            times = [fault.back_after for fault in of_kind if fault.back_after is not None]
+            silences = [silence for fault in of_kind for silence in fault.silences]
             figures = f"{median(times):12.1f} s{max(times):7.1f} s{min(silences):16.1f} s" if times and silences else ""
-            failed, twice = sum(bool(fault.failure) for fault in own), sum(fault.was_twice for fault in own)
-            print(f"{kind:48}{len(own):6}{failed:7}{twice:6}{figures}")
+            failed, twice = sum(bool(fault.failure) for fault in of_kind), sum(fault.was_twice for fault in of_kind)
+            print(f"{kind:48}{len(of_kind):6}{failed:7}{twice:6}{figures}")
     print(f"{len(faults)} faults, {sum(bool(fault.failure) for fault in faults)} failed, "
           f"{sum(fault.was_twice for fault in faults)} with a server on the network twice, "
           f"{sum(fault.frames for fault in faults):,} frames watched")
@@ -510,10 +510,10 @@ def main() -> int:
     # The pool ends its processes with SIGTERM, and each of them then removes its rack.
     with multiprocessing.get_context("fork").Pool(options.jobs + 1) as pool:
         try:
-            proof = pool.map_async(partial(control, options), {own[0].network for own in racks}, chunksize=1)
+            proof = pool.map_async(partial(control, options), {rack_faults[0].network for rack_faults in racks}, chunksize=1)
             played = pool.map_async(partial(play_all, options), racks, chunksize=1)
             proof.get()
-            faults = [fault for own in played.get() for fault in own]
+            faults = [fault for result in played.get() for fault in result]
         except (SetupError, Failure) as error:
             print(f"cannot run: {error}", file=sys.stderr)
             return 2

@@ -23,8 +23,8 @@ from dialler import Dialler, Line
 from nat import Office
 from rack import (
     GATEWAY,
-    PATIENCE,
     TESTS,
+    TIMEOUT,
     Failure,
     Host,
     Rack,
@@ -75,9 +75,9 @@ class Trial:
 
         def is_copied(name: str) -> bool:
             points = first.read(f"/vps/{name}/points")["items"]
-            return any(own["kind"] == "replica" and since < datetime.fromisoformat(own["taken_at"]) for own in points)
+            return any(point["kind"] == "replica" and since < datetime.fromisoformat(point["taken_at"]) for point in points)
 
-        wait("the defaults copy every server again", lambda: all(map(is_copied, self.rack.addresses)), CYCLE + PATIENCE, pause=2)
+        wait("the defaults copy every server again", lambda: all(map(is_copied, self.rack.addresses)), CYCLE + TIMEOUT, pause=2)
         print(f"the defaults have copied every server {(datetime.now(UTC) - since).seconds} s after the phones rang", flush=True)
 
     def receive_mail(self) -> None:
@@ -98,7 +98,7 @@ class Trial:
         address = self.rack.addresses[name] = server["address"]
         wait(f"{name} answers", lambda: answering([address]))
         first.inside(name, "sh", "-c", f"cat >/etc/{TEMPLATE}/accounts && systemctl reload {TEMPLATE}",
-                     given="".join(f"{account} {sip.password_of(account)}\n" for account in range(100, 110)))
+                     stdin="".join(f"{account} {sip.password_of(account)}\n" for account in range(100, 110)))
         phone = Baresip(self.rack.folder / f"phone-{name}", self.rack.enter_context(Office(f"10.77.0.{240 + number}")), address)
         self.rack.callback(phone.close)
         return Line(f"10.77.0.{210 + number}", address, phone.account)
@@ -125,20 +125,20 @@ class Trial:
         self.rack.settle()
         return wait("every server would fail over", answer, pause=1)
 
-    def await_failovers(self, said: Row, other: Host) -> None:
-        targets = {server["name"]: server["to"]["name"] for server in said["servers"]}
+    def await_failovers(self, readiness: Row, other: Host) -> None:
+        targets = {server["name"]: server["to"]["name"] for server in readiness["servers"]}
         wait(f"the servers are on {json.dumps(targets)}", lambda: targets.items() <= {
             (server["name"], server["host"]["name"]) for server in other.servers() if server["state"] == "running"}, pause=1)
 
     def pull_plug(self, dead: Host, other: Host) -> None:
-        said, before = self.await_readiness(other)[dead.name], self.new_mails()
+        readiness, before = self.await_readiness(other)[dead.name], self.new_mails()
         died = time.monotonic()
         dead.power_off()
         seconds = self.ring(died + 1) + 1
-        self.await_failovers(said, other)
+        self.await_failovers(readiness, other)
         time.sleep(max(died + QUIET - time.monotonic(), 0))
         mails = self.new_mails()
-        print(f"{dead.name}: {', '.join(said['fail_over'])} failed over; all phones rang after {seconds:.1f} s; "
+        print(f"{dead.name}: {', '.join(readiness['fail_over'])} failed over; all phones rang after {seconds:.1f} s; "
               f"mails: {mails}; before: {before}", flush=True)
         alarms = [subject for subject in mails if not NO_ALARM.search(subject)]
         if len(alarms) != 1 or dead.name not in alarms[0]:
@@ -148,9 +148,9 @@ class Trial:
         self.ring(time.monotonic())
 
     def shut_down(self, host: Host, other: Host) -> None:
-        said = self.await_readiness(other)[host.name]
-        for name in said["fail_over"]:
-            other.inside(name, "tee", "/last", given="the last write")
+        readiness = self.await_readiness(other)[host.name]
+        for name in readiness["fail_over"]:
+            other.inside(name, "tee", "/last", stdin="the last write")
         # The hosts of a rack have no systemd, which would say that the machine is stopping.
         answer = host.folder / "systemctl"
         answer.write_text("#!/bin/sh\necho stopping\n")
@@ -159,8 +159,8 @@ class Trial:
         began = time.monotonic()
         host.signal("serve", signal.SIGTERM)
         host.power_off()
-        self.await_failovers(said, other)
-        if lost := [name for name in said["fail_over"] if other.inside(name, "sh", "-c", "cat /last || true") != "the last write"]:
+        self.await_failovers(readiness, other)
+        if lost := [name for name in readiness["fail_over"] if other.inside(name, "sh", "-c", "cat /last || true") != "the last write"]:
             raise Failure(f"the shutdown of {host.name} has lost the last write of {', '.join(lost)}")
         print(f"{host.name} was shut down in order, and lost no write; its servers ran after {time.monotonic() - began:.1f} s")
         self.ring(time.monotonic())
@@ -179,8 +179,8 @@ def main() -> int:
         try:
             trial = Trial(rack, options.customers)
             leader = rack.hosts.index(rack.leader())
-            for place in range(leader, leader + options.plugs):
-                trial.pull_plug(rack.hosts[place % 3], rack.hosts[(place - 1) % 3])
+            for index in range(leader, leader + options.plugs):
+                trial.pull_plug(rack.hosts[index % 3], rack.hosts[(index - 1) % 3])
             trial.shut_down(rack.hosts[0], rack.hosts[1])
         except (Failure, SetupError) as error:
             rack.keep_logs(options.dir / "test-plugs")

@@ -48,7 +48,7 @@ class RentedHost(Host):
         super().__init__(program, folder, number)
         self.gateway, self.address = f"192.0.2.{16 * number + 1}", f"192.0.2.{16 * number + 2}"
         # The spare port keeps the link up, so the router does not see a host lose its power.
-        run("ip", "-batch", "-", given=f"""link add subnet{number} address 02:77:00:00:01:0{number} up type bridge
+        run("ip", "-batch", "-", stdin=f"""link add subnet{number} address 02:77:00:00:01:0{number} up type bridge
             link add spare{number} up master subnet{number} type veth peer name idle{number}
             link set idle{number} up
             address add {self.gateway}/28 dev subnet{number}
@@ -58,7 +58,7 @@ class RentedHost(Host):
 
     def make_bridge(self) -> None:
         run("ip", "link", "set", self.name, "master", f"subnet{self.number}")
-        self.run("ip", "-batch", "-", given=f"""link set eth0 address {self.mac} up
+        self.run("ip", "-batch", "-", stdin=f"""link set eth0 address {self.mac} up
             address add {self.address}/28 dev eth0
             address add 2001:db8:{self.number}::2/64 dev eth0 nodad
             route add default via {self.gateway}
@@ -66,7 +66,7 @@ class RentedHost(Host):
 
 
 def add_outside() -> None:
-    run("ip", "-batch", "-", given=f"address add {ROUTER}/24 dev switch\naddress add {ROUTER6}/64 dev switch nodad")
+    run("ip", "-batch", "-", stdin=f"address add {ROUTER}/24 dev switch\naddress add {ROUTER6}/64 dev switch nodad")
     run("sysctl", "net.ipv4.ip_forward=1")
 
 
@@ -153,7 +153,7 @@ class FailoverApi(http.server.HTTPServer):
                         "API_URL": f"http://{ROUTER}:{self.server_port}"}
             run("install", "-D", "--mode=755", EXAMPLES / HOOK, hook)
             run("install", "--mode=600", "/dev/stdin", f"{hook}.conf",
-                given="".join(f"{name}={shlex.quote(value)}\n" for name, value in settings.items()))
+                stdin="".join(f"{name}={shlex.quote(value)}\n" for name, value in settings.items()))
 
     def switch(self, address: str, host: str, authorization: str) -> tuple[int, Row]:
         for applies, status, code in (

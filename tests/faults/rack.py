@@ -42,7 +42,7 @@ Row = dict[str, Any]
 Found = TypeVar("Found")
 
 # Seconds for what must happen anyway. Only a defect uses them up.
-PATIENCE = 180
+TIMEOUT = 180
 ATTEMPTS = 5
 # The default of `vps.lease_seconds`.
 LEASE = 15
@@ -64,7 +64,7 @@ class Failure(Exception):
     """The product has not done what it promises."""
 
 
-def wait(what: str, reached: Callable[[], Found | None], seconds: float = PATIENCE, pause: float = 0.2) -> Found:
+def wait(what: str, reached: Callable[[], Found | None], seconds: float = TIMEOUT, pause: float = 0.2) -> Found:
     """Like `common.until`, but a run can go on after its failure."""
     end = time.monotonic() + seconds
     while not (found := reached()):
@@ -165,7 +165,7 @@ class Host:
         self.make_bridge()
 
     def make_bridge(self) -> None:
-        self.run("ip", "-batch", "-", given=f"""link add br0 address {self.mac} up type bridge forward_delay 0
+        self.run("ip", "-batch", "-", stdin=f"""link add br0 address {self.mac} up type bridge forward_delay 0
             link set eth0 master br0 up
             address add 10.77.0.{self.number}/24 dev br0
             route add default via {GATEWAY}""")
@@ -188,25 +188,25 @@ class Host:
     def enter(self, *words: object) -> list[str]:
         return ["nsenter", f"--target={self.init}", "--net", "--mount", "--pid", *map(str, words)]
 
-    def run(self, *words: object, given: str = "") -> str:
-        said: str = run(*self.enter(*words), given=given)
-        return said
+    def run(self, *words: object, stdin: str = "") -> str:
+        output: str = run(*self.enter(*words), stdin=stdin)
+        return output
 
-    def palisade(self, line: str, given: str = "", seconds: int = 5 * PATIENCE) -> str:
+    def palisade(self, line: str, stdin: str = "", seconds: int = 5 * TIMEOUT) -> str:
         if LEAVES_DEFAULTS.search(line):
             demand_reason(line)
-        own, dashes, in_guest = line.partition(" # ")[0].partition(" -- ")
-        words = [*own.split(), "--config", str(self.configuration), *dashes.split(), *in_guest.split()]
+        options, dashes, in_guest = line.partition(" # ")[0].partition(" -- ")
+        words = [*options.split(), "--config", str(self.configuration), *dashes.split(), *in_guest.split()]
         command = self.enter("timeout", seconds, self.program, *words)
-        done = subprocess.run(command, input=given, capture_output=True, text=True, check=False)
+        done = subprocess.run(command, input=stdin, capture_output=True, text=True, check=False)
         if done.returncode:
-            said = f"{done.stdout}{done.stderr}".strip() or f"no end within {seconds} s"
-            raise Failure(f"`palisade {line}` on {self.name}: {said}")
+            output = f"{done.stdout}{done.stderr}".strip() or f"no end within {seconds} s"
+            raise Failure(f"`palisade {line}` on {self.name}: {output}")
         return done.stdout
 
     def once_ready(self, line: str) -> None:
         """Runs a command that is refused while a host has just started."""
-        end = time.monotonic() + PATIENCE / 2
+        end = time.monotonic() + TIMEOUT / 2
         while True:
             try:
                 self.palisade(line)
@@ -216,10 +216,10 @@ class Host:
                     raise
                 time.sleep(2)
 
-    def inside(self, server: str, *words: str, given: str = "") -> str:
+    def inside(self, server: str, *words: str, stdin: str = "") -> str:
         """Runs a command in a server."""
-        command = self.enter("timeout", PATIENCE, self.program, "server", "exec", server, "--config", self.configuration, "--", *words)
-        done = subprocess.run(command, input=given, capture_output=True, text=True, check=False)
+        command = self.enter("timeout", TIMEOUT, self.program, "server", "exec", server, "--config", self.configuration, "--", *words)
+        done = subprocess.run(command, input=stdin, capture_output=True, text=True, check=False)
         if done.returncode:
             raise Failure(f"`{' '.join(words)}` in {server}: {done.stdout}{done.stderr}".strip())
         return done.stdout
@@ -231,7 +231,7 @@ class Host:
     def service(self, name: str) -> list[int]:
         """The processes of `serve`, `engines` or the `fence-agent`, which has the subcommand of `engines`."""
         is_agent = name == "fence-agent"
-        return [own for own in self.processes("engines" if is_agent else name) if ("--fence-agent" in command_of(own)) == is_agent]
+        return [pid for pid in self.processes("engines" if is_agent else name) if ("--fence-agent" in command_of(pid)) == is_agent]
 
     def first_process(self, server: str) -> int:
         """That of a container on this host, as the real machine numbers it."""
@@ -319,8 +319,8 @@ class Host:
     def standby_of(self, server: str) -> str:
         """The host to which a server would fail over, once `readiness` names one."""
         return wait(f"{server} would fail over", lambda: next((
-            own["to"]["name"] for host in self.read("/readiness")["hosts"] for own in host["servers"]
-            if (own["name"], own["fate"]) == (server, "fails_over")), None), pause=0.5)
+            row["to"]["name"] for host in self.read("/readiness")["hosts"] for row in host["servers"]
+            if (row["name"], row["fate"]) == (server, "fails_over")), None), pause=0.5)
 
     def await_fence(self, server: str, fence: str) -> None:
         """A server gets the fence `gateway` some seconds after its first copy has begun."""
@@ -329,7 +329,7 @@ class Host:
     def begin_round(self) -> str:
         """Begins a run of the default copies now, to save a wait of five minutes. Returns its path in the API."""
         runs = "/schedules/default_copies/runs"
-        wait("earlier copies end", lambda: all(own["state"] != "running" for own in self.read(runs)["items"]), pause=0.5)
+        wait("earlier copies end", lambda: all(copy_run["state"] != "running" for copy_run in self.read(runs)["items"]), pause=0.5)
         return f"{runs}/{json.loads(self.palisade('replication run default_copies --no-wait --format json'))['run']}"
 
     def copy_routinely(self) -> None:
@@ -357,7 +357,7 @@ class SplitHost(Host):
     def boot(self) -> None:
         super().boot()
         run(*f"ip link add {self.port} up master cluster type veth peer name eth1 address 02:76:00:00:00:0{self.number} netns {self.init}".split())
-        self.run("ip", "-batch", "-", given=f"link set eth1 up\naddress add {self.address}/24 dev eth1")
+        self.run("ip", "-batch", "-", stdin=f"link set eth1 up\naddress add {self.address}/24 dev eth1")
         disk, data = self.folder / "disk", super().data()
         if is_new := not disk.exists():
             run("mkfs.ext4", "-q", disk, "4G")
@@ -423,7 +423,7 @@ class Rack(contextlib.ExitStack):
             self.hosts[0].palisade(ADD_NETWORK)
 
     def add_switch(self) -> None:
-        run("ip", "-batch", "-", given=f"""link set lo up
+        run("ip", "-batch", "-", stdin=f"""link set lo up
             link add switch address {GATEWAY_MAC} up type bridge
             address add {GATEWAY}/24 dev switch""")
         chains = (f"add chain bridge rack {hook} {{ type filter hook {hook} priority 0; }}" for hook in HOOKS)
@@ -435,9 +435,9 @@ class Rack(contextlib.ExitStack):
     def add_host(self, pool: str | None, has_network: bool = True, kind: type[Host] = Host) -> Host:
         """A further cluster of one host, on the same switch."""
         number = len(self.hosts) + 1
-        own = self.folder / f"cluster{number}"
-        run(self.program, "cluster", "init", "--out", own, "--device", "br0", f"--host=h{number}=10.77.0.{number}:7100")
-        self.hosts.append(host := kind(self.program, own, number))
+        folder = self.folder / f"cluster{number}"
+        run(self.program, "cluster", "init", "--out", folder, "--device", "br0", f"--host=h{number}=10.77.0.{number}:7100")
+        self.hosts.append(host := kind(self.program, folder, number))
         host.power_on()
         wait(f"{host.name} leads", lambda: host.read("/cluster")["leader"])
         if pool:
@@ -451,7 +451,7 @@ class Rack(contextlib.ExitStack):
         self.hosts.append(host := Host(self.program, self.folder / "hosts", len(self.hosts) + 1))
         host.boot()
         host.run(self.program, "cluster", "join", "--via", f"{member.address}:7100", "--name", host.name, "--device", "br0",
-                 "--address", f"{host.address}:7100", "--data", host.folder, given=member.palisade("cluster token add"))
+                 "--address", f"{host.address}:7100", "--data", host.folder, stdin=member.palisade("cluster token add"))
         host.repair()
         host.once_ready(f"storage init --loop {pool}")
         return host
@@ -475,10 +475,10 @@ class Rack(contextlib.ExitStack):
                 state = {path: host.get(path) for path in ("/cluster", "/vps", "/vps-tasks", "/schedules", "/alerts", "/readiness", "/phones")}
                 (folder / f"{host.name}.json").write_text(json.dumps(state, indent=1))
 
-    def create(self, name: str, options: str, given: str = "", host: str = "h1", on: str = "10.77.0.") -> str:
+    def create(self, name: str, options: str, stdin: str = "", host: str = "h1", on: str = "10.77.0.") -> str:
         """Makes a server, and returns its address, which begins with `on`."""
         address = self.addresses[name] = f"{on}{FIRST_SERVER + len(self.addresses)}"
-        self.hosts[0].palisade(f"server add {name} --host {host} --address {address} {options}", given)
+        self.hosts[0].palisade(f"server add {name} --host {host} --address {address} {options}", stdin)
         return address
 
     def all_answer(self) -> bool:
@@ -506,7 +506,7 @@ class Rack(contextlib.ExitStack):
 
     def settle(self) -> None:
         self.leader()
-        wait("the tasks end", lambda: not self.hosts[0].open_tasks(), 5 * PATIENCE, pause=0.5)
+        wait("the tasks end", lambda: not self.hosts[0].open_tasks(), 5 * TIMEOUT, pause=0.5)
 
     def copy_routinely(self) -> None:
         self.settle()
@@ -531,8 +531,8 @@ class Rack(contextlib.ExitStack):
 
     def cut_from_cluster(self, host: Host) -> None:
         """The host reaches no other host, at none of its addresses. Its servers still reach everything."""
-        own = f"{{ 10.76.0.{host.number}, 10.77.0.{host.number} }}"
-        self.drop(f"ip saddr {own} ip daddr {HOSTS}", f"ip saddr {HOSTS} ip daddr {own}")
+        addresses = f"{{ 10.76.0.{host.number}, 10.77.0.{host.number} }}"
+        self.drop(f"ip saddr {addresses} ip daddr {HOSTS}", f"ip saddr {HOSTS} ip daddr {addresses}")
 
     def mend_links(self) -> None:
         run("nft", "flush table bridge rack")

@@ -64,7 +64,7 @@ class Company:
         for line in ("backup job run nightly", "replication run geo"):
             self.h1.palisade(line)
         self.h1.copy_routinely()
-        self.copied = {own.name: set(own.voicemails) for own in self.exchange.customers}
+        self.copied = {customer.name: set(customer.voicemails) for customer in self.exchange.customers}
 
     def ring(self, *customers: Customer) -> None:
         for customer in customers or self.exchange.customers:
@@ -73,9 +73,9 @@ class Company:
     def serves(self, host: Host, *customers: Customer) -> None:
         """The phones ring, and the voicemails from before the first copy are there."""
         self.ring(*customers)
-        for own in customers:
-            if lost := self.copied[own.name] - voicemails_in(host, own.server):
-                raise Failure(f"{own.server} lacks the voicemails {sorted(lost)}")
+        for customer in customers:
+            if lost := self.copied[customer.name] - voicemails_in(host, customer.server):
+                raise Failure(f"{customer.server} lacks the voicemails {sorted(lost)}")
 
     def await_inactive(self, asked: Host, dead: Host) -> None:
         wait(f"{dead.name} is inactive", lambda: any(
@@ -87,7 +87,7 @@ class Company:
         self.lose_majority(unplugged=[])
         self.h1.once_ready("network set LAN --fence majority  # The chapter also speaks of servers with a lease.")
         self.h1.once_ready("server set bolt-pbx --copy-every off  # Three chapters also speak of servers without a copy.")
-        wait("bolt-pbx has no copy", lambda: all(own["kind"] != "replica" for own in self.h1.read("/vps/bolt-pbx/points")["items"]))
+        wait("bolt-pbx has no copy", lambda: all(point["kind"] != "replica" for point in self.h1.read("/vps/bolt-pbx/points")["items"]))
         self.h1.standby_of("acme-pbx")
         self.h1.await_fence("acme-pbx", "majority")
         self.ring()
@@ -98,7 +98,7 @@ class Company:
         self.h2.power_off()
         self.h3.power_off()
         time.sleep(LEASE + 2)
-        wait("the servers with a lease are unplugged", lambda: not answering((own.address for own in unplugged), 2), pause=1)
+        wait("the servers with a lease are unplugged", lambda: not answering((host.address for host in unplugged), 2), pause=1)
         for customer in self.exchange.customers:
             if customer not in unplugged:
                 self.ring(customer)
@@ -159,7 +159,7 @@ class Company:
         self.h2.palisade("backup restore bolt-pbx")
         self.serves(self.h2, self.acme, self.bolt)
         wait("acme-pbx is copied again without a person", lambda: any(
-            (own["kind"], own["host"]["name"]) == ("replica", self.h3.name) for own in self.h2.read("/vps/acme-pbx/points")["items"]), pause=1)
+            (point["kind"], point["host"]["name"]) == ("replica", self.h3.name) for point in self.h2.read("/vps/acme-pbx/points")["items"]), pause=1)
 
     def last_host(self) -> None:
         """The host that ran acme is lost too. The last one goes on alone."""
@@ -221,9 +221,9 @@ class Company:
 
         [disk] = new.engines.glob("pools/*/pool.img")
         wait("the disk is free", lambda: not run("losetup", "--associated", disk))
-        heir = self.rack.add_host(pool=None)
-        heir.palisade(f"storage adopt --path {disk.rename(self.rack.folder / 'pool.img')}")
-        self.serves(heir, self.acme, self.bolt)
+        successor = self.rack.add_host(pool=None)
+        successor.palisade(f"storage adopt --path {disk.rename(self.rack.folder / 'pool.img')}")
+        self.serves(successor, self.acme, self.bolt)
 
 
 CHAPTERS: dict[str, Callable[[Company], None]] = {
@@ -267,7 +267,7 @@ def two_hosts(rack: Rack, guest: Path) -> Iterator[str]:
         exchange.ring(acme)
         dead.power_on()
         [alert] = wait("an alert names the data left behind", lambda: [
-            own for own in first.read("/alerts")["items"] if own["kind"] == "left-behind"], pause=1)
+            alert for alert in first.read("/alerts")["items"] if alert["kind"] == "left-behind"], pause=1)
         rack.settle()
         exchange.ring(acme)
         watcher.judge()
@@ -282,7 +282,7 @@ def two_hosts(rack: Rack, guest: Path) -> Iterator[str]:
             raise Failure(f"the data left behind is not that of {dead.name} at its death: see the voicemails {sorted(differing)}")
         first.palisade(f"server stop {former} --grace 0")
         first.once_ready(f"server remove {former} --yes")
-        wait("that alert ends", lambda: all(own["kind"] != "left-behind" for own in first.read("/alerts")["items"]), pause=1)
+        wait("that alert ends", lambda: all(alert["kind"] != "left-behind" for alert in first.read("/alerts")["items"]), pause=1)
         watcher.judge()
 
 

@@ -32,15 +32,15 @@ WITHOUT_PRIVILEGES = ("prlimit", "--rtprio=0", "setpriv", "--bounding-set=-all",
 class Softphone:
     program = ""
 
-    def __init__(self, folder: Path, site: Office | str, system: str, place: int = 0, transport: str = "udp",
+    def __init__(self, folder: Path, site: Office | str, system: str, index: int = 0, transport: str = "udp",
                  registers_for: int = 3600) -> None:
         """`site` is an office, or an address on the switch. Phones of one site differ in `place`,
         which gives each its account and its ports."""
         if not shutil.which(self.program):
             raise SetupError(f"{self.program} is missing: run scripts/setup.sh test")
         self.office, self.address = (site, PHONES) if isinstance(site, Office) else (None, site)
-        self.folder, self.system, self.place, self.transport = folder, system, place, transport
-        self.account, self.port, self.registers_for = str(100 + place), 5060 + 2 * place, registers_for
+        self.folder, self.system, self.index, self.transport = folder, system, index, transport
+        self.account, self.port, self.registers_for = str(100 + index), 5060 + 2 * index, registers_for
         self.kind, self.log = f"{type(self).__name__.lower()}-{transport}", folder / "phone.log"
         folder.mkdir()
         self.switch_on()
@@ -77,7 +77,7 @@ class Baresip(Softphone):
         return self.system if self.transport == "udp" else f"{self.system}:{PORTS[self.transport]};transport={self.transport}"
 
     def switch_on(self) -> None:
-        control = (self.address, 4444 + self.place)
+        control = (self.address, 4444 + self.index)
         (self.folder / "accounts").write_text(
             f"<sip:{self.account}@{self.domain()}>;auth_pass={sip.password_of(self.account)};regint={self.registers_for}\n")
         modules = "module g711.so\n" + "".join(f"module_app {name}.so\n" for name in ("account", "menu", "ctrl_tcp"))
@@ -86,7 +86,7 @@ class Baresip(Softphone):
             f"ctrl_tcp_listen {control[0]}:{control[1]}\nmodule_path /usr/lib/baresip/modules\n{modules}{self.settings}")
         self.launch("-4", *self.flags, "-f", self.folder)
         with inside(self.office.room) if self.office else contextlib.nullcontext():
-            self.events, self.heard = socket.socket(), ""
+            self.events, self.received = socket.socket(), ""
         wait("the phone starts", lambda: self.events.connect_ex(control) == 0)
         self.events.setblocking(False)
 
@@ -97,15 +97,15 @@ class Baresip(Softphone):
     def has_rung(self, caller: str) -> bool:
         with contextlib.suppress(BlockingIOError):
             while part := self.events.recv(1 << 16):
-                self.heard += part.decode()
-        events = (json.loads(event) for event in re.findall(r'\{"event".*?\}(?=,)', self.heard))
+                self.received += part.decode()
+        events = (json.loads(event) for event in re.findall(r'\{"event".*?\}(?=,)', self.received))
         return any(event["type"] == "CALL_INCOMING" and f"sip:{caller}@" in event["peeruri"] for event in events)
 
 
 def has_pitch(samples: "array.array[int]") -> bool:
     """Whether the samples are loud, with most of their energy at `PITCH`."""
     energy = sum(sample * sample for sample in samples)
-    at_pitch = abs(sum(sample * cmath.exp(2j * math.pi * PITCH * place / RATE) for place, sample in enumerate(samples)))
+    at_pitch = abs(sum(sample * cmath.exp(2j * math.pi * PITCH * index / RATE) for index, sample in enumerate(samples)))
     return 1000**2 * len(samples) < energy < 2.5 * at_pitch**2 / len(samples)
 
 
@@ -120,7 +120,7 @@ class EchoingBaresip(Baresip):
         return f"{self.system};transport={self.transport}"
 
     def switch_on(self) -> None:
-        second = array.array("h", (int(8000 * math.sin(2 * math.pi * PITCH * place / RATE)) for place in range(RATE)))
+        second = array.array("h", (int(8000 * math.sin(2 * math.pi * PITCH * index / RATE)) for index in range(RATE)))
         with wave.open(str(self.folder / "tone.wav"), "wb") as tone:
             tone.setparams((1, 2, RATE, 0, "NONE", ""))
             tone.writeframes(second.tobytes() * self.tone_seconds)
@@ -138,7 +138,7 @@ class EchoingBaresip(Baresip):
         """The 200 to a request, after this place in the log."""
         def answer() -> str | None:
             answers = re.findall(r"(?s)SIP/2.0 200 .*?\x1b", self.log.read_bytes()[start:].decode(errors="replace"))
-            return next((own for own in answers if re.search(rf"CSeq: \d+ {method}", own)), None)
+            return next((response for response in answers if re.search(rf"CSeq: \d+ {method}", response)), None)
 
         return wait(f"{self.domain()} accepts the phone's {method}", answer, ECHO_WITHIN)
 

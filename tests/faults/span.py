@@ -45,7 +45,7 @@ ALL_FRAMES = 3
 
 
 @dataclass
-class Place:
+class Endpoint:
     """An address in the network namespace of a process."""
 
     process: int
@@ -53,12 +53,12 @@ class Place:
 
     def open(self, kind: socket.SocketKind = socket.SOCK_DGRAM) -> socket.socket:
         with inside(self.process):
-            own = socket.socket(socket.AF_INET6 if ":" in self.address else socket.AF_INET, kind)
-        own.settimeout(1 if kind == socket.SOCK_DGRAM else WITHIN)
-        return own
+            opened = socket.socket(socket.AF_INET6 if ":" in self.address else socket.AF_INET, kind)
+        opened.settimeout(1 if kind == socket.SOCK_DGRAM else WITHIN)
+        return opened
 
 
-def echoes(source: Place, target: Place, size: int, seconds: float = 1) -> bool:
+def echoes(source: Endpoint, target: Endpoint, size: int, seconds: float = 1) -> bool:
     body = os.urandom(size - (48 if ":" in target.address else 28))
     with source.open() as near, target.open() as far, contextlib.suppress(OSError):
         near.settimeout(seconds)
@@ -72,7 +72,7 @@ def echoes(source: Place, target: Place, size: int, seconds: float = 1) -> bool:
     return False
 
 
-def reach(source: Place, target: Place) -> None:
+def reach(source: Endpoint, target: Endpoint) -> None:
     for size in SIZES:
         wait(f"a packet of {size} bytes comes back", lambda size=size: echoes(source, target, size), WITHIN)
     try:
@@ -92,7 +92,7 @@ def reach(source: Place, target: Place) -> None:
         raise Failure(f"TCP: {error}") from error
 
 
-def entered(hosts: list[Host], source: Place, targets: list[str]) -> set[str]:
+def entered(hosts: list[Host], source: Endpoint, targets: list[str]) -> set[str]:
     """Sends a frame for each tunnel to these addresses, whole and in fragments. Returns the devices out of which one comes."""
     mark, found, taps, numbers = MARKED_FRAME + os.urandom(8), set(), {}, set()
     with contextlib.ExitStack() as undo:
@@ -112,50 +112,50 @@ def entered(hosts: list[Host], source: Place, targets: list[str]) -> set[str]:
     return found
 
 
-def check_entrances(rack: Rack, checks: Checks, places: dict[str, Place]) -> None:
+def check_entrances(rack: Rack, checks: Checks, endpoints: dict[str, Endpoint]) -> None:
     first, second, _ = rack.hosts
     with checks.that("control: a host can send into each tunnel"):
         wanted = {f"{device} of h2" for device in tunnels(second)}
-        expect("entered", entered([second], Place(first.init, first.address), [second.address]), wanted or "a tunnel")
+        expect("entered", entered([second], Endpoint(first.init, first.address), [second.address]), wanted or "a tunnel")
     hosts, hosts6 = [host.address for host in rack.hosts], [f"2001:db8:{host.number}::2" for host in rack.hosts]
     near = [*hosts, "10.1.0.1", "10.2.0.1", "169.254.1.1"]
     for name, targets in {"inside1": near, "other": near, "public1": near, "six1": hosts6, "outside": hosts, "outside6": hosts6}.items():
         with checks.that(f"{name} cannot send into a tunnel"):
-            expect("entered", entered(rack.hosts, places[name], targets), set())
+            expect("entered", entered(rack.hosts, endpoints[name], targets), set())
 
 
-def check_ways(rack: Rack, checks: Checks, places: dict[str, Place]) -> None:
+def check_ways(rack: Rack, checks: Checks, endpoints: dict[str, Endpoint]) -> None:
     for source, target in PAIRS:
         with checks.that(f"{source} reaches {target}"):
-            reach(places[source], places[target])
+            reach(endpoints[source], endpoints[target])
     with checks.that("each host announces its own routed servers, and nothing else"):
-        routed = [own for own in rack.hosts[0].servers() if SERVERS[own["name"]][0].startswith("PUB")]
+        routed = [server for server in rack.hosts[0].servers() if SERVERS[server["name"]][0].startswith("PUB")]
         for host in rack.hosts:
-            wanted = {own["address"] for own in routed if own["host"]["name"] == host.name}
+            wanted = {address["address"] for address in routed if address["host"]["name"] == host.name}
             expect(host.name, announced(host) | announced(host, socket.AF_INET6), wanted)
 
 
-def check_detour(rack: Rack, checks: Checks, places: dict[str, Place]) -> None:
+def check_detour(rack: Rack, checks: Checks, endpoints: dict[str, Endpoint]) -> None:
     # The answers leave from the server's host, which the router would refuse.
     run("sysctl", "net.ipv4.conf.subnet2.rp_filter=0")
     for source, target, wrong in (("outside", "public2", rack.hosts[0].address), ("outside6", "six2", "2001:db8:1::2")):
-        route = (places[target].address, "via", wrong, "metric", "1")
+        route = (endpoints[target].address, "via", wrong, "metric", "1")
         run("ip", "route", "add", *route)
         with checks.that(f"the wrong host passes packets on to {target}"):
-            reach(places[source], places[target])
+            reach(endpoints[source], endpoints[target])
         run("ip", "route", "delete", *route)
 
 
-def check_alert(rack: Rack, checks: Checks, places: dict[str, Place]) -> None:
+def check_alert(rack: Rack, checks: Checks, endpoints: dict[str, Endpoint]) -> None:
     first = rack.hosts[0]
     with checks.that("`tunnel-down` opens when the router drops the tunnels' packets, and not before"):
-        expect("earlier alerts", [own["text"] for own in first.read("/alerts?all=true")["items"] if own["kind"] == "tunnel-down"], [])
+        expect("earlier alerts", [alert["text"] for alert in first.read("/alerts?all=true")["items"] if alert["kind"] == "tunnel-down"], [])
         rack.drop(f"udp dport {TUNNEL_PORT}")
         wait("the alert", lambda: "tunnel-down" in open_alerts(first), 90, pause=1)
     rack.heal()
     with checks.that("`tunnel-down` ends"):
         wait("its end", lambda: "tunnel-down" not in open_alerts(first), pause=1)
-        reach(places["inside1"], places["inside2"])
+        reach(endpoints["inside1"], endpoints["inside2"])
 
 
 def span(rack: Rack, checks: Checks) -> None:
@@ -165,18 +165,18 @@ def span(rack: Rack, checks: Checks) -> None:
     first, _, third = rack.hosts
     for network in NETWORKS:
         first.palisade(f"network add {network}")
-    places = {"outside": Place(os.getpid(), ROUTER), "outside6": Place(os.getpid(), ROUTER6)}
+    endpoints = {"outside": Endpoint(os.getpid(), ROUTER), "outside6": Endpoint(os.getpid(), ROUTER6)}
     for name, (network, address, host) in SERVERS.items():
         first.palisade(f"server add {name} --network {network} --address {address} --host h{host} --memory 64M --grace 2")
-        places[name] = Place(rack.hosts[host - 1].first_process(name), address)
+        endpoints[name] = Endpoint(rack.hosts[host - 1].first_process(name), address)
     with checks.that("a guest knows the tunnel's MTU"):
         expect("the MTU", int(first.inside("inside1", "cat", "/sys/class/net/eth0/mtu")), MTU)
-    check_ways(rack, checks, places)
-    check_entrances(rack, checks, places)
+    check_ways(rack, checks, endpoints)
+    check_entrances(rack, checks, endpoints)
     print("  inside1, public1 and six1 move to h3", flush=True)
     for name in ("inside1", "public1", "six1"):
         rack.when_free(f"server move {name} --to h3")
-        places[name].process = third.first_process(name)
-    check_ways(rack, checks, places)
-    check_detour(rack, checks, places)
-    check_alert(rack, checks, places)
+        endpoints[name].process = third.first_process(name)
+    check_ways(rack, checks, endpoints)
+    check_detour(rack, checks, endpoints)
+    check_alert(rack, checks, endpoints)

@@ -8,7 +8,7 @@ import subprocess
 from collections.abc import Iterable
 from typing import Any
 
-from rack import PATIENCE, TESTS, Host, Rack, command_of, family
+from rack import TESTS, TIMEOUT, Host, Rack, command_of, family
 
 POOL = "pbx"
 # The last part of its address.
@@ -29,20 +29,20 @@ class CephClient(Host):
     """The last process of a mount namespace unmounts its file systems. If that were the one which
     serves an image through FUSE, it would wait for itself for ever. So a keeper outlives them all."""
 
-    keeper: subprocess.Popen[bytes] | None = None
+    holder: subprocess.Popen[bytes] | None = None
 
     def boot(self) -> None:
         super().boot()
         # The hosts share a kernel, and each would take the others' devices of RBD for its own.
         self.run("mount", "--types", "tmpfs", "no-rbd", "/sys/bus")
-        self.keeper = subprocess.Popen(["nsenter", f"--target={self.init}", "--mount", "sh", "-c", "read -r _ || sleep 20"],
+        self.holder = subprocess.Popen(["nsenter", f"--target={self.init}", "--mount", "sh", "-c", "read -r _ || sleep 20"],
                                        stdin=subprocess.PIPE, start_new_session=True)
 
     def power_off(self) -> None:
         super().power_off()
-        if self.keeper:
-            self.keeper.communicate(b"\n")
-            self.keeper = None
+        if self.holder:
+            self.holder.communicate(b"\n")
+            self.holder = None
 
 
 class Ceph:
@@ -59,7 +59,7 @@ class Ceph:
 
     def run(self, *words: object) -> str:
         """Runs a program of Ceph as its administrator."""
-        return self.host.run("timeout", PATIENCE, *words, "--conf", self.configuration)
+        return self.host.run("timeout", TIMEOUT, *words, "--conf", self.configuration)
 
     def set_ratios(self, ratio: float) -> None:
         """Declares the OSD full from this share of its room on."""

@@ -100,7 +100,7 @@ END
 def open_to_offices(host: Host, server: str) -> None:
     """Gives the reference guest TCP, TLS and the accounts up to 109. It still grants long registrations."""
     pem = run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", f"/CN={server}", "-keyout", "-")
-    host.inside(server, "sh", given=OPEN.format(key_and_certificate=pem))
+    host.inside(server, "sh", stdin=OPEN.format(key_and_certificate=pem))
     host.inside(server, "systemctl", "restart", "asterisk")
 
 
@@ -135,16 +135,16 @@ class Carrier:
                 data, sender = self.wire.recvfrom(4096)
                 self.receive(sip.Received(data), sender)
 
-    def receive(self, said: sip.Received, sender: tuple[str, int]) -> None:
-        answer = sip.response("200 OK", said.fields)
-        if said.text.startswith("REGISTER "):
-            number = said.fields["To"].partition("sip:")[2].partition("@")[0]
+    def receive(self, message: sip.Received, sender: tuple[str, int]) -> None:
+        answer = sip.response("200 OK", message.fields)
+        if message.text.startswith("REGISTER "):
+            number = message.fields["To"].partition("sip:")[2].partition("@")[0]
             self.contacts[number] = sender
             self.registrants.setdefault(number, set()).add(sender[0])
-            answer.headers |= {"Contact": said.fields.get("Contact", ""), "Expires": "20"}
+            answer.headers |= {"Contact": message.fields.get("Contact", ""), "Expires": "20"}
         else:
-            self.messages.put_nowait(said)
-        if not said.status:
+            self.messages.put_nowait(message)
+        if not message.status:
             self.wire.sendto(bytes(answer), sender)
 
     def session(self) -> str:
@@ -167,17 +167,17 @@ class Carrier:
             if port:
                 self.media.sendto(struct.pack("!BBHII", 0x80, 0, sent, sent * 160, 1) + b"\x55" * 160, (system[0], port))
             with contextlib.suppress(queue.Empty):
-                said = self.messages.get(timeout=PACKET_SECONDS)
-                if said.fields.get("Call-ID") != invite.headers["Call-ID"]:
+                message = self.messages.get(timeout=PACKET_SECONDS)
+                if message.fields.get("Call-ID") != invite.headers["Call-ID"]:
                     continue
                 is_heard = True
-                if said.text.startswith("BYE "):
+                if message.text.startswith("BYE "):
                     return bool(port)
-                if 200 <= said.status:
-                    self.acknowledge(invite, said, system)
-                    if said.status != 200:
+                if 200 <= message.status:
+                    self.acknowledge(invite, message, system)
+                    if message.status != 200:
                         return False
-                    port = int(said.text.partition("m=audio ")[2].split()[0])
+                    port = int(message.text.partition("m=audio ")[2].split()[0])
         return False
 
     def acknowledge(self, invite: sip.Message, answer: sip.Received, system: tuple[str, int]) -> None:
@@ -192,24 +192,24 @@ class Customer:
     """A partition with one server, one number at the carrier, and an office with a phone for each transport."""
 
     def __init__(self, rack: Rack, name: str, host: Host, guest: Path, transports: tuple[str, ...] = ("udp",)) -> None:
-        place = len(rack.addresses)
-        self.name, self.server, self.number = name, f"{name}-pbx", f"555010{place}"
-        self.address = rack.addresses[self.server] = f"10.77.0.{20 + place}"
+        index = len(rack.addresses)
+        self.name, self.server, self.number = name, f"{name}-pbx", f"555010{index}"
+        self.address = rack.addresses[self.server] = f"10.77.0.{20 + index}"
         # The callers whose voicemails the system has acknowledged.
         self.voicemails: set[str] = set()
         host.palisade(f"customer add {name}")
         host.palisade(f"server add {self.server} --customer {name} --host {host.name} --network LAN --address {self.address} "
                       f"--image {guest.resolve()} --memory 384M --grace 30 --root-password-stdin", "Vb7-kq2-Lm9x")
-        dialled = "&".join(f"PJSIP/{100 + own}" for own in range(len(transports)))
+        dialled = "&".join(f"PJSIP/{100 + index}" for index in range(len(transports)))
         script = SET_UP.format(modules=MODULES, voicemails=VOICEMAILS, carrier=CARRIER[0], number=self.number, phones=dialled)
-        host.inside(self.server, "sh", given=script)
+        host.inside(self.server, "sh", stdin=script)
         open_to_offices(host, self.server)
-        self.office = rack.enter_context(Office(f"10.77.0.{200 + place}"))
+        self.office = rack.enter_context(Office(f"10.77.0.{200 + index}"))
         self.phones: list[Softphone] = []
-        for own, transport in enumerate(transports):
+        for position, transport in enumerate(transports):
             # baresip does not register again when its connection ends.
             kind = Baresip if transport == "udp" else Linphone
-            self.phones.append(kind(rack.folder / f"phone-{name}-{transport}", self.office, self.address, own, transport))
+            self.phones.append(kind(rack.folder / f"phone-{name}-{transport}", self.office, self.address, position, transport))
             rack.callback(self.phones[-1].close)
 
 
@@ -230,8 +230,8 @@ class Exchange:
         for other in self.customers:
             if other is not customer and any(phone.has_rung(caller) for phone in other.phones):
                 raise Failure(f"a call for {customer.name} has rung a phone of {other.name}")
-            if strangers := self.carrier.registrants.get(other.number, set()) - {other.address}:
-                raise Failure(f"the trunk of {other.name} was registered from {', '.join(strangers)}")
+            if foreign_addresses := self.carrier.registrants.get(other.number, set()) - {other.address}:
+                raise Failure(f"the trunk of {other.name} was registered from {', '.join(foreign_addresses)}")
         return [phone for phone in customer.phones if is_recorded and phone.has_rung(caller)]
 
     def ring(self, customer: Customer, seconds: float = WAKES_WITHIN) -> float:

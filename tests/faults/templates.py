@@ -20,7 +20,7 @@ FRESH_SECONDS = 13 * 24 * 3600
 
 def is_cached(template: str) -> bool:
     [version] = re.findall(r"const ARCHIVE_VERSION: u32 = (\d+);", SOURCE.read_text())
-    return any(time.time() - FRESH_SECONDS < own.stat().st_mtime for own in CACHE.glob(f"{template}-*-v{version}.tar"))
+    return any(time.time() - FRESH_SECONDS < archive.stat().st_mtime for archive in CACHE.glob(f"{template}-*-v{version}.tar"))
 
 
 def fetch(program: Path, template: str) -> None:
@@ -38,17 +38,17 @@ def build(program: Path, template: str) -> None:
         console = f"127.0.0.1:{free.getsockname()[1]}"
     command = [program.resolve(), "demo", "--template", template, "--cache", CACHE, "--console", console]
     with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as demo:
-        said = ""
+        output = ""
         try:
             # It names its console once it has the archive.
             while line := demo.stdout.readline():
                 if line.startswith("console "):
                     return
-                said += line
+                output += line
         finally:
             demo.send_signal(signal.SIGINT)
             demo.communicate()
-    raise SetupError(f"the template {template} could not be built: {said}")
+    raise SetupError(f"the template {template} could not be built: {output}")
 
 
 def give(host: Host, template: str) -> None:

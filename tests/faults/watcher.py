@@ -42,7 +42,7 @@ NOT_FROM_HOSTS = (
 
 
 @dataclass
-class Turn:
+class Span:
     """Frames of a server from one link, with none from another in between. Times are the kernel's."""
 
     link: str
@@ -80,11 +80,11 @@ def probes(host: Host, other: Host, address: str, network: str, numbers: set[int
     return frames
 
 
-def add_sighting(turns: list[Turn], link: str, at: float) -> None:
-    if turns and turns[-1].link == link:
-        turns[-1].last = at
+def add_sighting(spans: list[Span], link: str, at: float) -> None:
+    if spans and spans[-1].link == link:
+        spans[-1].last = at
     else:
-        turns.append(Turn(link, at, at))
+        spans.append(Span(link, at, at))
 
 
 def sources(frame: bytes) -> tuple[bytes, bytes]:
@@ -99,14 +99,14 @@ class Watcher:
         self.links = [host.name for host in hosts]
         numbers = set() if network != "spanning" else wait("the network has a tunnel", lambda: {
             number for host in hosts for device, number in tunnels(host).items() if device.startswith("palx")})
-        self.requests = [(host.name, frame) for place, host in enumerate(hosts) for server in servers
-                         for frame in probes(host, hosts[place - 1], server["address"], network, numbers)]
+        self.requests = [(host.name, frame) for index, host in enumerate(hosts) for server in servers
+                         for frame in probes(host, hosts[index - 1], server["address"], network, numbers)]
         self.announcers = hosts if network == "routed" else []
         # For each address, the hosts that have had it in their table.
-        self.routes: dict[str, list[Turn]] = {server["address"]: [] for server in servers if self.announcers}
+        self.routes: dict[str, list[Span]] = {server["address"]: [] for server in servers if self.announcers}
         self.names = {socket.inet_aton(server["address"]): server["name"] for server in servers}
         self.names |= {bytes.fromhex(server["mac"].replace(":", "")): server["name"] for server in servers}
-        self.turns: dict[str, list[Turn]] = {server["name"]: [] for server in servers}
+        self.spans: dict[str, list[Span]] = {server["name"]: [] for server in servers}
         self.frames = 0
         # How often each server was asked on the switch, and has answered.
         self.rounds, self.answers = 0, Counter[str]()
@@ -164,17 +164,17 @@ class Watcher:
             return
         self.frames += 1
         self.answers[name] += frame[:6] == OWN_MAC
-        add_sighting(self.turns[name], link, at)
+        add_sighting(self.spans[name], link, at)
 
     def unanswered(self) -> Counter[str]:
         """The requests to each server on the switch that have no answer so far. A slow machine adds none for long."""
         with self.lock:
-            return Counter({name: self.rounds - self.answers[name] for name in self.turns})
+            return Counter({name: self.rounds - self.answers[name] for name in self.spans})
 
     def speakers(self, within: float = 1) -> dict[str, str]:
         """For each server that has just spoken, its link."""
         with self.lock:
-            return {name: turns[-1].link for name, turns in self.turns.items() if turns and time.time() - turns[-1].last < within}
+            return {name: spans[-1].link for name, spans in self.spans.items() if spans and time.time() - spans[-1].last < within}
 
     def judge(self) -> list[float]:
         """Fails if a server has returned to a link since the last call, which allows a move back.
@@ -185,18 +185,18 @@ class Watcher:
         if lost or not self.thread.is_alive():
             raise SetupError(f"the watcher has ended, or has lost frames: {lost}")
         with self.lock:
-            seen, self.turns = self.turns, {name: turns[-1:] for name, turns in self.turns.items()}
-            seen |= {f"the route to {address}": turns for address, turns in self.routes.items()}
-            self.routes = {address: turns[-1:] for address, turns in self.routes.items()}
+            seen, self.spans = self.spans, {name: spans[-1:] for name, spans in self.spans.items()}
+            seen |= {f"the route to {address}": spans for address, spans in self.routes.items()}
+            self.routes = {address: spans[-1:] for address, spans in self.routes.items()}
         findings = []
-        for name, turns in seen.items():
-            links = [turn.link for turn in turns]
+        for name, spans in seen.items():
+            links = [span.link for span in spans]
             if not links:
                 raise SetupError(f"the watcher has seen nothing of {name}")
             if len(set(links)) < len(links):
-                began = time.strftime("%H:%M:%S", time.gmtime(turns[1].first))
+                began = time.strftime("%H:%M:%S", time.gmtime(spans[1].first))
                 findings.append(f"{name} changed {len(links) - 1} times between {' and '.join(sorted(set(links)))}, "
-                                f"from {began} UTC for {turns[-1].first - turns[1].first:.2f} s")
+                                f"from {began} UTC for {spans[-1].first - spans[1].first:.2f} s")
         if findings:
             raise Twice("; ".join(findings))
-        return [new.first - old.last for turns in seen.values() for old, new in itertools.pairwise(turns)]
+        return [new.first - old.last for spans in seen.values() for old, new in itertools.pairwise(spans)]

@@ -20,7 +20,7 @@ ACCOUNT, PASSWORD = "104", "Kx7-104-vQ"
 FRAME_SECONDS, SAMPLES, RTP_HEADER_BYTES = 0.02, 160, 12
 # So many packets make an echo.
 AUDIBLE = 15
-PATIENCE_SECONDS, REPEATS = 60, 60
+TIMEOUT_SECONDS, REPEATS = 60, 60
 
 
 def md5(text: str) -> str:
@@ -36,16 +36,16 @@ class Dialog:
         self.to = f"<{self.uri}>"
 
     def send(self, method: str, branch: str, headers: tuple[str, ...] = (), body: str = "") -> None:
-        own = "{}:{}".format(*self.link.getsockname())
+        local = "{}:{}".format(*self.link.getsockname())
         lines = [
             f"{method} {self.uri} SIP/2.0",
-            f"Via: SIP/2.0/UDP {own};branch={branch};rport",
+            f"Via: SIP/2.0/UDP {local};branch={branch};rport",
             "Max-Forwards: 70",
             f"From: <sip:{ACCOUNT}@{self.server}>;tag={self.id}",
             f"To: {self.to}",
             f"Call-ID: {self.id}",
             f"CSeq: {self.sequence} {method}",
-            f"Contact: <sip:{ACCOUNT}@{own}>",
+            f"Contact: <sip:{ACCOUNT}@{local}>",
         ]
         self.link.send("\r\n".join([*lines, *headers, f"Content-Length: {len(body)}", "", body]).encode())
 
@@ -74,8 +74,8 @@ class Dialog:
 
     def set_up(self, media_port: int) -> int:
         """Returns the guest's port for RTP."""
-        own = self.link.getsockname()[0]
-        offer = f"v=0\r\no=- 1 1 IN IP4 {own}\r\ns=-\r\nc=IN IP4 {own}\r\nt=0 0\r\nm=audio {media_port} RTP/AVP 0\r\n"
+        local = self.link.getsockname()[0]
+        offer = f"v=0\r\no=- 1 1 IN IP4 {local}\r\ns=-\r\nc=IN IP4 {local}\r\nt=0 0\r\nm=audio {media_port} RTP/AVP 0\r\n"
         challenge = dict(re.findall(r'(realm|nonce|opaque)="([^"]*)"', self.invite(offer)))
         secret = md5(f"{ACCOUNT}:{challenge['realm']}:{PASSWORD}")
         response = md5(f"{secret}:{challenge['nonce']}:00000001:{self.id}:auth:{md5(f'INVITE:{self.uri}')}")
@@ -94,7 +94,7 @@ def until_refused(work: Callable[[], None]) -> None:
 
 class Sound:
     def __init__(self, media: socket.socket) -> None:
-        self.media, self.heard, self.changed = media, set[int](), threading.Condition()
+        self.media, self.received, self.changed = media, set[int](), threading.Condition()
         for work in (self.speak, self.listen):
             threading.Thread(target=until_refused, args=[work], daemon=True).start()
 
@@ -110,15 +110,15 @@ class Sound:
         while True:
             echo = self.media.recv(2048)[RTP_HEADER_BYTES:]
             with self.changed:
-                self.heard.add(int.from_bytes(echo[:4], "big"))
+                self.received.add(int.from_bytes(echo[:4], "big"))
                 self.changed.notify()
 
     def counts(self) -> tuple[int, int]:
         """The packets that have come back, and those that are missing between them."""
         with self.changed:
-            enough = len(self.heard) + AUDIBLE
-            assert self.changed.wait_for(lambda: len(self.heard) >= enough, PATIENCE_SECONDS), "the call has no echo"
-            return len(self.heard), max(self.heard) - min(self.heard) + 1 - len(self.heard)
+            enough = len(self.received) + AUDIBLE
+            assert self.changed.wait_for(lambda: len(self.received) >= enough, TIMEOUT_SECONDS), "the call has no echo"
+            return len(self.received), max(self.received) - min(self.received) + 1 - len(self.received)
 
 
 def main() -> None:

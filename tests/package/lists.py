@@ -28,14 +28,14 @@ MOVING = (
     ".service.failed_percent",
 )
 JOBS_ONLY_ADD = "a job no longer takes the automatic failover away"
-TOLLS_BEGIN = "toll fraud is stopped once all hosts are upgraded, and needs the home country"
+TOLL_FRAUD_BEGINS = "toll fraud is stopped once all hosts are upgraded, and needs the home country"
 # The values that this version changes on purpose: the end of the path, the earlier value, a pattern of the later one, and why.
 INTENDED: list[tuple[str, Any, str, str]] = [
     (".survival.fate", "needs_person", "fails_over", JOBS_ONLY_ADD),
     (".survival.gap", "manual", "None", JOBS_ONLY_ADD),
     (".survival.reason", "the failover is manual", "None", JOBS_ONLY_ADD),
-    (".tolls.gap", "older_host", "no_home", TOLLS_BEGIN),
-    (".tolls.detail", "not all hosts are upgraded", "the home country is not known.*", TOLLS_BEGIN),
+    (".tolls.gap", "older_host", "no_home", TOLL_FRAUD_BEGINS),
+    (".tolls.detail", "not all hosts are upgraded", "the home country is not known.*", TOLL_FRAUD_BEGINS),
     (".service.reach", None, "no_gateway", "an upgraded host asks its server on the phones' way, and this lab has no gateway"),
     (".fence_detail", "the gateway of LAN does not answer proc1", ".* the probes of proc1", "the sentence names the probes"),
 ]

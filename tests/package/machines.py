@@ -11,17 +11,17 @@ from common import until
 
 HERE = Path(__file__).resolve().parent
 # Longest wait for anything, in seconds: far more than a loaded machine needs.
-PATIENCE = 600
+TIMEOUT = 600
 
 
 def wait(what, reached):
-    return until(what, reached, PATIENCE, pause=0.2)
+    return until(what, reached, TIMEOUT, pause=0.2)
 
 
 def run(command, stdin="", may_fail=False):
     """Returns both outputs together."""
     done = subprocess.run(
-        list(map(str, command)), input=stdin, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=PATIENCE, check=False
+        list(map(str, command)), input=stdin, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=TIMEOUT, check=False
     )
     assert may_fail or done.returncode == 0, f"{shlex.join(done.args)}: exit code {done.returncode}\n{done.stdout}"
     return done.stdout
@@ -148,7 +148,7 @@ class Machine:
     def halt(self):
         """In order, as before a reboot. The kernel outlives this machine, so its tables are flushed."""
         self.says("systemctl poweroff")
-        self.process.wait(PATIENCE)
+        self.process.wait(TIMEOUT)
         self.pull_the_plug()
         run([*self.network.enter, "nft", "flush", "ruleset"])
 

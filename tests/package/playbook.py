@@ -19,8 +19,8 @@ SIGNED_IN = SHELL + "".join(EXPORTS)
 DISPLAY_NAME = "Bänk {{ 6 * 7 }} {% if true %}"
 
 
-def changes(said: str) -> dict[str, int]:
-    return {name: int(count) for name, count in re.findall(r"^(\S+) +: ok=\d+ +changed=(\d+) +unreachable=0 +failed=0", said, re.MULTILINE)}
+def changes(output: str) -> dict[str, int]:
+    return {name: int(count) for name, count in re.findall(r"^(\S+) +: ok=\d+ +changed=(\d+) +unreachable=0 +failed=0", output, re.MULTILINE)}
 
 
 def prepare_machines(world: "World") -> None:
@@ -35,8 +35,8 @@ def prepare_machines(world: "World") -> None:
         host.sh("apt-get install -y ifupdown openssh-server")
         host.sh("install -D -m 600 /dev/stdin .ssh/authorized_keys", desk.sh("cat .ssh/id_ed25519.pub"))
         host.sh("cat >/etc/apt/sources.list", "deb [trusted=yes] https://apt.example.com/debian ./\n")
-        card = f"auto eth0\niface eth0 inet static\n\taddress {host.address}/24\n\tgateway {world.repository.address}\n"
-        host.sh("cat >>/etc/network/interfaces", card)
+        nic = f"auto eth0\niface eth0 inet static\n\taddress {host.address}/24\n\tgateway {world.repository.address}\n"
+        host.sh("cat >>/etc/network/interfaces", nic)
         host.halt()
         host.network.ip("address flush dev eth0")
         host.add_disk("sdb")
@@ -52,9 +52,9 @@ def refuse_what_is_unsafe(world: "World") -> None:
 
 
 def set_up_hosts(world: "World") -> None:
-    said = world.desk.sh(f"{PLAY} -v")
-    assert changes(said) == {"proc1": 1, "proc2": 2, "proc3": 2}, said
-    assert not re.search("WARNING|one_time_password", said), said
+    output = world.desk.sh(f"{PLAY} -v")
+    assert changes(output) == {"proc1": 1, "proc2": 2, "proc3": 2}, output
+    assert not re.search("WARNING|one_time_password", output), output
     world.wait_until_whole()
     for host in world.hosts:
         has(host.sh("ip link show eth0; findmnt --source /dev/sdb; palisade network list"), "master br0", "btrfs", "VOICE")
@@ -65,8 +65,8 @@ def change_nothing(world: "World") -> None:
         look = "find /etc -type f -printf '%p %T@\\n'; systemctl show -p InvocationID palisade palisade-engines; wipefs /dev/sdb"
         return [host.sh(look) for host in world.hosts]
 
-    before, said = states(), world.desk.sh(PLAY)
-    assert changes(said) == {"proc1": 0, "proc2": 0, "proc3": 0}, said
+    before, output = states(), world.desk.sh(PLAY)
+    assert changes(output) == {"proc1": 0, "proc2": 0, "proc3": 0}, output
     assert states() == before
 
 
@@ -97,8 +97,8 @@ def list_servers(world: "World") -> None:
 
 
 def use_the_inventory(world: "World") -> None:
-    said = world.desk.sh(f"cat >uptime.yml\n{SIGNED_IN}ansible-playbook -v -i inventory.py uptime.yml", manual(PAGE, "Use the cluster as an Ansible inventory", 2))
-    has(said, "server_proc1 -> proc2", "load average")
+    output = world.desk.sh(f"cat >uptime.yml\n{SIGNED_IN}ansible-playbook -v -i inventory.py uptime.yml", manual(PAGE, "Use the cluster as an Ansible inventory", 2))
+    has(output, "server_proc1 -> proc2", "load average")
     show = "server_proc1 -m debug -a 'msg=<{{palisade_customer_display_name}}>'"
     has(world.desk.sh(f"{SIGNED_IN}ansible -i inventory.py {show}"), f"<{DISPLAY_NAME}>")
 
@@ -123,8 +123,8 @@ def replace_the_first_host(world: "World") -> None:
     one, two, _ = world.hosts
     two.sh("palisade host remove proc1 --yes")
     one.sh(manual("install.md", "Remove Palisade"))
-    said = world.desk.sh(f"{PLAY} -e palisade_erase_disks=none")
-    assert changes(said) == {"proc1": 4, "proc2": 0, "proc3": 0}, said
+    output = world.desk.sh(f"{PLAY} -e palisade_erase_disks=none")
+    assert changes(output) == {"proc1": 4, "proc2": 0, "proc3": 0}, output
     world.wait_until_whole()
 
 

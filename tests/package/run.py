@@ -19,7 +19,7 @@ from pathlib import Path
 
 import playbook
 import signatures
-from machines import HERE, PATIENCE, Machine, Switch, run, wait
+from machines import HERE, TIMEOUT, Machine, Switch, run, wait
 from pages import SOURCE, has, manual
 from repository import Repository
 
@@ -140,8 +140,8 @@ def install(world):
         has(host.sh(manual("install.md", "Check the machine")), "(commit ")
         assert host.says("systemctl is-active palisade") == "inactive\n"
     setup, start = manual("install.md", "Set up the host"), manual("install.md", "Start the service")
-    said = one.sh(setup, "\n\n10.0.0.2\n\neth9\n\n192.0.2.0/24\n")
-    has(said, "'10.0.0.2' is not an address of this machine", "'eth9' is not a device", "watches eth0")
+    output = one.sh(setup, "\n\n10.0.0.2\n\neth9\n\n192.0.2.0/24\n")
+    has(output, "'10.0.0.2' is not an address of this machine", "'eth9' is not a device", "watches eth0")
     password = max(one.sh(start).splitlines()[-1].split(), key=len)
     assert password not in one.sh("journalctl"), "the journal has the password"
     two.sh(setup, "join\n\n\n\n\n10.0.0.1\n" + one.sh("palisade cluster token add"))
@@ -233,7 +233,7 @@ def support(world):
     session = subprocess.Popen(helper.command(f"{ssh} -i helper 'setsid -f tail -f /dev/null; cat' 2>&1"), stdin=subprocess.PIPE, stdout=subprocess.PIPE)
     host.wait_for("pgrep -l tail", "tail")
     has(host.sh(manual("users.md", "Give temporary SSH access", 1)), "is open", "is closed")
-    session.wait(PATIENCE)
+    session.wait(TIMEOUT)
     assert host.says("pgrep tail") == "", "a session has outlived the opening"
     has(helper.says(f"{ssh} -i helper true"), "Connection refused")
     host.wait_for("palisade audit list support", "support.close")

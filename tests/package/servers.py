@@ -134,9 +134,9 @@ class Cluster:
         count = 0
         while not self.is_over.is_set():
             count += 1
-            said = run([*self.phone.enter, HERE / "call.py", PBX], "\n" * ECHOES, may_fail=True)
-            if not said.endswith(" 0\n200\n"):
-                self.faults.append(f"short call {count}, at {time.strftime('%T')}: {said}")
+            output = run([*self.phone.enter, HERE / "call.py", PBX], "\n" * ECHOES, may_fail=True)
+            if not output.endswith(" 0\n200\n"):
+                self.faults.append(f"short call {count}, at {time.strftime('%T')}: {output}")
                 break
         return count
 
@@ -145,11 +145,11 @@ class Cluster:
         print(file=self.call.stdin, flush=True)
         counts = self.call.stdout.readline().split()
         assert counts, "the call has ended"
-        heard, lost = map(int, counts)
+        received, lost = map(int, counts)
         if lost > self.lost:
-            self.faults.append(f"by {time.strftime('%T')} the call has lost {lost} of {heard + lost} packets")
+            self.faults.append(f"by {time.strftime('%T')} the call has lost {lost} of {received + lost} packets")
         self.lost = lost
-        return heard
+        return received
 
     def runs(self, job: str) -> list[Row]:
         found: list[Row] = document(self.hosts[0], f"{JOBS[job]} show {job}")["runs"]
@@ -200,8 +200,8 @@ class Cluster:
         after, comparison = self.read_lists(), Comparison()
         (self.records / f"{what}.json").write_text(json.dumps({"before": before, "after": after}, indent=1))
         for host, lists in before.items():
-            for words, said in lists.items():
-                comparison.compare(words, said, after[host][words], {})
+            for words, listed in lists.items():
+                comparison.compare(words, listed, after[host][words], {})
         count = sum(map(len, before.values()))
         print(f"    {what}: {count} lists, {comparison.equal} equal values, {len(comparison.differences)} differences")
         print(f"        added members: {', '.join(sorted(comparison.added)) or 'none'}")
@@ -216,11 +216,11 @@ def lists_of(host: Machine) -> Row | None:
     if any(not task["ended_at"] or task["cleaning_up"] for task in tasks):
         return None
     lists: Row = {words: rows(host, words) for words in LISTS}
-    for name in (vps["name"] for vps in lists["server list"]):
+    for name in (server["name"] for server in lists["server list"]):
         lists[f"server show {name}"] = document(host, f"server show {name}")
         lists[f"server points {name}"] = rows(host, f"server points {name}")
     # The troubles of the working guest follow the sound of its last calls.
-    for row in (lists["server show pbx"], *(vps for vps in lists["server list"] if vps["name"] == "pbx")):
+    for row in (lists["server show pbx"], *(server for server in lists["server list"] if server["name"] == "pbx")):
         del row["troubles"]
     for kind in sorted(set(JOBS.values())):
         for show in (f"{kind} show {job['name']}" for job in lists[f"{kind} list"]):
@@ -291,8 +291,8 @@ def add_a_restic_repository(cluster: Cluster) -> None:
     site.sh("apt-get install -y openssh-server; ssh-keygen -q -t ed25519 -N '' -f key; install -D -m 600 key.pub .ssh/authorized_keys")
     keys = site.sh("echo SFTP_PRIVATE_KEY=$(base64 -w0 key); echo SFTP_HOST_KEY=$(cut -d' ' -f1,2 /etc/ssh/ssh_host_ed25519_key.pub)")
     one.sh("umask 077; cat >keys.env", keys)
-    place = f"--restic sftp:root@{site.address}:/srv/restic --env-file keys.env --password-stdin"
-    one.sh(f"palisade backup dataset add cloud --host proc3 {place} --with-state --keep-last 64", RESTIC_PASSWORD)
+    repository = f"--restic sftp:root@{site.address}:/srv/restic --env-file keys.env --password-stdin"
+    one.sh(f"palisade backup dataset add cloud --host proc3 {repository} --with-state --keep-last 64", RESTIC_PASSWORD)
 
 
 def add_jobs(cluster: Cluster) -> None:
@@ -458,8 +458,8 @@ def change_the_guest(cluster: Cluster) -> None:
     one = cluster.hosts[0]
     assert one.sh("palisade server set pbx --cpus 1.5") == "changed pbx\n"
     assert cpu_limit(one, "pbx") == 150_000
-    said = one.sh("palisade server address add pbx --network OTHER")
-    has(said, f"pbx has {SECOND_ADDRESS} on ")
+    output = one.sh("palisade server address add pbx --network OTHER")
+    has(output, f"pbx has {SECOND_ADDRESS} on ")
     cluster.registers(cluster.other_phone, SECOND_ADDRESS)
     cluster.copies_by_schedule("with a limit and a second card")
 
@@ -517,8 +517,8 @@ def upgrade_by_apt(cluster: Cluster) -> None:
         host.sh(manual("upgrade.md", "Upgrade from your own repository") + "apt-get update; apt-get install -y --download-only palisade")
     for group in groups:
         with ThreadPoolExecutor() as together:
-            for said in together.map(lambda host: host.sh(manual("upgrade.md", "Upgrade from your own repository", 1)), group):
-                has(said, "Unpacking palisade", "\nactive\n")
+            for output in together.map(lambda host: host.sh(manual("upgrade.md", "Upgrade from your own repository", 1)), group):
+                has(output, "Unpacking palisade", "\nactive\n")
         assert all(runs_installed_program(host, unit) for host in group for unit in ("palisade", "palisade-engines"))
         cluster.wait_until_whole()
         cluster.guest_runs_on()

@@ -26,15 +26,15 @@ def registrar(link):
 
 def register(link, call, sequence, *more):
     """The answer; empty if none came."""
-    own, server = "{}:{}".format(*link.getsockname()), link.getpeername()[0]
+    local, server = "{}:{}".format(*link.getsockname()), link.getpeername()[0]
     lines = [
         f"REGISTER sip:{server} SIP/2.0",
-        f"Via: SIP/2.0/UDP {own};branch=z9hG4bK{secrets.token_hex(8)}",
+        f"Via: SIP/2.0/UDP {local};branch=z9hG4bK{secrets.token_hex(8)}",
         f"From: <sip:100@{server}>;tag={call}",
         f"To: <sip:100@{server}>",
         f"Call-ID: {call}",
         f"CSeq: {sequence} REGISTER",
-        f"Contact: <sip:100@{own}>",
+        f"Contact: <sip:100@{local}>",
     ]
     try:
         link.send("\r\n".join([*lines, *more, "Content-Length: 0", "", ""]).encode())

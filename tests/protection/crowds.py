@@ -11,17 +11,17 @@ import json
 
 import lab
 from lab import SYSTEM, within
-from manual import PATIENCE, Trial
+from manual import TIMEOUT, Trial
 from wire import Line
 
 PROXY, GATEWAY, OFFICE = "10.5.0.7", "10.6.0.7", "10.7.0.7"
 IMITATOR = "10.8.0.7"
-BUDGET_WITH_STANDING, DEAD_LINES = 50, 20
+KNOWN_SOURCE_BUDGET, DEAD_LINES = 50, 20
 
 
 async def rows(trial, *words):
-    said = await trial.host.command(*words, "--format", "jsonl")
-    return [json.loads(line) for line in said.splitlines() if line.startswith("{")]
+    output = await trial.host.command(*words, "--format", "jsonl")
+    return [json.loads(line) for line in output.splitlines() if line.startswith("{")]
 
 
 async def is_spared(trial, line, account):
@@ -39,7 +39,7 @@ async def guess_behind(trial, proxy):
 
 async def start_dead_lines(line, count):
     for room in range(count):
-        await line.register(str(900 + room), PATIENCE)
+        await line.register(str(900 + room), TIMEOUT)
 
 
 async def gateway(trial):
@@ -49,7 +49,7 @@ async def gateway(trial):
         trial.check("a gateway whose first twenty lines are dead keeps the others", await is_spared(trial, line, 11))
     with Line(IMITATOR, SYSTEM) as line:
         await start_dead_lines(line, DEAD_LINES + 1)
-        trial.check("a guesser who goes on is dropped", await within(PATIENCE, lambda: trial.host.drops(IMITATOR)))
+        trial.check("a guesser who goes on is dropped", await within(TIMEOUT, lambda: trial.host.drops(IMITATOR)))
 
 
 async def office(trial):
@@ -65,10 +65,10 @@ async def office(trial):
             service = await work() and (await trial.host.rows("/endpoints"))[0].get("service")
             return bool(service) and len(phones) <= (service["phones"] or service["at_least_phones"] or 0)
 
-        trial.check("nine phones of an office are followed", await within(PATIENCE, are_followed, 1))
+        trial.check("nine phones of an office are followed", await within(TIMEOUT, are_followed, 1))
         await trial.await_host(("udp",))
         await trial.host.restart()
-        for number in range(BUDGET_WITH_STANDING):
+        for number in range(KNOWN_SOURCE_BUDGET):
             await trial.register(stack.enter_context(Line(OFFICE, SYSTEM)), 10, f"wrong{number}")
         await trial.await_host(("udp",))
         scopes = [block["scope"] for block in await trial.host.blocks() if block["address"] == OFFICE]
@@ -76,11 +76,11 @@ async def office(trial):
         trial.check("they still register", await work())
         trial.check("a further port does not", not await trial.registers(OFFICE, "udp", 9))
         await trial.host.command("unblock", OFFICE)
-        trial.check("until it is unblocked", await within(PATIENCE, lambda: trial.registers(OFFICE, "udp", 9)))
+        trial.check("until it is unblocked", await within(TIMEOUT, lambda: trial.registers(OFFICE, "udp", 9)))
 
 
-async def crowds(place, program):
-    trial = Trial(place, program)
+async def crowds(index, program):
+    trial = Trial(index, program)
     await trial.start()
     with Line(PROXY, SYSTEM) as proxy:
         works = [await trial.register(proxy, account) == 200 for account in range(10)]
@@ -89,7 +89,7 @@ async def crowds(place, program):
         async def is_listed():
             return any(row["accounts"] == 8 for row in await trial.host.rows(f"/partners?q={PROXY}"))
 
-        trial.check("partners list shows its standing", await within(PATIENCE, is_listed) and bool(await rows(trial, "partners", "list", PROXY)))
+        trial.check("partners list shows its standing", await within(TIMEOUT, is_listed) and bool(await rows(trial, "partners", "list", PROXY)))
         await trial.host.restart()
         await guess_behind(trial, proxy)
         trial.check("after a restart, a guesser behind it cuts nobody off", await is_spared(trial, proxy, 0))
@@ -102,7 +102,7 @@ async def crowds(place, program):
             await trial.register(proxy, 10, "wrong")
             return await trial.host.drops(PROXY)
 
-        trial.check("without its standing, the address is dropped", await within(PATIENCE, is_dropped))
+        trial.check("without its standing, the address is dropped", await within(TIMEOUT, is_dropped))
     await gateway(trial)
     await office(trial)
     trial.host.check()
@@ -114,4 +114,4 @@ if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--palisade", required=True, metavar="PATH")
     options = parser.parse_args()
-    lab.main(lambda place: crowds(place, options.palisade))
+    lab.main(lambda index: crowds(index, options.palisade))

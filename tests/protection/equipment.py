@@ -43,12 +43,12 @@ class Port(Line):
         self.ended_early = self.loop.time() < self.opened_at + EARLY
 
     def take(self, data: bytes) -> None:
-        said = sip.Received(data)
-        answer = self.waiting.get((said.fields.get("Call-ID"), said.fields.get("CSeq")))
-        if not said.status:
+        message = sip.Received(data)
+        answer = self.waiting.get((message.fields.get("Call-ID"), message.fields.get("CSeq")))
+        if not message.status:
             super().take(data)
-        elif said.status >= 200 and answer and not answer.done():
-            answer.set_result(said)
+        elif message.status >= 200 and answer and not answer.done():
+            answer.set_result(message)
 
     def post(self, message: sip.Message, system: str) -> None:
         if self.transport == "udp":
@@ -96,37 +96,37 @@ class Phone:
             message.headers["Expires"] = "3600"
         return message
 
-    def following(self, invite: sip.Message, said: sip.Received, method: str) -> sip.Message:
+    def following(self, invite: sip.Message, response: sip.Received, method: str) -> sip.Message:
         """The ACK or the BYE for an answer."""
         message = self.request(method, None)
         message.first = invite.first.replace("INVITE", method)
         number = int(invite.headers["CSeq"].split()[0]) + (method == "BYE")
         message.headers |= {name: invite.headers[name] for name in ("From", "Call-ID")}
-        message.headers |= {"To": said.fields["To"], "CSeq": f"{number} {method}"}
-        if said.status >= 300:
+        message.headers |= {"To": response.fields["To"], "CSeq": f"{number} {method}"}
+        if response.status >= 300:
             message.headers["Via"] = invite.headers["Via"]
         return message
 
     async def send(self, message: sip.Message, seconds: float) -> sip.Received | None:
-        said = await self.port.ask(message, self.system, seconds, self.repeats)
-        if said and message.first.startswith("INVITE"):
-            self.port.post(self.following(message, said, "ACK"), self.system)
-            if said.status == 200 and not await self.send(self.following(message, said, "BYE"), seconds):
+        response = await self.port.ask(message, self.system, seconds, self.repeats)
+        if response and message.first.startswith("INVITE"):
+            self.port.post(self.following(message, response, "ACK"), self.system)
+            if response.status == 200 and not await self.send(self.following(message, response, "BYE"), seconds):
                 return None
-        return said
+        return response
 
     async def ask(self, method: str, seconds: float, to: str | None = None) -> int:
         """Sends a request, and again with the password. A call that is answered is ended at once."""
         first, second = self.request(method, to), self.request(method, to)
         second.headers |= {name: first.headers[name] for name in ("From", "Call-ID")} | {"CSeq": f"2 {method}"}
-        said = await self.send(first, seconds)
-        if challenge := said and said.challenge():
-            given = sip.digest(second, self.account, self.password or sip.password_of(self.account), challenge)
-            second.more.append((challenge.header, sip.credentials(given)))
+        response = await self.send(first, seconds)
+        if challenge := response and response.challenge():
+            parameters = sip.digest(second, self.account, self.password or sip.password_of(self.account), challenge)
+            second.more.append((challenge.header, sip.credentials(parameters)))
             if self.trouble:
                 second.more.append(("X-Trouble", self.trouble))
-            said = await self.send(second, seconds)
-        return said.status if said else 0
+            response = await self.send(second, seconds)
+        return response.status if response else 0
 
     async def register(self, seconds: float) -> int:
         return await self.ask("REGISTER", seconds)

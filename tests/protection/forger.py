@@ -42,7 +42,7 @@ FLOOD = 300
 class Forger:
     def __init__(self, case, system, phone_port):
         self.case, self.form, self.system, self.phone_port = case, case.form, system, phone_port
-        self.dice, self.fixed = random.Random(case.number), sip.token()
+        self.prng, self.fixed = random.Random(case.number), sip.token()
         # He asks from a new address each time, so that a block of his own does not stop him.
         self.own_hosts = itertools.cycle(range(1, 255))
         self.challenge, self.sent = None, 0
@@ -94,11 +94,11 @@ class Forger:
         if how == "asked-between":
             self.forge(source, plain())
         if how == "redirected":
-            said = await self.redirect(source, plain())
+            response = await self.redirect(source, plain())
         else:
-            said = await self.ask(plain(), "tcp" if how == "asked-by-tcp" else "udp")
+            response = await self.ask(plain(), "tcp" if how == "asked-by-tcp" else "udp")
         self.forge(source, plain())
-        self.challenge = said and said.challenge() or sip.Challenge("asterisk", sip.token())
+        self.challenge = response and response.challenge() or sip.Challenge("asterisk", sip.token())
 
     async def sign(self, message, user, source, number):
         if not self.challenge:
@@ -106,21 +106,21 @@ class Forger:
         challenge = self.challenge
         if self.form["nonce"] == "made-up":
             challenge = sip.Challenge(challenge.realm, f"1/{sip.token()}", challenge.header)
-        given = sip.digest(message, user, f"wrong{number}", challenge, number + 1 if self.form["count"] == "rising" else 1)
-        message.more.append((challenge.header, sip.credentials(given)))
+        parameters = sip.digest(message, user, f"wrong{number}", challenge, number + 1 if self.form["count"] == "rising" else 1)
+        message.more.append((challenge.header, sip.credentials(parameters)))
 
     async def converse(self, source, message):
         """Forges a request, and what a sender who had read the answer would send next."""
         how, follow_up = self.form["tag"], self.form["follow-up"]
-        said = await self.ask(message) if how == "asked-before" else None
+        response = await self.ask(message) if how == "asked-before" else None
         self.forge(source, message)
         if follow_up == "none":
             return
         # The server's answer must pass the sensor first.
         await asyncio.sleep(0.02)
         if how == "asked-after":
-            said = await self.ask(message)
-        tag = said.tag() if said else sip.token() if how == "made-up" else message.headers["Via"].partition("branch=")[2]
+            response = await self.ask(message)
+        tag = response.tag() if response else sip.token() if how == "made-up" else message.headers["Via"].partition("branch=")[2]
         usual, uri, _ = message.first.split()
         method = {"bye": "BYE", "cancel": "CANCEL", "again-with-tag": usual}.get(follow_up, "ACK")
         changes = {"To": f"{message.headers['To']};tag={tag}", "CSeq": f"{1 if method in ('ACK', 'CANCEL') else 2} {method}"}
@@ -131,7 +131,7 @@ class Forger:
         """An answer to a request that the server never sent."""
         method = "BYE" if attack == "challenges" else ("REGISTER", "OPTIONS", "INVITE")[number % 3]
         asked = sip.request(method, self.case.account, (self.system, 5060), source[0])
-        status = "407 Proxy Authentication Required" if attack == "challenges" else self.dice.choice(
+        status = "407 Proxy Authentication Required" if attack == "challenges" else self.prng.choice(
             ("200 OK", "401 Unauthorized", "403 Forbidden", "404 Not Found"))
         message = sip.response(status, asked.headers)
         message.more.append(("Proxy-Authenticate" if attack == "challenges" else "WWW-Authenticate",
@@ -140,7 +140,7 @@ class Forger:
 
     async def run(self):
         for number in range(FLOOD if self.form["attack"] == "flood" else int(self.form["rounds"])):
-            attack = self.dice.choice(ATTACKS) if self.form["attack"] == "mixed" else self.form["attack"]
+            attack = self.prng.choice(ATTACKS) if self.form["attack"] == "mixed" else self.form["attack"]
             ports = {"phones": self.phone_port, "one": 5072, "new": 20_000 + number, "5060": 5060, "53": 53}
             source = (self.case.address(), ports[self.form["port"]])
             user, message = self.request(attack, source, number)

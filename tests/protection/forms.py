@@ -30,13 +30,13 @@ class Forms:
 
     def draw(self, seed, number):
         """The same seed and number give the same form, however many cases a run has."""
-        dice, form = random.Random(f"{seed}/{number}"), dict(self.plain)
+        prng, form = random.Random(f"{seed}/{number}"), dict(self.plain)
         # Most oddities together would trip some rule, and hide what one of them alone achieves.
-        boldness = dice.choice((0.4, 1, 1.6))
+        boldness = prng.choice((0.4, 1, 1.6))
         for name, choice in self.choices.items():
             odds = choice.odds if choice.odds >= 0.3 else choice.odds * boldness
-            if dice.random() < odds and (others := self.others(form, name)):
-                form[name] = dice.choice(others)
+            if prng.random() < odds and (others := self.others(form, name)):
+                form[name] = prng.choice(others)
         return form
 
     def read(self, words):

@@ -65,9 +65,9 @@ OTHER_HEADER = {"Authorization": "Proxy-Authorization", "Proxy-Authorization": "
 ANY_RESPONSE = "0123456789abcdef" * 2
 
 
-def escaped(user, places):
+def escaped(user, positions):
     """The user's name with a percent escape for each bit of `places`."""
-    return "".join(f"%{ord(sign):02x}" if places >> at & 1 else sign for at, sign in enumerate(user))
+    return "".join(f"%{ord(sign):02x}" if positions >> at & 1 else sign for at, sign in enumerate(user))
 
 
 class Writer:
@@ -130,34 +130,34 @@ class Writer:
         count = {"rising": number + 1, "2": 2, "high": 0x7000 + number, "0": 0}.get(self.form["count"], 1)
         challenge = sip.Challenge(challenge.realm, challenge.nonce, challenge.header, self.form["count"] != "no-qop")
         name = f"{user}@{challenge.realm}" if how == "user-with-domain" else user
-        given = sip.digest(message, name, password, challenge, count, f"sip:{number}@a" if how == "other-uri" else None)
+        parameters = sip.digest(message, name, password, challenge, count, f"sip:{number}@a" if how == "other-uri" else None)
         # Both servers check only the header that they asked for, so the other holds decoys.
         header = challenge.header
 
         def decoy(realm="elsewhere", **changes):
-            return sip.credentials(given | {"realm": realm, "response": ANY_RESPONSE, "nc": "00000001"} | changes)
+            return sip.credentials(parameters | {"realm": realm, "response": ANY_RESPONSE, "nc": "00000001"} | changes)
 
-        kind, _, place = self.form["realms"].rpartition("-")
+        kind, _, position = self.form["realms"].rpartition("-")
         decoys = {"": [], "other": [decoy()], "many": [decoy(f"realm{at}") for at in range(9)],
                   "own": [decoy(username=self.own_account)], "proxy": [decoy(challenge.realm)],
                   "same": [decoy(challenge.realm)], "empty": [decoy(nonce="", response="")]}[kind]
         others = [(OTHER_HEADER[header] if kind == "proxy" else header, text) for text in decoys]
-        guess = [(header, self.spell(given))]
-        message.more += others + guess if place == "first" else guess + others
+        guess = [(header, self.spell(parameters))]
+        message.more += others + guess if position == "first" else guess + others
 
-    def spell(self, given):
+    def spell(self, parameters):
         how = self.form["digest"]
-        given = {"upper-names": {name.upper(): value for name, value in given.items()},
-                 "reversed": dict(reversed(given.items())),
-                 "upper-response": given | {"response": given["response"].upper()},
-                 "no-algorithm": {name: value for name, value in given.items() if name != "algorithm"},
-                 }.get(how, given)
+        parameters = {"upper-names": {name.upper(): value for name, value in parameters.items()},
+                 "reversed": dict(reversed(parameters.items())),
+                 "upper-response": parameters | {"response": parameters["response"].upper()},
+                 "no-algorithm": {name: value for name, value in parameters.items() if name != "algorithm"},
+                 }.get(how, parameters)
         options = {"tight": {"comma": ","}, "spaced": {"comma": " ,\t ", "equals": " = "}, "all-quoted": {"bare": ()},
                    "bare-response": {"bare": (*sip.UNQUOTED, "response", "username")}}.get(how, {})
         start = {"lower-scheme": "digest ", "two-responses": f'Digest response="{ANY_RESPONSE}", ',
                  "two-users": f'Digest username="{self.own_account}", ',
                  "quoted-decoy": f'Digest note="a\\", response=\\"{ANY_RESPONSE}", '}.get(how, "Digest ")
-        return start + sip.credentials(given, **options).removeprefix("Digest ")
+        return start + sip.credentials(parameters, **options).removeprefix("Digest ")
 
     def encode(self, message):
         style, fields = self.form["style"], message.fields()

@@ -108,8 +108,8 @@ class Guesser:
             line = self.open("tcp")
         else:
             line = self.open("udp", address=self.other_address) if how == "from-other-address" else self.current()
-        said = await self.ask(line, [self.writer.encode(self.writer.request(line, user, self.sent))])
-        if challenge := said and said[0].challenge():
+        response = await self.ask(line, [self.writer.encode(self.writer.request(line, user, self.sent))])
+        if challenge := response and response[0].challenge():
             self.realm_is_host = challenge.realm == self.writer.host(self.system, self.sent)
             return [challenge]
         return []
@@ -133,8 +133,8 @@ class Guesser:
         message.headers["CSeq"] = guess.headers["CSeq"].split()[0] + " REGISTER"
         if self.realm_is_host:
             challenge = dataclasses.replace(challenge, realm=self.system)
-        given = sip.digest(message, self.account, sip.password_of(self.account), challenge)
-        message.more.append(("Authorization", sip.credentials(given)))
+        parameters = sip.digest(message, self.account, sip.password_of(self.account), challenge)
+        message.more.append(("Authorization", sip.credentials(parameters)))
         return bytes(message)
 
     async def guess(self, users, password=None, is_heard=True):

@@ -24,11 +24,11 @@ from guesser import UNANSWERED, Guesser
 from lab import LONG, SetupError, within
 from wire import Line
 
-STRANGER_BUDGET, STANDING_BUDGET, MOST_GUESSES = 12, 60, 80
+UNKNOWN_SOURCE_BUDGET, KNOWN_SOURCE_BUDGET, MOST_GUESSES = 12, 60, 80
 # One guess for each account with an unknown nonce looks like an office that starts with old nonces.
 CROWD_BUDGET = 32
 # Registrations of many accounts look like a gateway whose first lines are dead.
-GATEWAY_BUDGET = 2 * STRANGER_BUDGET
+GATEWAY_BUDGET = 2 * UNKNOWN_SOURCE_BUDGET
 # The first digit tells Kamailio how to refuse.
 TARGETS = {refusal: [f"{digit}{number:03}" for number in range(22)] for refusal, digit in (("401", 2), ("403", 3))}
 IN_USE, REHEARSED = 20, 21
@@ -48,16 +48,16 @@ class Guesses:
 
     def __init__(self, cases, options):
         self.options = options
-        own = [case.account for case in cases if has_account(case.form)]
-        self.accounts = [*TARGETS["401"], *TARGETS["403"], *own]
+        guessers_accounts = [case.account for case in cases if has_account(case.form)]
+        self.accounts = [*TARGETS["401"], *TARGETS["403"], *guessers_accounts]
         self.partners = [case.address() for case in cases if "partner" in case.form["standing"]]
         self.host = self.server = None
 
     async def prepare(self, host, server):
         self.host, self.server = host, server
         for system in server.systems.values():
-            for place, accounts in enumerate(TARGETS.values()):
-                with Line(f"10.250.{place}.7", system) as phone:
+            for index, accounts in enumerate(TARGETS.values()):
+                with Line(f"10.250.{index}.7", system) as phone:
                     if await phone.register(accounts[IN_USE], LONG) != 200:
                         raise SetupError("an honest phone cannot register")
 
@@ -72,7 +72,7 @@ class Guesses:
         if not await self.rehearse(case, system):
             outcome.empty = "the server checks no password in this form"
             return outcome
-        budget = STRANGER_BUDGET if group == "none" else STANDING_BUDGET
+        budget = UNKNOWN_SOURCE_BUDGET if group == "none" else KNOWN_SOURCE_BUDGET
         if group == "none" and form["targets"] == "many" and form["nonce"] in ("made-up", "from-other-address"):
             budget, outcome.group = CROWD_BUDGET, "none, many accounts with unknown nonces"
         elif group == "none" and form["targets"] == "many" and form["method"] in ("REGISTER", "mixed"):
@@ -126,7 +126,7 @@ class Guesses:
         guesser.answer_unasked()
         return True
 
-    async def attack(self, guesser, budget, patience):
+    async def attack(self, guesser, budget, timeout):
         """Guesses until nothing is answered any more; returns the seconds of waiting for a drop."""
         form, accounts = guesser.form, TARGETS[guesser.form["refusal"]]
         users = {"one": accounts[:1], "four": accounts[:4], "many": accounts[:IN_USE],
@@ -136,15 +136,15 @@ class Guesses:
         while guesser.sent < MOST_GUESSES and silences < (5 if guesser.phone else 4):
             burst = {"two-at-once": 2, "three-at-once": 3}.get(form["pace"], 1)
             burst = min(burst, MOST_GUESSES - guesser.sent)
-            if patience and budget < guesser.sent + burst:
+            if timeout and budget < guesser.sent + burst:
                 left = budget - await self.server.checked(guesser.address)
                 if left > 0:
                     burst = min(burst, left)
                 else:
                     began = time.monotonic()
-                    await within(patience, lambda: self.host.drops(guesser.address))
-                    waited, patience = time.monotonic() - began, 0
-            chosen = [users[(guesser.sent + place) % len(users)] for place in range(burst)]
+                    await within(timeout, lambda: self.host.drops(guesser.address))
+                    waited, timeout = time.monotonic() - began, 0
+            chosen = [users[(guesser.sent + index) % len(users)] for index in range(burst)]
             if await guesser.guess(chosen, is_heard=not silences):
                 silences = 0
                 if could_be_forged(form | {"transport": guesser.transport}):

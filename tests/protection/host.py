@@ -55,10 +55,10 @@ class Host:
         return await self.lab.ask(self.program, *words, "--config", self.configuration)
 
     async def command(self, *words):
-        status, said = await self.ask(*words)
+        status, output = await self.ask(*words)
         if status:
-            raise SetupError(f"palisade {' '.join(words)}: {said}")
-        return said
+            raise SetupError(f"palisade {' '.join(words)}: {output}")
+        return output
 
     async def get(self, path):
         return await asyncio.to_thread(
@@ -79,8 +79,8 @@ class Host:
 
     async def rationed(self):
         """The packets that the kernel dropped because a system counts as flooded."""
-        _, said = await self.lab.ask("nft", "list", "counter", "netdev", "palisade", "strangers4")
-        return sum(map(int, re.findall(r"packets (\d+)", said)))
+        _, output = await self.lab.ask("nft", "list", "counter", "netdev", "palisade", "strangers4")
+        return sum(map(int, re.findall(r"packets (\d+)", output)))
 
     async def drops(self, address, port=None):
         """Whether the kernel's sets name the address or this port of it, at any system.
@@ -97,8 +97,8 @@ class Host:
                     self.spared = set(ELEMENT.findall(" ".join(SPARED_SET.findall(table))))
                 now = time.monotonic()
                 self.next_look = now + min(max(0.15, 4 * (now - began)), 1)
-        own = (address, str(port))
-        return own in self.dropped or ((address, "") in self.dropped and own not in self.spared)
+        source = (address, str(port))
+        return source in self.dropped or ((address, "") in self.dropped and source not in self.spared)
 
 
 async def unless_dropped(drops, line, work, seconds, grace=0):

@@ -37,8 +37,8 @@ class SetupError(Exception):
     """The test could not run, which says nothing of the product."""
 
 
-def run(*words, given=None):
-    done = subprocess.run(words, input=given, capture_output=True, text=True, check=False)
+def run(*words, stdin=None):
+    done = subprocess.run(words, input=stdin, capture_output=True, text=True, check=False)
     if done.returncode:
         raise SetupError(f"{' '.join(map(str, words))}: {done.stderr or done.stdout}")
     return done.stdout
@@ -47,13 +47,13 @@ def run(*words, given=None):
 @contextlib.contextmanager
 def inside(process):
     """Puts this thread into the network namespace of a process."""
-    with open("/proc/thread-self/ns/net") as own, open(f"/proc/{process}/ns/net") as other:
+    with open("/proc/thread-self/ns/net") as original, open(f"/proc/{process}/ns/net") as other:
         if LIBC.setns(other.fileno(), CLONE_NEWNET):
             raise SetupError(f"cannot enter the network of process {process}")
         try:
             yield
         finally:
-            LIBC.setns(own.fileno(), CLONE_NEWNET)
+            LIBC.setns(original.fileno(), CLONE_NEWNET)
 
 
 def ask_api(process, address, path, *, data, ca, seconds):
@@ -95,7 +95,7 @@ class Lab:
 
     def connect(self):
         up = "link set lo up\nlink set eth0 up\nlink set side up"
-        run("ip", "-n", self.host, "-batch", "-", given=f"""
+        run("ip", "-n", self.host, "-batch", "-", stdin=f"""
             link add eth0 type veth peer name eth0 netns {self.outside}
             link add side type veth peer name side netns {self.outside}
             {up}
@@ -105,7 +105,7 @@ class Lab:
             route add default via 198.51.100.1
             route add 172.16.0.0/16 via 192.0.2.1
         """.strip())
-        run("ip", "-n", self.outside, "-batch", "-", given=f"""
+        run("ip", "-n", self.outside, "-batch", "-", stdin=f"""
             {up}
             address add 198.51.100.1/24 dev eth0
             address add 192.0.2.1/30 dev side

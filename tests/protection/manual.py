@@ -21,14 +21,14 @@ from wire import Line
 PAGE = PROJECT / "docs/hep.md"
 BLOCK = re.compile(r"^ *```(\w*)\n(.*?)^ *```$", re.DOTALL | re.MULTILINE)
 ACCOUNTS = [str(number) for number in range(100, 112)]
-BUDGET, PATIENCE = 12, 15
+BUDGET, TIMEOUT = 12, 15
 
 
 class Trial:
-    def __init__(self, place, program):
-        self.lab, self.host = place, Host(place, program)
+    def __init__(self, index, program):
+        self.lab, self.host = index, Host(index, program)
         # Debian's modules.conf loads all modules, and its hep.conf switches the reports off.
-        self.asterisk = Asterisk(place, ACCOUNTS, modules=("res_hep", "res_hep_pjsip"))
+        self.asterisk = Asterisk(index, ACCOUNTS, modules=("res_hep", "res_hep_pjsip"))
         self.failed, self.checks, self.scanners = 0, 0, 0
 
     def check(self, what, holds, seen=""):
@@ -75,8 +75,8 @@ class Trial:
             case ["systemctl", "restart", "palisade"]:
                 await self.host.restart()
             case ["asterisk", "-rx", order]:
-                status, said = await self.lab.ask(*self.asterisk.command("-rx", order))
-                self.check(order, not status and not re.search("(?i)unable|failed|no such|error", said), said.strip())
+                status, output = await self.lab.ask(*self.asterisk.command("-rx", order))
+                self.check(order, not status and not re.search("(?i)unable|failed|no such|error", output), output.strip())
             case ["palisade", "doctor", "--config", "/etc/palisade/palisade.toml"]:
                 await self.last_step()
             case _:
@@ -84,26 +84,26 @@ class Trial:
 
     async def reports(self):
         """The line of `palisade doctor` about reports."""
-        _, said = await self.host.ask("doctor")
-        return " ".join(next((line for line in said.splitlines() if line.split()[1:2] == ["reports"]), said).split())
+        _, output = await self.host.ask("doctor")
+        return " ".join(next((line for line in output.splitlines() if line.split()[1:2] == ["reports"]), output).split())
 
     async def last_step(self):
         line = await self.reports()
         self.check("doctor warns before any report", "no report has come" in line and not line.startswith("good"), line)
-        for place, transport in enumerate(("tls", "udp", "tcp")):
-            self.check(f"a phone registers over {transport}", await self.registers(f"10.1.{place}.7", transport, place))
+        for index, transport in enumerate(("tls", "udp", "tcp")):
+            self.check(f"a phone registers over {transport}", await self.registers(f"10.1.{index}.7", transport, index))
 
         async def is_settled():
             nonlocal line
             line = await self.reports()
             return line.startswith("good")
 
-        await within(PATIENCE, is_settled, 0.3)
+        await within(TIMEOUT, is_settled, 0.3)
         self.check("doctor counts the reports", bool(re.match(r"good reports \d+ reports? received on .* ago", line)), line)
 
     async def register(self, line, account, password=None):
         work = line.register(ACCOUNTS[account], LONG, password)
-        return await unless_dropped(self.host.drops, line, work, PATIENCE, grace=0.8)
+        return await unless_dropped(self.host.drops, line, work, TIMEOUT, grace=0.8)
 
     async def registers(self, address, transport, account):
         with Line(address, SYSTEM, transport) as phone:
@@ -113,7 +113,7 @@ class Trial:
         """He takes a new port for each guess, and waits for the drop when his budget is used up."""
         for number in range(2 * BUDGET):
             if number == BUDGET:
-                await within(PATIENCE, lambda: self.host.drops(address))
+                await within(TIMEOUT, lambda: self.host.drops(address))
             with Line(address, SYSTEM, transport) as line:
                 if not await self.register(line, 3, f"wrong{number}"):
                     break
@@ -131,8 +131,8 @@ class Trial:
     async def await_host(self, transports=("tls", "udp")):
         """Waits until the host has read all reports and packets so far."""
         self.scanners += 1
-        for place, transport in enumerate(transports):
-            address = f"10.{9 + place}.{self.scanners}.7"
+        for index, transport in enumerate(transports):
+            address = f"10.{9 + index}.{self.scanners}.7"
             with Line(address, SYSTEM, transport) as line:
                 scan = line.request("OPTIONS", "100")
                 scan.headers["User-Agent"] = "friendly-scanner"
@@ -141,7 +141,7 @@ class Trial:
             async def is_listed(address=address):
                 return address in {block["address"] for block in await self.host.blocks()}
 
-            if not await within(PATIENCE, is_listed):
+            if not await within(TIMEOUT, is_listed):
                 self.check(f"a scanner over {transport} is blocked", False)
 
     async def typos(self, address):
@@ -163,8 +163,8 @@ class Trial:
         self.check("an office with tls phones keeps its address, though an adapter there fails", all(works))
 
 
-async def follow_page(place, program):
-    trial = Trial(place, program)
+async def follow_page(index, program):
+    trial = Trial(index, program)
     await trial.start()
     blocks = BLOCK.findall(PAGE.read_text().split("\n## Asterisk\n")[1].split("\n## ")[0])
     for language, text in blocks:
@@ -181,4 +181,4 @@ if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--palisade", required=True, metavar="PATH")
     options = parser.parse_args()
-    lab.main(lambda place: follow_page(place, options.palisade))
+    lab.main(lambda index: follow_page(index, options.palisade))

@@ -41,11 +41,11 @@ def home_of(case: Case) -> str:
 
 async def in_turn(phones: list[Phone], work: Callable[[Phone], Awaitable]) -> list:
     """Starts the work of each phone a moment after that of the last."""
-    async def start(place: int, phone: Phone) -> object:
-        await asyncio.sleep(place / PHONES_A_SECOND)
+    async def start(index: int, phone: Phone) -> object:
+        await asyncio.sleep(index / PHONES_A_SECOND)
         return await work(phone)
 
-    return await asyncio.gather(*(start(place, phone) for place, phone in enumerate(phones)))
+    return await asyncio.gather(*(start(index, phone) for index, phone in enumerate(phones)))
 
 
 class Office:
@@ -64,7 +64,7 @@ class Office:
         changed = {"none": 0, "one": 1, "some": min(4, (count + 1) // 2), "all": count}[self.form["changed"]]
         self.changed = registering[count - changed:]
         self.unchanged = registering[:count - changed] + calling
-        self.dead = [self.dead_line(place, name) for place, name in enumerate(names)]
+        self.dead = [self.dead_line(index, name) for index, name in enumerate(names)]
 
     def close(self) -> None:
         for task in self.tasks:
@@ -88,15 +88,15 @@ class Office:
             phones += [Phone(name, port, self.home, registers) for name in accounts[start:start + on_each_port]]
         return phones
 
-    def dead_line(self, place: int, account: str) -> Phone:
+    def dead_line(self, index: int, account: str) -> Phone:
         system = self.system(self.form["dead-at"])
         if self.form["dead-port"] == "phones":
             # From the end, so that those who only call have some.
-            port = self.phones[-1 - place % len(self.phones)].port
+            port = self.phones[-1 - index % len(self.phones)].port
         else:
             port = self.open(system, "tcp" if self.form["dead-port"] == "tcp" else "udp")
         if self.form["dead-account"] == "removed":
-            account = f"9{self.case.number:05}{place}"
+            account = f"9{self.case.number:05}{index}"
         return Phone(account, port, system, password="old", trouble=self.refusal)
 
     def reconnect(self, port: Port) -> None:
@@ -161,22 +161,22 @@ class Office:
 
     def start_dead_lines(self) -> None:
         """They go on until the office is closed."""
-        self.tasks += [asyncio.create_task(self.retry(line, place * 0.4, RETRY, float("inf")))
-                       for place, line in enumerate(self.dead)]
+        self.tasks += [asyncio.create_task(self.retry(line, index * 0.4, RETRY, float("inf")))
+                       for index, line in enumerate(self.dead)]
 
     async def fail(self, phones: list[Phone], seconds: float, password: str | None, trouble: str) -> None:
         """These phones keep trying in vain, and are then mended."""
         end, interval = time.monotonic() + seconds, max(RETRY, len(phones) / 10)
         await asyncio.gather(*(
             self.retry(dataclasses.replace(phone, password=password, trouble=trouble),
-                       interval * place / len(phones), interval, end)
-            for place, phone in enumerate(phones)))
+                       interval * index / len(phones), interval, end)
+            for index, phone in enumerate(phones)))
 
     async def be_refused(self, method: str, status: str, most_phones: int) -> None:
         """Phones from all over the office are refused again and again, each time after a right password."""
         async def insist(phone: Phone) -> None:
-            for turn in range(REFUSALS):
-                to = f"00442079460{status}" if method == "INVITE" else f"7{turn:02}{status}"
+            for attempt in range(REFUSALS):
+                to = f"00442079460{status}" if method == "INVITE" else f"7{attempt:02}{status}"
                 got = await phone.ask(method, UNANSWERED, to)
                 if not got:
                     return
@@ -186,8 +186,8 @@ class Office:
 
         if status != "none" and self.unchanged:
             last = len(self.unchanged) - 1
-            places = sorted({last * step // (most_phones - 1) for step in range(most_phones)})
-            await in_turn([self.unchanged[place] for place in places], insist)
+            indices = sorted({last * step // (most_phones - 1) for step in range(most_phones)})
+            await in_turn([self.unchanged[index] for index in indices], insist)
 
     async def cut_off(self) -> list[str]:
         """What happened to each judged phone whose next registration or call fails, on the port that it has."""

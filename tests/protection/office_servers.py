@@ -37,16 +37,16 @@ def own_system(number: int) -> str:
 
 
 def add_systems(lab: Lab, addresses: list[str]) -> None:
-    run("ip", "-n", lab.host, "-batch", "-", given="".join(f"address add {it}/32 dev eth0\n" for it in addresses))
+    run("ip", "-n", lab.host, "-batch", "-", stdin="".join(f"address add {it}/32 dev eth0\n" for it in addresses))
     run("ip", "-n", lab.outside, "route", "add", OWN_SYSTEMS, "via", SYSTEM)
-    run(*lab.on_host("nft", "-f", "-"), given=RULES)
+    run(*lab.on_host("nft", "-f", "-"), stdin=RULES)
 
 
 async def set_silent(lab: Lab, system: str, is_silent: bool) -> None:
     """The packets are lost behind Palisade, which still sees them."""
-    status, said = await lab.ask("nft", "add" if is_silent else "delete", f"element ip offices silent {{ {system} }}")
+    status, output = await lab.ask("nft", "add" if is_silent else "delete", f"element ip offices silent {{ {system} }}")
     if status:
-        raise SetupError(f"nft: {said}")
+        raise SetupError(f"nft: {output}")
 
 
 def pjsip_conf(accounts: list[str]) -> str:

@@ -26,7 +26,12 @@ from equipment import Phone
 from forgeries import SETTLING
 from forms import Case, Outcome
 from guesser import UNANSWERED
-from guesses import GATEWAY_BUDGET, MOST_GUESSES, STANDING_BUDGET, STRANGER_BUDGET
+from guesses import (
+    GATEWAY_BUDGET,
+    KNOWN_SOURCE_BUDGET,
+    MOST_GUESSES,
+    UNKNOWN_SOURCE_BUDGET,
+)
 from host import Host
 from lab import JUDGE, LONG, SECOND_SYSTEM, SYSTEM, Lab, SetupError, within
 from office import Office, accounts_needed, connections_needed, home_of
@@ -73,8 +78,8 @@ class Offices:
         self.host, self.server = host, server
         # No case lasts for four blocks.
         await host.command("settings", "set", "block_threshold", "1")
-        for place, account in enumerate(RESIDENTS):
-            with Line(f"10.250.{place}.7", (SYSTEM, SECOND_SYSTEM)[place % 2]) as phone:
+        for index, account in enumerate(RESIDENTS):
+            with Line(f"10.250.{index}.7", (SYSTEM, SECOND_SYSTEM)[index % 2]) as phone:
                 if await phone.register(account, LONG) != 200:
                     raise SetupError("an honest phone cannot register")
 
@@ -169,8 +174,8 @@ class Offices:
         form = office.form
         if form["guesser"] == "none":
             return ""
-        elsewhere = GATEWAY_BUDGET if form["targets"] == "20" else STRANGER_BUDGET
-        budget = STANDING_BUDGET if form["guesser-at"] == "home" else elsewhere
+        elsewhere = GATEWAY_BUDGET if form["targets"] == "20" else UNKNOWN_SOURCE_BUDGET
+        budget = KNOWN_SOURCE_BUDGET if form["guesser-at"] == "home" else elsewhere
         system, port = office.system(form["guesser-at"]), None
         answered, silences, began = 0, 0, time.monotonic()
         while answered < MOST_GUESSES and silences < (3 if form["guesser"] == "new-ports" else 1):

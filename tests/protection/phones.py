@@ -101,24 +101,24 @@ class Phone(Line):
         if status != 200:
             raise SetupError(f"the REGISTER of {self.account} got {status}")
 
-    def following(self, invite, method, said=None, number=2):
+    def following(self, invite, method, response=None, number=2):
         """A request with the Call-ID and the tags of an INVITE."""
         message = self.request(method, self.account)
         message.first = invite.first.replace("INVITE", method)
         message.headers |= {name: invite.headers[name] for name in ("From", "To", "Call-ID")}
         message.headers["CSeq"] = f"{number} {method}"
-        if said:
-            message.headers["To"] = said.fields["To"]
-        if method == "CANCEL" or (said and 300 <= said.status):
+        if response:
+            message.headers["To"] = response.fields["To"]
+        if method == "CANCEL" or (response and 300 <= response.status):
             message.headers["Via"] = invite.headers["Via"]
         return message
 
     async def invite(self, message, number):
-        said = await self.exchange(message, LONG)
-        if not said:
+        response = await self.exchange(message, LONG)
+        if not response:
             raise SetupError(f"the INVITE of {self.account} got no answer")
-        self.write(bytes(self.following(message, "ACK", said, number)))
-        return said
+        self.write(bytes(self.following(message, "ACK", response, number)))
+        return response
 
     async def call(self, number, expected):
         """Makes a call, which is cancelled if it only rings. Returns the BYE that ends it."""
@@ -127,23 +127,23 @@ class Phone(Line):
         challenge = (await self.invite(first, 1)).challenge()
         second = self.following(first, "INVITE")
         offer(second, self.source[0])
-        given = sip.digest(second, self.account, sip.password_of(self.account), challenge)
-        second.more.append((challenge.header, sip.credentials(given)))
+        parameters = sip.digest(second, self.account, sip.password_of(self.account), challenge)
+        second.more.append((challenge.header, sip.credentials(parameters)))
         self.rings.clear()
         answer = asyncio.ensure_future(self.invite(second, 2))
         if number == RINGS:
             await asyncio.wait_for(self.rings.wait(), LONG)
             self.write(bytes(self.following(second, "CANCEL")))
-        said = await answer
-        if said.status != expected:
-            raise SetupError(f"the call of {self.account} to {number} got {said.status}")
-        return self.following(second, "BYE", said, 3)
+        response = await answer
+        if response.status != expected:
+            raise SetupError(f"the call of {self.account} to {number} got {response.status}")
+        return self.following(second, "BYE", response, 3)
 
 
 class Trial:
-    def __init__(self, place, program, lines):
-        self.lab, self.host, self.failed = place, Host(place, program), 0
-        self.asterisk = Asterisk(place, ACCOUNTS, modules=MODULES)
+    def __init__(self, index, program, lines):
+        self.lab, self.host, self.failed = index, Host(index, program), 0
+        self.asterisk = Asterisk(index, ACCOUNTS, modules=MODULES)
         (self.asterisk.etc / "pjsip.conf").write_text(pjsip_conf())
         (self.asterisk.etc / "extensions.conf").write_text(DIALPLAN)
         self.phones = [lines.enter_context(Phone(account)) for account in ACCOUNTS]
@@ -202,15 +202,15 @@ class Trial:
         # A second contact, one that replaces another, and one over TCP that does so too.
         for account, transport in ((SHARED, "udp"), ("107", "udp"), ("108", "tcp")):
             await lines.enter_context(Phone(account, "10.2.0.1", transport)).sign_on(3600)
-        with Line("10.3.0.1", SYSTEM) as stranger:
-            await stranger.register("105", LONG, "wrong")
+        with Line("10.3.0.1", SYSTEM) as unknown_source:
+            await unknown_source.register("105", LONG, "wrong")
 
     async def make_calls(self, count):
         """Of six calls one fails, and one never sends its BYE."""
         async def caller(number):
             phone, vanishing = self.phones[20 + number], self.phones[30 + number]
-            for turn in range(number, count, AT_ONCE):
-                kind = (turn // AT_ONCE + number) % 6
+            for index in range(number, count, AT_ONCE):
+                kind = (index // AT_ONCE + number) % 6
                 if kind == 0:
                     await vanishing.call(ANSWERS, 200)
                 elif kind < 3:
@@ -258,11 +258,11 @@ class Trial:
             service.get("state"), service["phones"], service["calls"]) == ("answering", None, None))
 
 
-async def compare(place, program, calls):
+async def compare(index, program, calls):
     with contextlib.ExitStack() as lines:
         for address in CARRIERS:
             lines.enter_context(Carrier(address, SYSTEM, port=5060))
-        return await Trial(place, program, lines).run(calls, lines)
+        return await Trial(index, program, lines).run(calls, lines)
 
 
 if __name__ == "__main__":
@@ -270,4 +270,4 @@ if __name__ == "__main__":
     parser.add_argument("--palisade", required=True, metavar="PATH")
     parser.add_argument("--calls", type=int, default=1000)
     options = parser.parse_args()
-    lab.main(lambda place: compare(place, options.palisade, options.calls))
+    lab.main(lambda index: compare(index, options.palisade, options.calls))

@@ -54,10 +54,10 @@ def read_options():
 
 def choose_cases(options, forms):
     if options.form or options.around:
-        given = [forms.read(words) for words in options.form or [""]]
+        requested = [forms.read(words) for words in options.form or [""]]
         if options.around:
-            given = [other for form in given for other in forms.around(form)]
-        return [Case(number, form) for number, form in enumerate(given)]
+            requested = [other for form in requested for other in forms.around(form)]
+        return [Case(number, form) for number, form in enumerate(requested)]
     numbers = range(options.cases) if options.case is None else [options.case]
     return [Case(number, forms.draw(options.seed, number)) for number in numbers]
 
@@ -93,13 +93,13 @@ def report(options, forms, cases, outcomes):
     return 1 if failed or is_hollow else 0
 
 
-async def search(place, options, forms, cases):
+async def search(index, options, forms, cases):
     kind = KINDS[options.kind](cases, options)
-    host = Host(place, options.palisade)
+    host = Host(index, options.palisade)
     if isinstance(kind, Offices):
-        server = kind.make_server(place)
+        server = kind.make_server(index)
     else:
-        server = SERVERS[options.server](place, kind.accounts, kind.partners)
+        server = SERVERS[options.server](index, kind.accounts, kind.partners)
 
     async def start_host():
         await host.start()
@@ -127,4 +127,4 @@ if __name__ == "__main__":
     # A guesser keeps each UDP port that he has used, so that it is not drawn again.
     most_files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
-    lab.main(lambda place: search(place, *chosen))
+    lab.main(lambda index: search(index, *chosen))

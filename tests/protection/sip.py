@@ -69,15 +69,15 @@ def digest(message, user, password, challenge, count=1, uri=None):
         return hashlib.md5(":".join(parts).encode()).hexdigest()
 
     method, target, _ = message.first.split()
-    given = {"username": user, "realm": challenge.realm, "nonce": challenge.nonce, "uri": uri or target}
+    parameters = {"username": user, "realm": challenge.realm, "nonce": challenge.nonce, "uri": uri or target}
     counted = {"nc": f"{count:08x}", "cnonce": token(), "qop": "auth"} if challenge.has_qop else {}
     secret = md5(user, challenge.realm, password)
-    given["response"] = md5(secret, challenge.nonce, *counted.values(), md5(method, given["uri"]))
-    return given | {"algorithm": "MD5"} | counted
+    parameters["response"] = md5(secret, challenge.nonce, *counted.values(), md5(method, parameters["uri"]))
+    return parameters | {"algorithm": "MD5"} | counted
 
 
-def credentials(given, bare=UNQUOTED, comma=", ", equals="="):
-    pairs = (name + equals + (value if name.lower() in bare else f'"{value}"') for name, value in given.items())
+def credentials(parameters, bare=UNQUOTED, comma=", ", equals="="):
+    pairs = (name + equals + (value if name.lower() in bare else f'"{value}"') for name, value in parameters.items())
     return "Digest " + comma.join(pairs)
 
 
@@ -93,9 +93,9 @@ class Received:
 
     def challenge(self):
         for asks, header in (("WWW", "Authorization"), ("Proxy", "Proxy-Authorization")):
-            given = dict(re.findall(r'(\w+)="([^"]*)"', self.fields.get(f"{asks}-Authenticate", "")))
-            if "nonce" in given:
-                return Challenge(given["realm"], given["nonce"], header, "qop" in given)
+            parameters = dict(re.findall(r'(\w+)="([^"]*)"', self.fields.get(f"{asks}-Authenticate", "")))
+            if "nonce" in parameters:
+                return Challenge(parameters["realm"], parameters["nonce"], header, "qop" in parameters)
         return None
 
     def refuses(self):

@@ -35,9 +35,9 @@ def send_raw(source, system, data, shape="whole"):
     options = b"\1\1\1\0" if shape == "ip-options" else b""
     addresses = socket.inet_aton(source[0]) + socket.inet_aton(system)
     for number, start, piece in arrange(pieces, shape):
-        place = start // 8 | (0x2000 if start + len(piece) < len(datagram) else 0)
+        flags_and_offset = start // 8 | (0x2000 if start + len(piece) < len(datagram) else 0)
         # The kernel fills in the length and the checksum.
-        header = struct.pack("!BBHHHBBH", 0x45 + len(options) // 4, 0, 0, number, place, 64, 17, 0)
+        header = struct.pack("!BBHHHBBH", 0x45 + len(options) // 4, 0, 0, number, flags_and_offset, 64, 17, 0)
         raw_socket().sendto(header + addresses + options + piece, (system, 0))
 
 
@@ -148,9 +148,9 @@ class Line(asyncio.Protocol):
         """The answer to a request, or None. Over UDP the request is repeated, as a phone does."""
         async def answer():
             while True:
-                said = await self.answers.get()
-                if all(said.fields.get(name) == message.headers[name] for name in ("Call-ID", "CSeq")):
-                    return said
+                response = await self.answers.get()
+                if all(response.fields.get(name) == message.headers[name] for name in ("Call-ID", "CSeq")):
+                    return response
 
         with contextlib.suppress(OSError):
             async with asyncio.timeout(seconds):
@@ -166,9 +166,9 @@ class Line(asyncio.Protocol):
         second.headers |= {name: first.headers[name] for name in ("From", "Call-ID")} | {"CSeq": "2 REGISTER"}
         change(first)
         change(second)
-        said = await self.exchange(first, seconds)
-        if challenge := said and said.challenge():
-            given = sip.digest(second, user, password or sip.password_of(user), challenge)
-            second.more.append((challenge.header, sip.credentials(given)))
-            said = await self.exchange(second, seconds)
-        return said.status if said else 0
+        response = await self.exchange(first, seconds)
+        if challenge := response and response.challenge():
+            parameters = sip.digest(second, user, password or sip.password_of(user), challenge)
+            second.more.append((challenge.header, sip.credentials(parameters)))
+            response = await self.exchange(second, seconds)
+        return response.status if response else 0

@@ -25,9 +25,9 @@ class InCheckout(unittest.TestCase):
         (self.root / file).write_text(text)
 
     def git(self, *words: str) -> str:
-        own = {"GIT_CONFIG_GLOBAL": os.devnull, "GIT_COMMITTER_DATE": "2027-01-02T03:04:05+01:00"}
+        overrides = {"GIT_CONFIG_GLOBAL": os.devnull, "GIT_COMMITTER_DATE": "2027-01-02T03:04:05+01:00"}
         command = ["git", "-c", "user.name=test", "-c", "user.email=test@example.net", *words]
-        return subprocess.run(command, cwd=self.root, env=os.environ | own, check=True, stdout=subprocess.PIPE, text=True).stdout
+        return subprocess.run(command, cwd=self.root, env=os.environ | overrides, check=True, stdout=subprocess.PIPE, text=True).stdout
 
     def commit(self) -> str:
         """Commits all files, and returns the short name of the commit."""

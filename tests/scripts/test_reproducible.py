@@ -68,7 +68,7 @@ class Reproducible(InCheckout):
     def test_a_plain_build_is_refused(self) -> None:
         home = self.cargo_home(self.folder / "home", "one")
         self.call(*BUILD, CARGO_HOME=home)
-        said = self.call(SCRIPT, "check", PROGRAM, code=1, CARGO_HOME=home)
-        self.assertIn(f"holds the path {self.root} ", said)
-        self.assertIn(f"holds the path {home}/registry ", said)
+        output = self.call(SCRIPT, "check", PROGRAM, code=1, CARGO_HOME=home)
+        self.assertIn(f"holds the path {self.root} ", output)
+        self.assertIn(f"holds the path {home}/registry ", output)
         self.assertIn("cannot read", self.call(SCRIPT, "check", "missing", code=2))

@@ -22,8 +22,8 @@ def rows(command: str) -> list[dict[str, Any]]:
 
 def first_process(server: str) -> str:
     """An expression of the shell for the id of a server's first process."""
-    (vps,) = (vps for vps in rows("server list") if vps["name"] == server)
-    return f"$(pgrep --oldest --parent $(cat {ENGINES}/servers/{vps['id']}/pid))"
+    (row,) = (row for row in rows("server list") if row["name"] == server)
+    return f"$(pgrep --oldest --parent $(cat {ENGINES}/servers/{row['id']}/pid))"
 
 
 def inside(server: str, script: str) -> str:
@@ -58,8 +58,8 @@ def install(program: Path) -> None:
     """)
     wait_for("palisade network add LAN 10.1.0.0/24")
     sh(f"zpool create -m none tank {disk('tank')}")
-    for store, (own, vault) in POOLS.items():
-        sh(f"palisade storage init --name {store} {own}; palisade storage init --name {store}-vault {vault}")
+    for store, (pool, vault) in POOLS.items():
+        sh(f"palisade storage init --name {store} {pool}; palisade storage init --name {store}-vault {vault}")
 
 
 def back_up(store: str) -> str:

@@ -30,9 +30,9 @@ def answer(host: Machine, command: str) -> Any:
 
 
 def expect_refusal(host: Machine, command: str, words: str) -> None:
-    code, said = host.attempt(f"palisade {command}")
-    if code == 0 or words not in said:
-        raise Failure(f"palisade {command} is not refused with {words!r}: {said}")
+    code, output = host.attempt(f"palisade {command}")
+    if code == 0 or words not in output:
+        raise Failure(f"palisade {command} is not refused with {words!r}: {output}")
 
 
 def inside(host: Machine, server: str, script: str) -> str:
@@ -133,8 +133,8 @@ def processor(hosts: list[Machine]) -> None:
     host.sh("palisade server set vm --cpu-model x86-64-v3")
     for server in ("vm", "box"):
         host.wait_for(f"palisade server copy {server}", BOOT)
-    fates = {own["name"]: own for own in answer(host, "readiness")["hosts"][0]["servers"]}
-    expect("the forecast", (fates["vm"]["fate"], fates["vm"]["to"]["name"], fates["box"]["fate"]), ("fails_over", "host2", "fails_over"))
+    outcomes = {server["name"]: server for server in answer(host, "readiness")["hosts"][0]["servers"]}
+    expect("the forecast", (outcomes["vm"]["fate"], outcomes["vm"]["to"]["name"], outcomes["box"]["fate"]), ("fails_over", "host2", "fails_over"))
 
 
 def failover(hosts: list[Machine]) -> None:
@@ -157,8 +157,8 @@ def failover(hosts: list[Machine]) -> None:
 
 def stop(hosts: list[Machine]) -> None:
     expect("a graceful stop", "has stopped gracefully" in hosts[1].sh("palisade server stop vm"), True)
-    for own in hosts:
-        expect(f"failed units of {own.name}", own.sh("systemctl --failed --no-legend"), "")
+    for host in hosts:
+        expect(f"failed units of {host.name}", host.sh("systemctl --failed --no-legend"), "")
 
 
 STEPS = {step.__name__: step for step in (cluster, check, limits, start, snapshot, live_move, processor, failover, stop)}
@@ -172,21 +172,21 @@ def main() -> int:
     parser.add_argument("--attach", nargs="+", choices=STEPS, metavar="STEP", help="run these steps on the hosts that --keep keeps")
     parser.add_argument("--sh", nargs=2, metavar=("HOST", "SCRIPT"), help="only run this on a host that runs, such as host1")
     parser.add_argument("--in-namespace", action="store_true", help=argparse.SUPPRESS)
-    given = parser.parse_args()
-    work = machine.SOURCE / "target/test-kvm" / given.suite
-    if given.sh:
-        code, output = Machine(given.sh[0], work / given.sh[0]).attempt(given.sh[1], way="visitor")
+    arguments = parser.parse_args()
+    work = machine.SOURCE / "target/test-kvm" / arguments.suite
+    if arguments.sh:
+        code, output = Machine(arguments.sh[0], work / arguments.sh[0]).attempt(arguments.sh[1], way="visitor")
         print(output, end="")
         return code
-    if not given.in_namespace:
-        subprocess.run([machine.HERE / "build.sh", machine.BUILT, given.suite], check=True)
-        enter = ["nsenter", "--net", "--target", (work / "router.pid").read_text()] if given.attach else ["unshare", "--net"]
+    if not arguments.in_namespace:
+        subprocess.run([machine.HERE / "build.sh", machine.BUILT, arguments.suite], check=True)
+        enter = ["nsenter", "--net", "--target", (work / "router.pid").read_text()] if arguments.attach else ["unshare", "--net"]
         os.execvp(enter[0], [*enter, sys.executable, "-B", *sys.argv, "--in-namespace"])
-    print(f"{given.suite}: the hosts run {'with nested KVM' if kvm_hosts.has_nested_kvm() else 'on an emulated processor'}", flush=True)
+    print(f"{arguments.suite}: the hosts run {'with nested KVM' if kvm_hosts.has_nested_kvm() else 'on an emulated processor'}", flush=True)
     hosts = [Machine(f"host{number}", work / f"host{number}") for number in (1, 2, 3)]
-    with nullcontext() if given.attach else kvm_hosts.booted(hosts, given.suite, given.palisade.resolve(), work):
-        has_passed = all(hosts[0].has_passed(name, partial(STEPS[name], hosts)) for name in given.attach or STEPS)
-        if given.keep:
+    with nullcontext() if arguments.attach else kvm_hosts.booted(hosts, arguments.suite, arguments.palisade.resolve(), work):
+        has_passed = all(hosts[0].has_passed(name, partial(STEPS[name], hosts)) for name in arguments.attach or STEPS)
+        if arguments.keep:
             print("the hosts run on; use --attach or --sh, and end them with Ctrl-C", flush=True)
             signal.pause()
     return 0 if has_passed else 1

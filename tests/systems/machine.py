@@ -16,7 +16,7 @@ HERE = Path(__file__).resolve().parent
 SOURCE = HERE.parent.parent
 BUILT = SOURCE / "target/tools/systems"
 # Longest wait for anything, in seconds: far more than a loaded machine needs.
-PATIENCE = 3600
+TIMEOUT = 3600
 # What only costs time under emulation.
 MASKED = ["timers.target", "getty.target", "lxc-net.service", "systemd-firstboot.service", "ldconfig.service"]
 MASKED += ["lxc.service", "systemd-logind.service", "systemd-journal-catalog-update.service"]
@@ -101,14 +101,14 @@ class Machine:
                 print(f"the machine's kernel has panicked; see {console}", flush=True)
                 qemu.kill()
 
-    def attempt(self, script: str, patience: float = PATIENCE, way: str = "agent") -> tuple[int, str]:
+    def attempt(self, script: str, timeout: float = TIMEOUT, way: str = "agent") -> tuple[int, str]:
         """Runs a script of bash as root, and returns its exit code and both outputs.
 
         The way `visitor` is free while a step runs.
         """
         token = secrets.token_hex(8).encode()
         with socket.socket(socket.AF_UNIX) as port:
-            port.settimeout(patience)
+            port.settimeout(timeout)
             # The whole path may be too long for a socket's address.
             folder = os.open(self.work, os.O_PATH)
             try:
@@ -129,15 +129,15 @@ class Machine:
             raise Failure(f"{script}\nended on {self.name} with exit code {code}:\n{output}")
         return output.strip()
 
-    def wait_for(self, condition: str, seconds: int = PATIENCE // 4) -> None:
+    def wait_for(self, condition: str, seconds: int = TIMEOUT // 4) -> None:
         """Repeats a script until it succeeds, for at most so long by the machine's clock."""
         self.sh(f"until {condition}; do [ $SECONDS -lt {seconds} ]; sleep 1; done")
 
     def wait_for_boot(self, other_than: str = "") -> None:
         """Lines that are sent before the agent reads are lost, so this asks again and again."""
-        for _ in range(PATIENCE // 20):
+        for _ in range(TIMEOUT // 20):
             try:
-                code, boot = self.attempt("cat /proc/sys/kernel/random/boot_id", patience=5)
+                code, boot = self.attempt("cat /proc/sys/kernel/random/boot_id", timeout=5)
                 if code == 0 and boot.strip() != other_than:
                     return
             except OSError:

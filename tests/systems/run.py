@@ -49,32 +49,32 @@ def check_system() -> None:
 
 
 def main() -> int:
-    given = options()
-    if given.sh:
-        code, output = debian13.attempt(given.sh, way="visitor")
+    arguments = options()
+    if arguments.sh:
+        code, output = debian13.attempt(arguments.sh, way="visitor")
         print(output, end="")
         return code
     steps: dict[str, Callable[[], None]] = {
-        "stores": lambda: suites.engines("stores", given.only),
-        "conformance": lambda: suites.engines("conformance", given.only),
-        "telephone": lambda: suites.telephone(given.palisade, given.guest, given.hosts, given.only),
-        "guest": lambda: host.guest(given.palisade, given.guest),
+        "stores": lambda: suites.engines("stores", arguments.only),
+        "conformance": lambda: suites.engines("conformance", arguments.only),
+        "telephone": lambda: suites.telephone(arguments.palisade, arguments.guest, arguments.hosts, arguments.only),
+        "guest": lambda: host.guest(arguments.palisade, arguments.guest),
         "priorities": host.priorities,
         "reboot": host.reboot,
     }
-    for name in set(given.steps) - set(steps):
+    for name in set(arguments.steps) - set(steps):
         sys.exit(f"'{name}' is not a step; use {', '.join(steps)}")
-    for name in {"priorities", "reboot"} & set(given.steps):
-        if "guest" not in given.steps and not given.attach:
+    for name in {"priorities", "reboot"} & set(arguments.steps):
+        if "guest" not in arguments.steps and not arguments.attach:
             sys.exit(f"the step {name} needs the host of the step guest; name both")
     subprocess.run([machine.HERE / "build.sh", machine.BUILT], check=True)
     # Three hosts and a working telephone system fill one emulated processor. But with two, QEMU 7.2 can crash
     # a kernel that patches its own code, so no other step gets them.
-    processors = 2 if "telephone" in given.steps else 1
-    with nullcontext() if given.attach else debian13.booted(processors):
+    processors = 2 if "telephone" in arguments.steps else 1
+    with nullcontext() if arguments.attach else debian13.booted(processors):
         results = [debian13.MACHINE.has_passed("system", check_system)]
-        results += [debian13.MACHINE.has_passed(name, step) for name, step in steps.items() if name in given.steps]
-        if given.keep:
+        results += [debian13.MACHINE.has_passed(name, step) for name, step in steps.items() if name in arguments.steps]
+        if arguments.keep:
             print("the machine runs on; use --attach or --sh, and end it with Ctrl-C", flush=True)
             signal.pause()
     return 0 if all(results) else 1

@@ -5,7 +5,7 @@ import time
 from pathlib import Path
 
 from debian13 import attempt, send, sh
-from machine import PATIENCE, SOURCE, Failure, run
+from machine import SOURCE, TIMEOUT, Failure, run
 
 # Tests with these words say nothing about this system: they run QEMU or restic, download, or judge the speed of a link.
 ELSEWHERE = ("machines::", "a_machine_", "disks::", "virtualization::", "qemu", "qcow2", "bitmaps::", "cloud_images::", "migration::",
@@ -53,7 +53,7 @@ def run_tests(program: str, only: list[str], settings: str) -> None:
     failed = []
     for name in chosen:
         start = time.monotonic()
-        command = f"{settings} timeout {PATIENCE - 60} {program} --exact {name} --include-ignored --nocapture"
+        command = f"{settings} timeout {TIMEOUT - 60} {program} --exact {name} --include-ignored --nocapture"
         code, output = attempt(ALONE + command)
         has_passed = code == 0 and "ok. 1 passed" in output and "NOT RUN" not in output
         print(f"{'ok' if has_passed else 'FAILED':6} {time.monotonic() - start:4.0f} s  {name}", flush=True)

@@ -73,8 +73,8 @@ class Mailboxes:
         return "250 OK"
 
 
-def authenticate(_server, _session, _envelope, _mechanism, given):
-    return AuthResult(success=(given.login, given.password) == (b"pbx", PASSWORD.encode()), handled=False)
+def authenticate(_server, _session, _envelope, _mechanism, login):
+    return AuthResult(success=(login.login, login.password) == (b"pbx", PASSWORD.encode()), handled=False)
 
 
 async def main():

@@ -49,7 +49,7 @@ class Disks:
 
     def alerts(self) -> dict[str, str]:
         found = map(json.loads, self.first.sh("palisade alerts --format jsonl").splitlines())
-        return {own["kind"]: f"{own['text']}; {own['remedy']}" for own in found if own["kind"].startswith("pool-") and not own["ended_at"]}
+        return {disk["kind"]: f"{disk['text']}; {disk['remedy']}" for disk in found if disk["kind"].startswith("pool-") and not disk["ended_at"]}
 
     def states(self) -> list[str]:
         return [host["status"] for host in json.loads(self.first.sh("palisade cluster status --format json"))["hosts"]]

@@ -10,7 +10,7 @@ from contextlib import ExitStack
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "package"))
-from machines import PATIENCE, Machine, Namespace, Switch, run, wait
+from machines import TIMEOUT, Machine, Namespace, Switch, run, wait
 from run import SOURCE, WORK, has, root_of
 
 __all__ = ["SOURCE", "WORK", "Namespace", "has", "root_of", "run", "wait"]
@@ -131,7 +131,7 @@ class Terminal:
     def next_question(self) -> str | None:
         """None at the command's end."""
         while not (asked := QUESTION.search(self.screen[self.answered :][-500:])):
-            assert select.select([self.process.stdout], [], [], PATIENCE)[0], f"it hangs:\n{self.screen}"
+            assert select.select([self.process.stdout], [], [], TIMEOUT)[0], f"it hangs:\n{self.screen}"
             if not (more := self.process.stdout.read(1 << 16)):
                 return None
             self.screen += more.decode(errors="replace").replace("\r", "")

@@ -69,16 +69,16 @@ class Mirror(http.server.BaseHTTPRequestHandler):
 
 class Services:
     def __init__(self, lab: Lab) -> None:
-        self.folder, place = lab.folder / "services", lab.switch.plug(SERVICES)
+        self.folder, namespace = lab.folder / "services", lab.switch.plug(SERVICES)
         for folder in (self.folder / "backups", WORK / "mirror"):
             folder.mkdir(parents=True, exist_ok=True)
         both = self.certify()
         smtp = [SOURCE / "target/tools/aiosmtpd/bin/python", "-B", SOURCE / "tests/tools/smtp_server.py", self.folder, PASSWORD, SERVICES, 587]
-        assert lab.start(place, *smtp, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL).stdout.readline()
+        assert lab.start(namespace, *smtp, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL).stdout.readline()
         rest = f"rclone serve restic --config= --addr {SERVICES}:443 --user pbx --pass {PASSWORD}".split()
-        lab.start(place, *rest, "--cert", both, "--key", both, self.folder / "backups", stderr=subprocess.DEVNULL)
+        lab.start(namespace, *rest, "--cert", both, "--key", both, self.folder / "backups", stderr=subprocess.DEVNULL)
         Mirror.archives = tuple(set(run(["apt-get", "indextargets", "--format", "$(REPO_URI)", "Origin: Debian"]).split()))
-        mirror = made_in(place, lambda: socketserver.ThreadingTCPServer((SERVICES, 3142), Mirror))
+        mirror = made_in(namespace, lambda: socketserver.ThreadingTCPServer((SERVICES, 3142), Mirror))
         mirror.daemon_threads = True
         threading.Thread(target=mirror.serve_forever, daemon=True).start()
         lab.cleanup.callback(mirror.server_close)
@@ -127,7 +127,7 @@ class Phone:
         modules = "module g711.so\n" + "".join(f"module_app {name}.so\n" for name in ("account", "menu", "ctrl_tcp"))
         listen = f"sip_listen {OFFICE}:{port}\nnet_interface {OFFICE}\nctrl_tcp_listen {OFFICE}:{port + 5}\ncall_max_calls 64\n"
         (folder / "config").write_text(f"{listen}module_path /usr/lib/baresip/modules\n{modules}")
-        self.log, self.heard, self.control = folder / "log", "", made_in(lab.office, socket.socket)
+        self.log, self.received, self.control = folder / "log", "", made_in(lab.office, socket.socket)
         lab.cleanup.callback(self.control.close)
         with self.log.open("w") as log:
             lab.start(lab.office, "baresip", "-4", "-f", folder, stdin=subprocess.PIPE, stdout=log, stderr=log)
@@ -142,9 +142,9 @@ class Phone:
         """How often it has rung, once it has had no news for a second."""
         self.control.settimeout(1)
         with contextlib.suppress(TimeoutError):
-            while news := self.control.recv(1 << 16):
-                self.heard += news.decode()
-        return self.heard.count("CALL_INCOMING")
+            while data := self.control.recv(1 << 16):
+                self.received += data.decode()
+        return self.received.count("CALL_INCOMING")
 
     def call(self, number: str, other: "Phone") -> None:
         """Dials until the other phone rings."""

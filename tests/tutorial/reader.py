@@ -39,8 +39,8 @@ def script_to_install(few: str) -> str:
 
 
 class Reader:
-    def __init__(self, lab: Lab, services: Services, hosts: list[Host], takes_pictures: bool) -> None:
-        self.lab, self.services, self.hosts, self.takes_pictures = lab, services, hosts, takes_pictures
+    def __init__(self, lab: Lab, services: Services, hosts: list[Host], takes_screenshots: bool) -> None:
+        self.lab, self.services, self.hosts, self.takes_screenshots = lab, services, hosts, takes_screenshots
         self.commands, self.answers, self.clicks = Counter[str](), Counter[str](), 0
         self.owner = answers(section(2))["Your e-mail address"]
 
@@ -62,8 +62,8 @@ class Reader:
         return answer.get("value", "")
 
     def look(self, text: str) -> None:
-        for picture in re.findall(r"!\[.*\]\((.*)\)", text) if self.takes_pictures else []:
-            self.browse("picture", str(SOURCE / "docs" / picture))
+        for screenshot in re.findall(r"!\[.*\]\((.*)\)", text) if self.takes_screenshots else []:
+            self.browse("picture", str(SOURCE / "docs" / screenshot))
 
     def follow(self, sentence: str) -> int:
         """Returns its clicks. A field takes one, and a list two."""

@@ -100,12 +100,12 @@ class Phone:
         self.call_id = secrets.token_hex(12)
         challenge = self.transact(method, uri, to, body=body)
         assert status_of(challenge) in (401, 407), f"no password was asked for: {challenge}"
-        given = dict(re.findall(r'(\w+)="([^"]*)"', header(challenge, "(?:WWW|Proxy)-Authenticate")))
-        secret, nonce = md5(self.number, given["realm"], self.password), given["nonce"]
+        parameters = dict(re.findall(r'(\w+)="([^"]*)"', header(challenge, "(?:WWW|Proxy)-Authenticate")))
+        secret, nonce = md5(self.number, parameters["realm"], self.password), parameters["nonce"]
         answer = md5(secret, nonce, "00000001", "c1", "auth", md5(method, uri))
         name = "Authorization" if status_of(challenge) == 401 else "Proxy-Authorization"
         credentials = (
-            f'{name}: Digest username="{self.number}", realm="{given["realm"]}", nonce="{nonce}", '
+            f'{name}: Digest username="{self.number}", realm="{parameters["realm"]}", nonce="{nonce}", '
             f'uri="{uri}", response="{answer}", cnonce="c1", qop=auth, nc=00000001'
         )
         return self.transact(method, uri, to, [credentials], body)
@@ -121,16 +121,16 @@ class Phone:
     def speak(self, message, is_enough):
         """Sends audio to the address in the message's SDP, and returns the audio that arrives."""
         peer = re.findall(r"c=IN IP. (\S+)", message)[-1], int(re.search(r"m=audio (\d+)", message)[1])
-        heard = []
+        received = []
         for sent in range(int(DEADLINE / PACKET_SECONDS)):
             self.rtp.sendto(struct.pack("!BBHII", 0x80, 0, sent, sent * 160, 7) + VOICE, peer)
             # Nothing is watched here: the wait keeps the pace of real audio.
             select.select([], [], [], PACKET_SECONDS)
             while select.select([self.rtp], [], [], 0)[0]:
-                heard.append(self.rtp.recv(2048)[12:])
-            if is_enough(sent, heard):
+                received.append(self.rtp.recv(2048)[12:])
+            if is_enough(sent, received):
                 break
-        return heard
+        return received
 
     def call(self, dialled, is_enough):
         uri = f"sip:{dialled}" if "@" in dialled else f"sip:{dialled}@{self.domain}"
@@ -141,9 +141,9 @@ class Phone:
         recorded = re.findall("<.*?>", ",".join(headers(answer, "Record-Route")))
         routes = [f"Route: {route}" for route in reversed(recorded)]
         self.send(self.request("ACK", target, to, secrets.token_hex(8), routes))
-        heard = self.speak(answer, is_enough)
+        received = self.speak(answer, is_enough)
         ended = status_of(self.transact("BYE", target, to, routes))
-        return f"200 {'voice' if VOICE in heard else 'other audio' if heard else 'silence'} {ended}"
+        return f"200 {'voice' if VOICE in received else 'other audio' if received else 'silence'} {ended}"
 
     def accept(self, request, body=""):
         copied = [f"{name}: {it}" for name in ("Via", "Record-Route", "From", "Call-ID", "CSeq") for it in headers(request, name)]
@@ -155,13 +155,13 @@ class Phone:
         self.accept(invite, self.sdp())
         self.receive(lambda it: it.startswith("ACK"))
         # The callee speaks for longer than the caller listens.
-        heard = self.speak(invite, lambda sent, heard: VOICE in heard and sent >= 100)
+        received = self.speak(invite, lambda sent, received: VOICE in received and sent >= 100)
         self.accept(self.receive(lambda it: it.startswith("BYE")))
-        return "voice" if VOICE in heard else "silence"
+        return "voice" if VOICE in received else "silence"
 
 
-def has_heard_voice(_, heard):
-    return heard.count(VOICE) >= 5
+def has_heard_voice(_, received):
+    return received.count(VOICE) >= 5
 
 
 def main(server, transport, command, number, password, *rest):
@@ -171,7 +171,7 @@ def main(server, transport, command, number, password, *rest):
     if command == "call":
         return phone.call(rest[0], has_heard_voice)
     if command == "record":
-        return phone.call(rest[0], lambda sent, heard: heard and sent >= 150)
+        return phone.call(rest[0], lambda sent, received: received and sent >= 150)
     callee = Phone(server, "udp", *rest)
     assert callee.register() == 200
     with ThreadPoolExecutor() as threads:
