@@ -32,8 +32,8 @@ pub(super) fn check(core: &Core, from: HostId, message: &Message) -> Result<(), 
     }
     match message.msg_type {
         MessageType::MsgAppend => well_formed(has_term(message) && entries_hang_together(message)),
-        // Another host's raft forwards it in the name of the original sender, which the leader
-        // would reject as forged. The sender repeats its question.
+        // A follower's raft would forward the read request in the name of the original sender,
+        // which the leader would reject as forged. The sender retries a dropped request.
         MessageType::MsgReadIndex => {
             well_formed(message.entries.len() == 1)?;
             core.leads().then_some(()).ok_or(Inadmissible::NotLeader)
@@ -43,8 +43,8 @@ pub(super) fn check(core: &Core, from: HostId, message: &Message) -> Result<(), 
             well_formed(has_term(message))?;
             core.progress.entries_durable().then_some(()).ok_or(Inadmissible::NotDurable)
         }
-        // The same holds for a request to take over leadership. Raft also searches entries that are
-        // not durable for membership changes.
+        // A request to take over leadership also needs a durable log. Besides, raft would search
+        // entries that are not durable for membership changes.
         MessageType::MsgTimeoutNow => {
             well_formed(has_term(message))?;
             core.progress.entries_durable().then_some(()).ok_or(Inadmissible::NotDurable)
@@ -56,7 +56,8 @@ pub(super) fn check(core: &Core, from: HostId, message: &Message) -> Result<(), 
         | MessageType::MsgHeartbeatResponse
         | MessageType::MsgReadIndexResp
         | MessageType::MsgRequestPreVote => well_formed(has_term(message)),
-        // Local to a host, or forwarded, which hosts do on another layer.
+        // These messages are local to a host, or are proposals, which hosts forward on another
+        // layer.
         MessageType::MsgHup
         | MessageType::MsgBeat
         | MessageType::MsgPropose

@@ -111,14 +111,15 @@ impl Core {
         }
     }
 
-    /// A chapter that was sealed before this host joined does not list it, and raft rejects a
-    /// snapshot without its receiver. Added as a learner, it changes no majority, and the entry
-    /// that really adds it comes after the snapshot.
+    /// Adds this host to the snapshot's members as a learner, if it is missing. A chapter that was
+    /// sealed before this host joined does not list it, and raft rejects a snapshot without its
+    /// receiver. A learner changes no majority, and the entry that really adds this host comes
+    /// after the snapshot.
     fn take_part_in(&self, message: &mut Message) {
-        let own = self.host.get();
+        let this_host = self.host.get();
         let members = message.mut_snapshot().mut_metadata().mut_conf_state();
-        if !members.voters.contains(&own) && !members.learners.contains(&own) {
-            members.learners.push(own);
+        if !members.voters.contains(&this_host) && !members.learners.contains(&this_host) {
+            members.learners.push(this_host);
             members.learners.sort_unstable();
         }
     }

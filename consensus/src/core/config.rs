@@ -10,7 +10,6 @@ use super::snapshot::SnapshotPoint;
 /// peer frame.
 pub const MAX_PROPOSAL_BYTES: usize = 2 << 20;
 
-/// Settings of a core.
 #[derive(Debug, Clone)]
 pub struct CoreConfig {
     pub host: HostId,
@@ -19,7 +18,7 @@ pub struct CoreConfig {
     pub election_ticks: usize,
     /// Ticks between two heartbeats of a leader.
     pub heartbeat_ticks: usize,
-    /// Limit of uncommitted bytes from which on proposals are refused as busy.
+    /// Proposals are refused as busy once this many bytes are uncommitted.
     pub max_uncommitted_bytes: usize,
     /// Memory for durable entries, so that followers and projections with a small lag need no disk
     /// reads.
@@ -52,7 +51,7 @@ impl CoreConfig {
             max_inflight_msgs: 256,
             pre_vote: true,
             check_quorum: true,
-            // The alternative relies on clocks.
+            // The alternative, lease-based reads, relies on clocks.
             read_only_option: ReadOnlyOption::Safe,
             skip_bcast_commit: false,
             batch_append: true,
@@ -129,17 +128,16 @@ pub enum CoreError {
     /// Acknowledged entries are missing.
     #[error("entries up to {commit} were committed, but the log only has those after {base} up to {last}")]
     CommitOutsideLog {
-        /// The commit index it holds.
+        /// The commit index in the log's hard state.
         commit: LogIndex,
-        /// The position before its first entry.
+        /// The position before the log's first entry.
         base: LogIndex,
-        /// Its last entry.
+        /// The log's last entry.
         last: LogIndex,
     },
     /// Raft refused the settings or the state.
     #[error("start raft")]
     Start {
-        /// The cause.
         source: raft::Error,
     },
     /// Committed entries could not be read back.
@@ -147,9 +145,8 @@ pub enum CoreError {
     Read {
         /// The first entry wanted.
         from: LogIndex,
-        /// One past the last.
+        /// One past the last entry wanted.
         until: LogIndex,
-        /// The cause.
         source: ReadError,
     },
 }
@@ -162,7 +159,7 @@ mod tests {
     fn raft_has_safe_settings_instead_of_its_defaults() {
         let config = CoreConfig::new(HostId::new(1)).to_raft(LogIndex::new(7));
         // The defaults are one entry for each message, and no limits for uncommitted entries and
-        // for committed ones in one turn.
+        // for committed ones in one iteration.
         assert_eq!((config.max_size_per_msg, config.max_inflight_msgs), (256 << 10, 256));
         assert_eq!((config.max_uncommitted_size, config.max_committed_size_per_ready), (64 << 20, 4 << 20));
         // Off by default.

@@ -20,7 +20,8 @@ impl Drain for TracingDrain {
         macro_rules! forward {
             ($level:ident) => {
                 if tracing::enabled!(target: "raft", tracing::Level::$level) {
-                    let (message, fields) = (record.msg(), Fields::collect(record, context).0);
+                    let message = record.msg();
+                        let fields = Fields::collect(record, context).0;
                     tracing::event!(target: "raft", tracing::Level::$level, fields, "{message}");
                 }
             };

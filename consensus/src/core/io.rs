@@ -18,7 +18,6 @@ impl Ticket {
         Self(value)
     }
 
-    /// The number.
     pub const fn get(self) -> u64 {
         self.0
     }
@@ -27,7 +26,6 @@ impl Ticket {
 /// An entry to be appended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Proposal {
-    /// The caller's id for it.
     pub ticket: Ticket,
     /// The entry: opaque, not empty, at most [`MAX_PROPOSAL_BYTES`](super::MAX_PROPOSAL_BYTES).
     pub data: Bytes,
@@ -50,12 +48,10 @@ pub enum Input {
     /// Asks for an index that covers everything acknowledged on any host before now. Answered by
     /// [`Effect::ReadReady`] or [`Effect::ReadDropped`] within one election timeout.
     Read {
-        /// The caller's id for it.
         ticket: Ticket,
     },
-    /// The writer has made this job and all earlier ones durable.
+    /// The writer has made this request and all earlier ones durable.
     Persisted {
-        /// The job's number.
         number: u64,
     },
     /// Messages to this host were lost.
@@ -73,9 +69,7 @@ pub enum Input {
     /// by [`Effect::MembersChanged`] at that position once it is committed; or by
     /// [`Effect::Refused`].
     ChangeMembers {
-        /// The caller's id for it.
         ticket: Ticket,
-        /// The step.
         change: Change,
     },
     /// A newer chapter is sealed here, and the log will soon begin after `base`. Must be sent
@@ -104,7 +98,6 @@ pub enum Input {
 pub enum Effect {
     /// Send now. The message may be lost.
     Send {
-        /// The receiver.
         to: HostId,
         /// The message; `from` is this host.
         message: Box<Message>,
@@ -114,20 +107,18 @@ pub enum Effect {
     /// Every entry up to here is committed and can be read with
     /// [`Core::entries`](super::Core::entries).
     Committed {
-        /// The last of them.
+        /// The last committed entry.
         upto: LogIndex,
     },
     /// The proposal is in this leader's log. It is committed once the watermark passes the position
     /// *and* the entry there still has this term. After [`Effect::LeaderLost`], the outcome is
     /// unknown until the watermark has passed the position.
     Proposed {
-        /// The caller's id for it.
         ticket: Ticket,
         at: LogPosition,
     },
     /// The proposal is in no log and never will be.
     Refused {
-        /// The caller's id for it.
         ticket: Ticket,
         reason: Refusal,
     },
@@ -145,14 +136,12 @@ pub enum Effect {
     },
     /// A projection that has applied `index` shows everything acknowledged before the read.
     ReadReady {
-        /// The caller's id for it.
         ticket: Ticket,
         /// The index to wait for.
         index: LogIndex,
     },
     /// No leader confirmed the read in time. It can be repeated.
     ReadDropped {
-        /// The caller's id for it.
         ticket: Ticket,
     },
     /// The leader's log begins too late for this host. Fetch the chapters in the manifest from any
@@ -167,7 +156,7 @@ pub enum Effect {
         manifest: Bytes,
     },
     /// Raft accepted the fetched snapshot. The log continues after `at`, and earlier entries are
-    /// read from the fetched chapters. The job that resets the log comes next; the watermark is at
+    /// read from the fetched chapters. The request that resets the log comes next; the watermark is at
     /// `at`.
     SnapshotInstalled {
         /// The last entry that the snapshot covers.
@@ -232,7 +221,8 @@ pub enum Halt {
     },
 }
 
-/// A job of the writer. Nothing that depends on it may leave this host before it is durable.
+/// A request to the writer thread. Nothing that depends on it may leave this host before it is
+/// durable.
 #[derive(Debug, Clone)]
 pub struct PersistRequest {
     /// Strictly increasing, possibly with gaps.
@@ -249,7 +239,7 @@ pub struct PersistRequest {
     /// [`Durability::Later`] if there is nothing to write but a commit index, which the host learns
     /// again after a crash.
     pub durability: Durability,
-    /// Messages to send once this job and all earlier ones are durable.
+    /// Messages to send once this request and all earlier ones are durable.
     pub then: Vec<(HostId, Box<Message>)>,
 }
 
@@ -271,10 +261,9 @@ pub enum Role {
 /// The state of the core.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Status {
-    /// What this host is.
     pub role: Role,
     pub term: Term,
-    /// The leader it knows of.
+    /// The leader, if this host knows one.
     pub leader: Option<HostId>,
     /// The last committed index.
     pub commit: LogIndex,
@@ -282,7 +271,7 @@ pub struct Status {
     pub last: LogIndex,
     /// Hosts with a vote.
     pub voters: Vec<HostId>,
-    /// Hosts without.
+    /// Hosts without a vote.
     pub learners: Vec<HostId>,
     /// The last index that each follower is known to have; empty unless this host leads.
     pub progress: Vec<(HostId, LogIndex)>,

@@ -24,8 +24,9 @@ use super::snapshot::SnapshotPoint;
 
 /// Memory for an entry besides its data.
 const ENTRY_OVERHEAD: usize = 128;
-/// The most durable entries in memory. A small one holds on to the whole message in which it came,
-/// and a quiet cluster would fill its limit of bytes with entries that nobody reads again.
+/// The maximum number of durable entries in memory. A small entry keeps alive the whole message in
+/// which it came, and a quiet cluster would fill the byte limit with entries that are never read
+/// again.
 const MAX_TAIL_ENTRIES: usize = 8_192;
 
 /// The durable part of the log. Reads may block on the disk. They never return a half-written
@@ -90,7 +91,7 @@ pub(super) struct Log {
 
 struct Cached {
     entry: Entry,
-    /// The persist job that makes it durable.
+    /// The persist request that makes it durable.
     request: u64,
 }
 
@@ -142,8 +143,8 @@ impl Log {
         self.tail_bytes = 0;
     }
 
-    /// Makes entries readable that job `job` is going to write. Overwrites all from the first one's
-    /// index on.
+    /// Makes the entries readable that persist request `request` is going to write. Overwrites all
+    /// entries from the first one's index on.
     pub(super) fn append(&mut self, entries: &[Entry], request: u64) {
         let Some(first) = entries.first() else { return };
         while self.end() > first.index {
@@ -159,7 +160,8 @@ impl Log {
         }
     }
 
-    /// Removes the oldest entries that are durable with job `persisted`, down to the memory limit.
+    /// Removes the oldest entries that are durable with request `persisted`, down to the memory
+    /// limit.
     pub(super) fn evict(&mut self, persisted: u64) {
         while self.max_tail_bytes < self.tail_bytes || MAX_TAIL_ENTRIES < self.tail.len() {
             #[cfg(bug = "evict_before_durable")]
@@ -258,8 +260,8 @@ impl Storage for Log {
         Ok(self.last())
     }
 
-    /// A manifest, which is available at once. Without one, the log has its first entry, and no
-    /// follower needs a snapshot.
+    /// Returns the manifest, which is available at once. If there is none, the log still has its
+    /// first entry, and no follower needs a snapshot.
     fn snapshot(&self, request_index: u64, _to: u64) -> raft::Result<Snapshot> {
         self.snapshot
             .as_ref()

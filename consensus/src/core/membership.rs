@@ -22,7 +22,7 @@ use raft::eraftpb::{ConfChange, ConfChangeType};
 
 /// A learner that lacks at most this many entries has practically caught up.
 pub const CATCH_UP_ENTRIES: u64 = 1_000;
-/// Ticks during which it must not have lacked more before it gets a vote: 5 s.
+/// How many ticks (5 s) a learner must stay within [`CATCH_UP_ENTRIES`] before it gets a vote.
 pub const CATCH_UP_TICKS: u32 = 50;
 
 /// One membership change.
@@ -38,14 +38,14 @@ pub enum Change {
 }
 
 impl Change {
-    /// The host that changes.
     pub const fn host(self) -> HostId {
         match self {
             Self::AddLearner(host) | Self::Promote(host) | Self::Demote(host) | Self::Remove(host) => host,
         }
     }
 
-    /// Whether it changes these members in the named way.
+    /// Whether the change is possible for these members. For example, only a learner can be
+    /// promoted.
     pub fn applies_to(self, members: &ConfState) -> bool {
         let voters = &members.voters;
         let learners = &members.learners;
@@ -81,9 +81,9 @@ impl Change {
 /// Whether a host may have a vote.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Eligibility {
-    /// It may; whether it has one depends on the other hosts.
+    /// The host may vote. Whether it has a vote depends on the other hosts.
     VoterCapable,
-    /// Never. It detects and blocks attacks, and has the log.
+    /// The host never votes. It detects and blocks attacks, and has the log.
     SensorOnly,
 }
 
@@ -93,9 +93,7 @@ pub type Desired = BTreeMap<HostId, Eligibility>;
 /// The input of a leader's plan.
 #[derive(Debug, Clone, Copy)]
 pub struct PlannerInput<'a> {
-    /// The leader itself.
     pub leader: HostId,
-    /// The current members.
     pub members: &'a ConfState,
     /// Learners that have caught up; see [`CatchUp`].
     pub caught_up: &'a BTreeSet<HostId>,
@@ -106,10 +104,8 @@ pub struct PlannerInput<'a> {
     pub successors: &'a [HostId],
 }
 
-/// The next step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Step {
-    /// Change the members.
     Change(Change),
     /// Transfer leadership first, because the leader's own vote must go.
     Transfer {
@@ -218,8 +214,8 @@ impl Planner<'_> {
         self.can_decide(&voters.filter(|voter| *voter != host).collect::<Vec<_>>())
     }
 
-    /// A vote must go but is needed. First gives a vote to another host, or takes one from a silent
-    /// host.
+    /// The step to take if `host` must lose its vote but the majority needs it: give a vote to
+    /// another host, or take one from a silent host.
     fn make_room_without(&self, host: HostId) -> Step {
         let PlannerInput { members, active, .. } = self.input;
         let silent = members.voters.iter().find(|voter| **voter != host && !active.contains(voter));
@@ -243,7 +239,7 @@ impl Planner<'_> {
             return Some(Step::Transfer { to: *to });
         }
         if members.voters.iter().filter(stays).any(|host| active.contains(host)) {
-            // It will respond again soon, or become inactive.
+            // The silent voter will respond again soon, or become inactive.
             return Some(Step::Wait);
         }
         self.candidates().first().map(|host| Step::Change(Change::Promote(*host)))
@@ -265,7 +261,8 @@ impl Planner<'_> {
         let voters = self.input.members.voters.len();
         let candidates = self.candidates();
         let needed = if voters.is_multiple_of(2) { 1 } else { 2 };
-        let host = candidates.first().filter(|_| needed <= candidates.len())?;
+        if candidates.len() < needed { return None; }
+        let host = candidates.first()?;
         (voters < self.wanted_voters()).then_some(Step::Change(Change::Promote(*host)))
     }
 
@@ -310,7 +307,6 @@ impl CatchUp {
         self.ticks.iter().filter_map(enough).collect()
     }
 
-    /// Clears all counts.
     pub fn clear(&mut self) {
         self.ticks.clear();
     }

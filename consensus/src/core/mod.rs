@@ -50,8 +50,8 @@ pub use self::log::EntryReader;
 pub use self::promise::Promise;
 pub use self::snapshot::{MAX_MANIFEST_BYTES, SNAPSHOT_TICKS, SnapshotPoint};
 
-/// Election timeouts without a message from the leader after which a host without a vote forgets
-/// it. By then the others have elected the next one, if they can.
+/// A learner forgets a silent leader after this many election timeouts. By then the voters have
+/// elected the next one, if they can.
 const ELECTIONS_WAITED: usize = 3;
 
 /// One host's replica of the log.
@@ -130,13 +130,12 @@ impl Core {
         })
     }
 
-    /// Handles one input.
     pub fn handle(&mut self, input: Input, effects: &mut Vec<Effect>) {
         self.handle_all(std::iter::once(input), effects);
     }
 
-    /// Handles all inputs of one turn. Its proposals leave as one message and its reads as one
-    /// request, both after the other inputs. The caller limits the size of a turn.
+    /// Handles all inputs of one iteration. Its proposals leave as one message and its reads as one
+    /// request, both after the other inputs. The caller limits the size of an iteration.
     pub fn handle_all(&mut self, inputs: impl Iterator<Item = Input>, effects: &mut Vec<Effect>) {
         let mut proposals = Vec::new();
         let mut reads = Vec::new();
@@ -189,7 +188,7 @@ impl Core {
         let raft = &self.node.raft;
         let waits = raft.state == StateRole::Follower && !raft.promotable();
         let is_lost = waits && ELECTIONS_WAITED * raft.election_timeout() <= raft.election_elapsed;
-        entry::host(raft.leader_id).filter(|_| !is_lost)
+        if is_lost { None } else { entry::host(raft.leader_id) }
     }
 
     /// Whether entries of this host's log are still being written. New proposals wait for them.
@@ -202,7 +201,6 @@ impl Core {
         self.progress.durable_commit()
     }
 
-    /// The current state.
     pub fn status(&self) -> Status {
         let raft = &self.node.raft;
         let conf = entry::conf_state_from_raft(&raft.prs().conf().to_conf_state());
@@ -242,7 +240,8 @@ impl Core {
         followers
     }
 
-    /// Raft resets this list after each count, and the hosts respond again within a heartbeat.
+    /// The hosts that have answered recently. Raft resets this list after each quorum check, and
+    /// the hosts respond again within a heartbeat.
     fn answering(&self) -> Vec<HostId> {
         let progress =
             self.node.raft.prs().iter().filter(|(_, progress)| self.leads() && progress.recent_active);
@@ -313,7 +312,7 @@ impl Core {
     }
 
     fn campaign(&mut self) {
-        // A candidate guarantees its log, so the log must be durable.
+        // A candidate advertises its last entry, so its log must be durable.
         if self.progress.entries_durable() {
             // A host that has no vote or leads already ignores this. Raft logs why.
             drop(self.node.campaign());
@@ -331,8 +330,7 @@ impl Core {
         if proposals.is_empty() {
             return;
         }
-        // Once one is refused for lack of room, later ones are refused too, which keeps their
-        // order.
+        // Once a proposal is refused as busy, later ones are refused too, which keeps their order.
         let mut blanket = self.refusal();
         let mut room = self.uncommitted_room();
         let mut tickets = Vec::new();
@@ -356,7 +354,7 @@ impl Core {
         self.append(tickets, entries, effects);
     }
 
-    /// One message with all proposals, so that raft sends one append to each follower.
+    /// Steps all proposals as one message, so that raft sends one append to each follower.
     fn append(&mut self, tickets: Vec<Ticket>, entries: Vec<Entry>, effects: &mut Vec<Effect>) {
         if entries.is_empty() {
             return;
@@ -399,7 +397,7 @@ impl Core {
         self.max_uncommitted.saturating_sub(self.node.raft.uncommitted_size())
     }
 
-    /// One request for all reads.
+    /// Sends one read index request for all reads.
     fn read(&mut self, tickets: Vec<Ticket>, effects: &mut Vec<Effect>) {
         if tickets.is_empty() {
             return;
@@ -417,7 +415,7 @@ impl Core {
         self.reads.sent(tickets, self.read_ticks);
     }
 
-    /// The number of places where an accepted read can be: waiting, answered, or on its way to the
+    /// Counts the accepted reads in all their stages: waiting, answered, or on their way to the
     /// leader.
     fn read_traces(&self) -> usize {
         let raft = &self.node.raft;

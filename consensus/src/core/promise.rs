@@ -9,13 +9,12 @@ use super::entry;
 /// A fact that a host must not forget once it has sent it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Promise {
-    /// It has given its vote of this term to this host.
+    /// The sender has voted for `candidate` in this term.
     Vote {
         term: Term,
-        /// The host that got the vote.
         candidate: HostId,
     },
-    /// It has the leader's entries on disk.
+    /// The sender has the leader's entries on disk.
     Entries {
         /// The leader's term.
         term: Term,

@@ -7,7 +7,7 @@ use log_format::ids::HostId;
 
 use super::io::Ticket;
 
-/// Maximum number of batches. A turn of the driver starts at most one, which lasts at most one
+/// Maximum number of batches. An iteration of the driver starts at most one, which lasts at most one
 /// election timeout.
 const MAX_BATCHES: usize = 1_024;
 

@@ -19,17 +19,17 @@ use super::proven::Changes;
 use super::snapshot::SnapshotPoint;
 use super::{Core, entry, split};
 
-/// Progress of writes and commits. Jobs have the numbers of their `Ready`s.
+/// Progress of writes and commits. Requests have the numbers of their `Ready`s.
 pub(super) struct Progress {
     /// The last `Ready`.
     last: u64,
-    /// The last job that needs a report.
+    /// The last request that the writer must report.
     submitted: u64,
-    /// The last job with entries, or with a reset.
+    /// The last request with entries, or with a reset.
     entries: u64,
-    /// The last job with a reset.
+    /// The last request with a reset.
     reset: u64,
-    /// The last job that is known to be durable.
+    /// The last request that is known to be durable.
     persisted: u64,
     /// The newest hard state that was passed to the writer.
     hard_state: HardState,
@@ -37,7 +37,7 @@ pub(super) struct Progress {
     committed: LogIndex,
     /// The commit index that a restart finds at least.
     durable_commit: LogIndex,
-    /// The oldest synced job that is under way and the newest, each with its commit index.
+    /// The oldest and the newest synced request in flight, each with its commit index.
     syncing: [(u64, LogIndex); 2],
 }
 
@@ -72,7 +72,7 @@ impl Progress {
         self.entries <= self.persisted
     }
 
-    /// The last job that is known to be durable.
+    /// The last request that is known to be durable.
     pub(super) fn durable(&self) -> u64 {
         self.persisted
     }
@@ -121,7 +121,7 @@ fn step(core: &mut Core, effects: &mut Vec<Effect>) {
         let tickets = core.reads.answered(&state.request_ctx);
         effects.extend(tickets.into_iter().map(|ticket| Effect::ReadReady { ticket, index }));
     }
-    // 6. The job for the writer, with the messages that leave once it is durable.
+    // 6. The request for the writer, with the messages that leave once it is durable.
     let request = PersistRequest { reset, ..request(core, &mut ready, entries, conf_state) };
     submit(core, request, effects);
     // 7. Raft continues while the write is in progress.
@@ -259,10 +259,10 @@ fn submit(core: &mut Core, mut request: PersistRequest, effects: &mut Vec<Effect
     progress.submitted = request.number;
     if request.durability == Durability::Sync {
         let [oldest, newest] = &mut progress.syncing;
-        let own = (request.number, progress.hard_state.commit);
-        *newest = own;
+        let in_flight = (request.number, progress.hard_state.commit);
+        *newest = in_flight;
         if oldest.0 <= progress.persisted {
-            *oldest = own;
+            *oldest = in_flight;
         }
     }
     if !request.entries.is_empty() || request.reset.is_some() {

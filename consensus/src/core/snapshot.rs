@@ -6,7 +6,7 @@
 //!  leader                                   follower
 //!  needs an entry before its log's base
 //!    ── MsgSnapshot{at, members, manifest} ──> parked ── Effect::Fetch ──> fetched, synced
-//!                                              └──── Input::Fetched ──> stepped ── job.reset
+//!                                              └──── Input::Fetched ──> stepped ── request.reset
 //!    <────────────── MsgAppendResponse ── once the reset is durable
 //!  no response for SNAPSHOT_TICKS: counts as failed, sent again
 //! ```
@@ -121,7 +121,7 @@ impl Outstanding {
 
     /// Counts one tick. Returns the hosts whose snapshots have expired.
     pub(super) fn tick(&mut self) -> Vec<HostId> {
-        self.0.values_mut().for_each(|left| *left = left.saturating_sub(1));
+        for left in self.0.values_mut() { *left = left.saturating_sub(1); }
         self.0.extract_if(.., |_, left| *left == 0).map(|(host, _)| host).collect()
     }
 

@@ -1,5 +1,5 @@
 //! Splits appends so that they fit into a frame and do not delay later heartbeats. Raft limits the
-//! size of an append, but joins all appends of one turn without a limit.
+//! size of an append, but joins all appends of one iteration without a limit.
 
 use log_format::ids::HostId;
 use raft::eraftpb::{Message, MessageType};

@@ -11,7 +11,7 @@ use super::Core;
 /// How long this leader has waited for its disk.
 #[derive(Default)]
 pub(super) struct Stall {
-    /// The last job that is known to be durable.
+    /// The last request that is known to be durable.
     written: u64,
     ticks: usize,
     /// The last host that was asked to lead.
@@ -38,8 +38,9 @@ impl Core {
         self.node.transfer_leader(successor);
     }
 
-    /// A responding voter that has written most of what is not durable here, provided that a
-    /// majority has. The last host that was asked and does not lead comes last.
+    /// The responding voter that has written most of the entries that are not durable here,
+    /// provided that a majority has written some. A host that has already failed to take over ranks
+    /// last.
     fn successor(&self) -> Option<u64> {
         let log = &self.node.raft.raft_log;
         let written = log.persisted;

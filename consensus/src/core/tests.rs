@@ -257,7 +257,7 @@ fn a_returning_host_does_not_unseat_the_leader() {
     let mut cluster = Cluster::led_by_first(3);
     cluster.cut.insert(host(3));
     cluster.ticks(100);
-    // It only asked whether it would win, and never raised the term.
+    // The host only held a pre-vote, and never raised the term.
     assert_eq!(cluster.status(host(3)).role, Role::PreCandidate);
     assert_eq!(cluster.status(host(3)).term, Term::new(1));
     cluster.cut.clear();
@@ -361,12 +361,12 @@ fn reads_that_raft_drops_silently_are_answered() {
     let mut cluster = Cluster::new(3, 1);
     cluster.input(host(1), Input::Read { ticket: Ticket::new(1) });
     assert_eq!(reads(&cluster, host(1)), [(Ticket::new(1), None)]);
-    // It leads, but no entry of its term is committed.
+    // The host leads, but no entry of its term is committed.
     let mut cluster = Cluster::new(3, 1);
     cluster.hosts.get_mut(&host(1)).unwrap().writes = true;
     cluster.input(host(1), Input::Campaign);
     while cluster.status(host(1)).role != Role::Leader {
-        [1, 2, 3].map(host).into_iter().for_each(|id| cluster.write(id));
+        for id in [1, 2, 3].map(host) { cluster.write(id); }
         let letter = cluster.network.pop_front().unwrap();
         cluster.deliver(letter);
     }
@@ -471,9 +471,9 @@ fn large_appends_are_split() {
     cluster.cut.clear();
     let mut largest = 0;
     for _ in 0..6 {
-        [1, 2, 3].map(host).into_iter().for_each(|id| cluster.input(id, Input::Tick));
+        for id in [1, 2, 3].map(host) { cluster.input(id, Input::Tick); }
         while !cluster.network.is_empty() || cluster.hosts.values().any(|host| !host.requests.is_empty()) {
-            [1, 2, 3].map(host).into_iter().for_each(|id| cluster.write(id));
+            for id in [1, 2, 3].map(host) { cluster.write(id); }
             if let Some(letter) = cluster.network.pop_front() {
                 largest = largest.max(letter.message.entries.iter().map(|entry| entry.data.len()).sum());
                 cluster.deliver(letter);

@@ -77,7 +77,6 @@ pub trait BulkSource: Send + Sync + 'static {
 /// An error of a request to a peer.
 #[derive(Debug, thiserror::Error)]
 pub enum BulkError {
-    /// TLS cannot be set up.
     #[error("set up TLS")]
     Tls(#[from] TlsSetupError),
     /// The host cannot be reached, or its certificate is wrong.
@@ -85,7 +84,6 @@ pub enum BulkError {
     Connect {
         host: HostId,
         address: SocketAddr,
-        /// The cause.
         #[source]
         source: std::io::Error,
     },
@@ -99,7 +97,7 @@ pub enum BulkError {
     #[error("host {host} refused the request: {reason}")]
     Refused {
         host: HostId,
-        /// Its reason. Text from outside.
+        /// The peer's reason, which is untrusted text.
         reason: String,
     },
 }

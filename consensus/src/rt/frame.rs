@@ -67,12 +67,11 @@ impl Kind {
     }
 }
 
-/// A decoded frame.
 #[derive(Debug)]
 pub(super) enum Frame {
     Hello(Hello),
     Message(PeerMessage),
-    /// With the sender's further addresses, if they are news.
+    /// A keepalive, with the sender's further addresses if they have changed.
     Idle(Option<Vec<SocketAddr>>),
     /// The receiver was removed from the cluster.
     Removed,
@@ -141,7 +140,7 @@ pub(super) async fn read(stream: &mut (impl AsyncRead + Unpin), limit: usize) ->
     if limit < length {
         return Err(FrameError::TooLong { length, limit });
     }
-    let kind = Kind::from_code(code).filter(|_| flags == 0);
+    let kind = if flags == 0 { Kind::from_code(code) } else { None };
     let kind = kind.ok_or(FrameError::Unknown { code, flags })?;
     let mut body = BytesMut::zeroed(length);
     stream.read_exact(&mut body).await.map_err(FrameError::Read)?;

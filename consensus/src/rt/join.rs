@@ -5,7 +5,7 @@
 //!  knows J1.<hash of the authority's key>.<id>.<secret>
 //!    ── TLS, no client certificate, ALPN palisade-join ──>
 //!    <── chain with the authority: its key's hash is checked before anything is sent
-//!    ── Join{token id, public key, details, signatures} ─> JoinDesk: finds token, checks, signs
+//!    ── Join{token id, public key, details, signatures} ─> JoinHandler: finds token, checks, signs
 //!    <── Certified{certificate, authorities, details}
 //! ```
 //!
@@ -41,7 +41,7 @@ use super::frame::{self, Extra, Frame};
 use super::proto::peer;
 use super::tls::{self, PeerTls, TlsSetup, TlsSetupError};
 
-/// The largest request, since it comes from strangers.
+/// The maximum size of a request. It is small, since the client is not authenticated yet.
 pub(super) const MAX_REQUEST: usize = 8 << 10;
 /// The largest response: a certificate, two authorities and the members.
 const MAX_ANSWER: usize = 256 << 10;
@@ -65,7 +65,7 @@ pub struct JoinToken {
 /// Why a text is no join token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum TokenError {
-    /// It does not have the version and three other parts, separated by dots.
+    /// The text does not consist of the version and three other parts, separated by dots.
     #[error("a join token looks like J1.<authority>.<id>.<secret>; copy it whole")]
     Shape,
     /// A part is damaged.
@@ -99,7 +99,8 @@ impl JoinToken {
         self.id
     }
 
-    /// The public half in the log. It verifies a proof of the secret, but cannot make one.
+    /// The public key that the log stores for the token. It verifies a signature made with the
+    /// secret, but cannot make one.
     pub fn verifier(&self) -> Option<[u8; 32]> {
         self.key().and_then(|key| key.public_key().as_ref().try_into().ok())
     }
@@ -135,7 +136,6 @@ pub struct HostKey {
 }
 
 impl HostKey {
-    /// Generates a key.
     pub fn generate() -> Result<Self, JoinError> {
         let random = SystemRandom::new();
         let algorithm = &ECDSA_P256_SHA256_ASN1_SIGNING;
@@ -150,7 +150,7 @@ impl HostKey {
         tls::pem("PRIVATE KEY", &self.pkcs8)
     }
 
-    /// Its public half: P-256, uncompressed.
+    /// The public key: P-256, uncompressed.
     pub fn public_key(&self) -> Bytes {
         Bytes::copy_from_slice(self.pair.public_key().as_ref())
     }
@@ -161,7 +161,7 @@ impl HostKey {
     }
 }
 
-/// The request of a joining host. The check that the public key is its own has passed.
+/// The request of a joining host, which has proved that it owns the public key.
 #[derive(Debug, Clone)]
 pub struct JoinRequest {
     /// The public id of the token.
@@ -186,7 +186,6 @@ impl JoinRequest {
 /// Result of a request for a certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Certified {
-    /// The certificate was issued.
     Issued {
         certificate_pem: Vec<u8>,
         /// The authorities to trust.
@@ -198,7 +197,6 @@ pub enum Certified {
     Elsewhere {
         address: SocketAddr,
     },
-    /// The request was refused.
     Refused {
         /// The reason, as text for the administrator.
         reason: String,
@@ -207,18 +205,17 @@ pub enum Certified {
 
 pub type Answer<'a> = Pin<Box<dyn Future<Output = Certified> + Send + 'a>>;
 
-/// Issues certificates, or knows the host that does. Strangers can call it, so a refusal must be
-/// cheap.
+/// Issues certificates, or knows the host that does. Unauthenticated clients can call it, so a
+/// refusal must be cheap.
 pub trait JoinHandler: Send + Sync + 'static {
     /// Handles a joining host with a token.
     fn join(&self, request: JoinRequest) -> Answer<'_>;
 
-    /// Renews a member's certificate for this public key. The check that the key is its own has
-    /// passed.
+    /// Renews a member's certificate for this public key, which the member has proved to own.
     fn renew(&self, host: HostId, public_key: Bytes) -> Answer<'_>;
 
-    /// The same for a member whose certificate has expired. It cannot vote until it has a new one,
-    /// so there may be no leader to wait for.
+    /// Like [`Self::renew`], for a member whose certificate has expired. The member cannot vote
+    /// until it has a new one, so there may be no leader to wait for.
     fn renew_expired(&self, host: HostId, public_key: Bytes) -> Answer<'_> {
         self.renew(host, public_key)
     }
@@ -240,14 +237,12 @@ pub enum JoinError {
     /// A key cannot be generated or used.
     #[error("make a key")]
     Key,
-    /// TLS cannot be set up.
     #[error("set up TLS")]
     Tls(#[from] TlsSetupError),
     /// The host cannot be reached, or does not match the token or the authority.
     #[error("connect to {address}")]
     Connect {
         address: SocketAddr,
-        /// The cause.
         #[source]
         source: std::io::Error,
     },
@@ -301,7 +296,8 @@ pub async fn join(
     join_from(None, token, address, key, details).await
 }
 
-/// The same from one of this machine's addresses, which shows the other host that it has it.
+/// Like [`join`], but connects from a given local address, which proves to the other host that this
+/// machine has that address.
 pub async fn join_from(
     source: Option<IpAddr>,
     token: &JoinToken,

@@ -53,28 +53,28 @@ impl PeerMessage {
         }
     }
 
-    /// Whether this says all that an earlier message to the same host does: that one only announces
-    /// a commit, and this one appends at the same place.
+    /// Whether this message supersedes an earlier one to the same host: the earlier one only
+    /// announces a commit, and this one appends at the same position.
     pub fn covers(&self, earlier: &Self) -> bool {
         let (Self::Raft(later), Self::Raft(earlier)) = (self, earlier) else { return false };
-        let place = |message: &Message| (message.msg_type, message.term, message.index, message.log_term);
+        let position = |message: &Message| (message.msg_type, message.term, message.index, message.log_term);
         earlier.msg_type == MessageType::MsgAppend
             && earlier.entries.is_empty()
-            && place(earlier) == place(later)
+            && position(earlier) == position(later)
             && earlier.commit <= later.commit
     }
 }
 
-/// What tells a host's process from that of a copy with the same certificate.
+/// Distinguishes a host's process from that of a copied machine with the same certificate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Instance {
-    /// Random at each start; 0 from versions that draw none.
+    /// Random at each start; 0 from versions that generate none.
     pub run: u64,
     /// The host's address, if its data directory first ran at another one.
     pub moved_to: Option<SocketAddr>,
 }
 
-/// Why a machine is taken for the copy of a host.
+/// Why a machine is considered a copy (a twin) of a host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum TwinSign {
     /// Its data directory has moved, and the cluster knows the host at another address.

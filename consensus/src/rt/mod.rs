@@ -11,7 +11,7 @@
 //!                                   └────────────────────────────────────────> Transport
 //! ```
 //!
-//! In each turn, the driver takes the inputs from the inbox. *Then* it reads
+//! In each iteration, the driver takes the inputs from the inbox. *Then* it reads
 //! [`writer::Writer::persisted`]. If that has increased, it passes
 //! [`Input::Persisted`](crate::core::Input::Persisted) to the core before the other inputs. In this
 //! order, the core never sees a response to a message before the write that released the message.

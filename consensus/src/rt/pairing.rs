@@ -22,7 +22,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::{StartHandshake, TlsConnector};
 
 use super::bulk::{RawStream, Serving};
-use super::tls::{key_hash, no_tls12, signature_checks, without_memory};
+use super::tls::{key_hash, no_tls12, signature_checks, without_resumption};
 
 /// Leads only to the [`PairingHandler`].
 pub(super) const PAIRING_ALPN: &[u8] = b"palisade-site";
@@ -49,12 +49,12 @@ impl PairingKey {
     }
 }
 
-/// A client that has proved its key, which may be any.
+/// A client that has proved that it owns its key. The key is not yet compared with the pairing's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PairingClient {
-    /// The pairing that it has named.
+    /// The pairing that the client has named.
     pub pairing: PairingId,
-    /// The hash of its key.
+    /// The hash of the client's key.
     pub pin: [u8; 32],
 }
 
@@ -63,11 +63,11 @@ pub trait PairingHandler: Send + Sync + 'static {
     /// This cluster's key for a pairing; `None`: there is no such pairing.
     fn key(&self, pairing: PairingId) -> Pin<Box<dyn Future<Output = Option<PairingKey>> + Send + '_>>;
 
-    /// Whether a visitor is the paired cluster. Any other one counts among the strangers.
-    fn is_paired(&self, visitor: PairingClient) -> bool;
+    /// Whether a client is the paired cluster. Any other client counts as unauthenticated.
+    fn is_paired(&self, client: PairingClient) -> bool;
 
     /// Serves a connection to its end.
-    fn serve(self: Arc<Self>, visitor: PairingClient, stream: RawStream) -> Serving;
+    fn serve(self: Arc<Self>, client: PairingClient, stream: RawStream) -> Serving;
 }
 
 /// Connects to the cluster that has the key with the hash `pin`. It has no time limit.
@@ -109,13 +109,14 @@ pub(super) async fn accept(
         .with_client_cert_verifier(KeyVerifier::of(None))
         .with_single_cert(chain, key)
         .map_err(io::Error::other)?;
-    let stream = start.into_stream(Arc::new(without_memory(config, PAIRING_ALPN))).await?;
+    let stream = start.into_stream(Arc::new(without_resumption(config, PAIRING_ALPN))).await?;
     let shown = stream.get_ref().1.peer_certificates().and_then(<[_]>::first).ok_or_else(unknown)?;
     let pin = key_hash(shown).map_err(io::Error::other)?;
     Ok((PairingClient { pairing, pin }, RawStream::new(stream.into())))
 }
 
-/// Has the other side prove that it owns the key in its certificate, and reads nothing else there.
+/// Verifies that the other side owns the key in its certificate, and ignores the rest of the
+/// certificate.
 #[derive(Debug)]
 struct KeyVerifier {
     /// The hash that the key must have; `None`: the caller compares it after the handshake.

@@ -276,8 +276,8 @@ impl Driver {
             Effect::Committed { upto } => self.read_up_to(upto),
             Effect::LeaderReady { .. } => drop(self.leader.send_replace(Some(self.host))),
             Effect::LeaderLost { .. } => {
-                let own = self.host;
-                self.leader.send_if_modified(|leader| leader.take_if(|leader| *leader == own).is_some());
+                let this_host = self.host;
+                self.leader.send_if_modified(|leader| leader.take_if(|leader| *leader == this_host).is_some());
             }
             Effect::Proposed { .. }
             | Effect::Refused { .. }

@@ -73,30 +73,25 @@ pub struct PeerTls {
 /// Why the certificates of a host cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsSetupError {
-    /// It is no PEM, or has other content.
+    /// The data is not PEM, or has other content.
     #[error("read {what} from PEM")]
     Pem {
-        /// The part.
         what: &'static str,
-        /// The cause.
         source: rustls_pki_types::pem::Error,
     },
     /// The part is missing.
     #[error("no {what} in PEM")]
     Missing {
-        /// The part.
         what: &'static str,
     },
     /// The certificate of an authority is invalid.
     #[error("use certificate of the authority")]
     Authority {
-        /// The cause.
         source: webpki::Error,
     },
     /// This host's own certificate does not name it.
     #[error("own certificate")]
     OwnCertificate {
-        /// The cause.
         source: IdentityError,
     },
     /// This host's own certificate names another host.
@@ -111,7 +106,6 @@ pub enum TlsSetupError {
     /// The TLS library rejects them.
     #[error("set up TLS")]
     Library {
-        /// The cause.
         source: TlsError,
     },
 }
@@ -119,7 +113,6 @@ pub enum TlsSetupError {
 /// Why a certificate names no host of this cluster.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum IdentityError {
-    /// The certificate is unreadable.
     #[error("certificate cannot be read")]
     Unreadable,
     /// It must name exactly one host.
@@ -173,7 +166,7 @@ pub(super) struct TlsSetup {
     /// Accepts a certificate that expired recently.
     pub(super) renew_server: Arc<ServerConfig>,
     pub(super) renew_client: Arc<ClientConfig>,
-    /// Knows no grace.
+    /// Rejects expired certificates, without a grace period.
     verifier: Arc<ClusterVerifier>,
 }
 
@@ -216,7 +209,7 @@ impl TlsSetup {
                 .with_client_cert_verifier(clients)
                 .with_single_cert(chain, key()?)
                 .map_err(library)?;
-            Ok(Arc::new(without_memory(config, alpn)))
+            Ok(Arc::new(without_resumption(config, alpn)))
         };
         let mut long_chain = chain.clone();
         long_chain.extend(certificates(&tls.ca_pem, "authority")?);
@@ -230,7 +223,7 @@ impl TlsSetup {
         })
     }
 
-    /// Whether `renew_server` has accepted this chain only by its grace.
+    /// Whether `renew_server` has accepted this chain only because of the grace period.
     pub(super) fn has_expired(&self, chain: &[CertificateDer<'_>]) -> bool {
         chain.split_first().is_some_and(|(certificate, rest)| {
             self.verifier.verify(certificate, rest, UnixTime::now(), KeyUsage::client_auth()).is_err()
@@ -239,7 +232,7 @@ impl TlsSetup {
 }
 
 /// Disables resumption, so that an old session gives no access.
-pub(super) fn without_memory(mut config: ServerConfig, alpn: &[u8]) -> ServerConfig {
+pub(super) fn without_resumption(mut config: ServerConfig, alpn: &[u8]) -> ServerConfig {
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
     config.alpn_protocols = vec![alpn.to_vec()];
@@ -302,8 +295,8 @@ pub fn certificate_pem(der: &[u8]) -> String {
 
 pub(super) fn pem(label: &str, der: &[u8]) -> String {
     let mut pem = format!("-----BEGIN {label}-----\n");
-    for (place, letter) in STANDARD.encode(der).chars().enumerate() {
-        if place != 0 && place % 64 == 0 {
+    for (index, letter) in STANDARD.encode(der).chars().enumerate() {
+        if index != 0 && index % 64 == 0 {
             pem.push('\n');
         }
         pem.push(letter);

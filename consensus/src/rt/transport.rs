@@ -41,7 +41,7 @@ use super::tls::{PeerTls, TlsSetup, TlsSetupError};
 /// Maximum number of connections for each of bulk transfers, joins and renewals, which cost disk
 /// reads and signatures.
 const MAX_SERVED: usize = 16;
-/// Maximum number of raw streams: for transfers of snapshots, and for shells in virtual servers.
+/// Maximum number of raw streams: for transfers of snapshots, and for shells in servers.
 const MAX_STREAMS: usize = 160;
 /// Pause after a failed accept, so that a lack of file descriptors does not cause a busy loop.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -51,9 +51,7 @@ const SHUTDOWN_TIME: Duration = Duration::from_secs(2);
 /// Configuration of a transport.
 #[derive(Clone)]
 pub struct TransportConfig {
-    /// This host.
     pub identity: WalIdentity,
-    /// This process.
     pub instance: Instance,
     /// The other members. Hosts that are not listed are rejected.
     pub peers: Peers,
@@ -72,8 +70,8 @@ pub type Peers = BTreeMap<HostId, Peer>;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Peer {
     pub address: SocketAddr,
-    /// Its incarnation, if it is in the log. A host that shows another one has lost acknowledged
-    /// entries and perhaps a vote, and is rejected.
+    /// The member's incarnation, if it is in the log. A host that shows another one has lost
+    /// acknowledged entries and perhaps a vote, and is rejected.
     pub incarnation: Option<Incarnation>,
 }
 
@@ -99,7 +97,7 @@ pub enum PeerInput {
     /// replaces the old one.
     Connected {
         incarnation: Incarnation,
-        /// Its program version. Text from outside.
+        /// The peer's program version, which is untrusted text.
         build: String,
     },
     Message(PeerMessage),
@@ -113,7 +111,7 @@ pub enum PeerInput {
     Twin(TwinSign),
     /// A second machine showed the peer's identity, and was rejected.
     TwinRefused {
-        /// Where its connection came from.
+        /// The source address of the rejected connection.
         source: IpAddr,
     },
 }
@@ -121,7 +119,6 @@ pub enum PeerInput {
 /// An input from a peer whose certificate names `from`.
 #[derive(Debug, Clone, PartialEq)]
 pub struct PeerEvent {
-    /// The peer.
     pub from: HostId,
     pub input: PeerInput,
 }
@@ -141,17 +138,13 @@ pub enum Delivery {
 /// Why a transport cannot start.
 #[derive(Debug, thiserror::Error)]
 pub enum TransportError {
-    /// The certificates cannot be used.
     #[error("set up peer TLS")]
     Tls {
-        /// The cause.
         #[from]
         source: TlsSetupError,
     },
-    /// The listener cannot be used.
     #[error("use peer listener")]
     Listen {
-        /// The cause.
         source: std::io::Error,
     },
 }
@@ -230,12 +223,10 @@ impl Transport {
         Ok(Self { shared, peers, stop, address, supervisor })
     }
 
-    /// The address where it listens.
     pub fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// The sending half.
     pub fn sender(&self) -> PeerSender {
         PeerSender { shared: Arc::clone(&self.shared), peers: Arc::clone(&self.peers) }
     }
@@ -275,7 +266,7 @@ impl PeerSender {
     /// earlier.
     pub fn reconnect(&self) {
         let links: Vec<_> = self.shared.lock_links().values().cloned().collect();
-        links.iter().for_each(|link| link.close());
+        for link in links.iter() { link.close(); }
     }
 
     /// Sets the other members and their addresses. Connections of unlisted hosts are closed at
@@ -351,7 +342,7 @@ impl Shared {
     /// Forgets the further addresses of removed hosts.
     fn forget_removed(&self) {
         let mut kept: BTreeSet<HostId> = self.peers.borrow().keys().copied().collect();
-        // One that has just joined may be connected before it is known.
+        // A host that has just joined may be connected before it is a known member.
         kept.extend(self.lock_links().keys());
         self.services.paths.keep(|host| kept.contains(&host));
     }
@@ -442,12 +433,12 @@ impl<T: From<PeerEvent> + Send + 'static> Inbox for mpsc::Sender<T> {
     }
 }
 
-async fn supervise(shared: Arc<Shared>, listener: tokio::net::TcpListener, own: SocketAddr) {
+async fn supervise(shared: Arc<Shared>, listener: tokio::net::TcpListener, main_address: SocketAddr) {
     let slots = Slots::new();
     let paths = &shared.services.paths;
     let mut further = Listeners::default();
     let mut offered = paths.offered.subscribe();
-    further.follow(paths, own);
+    further.follow(paths, main_address);
     let mut peers = shared.peers.clone();
     let mut tasks = JoinSet::new();
     let mut dialled = BTreeSet::new();
@@ -466,7 +457,7 @@ async fn supervise(shared: Arc<Shared>, listener: tokio::net::TcpListener, own: 
             () = shared.stopped() => break,
             changed = peers.changed() => if changed.is_err() { break } else { continue },
             Ok(()) = offered.changed() => {
-                further.follow(paths, own);
+                further.follow(paths, main_address);
                 shared.forget_removed();
                 continue;
             }
@@ -483,13 +474,14 @@ async fn supervise(shared: Arc<Shared>, listener: tokio::net::TcpListener, own: 
             }
         };
         let origin = shared.origin(source);
-        // Phones and guests share the other networks, and get no handshake there.
+        // Phones and guests share the networks of the further addresses, and get no handshake
+        // there.
         if !is_for_all && origin == Origin::Elsewhere {
             tracing::debug!(%source, "a stranger at a further address; closing its connection");
             continue;
         }
         match slots.take(source, origin) {
-            Some(place) => drop(tasks.spawn(connection::accept(Arc::clone(&shared), stream, source, place))),
+            Some(slot) => drop(tasks.spawn(connection::accept(Arc::clone(&shared), stream, source, slot))),
             None => tracing::debug!(%source, "too many unauthenticated connections; closing one"),
         }
     }

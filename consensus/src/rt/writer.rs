@@ -1,4 +1,4 @@
-//! The thread that owns the write-ahead log. It waits for one job, takes all that are queued behind
+//! The thread that owns the write-ahead log. It waits for one request, takes all that are queued behind
 //! it, and makes them durable with one write and one sync. Meanwhile the next batch gathers, so
 //! group commit needs no timer.
 //!
@@ -28,8 +28,8 @@ pub use self::held::HeldCommit;
 use self::spares::Spares;
 use crate::core::PersistRequest;
 
-/// Maximum number of queued jobs. A turn of the driver makes a few at most. If the disk is this far
-/// behind, the driver waits too.
+/// Maximum number of queued requests. An iteration of the driver makes a few at most. If the disk
+/// is this far behind, the driver waits too.
 const MAX_REQUESTS: usize = 1_024;
 const IDLE_STEP: Duration = Duration::from_millis(10);
 /// Idle steps after which a commit index is written in a batch of its own, besides the one that it
@@ -58,7 +58,6 @@ struct Durable {
 pub struct DurableCommit(Arc<Durable>);
 
 impl DurableCommit {
-    /// Its current value.
     pub fn get(&self) -> LogIndex {
         LogIndex::new(self.0.commit.load(Ordering::Acquire))
     }
@@ -83,7 +82,7 @@ impl Writer {
         Ok(Self { requests: Some(requests), durable, thread: Some(thread) })
     }
 
-    /// Queues a job. Blocks while the queue is full.
+    /// Queues a request. Blocks while the queue is full.
     pub fn submit(&self, request: PersistRequest) {
         if let Some(requests) = &self.requests {
             // The thread ends only after this handle was dropped, or with the process.
@@ -91,7 +90,7 @@ impl Writer {
         }
     }
 
-    /// The highest job that is durable with all earlier ones. Read it after the inbox, and pass it
+    /// The highest request that is durable with all earlier ones. Read it after the inbox, and pass it
     /// to the core before the inputs from the inbox.
     pub fn persisted(&self) -> u64 {
         self.durable.number.load(Ordering::Acquire)
@@ -115,7 +114,7 @@ impl Writer {
         self.durable.leave_behind.fetch_max(index.get(), Ordering::AcqRel);
     }
 
-    /// Writes all queued jobs, then ends the thread.
+    /// Writes all queued requests, then ends the thread.
     pub fn shutdown(mut self) {
         self.finish();
     }
@@ -189,7 +188,7 @@ where
         self.write_commit()
     }
 
-    /// Waits for a job and does small tasks meanwhile; `None` once there will be no more.
+    /// Waits for a request and does maintenance meanwhile; `None` once there will be no more.
     fn wait(&mut self) -> Result<Option<PersistRequest>, WriterError> {
         if let Some(held) = self.held.take() {
             return Ok(Some(held));
@@ -210,7 +209,7 @@ where
         }
     }
 
-    /// Combines all queued jobs. A reset starts a batch of its own, so that jobs acknowledged
+    /// Combines all queued requests. A reset starts a batch of its own, so that requests acknowledged
     /// before it are also written before it.
     fn gather(&mut self, first: PersistRequest) -> Gathered {
         let mut gathered = Gathered::default();
@@ -231,7 +230,7 @@ where
         self.hard_state = gathered.hard_state().unwrap_or(self.hard_state);
         gathered.write(&mut self.wal, self.hard_state)?;
         let (number, then) = gathered.into_released();
-        // The number first: an answer to one of the messages must find it updated.
+        // The number is stored first: an answer to one of the messages must find it updated.
         self.durable.number.fetch_max(number, Ordering::Release);
         self.note_written();
         for (to, message) in then {

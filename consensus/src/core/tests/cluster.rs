@@ -35,11 +35,11 @@ pub(super) struct Host {
     pub(super) disk: Arc<MemoryDisk>,
     wal: Wal<MemoryDisk>,
     hard_state: HardState,
-    /// Jobs of the writer that are not written yet.
+    /// Requests of the writer that are not written yet.
     pub(super) requests: VecDeque<PersistRequest>,
     /// Whether the writer works.
     pub(super) writes: bool,
-    /// All effects except messages and jobs.
+    /// All effects except messages and requests.
     pub(super) told: Vec<Effect>,
     /// Committed entries with data, as a projection would read them.
     pub(super) read: Vec<LogEntry>,
@@ -116,7 +116,7 @@ impl Cluster {
     pub(super) fn add(&mut self, id: HostId, first_members: &ConfState) {
         let disk = Arc::new(MemoryDisk::new());
         let wal = Wal::create(Arc::clone(&disk), Path::new(DATA), setup(id), first_members.clone()).unwrap();
-        let started = self.start(disk, wal, Restored::empty(first_members.clone()), (id, 0));
+        let started = self.start(disk, wal, Restored::empty(first_members.clone()), id, 0);
         self.hosts.insert(id, started);
     }
 
@@ -133,9 +133,9 @@ impl Cluster {
         disk: Arc<MemoryDisk>,
         wal: Wal<MemoryDisk>,
         restored: Restored,
-        life: (HostId, u64),
+        id: HostId,
+            lives: u64,
     ) -> Host {
-        let (id, lives) = life;
         let base = restored.base.index;
         let snapshot = restored.snapshot.clone();
         let mut config = CoreConfig::new(id);
@@ -169,7 +169,7 @@ impl Cluster {
         drop(wal);
         let (wal, recovered) = Wal::open(Arc::clone(&disk), Path::new(DATA), setup(id)).unwrap();
         let restored = Restored { snapshot, ..Restored::from(recovered) };
-        let started = self.start(disk, wal, restored, (id, lives + 1));
+        let started = self.start(disk, wal, restored, id, lives + 1);
         self.hosts.insert(id, started);
     }
 
@@ -263,12 +263,12 @@ impl Cluster {
         self.input(id, Input::Fetched { index: at.index });
     }
 
-    /// Completes all jobs of the host's writer.
+    /// Completes all requests of the host's writer.
     pub(super) fn write(&mut self, id: HostId) {
         while self.write_one(id) {}
     }
 
-    /// Completes one job of the host's writer. Returns whether there was one.
+    /// Completes one request of the host's writer. Returns whether there was one.
     pub(super) fn write_one(&mut self, id: HostId) -> bool {
         let host = self.hosts.get_mut(&id).unwrap();
         let Some(request) = host.requests.pop_front() else { return false };
@@ -313,7 +313,7 @@ impl Cluster {
     }
 
     pub(super) fn ticks(&mut self, count: usize) {
-        (0..count).for_each(|_| self.tick());
+        for _ in 0..count { self.tick(); }
     }
 
     pub(super) fn elect(&mut self, id: HostId) {
@@ -322,7 +322,7 @@ impl Cluster {
         assert_eq!(self.status(id).role, Role::Leader);
     }
 
-    /// Proposes entries in one turn and returns their tickets.
+    /// Proposes entries in one iteration and returns their tickets.
     pub(super) fn propose(&mut self, id: HostId, data: &[&[u8]]) -> Vec<Ticket> {
         let first = self.next_ticket;
         self.next_ticket += data.len() as u64;
@@ -360,7 +360,7 @@ impl Cluster {
 }
 
 impl Host {
-    /// Does the writer's work for one job.
+    /// Does the writer's work for one request.
     fn write(&mut self, request: PersistRequest) -> Vec<(HostId, Box<Message>)> {
         let changed = request.hard_state.is_some() || request.conf_state.is_some() || !request.entries.is_empty();
         self.hard_state = request.hard_state.unwrap_or(self.hard_state);

@@ -116,8 +116,8 @@ fn a_leader_steps_down_when_a_committed_entry_takes_its_vote() {
         let mut cluster = Cluster::led_by_first(3);
         change(&mut cluster, 1, change_made);
         // Both have the entry, and the leader never gets their responses.
-        let letters = std::mem::take(&mut cluster.network);
-        letters.into_iter().for_each(|in_flight| cluster.deliver(in_flight));
+        let messages = std::mem::take(&mut cluster.network);
+        for in_flight in messages { cluster.deliver(in_flight); }
         cluster.cut.insert(host(1));
         cluster.settle();
         // A voter with a live leader gives no vote, so let its timeout expire first.
@@ -197,8 +197,8 @@ fn a_leader_without_a_vote_answers_no_read() {
     let mut cluster = Cluster::led_by_first(2);
     change(&mut cluster, 1, Change::Demote(host(2)));
     // Host 2 has the entry, and neither host knows that it is committed.
-    let letters = std::mem::take(&mut cluster.network);
-    letters.into_iter().for_each(|in_flight| cluster.deliver(in_flight));
+    let messages = std::mem::take(&mut cluster.network);
+    for in_flight in messages { cluster.deliver(in_flight); }
     cluster.network.clear();
     cluster.input(host(1), Input::Transfer { to: host(2) });
     cluster.settle();

@@ -90,7 +90,7 @@ fn a_lost_snapshot_is_sent_again() {
     let mut cluster = with_one_left_behind();
     let mut lost = 0;
     for _ in 0..SNAPSHOT_TICKS + 20 {
-        [1, 2, 3].map(host).into_iter().for_each(|id| cluster.input(id, Input::Tick));
+        for id in [1, 2, 3].map(host) { cluster.input(id, Input::Tick); }
         while let Some(in_flight) = cluster.network.pop_front() {
             let is_snapshot = in_flight.message.msg_type == MessageType::MsgSnapshot;
             if is_snapshot && lost == 0 {
@@ -98,7 +98,7 @@ fn a_lost_snapshot_is_sent_again() {
                 continue;
             }
             cluster.deliver(in_flight);
-            [1, 2, 3].map(host).into_iter().for_each(|id| cluster.write(id));
+            for id in [1, 2, 3].map(host) { cluster.write(id); }
         }
     }
     assert_eq!((lost, fetches(&cluster, 3)), (1, vec![(host(1), index(11))]));

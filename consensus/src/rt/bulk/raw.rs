@@ -27,7 +27,7 @@ impl RawStream {
     }
 }
 
-/// A member waits for the answer whether its connection becomes a raw stream.
+/// A member's pending request to turn its connection into a raw stream.
 pub struct StreamRequest(RawStream);
 
 impl StreamRequest {
@@ -35,14 +35,13 @@ impl StreamRequest {
         Self(RawStream(stream.into()))
     }
 
-    /// Agrees.
     pub async fn accept(self) -> io::Result<RawStream> {
         self.answer(peer::BulkResponse_oneof_body::stream(true)).await
     }
 
     /// Sends the reason, and closes the connection.
     pub async fn refuse(self, reason: &str) {
-        // A member that has gone needs no reason.
+        // The error is ignored: a member that has disconnected needs no reason.
         let _ = self.answer(peer::BulkResponse_oneof_body::refusal(reason.to_owned())).await;
     }
 

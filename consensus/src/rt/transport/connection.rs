@@ -23,8 +23,8 @@ use crate::rt::frame::{self, Channel, Frame, FrameError, Hello, MAX_FRAME, MAX_H
 use crate::rt::tls::IdentityError;
 use crate::rt::{self, pairing, tls};
 
-/// Maximum time from the connection to the accepted greeting. A slow stranger occupies one place
-/// for that long.
+/// Maximum time from the connection to the accepted greeting. A slow unauthenticated client
+/// occupies a slot for that long.
 const GREETING_TIME: Duration = Duration::from_secs(5);
 /// Time without other messages after which a host sends a ping.
 const IDLE_TIME: Duration = Duration::from_secs(1);
@@ -35,7 +35,7 @@ const WRITE_TIME: Duration = Duration::from_secs(10);
 /// Maximum size of a write.
 const WRITE_BYTES: usize = 256 << 10;
 /// Maximum number of bytes read and ignored from a rejected host.
-const MAX_UNHEARD: u64 = 1 << 20;
+const MAX_DISCARDED: u64 = 1 << 20;
 /// Maximum time for closing a connection.
 const CLOSE_TIME: Duration = Duration::from_millis(500);
 
@@ -165,7 +165,7 @@ async fn accept_host(
         Ok((stream, AcceptedClient::Peer(host, hello)))
     };
     let greeted = timeout(left, before_stop(&shared, greeting)).await.unwrap_or(Err(Ended::Mute));
-    // A joining host keeps its place among the strangers.
+    // A joining host keeps its slot for unauthenticated connections.
     let _slot = matches!(greeted, Ok((_, AcceptedClient::Anonymous))).then_some(slot);
     match greeted {
         Ok((stream, AcceptedClient::Peer(host, hello))) => match hello.channel {
@@ -196,7 +196,8 @@ async fn accept_host(
     }
 }
 
-/// Serves a member's incoming connection, unless it comes from a copy or only asks.
+/// Serves a member's incoming connection, unless it comes from a twin or only checks its own
+/// membership.
 async fn admit(
     shared: &Arc<Shared>,
     mut stream: tokio_rustls::server::TlsStream<TcpStream>,
@@ -210,10 +211,10 @@ async fn admit(
         return log(&Ended::Twin { host }, Some(host));
     }
     if host < shared.identity.host {
-        // It may have a new address, which it cannot report until it is dialled. On one machine, the
-        // source of a connection says nothing about its listener.
+        // The member may have a new address, which it cannot report until it is dialled. On one
+        // machine, the source of a connection says nothing about its listener.
         let known = shared.peers.borrow().get(&host).map(|peer| peer.address);
-        if let Some(known) = known.filter(|_| super::is_routable(source.to_canonical())) {
+        if let Some(known) = known && super::is_routable(source.to_canonical()) {
             shared.services.paths.note_call(host, SocketAddr::new(source.to_canonical(), known.port()));
         }
         return log(&Ended::WrongDirection { host }, Some(host));
@@ -261,7 +262,7 @@ pub(super) struct Opened {
 }
 
 impl Opened {
-    /// Serves it until it ends. It replaces the host's earlier connection.
+    /// Serves the connection until it ends. It replaces the host's earlier connection.
     pub(super) async fn serve(self, shared: &Arc<Shared>, is_detour: bool) {
         let Self { stream, hello, address } = self;
         let datagram_keys = DatagramKeys::of(stream.get_ref().1, shared.identity.host, hello.identity.host);
@@ -376,7 +377,7 @@ async fn turn_away(stream: &mut (impl AsyncRead + AsyncWrite + Unpin), reason: O
         stream.write_all(&bytes).await?;
         stream.shutdown().await?;
         // Reads the remaining data, so that closing does not discard the outgoing message.
-        tokio::io::copy(&mut stream.take(MAX_UNHEARD), &mut tokio::io::sink()).await
+        tokio::io::copy(&mut stream.take(MAX_DISCARDED), &mut tokio::io::sink()).await
     };
     // The connection ends, whether the host received the message or not.
     let _ = timeout(CLOSE_TIME, say).await;
@@ -477,7 +478,7 @@ async fn receive(shared: &Shared, reader: impl AsyncRead + Unpin, host: HostId, 
 
 async fn transmit(shared: &Shared, link: &Link, writer: &mut (impl AsyncWrite + Unpin)) -> Ended {
     let mut buffer = BytesMut::new();
-    let mut further = shared.services.paths.own.subscribe();
+    let mut further = shared.services.paths.listening.subscribe();
     further.mark_changed();
     loop {
         buffer.clear();

@@ -25,7 +25,7 @@ use super::{ACCEPT_PAUSE, PeerSender, Shared};
 /// fragments (RFC 8200, section 5).
 pub const MAX_DATAGRAM: usize = 1_280 - 40 - 8 - HEAD - 16;
 
-/// Sender and number.
+/// The size of the header: the sender's id and the datagram's number.
 const HEAD: usize = 16;
 /// Each use of a connection's secret needs its own label (RFC 5705, section 4).
 const EXPORTER: &[u8] = b"EXPORTER-palisade-datagrams";

@@ -23,11 +23,13 @@ const MAX_PAUSE: Duration = Duration::from_secs(2);
 const HEAD_START: Duration = Duration::from_millis(250);
 /// The shortest time at a further address, and the pause between tries of the configured one.
 const MIN_DETOUR: Duration = Duration::from_secs(2);
-/// That time doubles up to this one while connections to the configured address last less. Each
-/// return to a network that flaps, or loses only large frames, costs a silence.
+/// The time at a further address doubles up to this limit while connections to the configured
+/// address stay short-lived. Each return to a network that flaps, or loses only large frames,
+/// interrupts the traffic.
 const MAX_DETOUR: Duration = Duration::from_secs(60);
-/// The peer closes the old connection when it takes the new one, and that may be seen before its
-/// greeting. So long the greeting is awaited.
+/// How long to wait for the greeting on a new connection after the old one has closed. The peer
+/// closes the old connection when it accepts the new one, and the close may arrive before the
+/// greeting.
 const HANDOVER_TIME: Duration = Duration::from_millis(500);
 
 /// Interval for asking members that should dial this host and do not.
@@ -71,7 +73,7 @@ pub(super) async fn keep_connected(shared: Arc<Shared>, peer: HostId) {
 struct Dialler<'a> {
     shared: &'a Arc<Shared>,
     peer: HostId,
-    /// The place of the address that the next try begins with; 0 is the configured one.
+    /// The index of the address that the next attempt begins with; 0 is the configured one.
     first: usize,
     /// How long to stay at a further address.
     detour: Duration,
@@ -84,13 +86,14 @@ impl Dialler<'_> {
         let first = self.first;
         let mut answered = None;
         let connecting = async {
-            let (place, stream) = connect_to_any(&addresses, first).await?;
-            answered = Some(place);
+            let (index, stream) = connect_to_any(&addresses, first).await?;
+            answered = Some(index);
             Ok(stream)
         };
         let opened = connection::open(self.shared, self.peer, connecting).await;
-        // An address that takes connections and then fails must not keep the others from their turn.
-        self.first = answered.map_or(0, |place| place + 1);
+        // An address that accepts connections and then fails must not keep the others from being
+        // tried.
+        self.first = answered.map_or(0, |index| index + 1);
         let Some(opened) = opened else { return false };
         if answered == Some(0) {
             self.serve_configured(opened).await;
@@ -137,15 +140,15 @@ impl Dialler<'_> {
     }
 }
 
-/// The first connection that comes about, and the place of its address. Only that one is greeted:
-/// each greeting replaces the connection before it.
+/// Returns the first connection that succeeds, and the index of its address. Only this connection
+/// is greeted, because each greeting replaces the connection before it.
 async fn connect_to_any(addresses: &[SocketAddr], first: usize) -> io::Result<(usize, TcpStream)> {
     let mut tries = JoinSet::new();
     let in_turn = addresses.iter().copied().enumerate().cycle().skip(first).take(addresses.len());
-    for (turn, (place, address)) in (0..).zip(in_turn) {
+    for (turn, (index, address)) in (0..).zip(in_turn) {
         tries.spawn(async move {
             sleep(HEAD_START * turn).await;
-            TcpStream::connect(address).await.map(|stream| (place, stream))
+            TcpStream::connect(address).await.map(|stream| (index, stream))
         });
     }
     let mut failure = io::ErrorKind::AddrNotAvailable.into();

@@ -1,7 +1,7 @@
-//! Further addresses of the hosts, for the time in which a configured address does not work.
+//! Further addresses of the hosts, which are used while a configured address does not work.
 //!
-//! Each host tells its peers where else it listens. An address is only a hint: the certificate
-//! decides who is there.
+//! Each host announces to its peers where else it listens. An address is only a hint: the
+//! certificate decides who is there.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,11 +17,11 @@ use tokio::sync::watch;
 
 use super::Peers;
 
-/// Further addresses of one host.
+/// The maximum number of further addresses of one host.
 pub const MAX_FURTHER: usize = 8;
-/// Hosts whose addresses are remembered: twice as many as a cluster has.
+/// The maximum number of hosts whose addresses are remembered: twice as many as a cluster has.
 const MAX_HOSTS: usize = 64;
-/// Connections that wait at a further address.
+/// The listen backlog at a further address.
 const BACKLOG: u32 = 128;
 
 /// The further addresses of each host.
@@ -32,8 +32,8 @@ pub type AlternateAddresses = BTreeMap<HostId, Vec<SocketAddr>>;
 pub struct Paths {
     /// Where this host should listen.
     pub(super) offered: watch::Sender<Vec<SocketAddr>>,
-    /// Where it does.
-    pub(super) own: watch::Sender<Vec<SocketAddr>>,
+    /// The further addresses at which this host does listen.
+    pub(super) listening: watch::Sender<Vec<SocketAddr>>,
     others: Mutex<Others>,
 }
 
@@ -44,7 +44,7 @@ struct Others {
     detours: BTreeMap<HostId, IpAddr>,
     /// The addresses in the start-up configuration, which may be newer than those in the log.
     named: BTreeMap<HostId, SocketAddr>,
-    /// Where hosts that wait to be dialled have last called from.
+    /// The addresses from which hosts that wait to be dialled have last connected.
     seen: BTreeMap<HostId, SocketAddr>,
 }
 
@@ -63,7 +63,7 @@ impl Paths {
         self.offered.send_replace(addresses);
     }
 
-    /// Notes what a host has said, now or before this process started.
+    /// Stores the further addresses that a host has announced, now or before this process started.
     pub fn learn(&self, host: HostId, mut addresses: Vec<SocketAddr>) {
         addresses.truncate(MAX_FURTHER);
         addresses.shrink_to_fit();
@@ -92,12 +92,12 @@ impl Paths {
         self.lock().guesses(host).filter(|address| *address != known).collect()
     }
 
-    /// What the other hosts have said.
+    /// The further addresses that the other hosts have announced.
     pub fn further(&self) -> AlternateAddresses {
         self.lock().further.clone()
     }
 
-    /// Where another connection to `host` should go: the way of raft's connection.
+    /// The address for another connection to `host`: the same that raft's connection uses.
     pub fn route(&self, host: HostId, configured: SocketAddr) -> SocketAddr {
         let others = self.lock();
         let mut addresses =
@@ -121,19 +121,19 @@ impl Paths {
 
     /// Whether this is one of this host's further addresses.
     pub(super) fn is_own(&self, address: IpAddr) -> bool {
-        self.own.borrow().iter().any(|other_address| other_address.ip() == address.to_canonical())
+        self.listening.borrow().iter().any(|other_address| other_address.ip() == address.to_canonical())
     }
 
     /// The further addresses that can only lead to `host`, in the families that this host has.
     pub(super) fn usable(&self, host: HostId, peers: &Peers) -> Vec<SocketAddr> {
         let Some(configured) = peers.get(&host).map(|peer| peer.address.ip()) else { return Vec::new() };
-        let own = self.own.borrow().clone();
+        let own_addresses = self.listening.borrow().clone();
         let further = &self.lock().further;
         let is_usable = |address: &SocketAddr| {
             let others = further.iter().filter(|(other, _)| **other != host).flat_map(|(_, all)| all);
-            let mut taken = others.chain(&own).chain(peers.values().map(|peer| &peer.address));
+            let mut taken = others.chain(&own_addresses).chain(peers.values().map(|peer| &peer.address));
             (is_routable(address.ip()) || address.ip().is_loopback() && configured.is_loopback())
-                && own.iter().any(|other_address| other_address.is_ipv4() == address.is_ipv4())
+                && own_addresses.iter().any(|other_address| other_address.is_ipv4() == address.is_ipv4())
                 && !taken.any(|other| other.ip() == address.ip())
         };
         further.get(&host).into_iter().flatten().copied().filter(is_usable).collect()
@@ -160,7 +160,8 @@ pub fn is_routable(address: IpAddr) -> bool {
 pub(super) struct Listeners(BTreeMap<SocketAddr, TcpListener>);
 
 impl Listeners {
-    /// Listens where `paths` wants it, and has the peers told. `main` is the configured listener.
+    /// Listens at the addresses that `paths` offers, and announces them to the peers. `main` is the
+    /// configured listener.
     pub(super) fn follow(&mut self, paths: &Paths, main: SocketAddr) {
         let offered = paths.offered.borrow().clone();
         self.0.retain(|address, _| offered.contains(address));
@@ -170,17 +171,17 @@ impl Listeners {
             if is_covered(address) {
                 return Some(address);
             }
-            if let Entry::Vacant(place) = self.0.entry(address) {
+            if let Entry::Vacant(vacant) = self.0.entry(address) {
                 let failed =
                     |error: &io::Error| tracing::debug!(%address, %error, "listen at a further address");
-                place.insert(bind(address).inspect_err(failed).ok()?);
+                vacant.insert(bind(address).inspect_err(failed).ok()?);
             }
             self.0.get(&address)?.local_addr().ok()
         };
-        let own: Vec<SocketAddr> = offered.into_iter().filter_map(listen).collect();
-        if *paths.own.borrow() != own {
-            tracing::info!(addresses = ?own, "further addresses for the other hosts");
-            paths.own.send_replace(own);
+        let bound: Vec<SocketAddr> = offered.into_iter().filter_map(listen).collect();
+        if *paths.listening.borrow() != bound {
+            tracing::info!(addresses = ?bound, "further addresses for the other hosts");
+            paths.listening.send_replace(bound);
         }
     }
 

@@ -21,7 +21,7 @@ use crate::rt::{bulk, join, pairing};
 const IDLE_TIME: Duration = Duration::from_secs(60);
 /// Maximum size of a peer's request.
 const MAX_REQUEST: usize = 1 << 20;
-/// Maximum time for a stranger's request.
+/// Maximum time for the request of an unauthenticated client.
 const REQUEST_TIME: Duration = Duration::from_secs(5);
 /// Maximum time for sending a response.
 const WRITE_TIME: Duration = Duration::from_secs(30);
@@ -38,7 +38,7 @@ pub(super) async fn fetches(shared: &Shared, mut stream: TlsStream<TcpStream>, h
             Ok(Ok(_)) => return Ended::Channel,
         };
         if request.has_stream() {
-            // Streams last for hours, so they have places of their own.
+            // Streams last for hours, so they have slots of their own.
             drop(slot);
             let request = bulk::StreamRequest::new(stream);
             match Arc::clone(&shared.streaming).try_acquire_owned() {
@@ -74,8 +74,8 @@ pub(super) async fn joiner(shared: &Shared, mut stream: TlsStream<TcpStream>, so
     answer(&mut stream, handler.join(request)).await
 }
 
-/// Serves another cluster, whose handshake must end within `left`. One that is not paired yet keeps
-/// its place among the strangers.
+/// Serves another cluster, whose handshake must end within `left`. A cluster that is not paired yet
+/// keeps its slot for unauthenticated connections.
 pub(super) async fn other_cluster(
     shared: &Shared,
     start: StartHandshake<TcpStream>,

@@ -1,5 +1,5 @@
-//! Limits connections that are not authenticated yet. Strangers cannot take the members' places,
-//! and each source has a limited share of the others.
+//! Limits connections that are not authenticated yet. Members' addresses have slots of their own,
+//! and each other source has a limited share of the rest.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv6Addr};
@@ -24,7 +24,7 @@ pub(super) enum Origin {
     Elsewhere,
 }
 
-/// The places for unauthenticated connections.
+/// The slots for unauthenticated connections.
 #[derive(Clone)]
 pub(super) struct Slots {
     members: Arc<Semaphore>,
@@ -33,7 +33,7 @@ pub(super) struct Slots {
     sources: Arc<Mutex<BTreeMap<IpAddr, usize>>>,
 }
 
-/// A place, which is free again when this is dropped.
+/// The permit for one connection. Dropping it frees the slot.
 pub(super) struct Slot {
     _permit: OwnedSemaphorePermit,
     _counted: Option<Counted>,
@@ -53,7 +53,7 @@ impl Slots {
         }
     }
 
-    /// A place for a connection from this address, if there is one.
+    /// Takes a slot for a connection from this address, if one is free.
     pub(super) fn take(&self, address: IpAddr, origin: Origin) -> Option<Slot> {
         match origin {
             Origin::Member => {

@@ -125,7 +125,7 @@ async fn a_new_host_is_accepted_before_its_membership_is_known() {
     let authority = Authority::new();
     let handler = Services { join_handler: Some(Arc::new(Newer(host(1)))), ..Services::default() };
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
-    let mut one = Node::start_serving(listener, host(1), [], (authority.tls(1), handler));
+    let mut one = Node::start_serving(listener, host(1), [], authority.tls(1), handler);
     let two = Node::start(2, [(1, one.transport.address())], authority.tls(2));
     let event = one.event().await;
     assert_eq!(event.from, host(2));
@@ -157,7 +157,7 @@ async fn a_removed_host_is_informed_in_both_directions() {
         let authority = Authority::new();
         let handler = Services { join_handler: Some(Arc::new(Gone(host(gone)))), ..Services::default() };
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
-        let one = Node::start_serving(listener, host(member), [], (authority.tls(member), handler));
+        let one = Node::start_serving(listener, host(member), [], authority.tls(member), handler);
         let address = one.transport.address();
         let mut two = Node::start(gone, [(member, address)], authority.tls(gone));
         let event = two.event().await;
@@ -189,7 +189,7 @@ async fn a_host_with_a_recreated_data_directory_is_informed_in_both_directions()
             assert_eq!(event.from, host(member));
             match event.input {
                 PeerInput::IncarnationMismatch => break,
-                // It cannot know before it is informed.
+                // The removed host does not know of its removal until a peer informs it.
                 PeerInput::Connected { .. } | PeerInput::Disconnected => {}
                 PeerInput::Message(_)
                 | PeerInput::Removed
@@ -220,7 +220,7 @@ async fn a_host_with_an_old_incarnation_is_disconnected() {
 async fn certificates_of_another_authority_are_refused() {
     let authority = Authority::new();
     let one = Node::start(1, [(2, nowhere())], authority.tls(1));
-    // It trusts the right authority and shows a certificate of the wrong one.
+    // The host trusts the right authority and shows a certificate of the wrong one.
     let mut tls = Authority::new().tls(2);
     tls.ca_pem = authority.ca_pem();
     refused(&tls, 2, hello(2), one).await;
@@ -290,8 +290,8 @@ async fn silent_strangers_keep_no_member_out() {
     let mut one = Node::start(1, [(2, nowhere())], authority.tls(1));
     let mut idle = Vec::new();
     for source in 2..=12 {
-        // More than its share. The last ones are closed at once, so the first ones have their
-        // places by then.
+        // One source opens more connections than its share. The last ones are closed at once, so
+        // the first ones have their slots by then.
         for _ in 0..8 {
             idle.push(connect_from(source, &one).await);
         }
@@ -460,14 +460,15 @@ impl Node {
         peers: [(HostId, SocketAddr); N],
         tls: PeerTls,
     ) -> Self {
-        Self::start_serving(listener, host, peers, (tls, Services::default()))
+        Self::start_serving(listener, host, peers, tls, Services::default())
     }
 
     fn start_serving<const N: usize>(
         listener: TcpListener,
         host: HostId,
         peers: [(HostId, SocketAddr); N],
-        (tls, services): (PeerTls, Services),
+        tls: PeerTls,
+        services: Services,
     ) -> Self {
         let config = TransportConfig {
             instance: Default::default(),

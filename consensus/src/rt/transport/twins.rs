@@ -11,12 +11,14 @@ use super::{Instance, Shared, TwinSign};
 
 /// A live peer sends a frame every second, so at least one in this time.
 const WATCH_TIME: Duration = Duration::from_millis(1_500);
-/// How often in that time to check whether the connection has ended.
-const LOOKS: u32 = 30;
-/// Connections watched in turn, since the original may change its path meanwhile.
+/// How many times within [`WATCH_TIME`] to check whether the connection has ended.
+const POLLS: u32 = 30;
+/// The maximum number of connections that are watched one after the other, since the original may
+/// change its path meanwhile.
 const MAX_WATCHED: usize = 3;
 
-/// Why the process that greets as `host` is a copy. It is not heard before this returns.
+/// The evidence that the process that greets as `host` is a copy, if there is any. None of its
+/// messages is read before this returns.
 pub(super) async fn sign(shared: &Shared, host: HostId, shown: Instance) -> Option<TwinSign> {
     let known = shared.peers.borrow().get(&host).map(|peer| peer.address);
     if let (Some(known), Some(moved_to)) = (known, shown.moved_to)
@@ -27,7 +29,8 @@ pub(super) async fn sign(shared: &Shared, host: HostId, shown: Instance) -> Opti
     }
     for _ in 0..MAX_WATCHED {
         let link = shared.lock_links().get(&host).cloned()?;
-        // After a restart, the last frames of the old process may still arrive. They do not go on.
+        // After a restart, the last frames of the old process may still arrive. Only a twin keeps
+        // sending, so the check runs twice.
         if link.remote.run != shown.run && is_sending(&link).await && is_sending(&link).await {
             return Some(TwinSign::ConnectedFrom(link.remote.address));
         }
@@ -40,8 +43,8 @@ pub(super) async fn sign(shared: &Shared, host: HostId, shown: Instance) -> Opti
 
 async fn is_sending(link: &Link) -> bool {
     let before = link.heard.load(Ordering::Relaxed);
-    for _ in 0..LOOKS {
-        tokio::time::sleep(WATCH_TIME / LOOKS).await;
+    for _ in 0..POLLS {
+        tokio::time::sleep(WATCH_TIME / POLLS).await;
         if link.is_closed() {
             return false;
         }

@@ -1,4 +1,4 @@
-//! Combines queued jobs into batches. This is the pure part of the writer, which the simulator also
+//! Combines queued requests into batches. This is the pure part of the writer, which the simulator also
 //! runs.
 
 use log_format::disk::Disk;
@@ -22,7 +22,6 @@ pub enum WriterError {
     Append {
         /// The last entry of the batch, or the last one before it.
         upto: LogIndex,
-        /// The cause.
         source: AppendError,
     },
     /// The log was not restarted, or its state is unknown.
@@ -30,7 +29,6 @@ pub enum WriterError {
     Reset {
         /// The snapshot's last entry.
         position: LogPosition,
-        /// The cause.
         source: AppendError,
     },
     /// Entries that are kept elsewhere could not be removed.
@@ -38,16 +36,15 @@ pub enum WriterError {
     Retire {
         /// The first remaining entry.
         below: LogIndex,
-        /// The cause.
         source: AppendError,
     },
 }
 
-/// Several jobs combined.
+/// Several requests combined.
 #[derive(Debug, Default)]
 pub struct Gathered {
     number: u64,
-    /// Done before the rest.
+    /// The reset of the log, which is done before the other writes.
     reset: Option<(LogPosition, ConfState)>,
     entries: Vec<LogEntry>,
     bytes: usize,
@@ -58,13 +55,13 @@ pub struct Gathered {
 }
 
 impl Gathered {
-    /// Whether this job may join the others. A reset starts a batch of its own, so that jobs
+    /// Whether this request may join the others. A reset starts a batch of its own, so that requests
     /// acknowledged before it are also written before it.
     pub fn takes(&self, request: &PersistRequest) -> bool {
         self.number == 0 || request.reset.is_none()
     }
 
-    /// Adds the next job.
+    /// Adds the next request.
     pub fn add(&mut self, request: PersistRequest) {
         let PersistRequest { number, reset, entries, hard_state, conf_state, durability, then } = request;
         self.reset = reset.or_else(|| self.reset.take());
@@ -95,17 +92,17 @@ impl Gathered {
         self.bytes
     }
 
-    /// Whether no more jobs should be added.
+    /// Whether no more requests should be added.
     pub fn is_full(&self) -> bool {
         GATHER_BYTES <= self.bytes
     }
 
-    /// The newest hard state among the jobs.
+    /// The newest hard state among the requests.
     pub fn hard_state(&self) -> Option<HardState> {
         self.hard_state
     }
 
-    /// Makes all jobs durable with the newest hard state, which may be that of an earlier job.
+    /// Makes all requests durable with the newest hard state, which may be that of an earlier request.
     pub fn write<D: Disk>(&self, wal: &mut Wal<D>, hard_state: HardState) -> Result<(), WriterError> {
         if let Some((position, members)) = &self.reset {
             let hard_state = HardState { commit: position.index, ..hard_state };
@@ -131,7 +128,7 @@ impl Gathered {
         Ok(())
     }
 
-    /// The last job's number and the messages that may leave, once all jobs are durable.
+    /// The last request's number and the messages that may leave, once all requests are durable.
     pub fn into_released(self) -> (u64, Vec<(HostId, Box<Message>)>) {
         (self.number, self.then)
     }

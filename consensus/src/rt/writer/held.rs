@@ -1,5 +1,5 @@
-//! Keeps a job that only moves the commit index from waking the writer. The writer would not write
-//! it before the next batch anyway, so it travels with the next job.
+//! Keeps a request that only moves the commit index from waking the writer. The writer would not write
+//! it before the next batch anyway, so it travels with the next request.
 
 use std::time::Duration;
 
@@ -8,13 +8,13 @@ use log_format::wal::Durability;
 use super::IDLE_STEP;
 use crate::core::PersistRequest;
 
-/// The newest job with only a commit index, and when the writer must get it.
+/// The newest request with only a commit index, and when the writer must get it.
 #[derive(Debug, Default)]
 pub struct HeldCommit(Option<(PersistRequest, Duration)>);
 
 impl HeldCommit {
-    /// Takes the next job, and returns it unless it can wait. It replaces a held job: its number is
-    /// higher, and it gets that job's hard state if it has no newer one.
+    /// Takes the next request, and returns it unless it can wait. It replaces a held request: its number is
+    /// higher, and it gets that request's hard state if it has no newer one.
     pub fn pass(&mut self, mut request: PersistRequest, now: Duration) -> Option<PersistRequest> {
         let due = self.due().unwrap_or(now + IDLE_STEP);
         request.hard_state = request.hard_state.or(self.0.take().and_then(|(held, _)| held.hard_state));
@@ -27,12 +27,12 @@ impl HeldCommit {
         None
     }
 
-    /// When [`Self::take_due`] returns the held job.
+    /// When [`Self::take_due`] returns the held request.
     pub fn due(&self) -> Option<Duration> {
         self.0.as_ref().map(|(_, due)| *due)
     }
 
-    /// The held job, once it has waited long enough.
+    /// The held request, once it has waited long enough.
     pub fn take_due(&mut self, now: Duration) -> Option<PersistRequest> {
         self.0.take_if(|(_, due)| *due <= now).map(|(request, _)| request)
     }

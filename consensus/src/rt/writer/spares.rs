@@ -66,7 +66,7 @@ fn run<D: Disk>(maker: &SpareMaker<D>, requests: &Receiver<()>) {
                 // While no file is ready, the log keeps half of the disk's capacity.
                 Ok(SpareProgress::Working) => started.elapsed() * if maker.has_ready() { REST } else { 1 },
                 Err(error) => {
-                    // Not fatal. Only a batch without room is.
+                    // This is not fatal. Only a batch that finds no space is.
                     tracing::warn!(%error, "cannot prepare a spare log file");
                     TRY_AGAIN
                 }

@@ -182,14 +182,14 @@ impl Run {
         ended.map(|()| outcome)
     }
 
-    /// Runs a writer with jobs that are all queued when it starts.
+    /// Runs a writer with requests that are all queued when it starts.
     fn run(&self, requests: impl IntoIterator<Item = PersistRequest>) -> (Outcome, Result<(), WriterError>) {
         let (waiting, queue) = sync_channel(MAX_REQUESTS);
         let (sent, messages) = channel();
         let mut writing = self.writing_to(sent);
         writing.requests = queue;
         let durable = Arc::clone(&writing.durable);
-        requests.into_iter().for_each(|request| waiting.send(request).unwrap());
+        for request in requests { waiting.send(request).unwrap(); }
         drop(waiting);
         let ended = writing.run();
         let outcome = Outcome {
@@ -237,7 +237,7 @@ fn setup() -> WalSetup {
     }
 }
 
-/// A job with one message that contains the job's number.
+/// A request with one message that contains the request's number.
 fn request(number: u64, entries: &[(u64, u64)]) -> PersistRequest {
     let term = entries.iter().map(|(_, term)| *term).max();
     PersistRequest {

@@ -57,7 +57,7 @@ fn serving(authority: &Authority) -> Node {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     let services = Services { bulk: Some(Arc::new(Source)), ..Services::default() };
     let peers = [(host(1), nowhere()), (host(3), nowhere())];
-    Node::start_serving(listener, host(2), peers, (authority.tls(2), services))
+    Node::start_serving(listener, host(2), peers, authority.tls(2), services)
 }
 
 async fn client(authority: &Authority, id: u64, to: &Node) -> Result<BulkClient, BulkError> {
@@ -111,7 +111,7 @@ async fn a_new_host_gets_no_data_before_its_membership_is_known() {
         join_handler: Some(Arc::new(Newer(host(2)))),
         ..Services::default()
     };
-    let two = Node::start_serving(listener, host(2), [], (authority.tls(2), services));
+    let two = Node::start_serving(listener, host(2), [], authority.tls(2), services);
     // The greeting may be refused before or after the first request is sent.
     let fetched = async || client(&authority, 3, &two).await?.owner(Bytes::new()).await;
     assert!(fetched().await.is_err());

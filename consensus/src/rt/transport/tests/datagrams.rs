@@ -24,9 +24,9 @@ async fn datagrams_reach_connected_hosts_and_cannot_be_forged_or_replayed() {
     let (two_serves, two_received) = listening();
     let listener = || TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     let mut one =
-        Node::start_serving(listener(), host(1), [(host(2), nowhere())], (authority.tls(1), one_serves));
+        Node::start_serving(listener(), host(1), [(host(2), nowhere())], authority.tls(1), one_serves);
     let one_at = [(host(1), one.transport.address())];
-    let mut two = Node::start_serving(listener(), host(2), one_at, (authority.tls(2), two_serves));
+    let mut two = Node::start_serving(listener(), host(2), one_at, authority.tls(2), two_serves);
     one.connected_to(host(2)).await;
     two.connected_to(host(1)).await;
 

@@ -67,7 +67,7 @@ fn town() -> Fixture {
     let services = Services { join_handler: Some(Arc::clone(&handler) as Arc<dyn JoinHandler>), ..Services::default() };
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     let peers = [(host(2), nowhere()), (host(4), nowhere())];
-    let one = Node::start_serving(listener, host(1), peers, (authority.tls(1), services));
+    let one = Node::start_serving(listener, host(1), peers, authority.tls(1), services);
     Fixture { authority, token, desk: handler, one }
 }
 
@@ -148,7 +148,8 @@ async fn a_stranger_reaches_only_the_join_service() {
     let Fixture { token, one, desk: handler, .. } = town();
     let pin = crate::rt::tls::pinned_client;
     let config = Arc::new(pin(authority_pin(&token)).unwrap());
-    // A stranger sends a peer's greeting, raft messages, and a request with an enormous length.
+    // An unauthenticated client sends a peer's greeting, raft messages, and a request with an
+    // enormous length.
     let hello = frame::encode_hello(&hello(2)).unwrap();
     let message = frame::encode(&raft(host(2), 1)).unwrap();
     for bytes in [hello, message, Bytes::from_static(&[255, 255, 255, 255, 10, 0])] {

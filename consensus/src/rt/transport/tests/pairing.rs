@@ -1,4 +1,4 @@
-//! The key of a pairing opens the desk for paired clusters, and nothing else.
+//! The key of a pairing gives access to the handler for paired clusters, and to nothing else.
 
 use std::pin::Pin;
 
@@ -11,7 +11,7 @@ use crate::rt::tls::{JOIN_ALPN, RENEW_ALPN};
 
 const PAIRING: PairingId = PairingId::new([6; 16]);
 
-/// Knows one pairing, and answers each visitor with the hash of its key.
+/// Knows one pairing, and answers each client with the hash of its key.
 struct TestHandler(PairingKey);
 
 impl PairingHandler for TestHandler {
@@ -32,7 +32,7 @@ impl PairingHandler for TestHandler {
     }
 }
 
-/// A key of a pairing, and the same in the form that a host has its own.
+/// A key of a pairing, and the same key in the form of a host's certificates.
 fn new_key() -> (PairingKey, PeerTls) {
     let pair = rcgen::KeyPair::generate().unwrap();
     let certificate = rcgen::CertificateParams::default().self_signed(&pair).unwrap();
@@ -47,7 +47,7 @@ fn new_key() -> (PairingKey, PeerTls) {
 fn site(key: &PairingKey) -> Node {
     let services = Services { pairings: Some(Arc::new(TestHandler(key.clone()))), ..Services::default() };
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
-    Node::start_serving(listener, host(1), [(host(2), nowhere())], (Authority::new().tls(1), services))
+    Node::start_serving(listener, host(1), [(host(2), nowhere())], Authority::new().tls(1), services)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -63,7 +63,7 @@ async fn each_side_of_a_pairing_proves_its_key() {
     assert!(pairing::connect(address, PAIRING, &of_source, seen).await.is_err(), "the site has another key");
     assert!(pairing::connect(address, PairingId::new([7; 16]), &of_source, pin).await.is_err());
 
-    // What hosts say to each other reaches only the desk here.
+    // On this connection, messages of the peer protocol reach only the pairing handler.
     stream.write_all(&frame::encode_hello(&hello(2)).unwrap()).await.unwrap();
     let _closed = stream.write_all(&frame::encode(&raft(host(2), 1)).unwrap()).await;
     assert!(is_closed(&mut stream).await);

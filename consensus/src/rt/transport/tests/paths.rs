@@ -12,15 +12,14 @@ fn with_further(authority: &Authority, id: u8, peer: (u64, SocketAddr)) -> (Node
     let paths = Arc::clone(&services.paths);
     paths.offer(vec![(Ipv4Addr::new(127, 0, 1, id), 0).into()]);
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
-    let setup = (authority.tls(id.into()), services);
-    (Node::start_serving(listener, host(id.into()), [(host(peer.0), peer.1)], setup), paths)
+    (Node::start_serving(listener, host(id.into()), [(host(peer.0), peer.1)], authority.tls(id.into()), services), paths)
 }
 
 async fn own_address(paths: &Paths) -> SocketAddr {
-    paths.own.subscribe().wait_for(|addresses| !addresses.is_empty()).await.unwrap()[0]
+    paths.listening.subscribe().wait_for(|addresses| !addresses.is_empty()).await.unwrap()[0]
 }
 
-/// A way to `to`. While `is_up` is false, it takes connections and passes nothing on.
+/// A TCP proxy to `to`. While `is_up` is false, it accepts connections and forwards nothing.
 async fn cable(to: SocketAddr, is_up: watch::Receiver<bool>) -> SocketAddr {
     let listener = tokio::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
     let address = listener.local_addr().unwrap();
@@ -118,7 +117,7 @@ fn addresses_that_are_local_or_of_several_hosts_are_not_used() {
         .learn(host(2), all("127.0.0.1 169.254.0.2 fe80::2 172.17.0.1 172.18.0.1 10.0.0.3 10.1.0.2 fd00::2"));
     paths.learn(host(3), all("172.18.0.1"));
     assert_eq!(paths.usable(host(2), &peers), [], "a host without further addresses uses none");
-    paths.own.send_replace(all("10.1.0.1 172.17.0.1 fd00::1"));
+    paths.listening.send_replace(all("10.1.0.1 172.17.0.1 fd00::1"));
     assert_eq!(paths.usable(host(2), &peers), all("10.1.0.2 fd00::2"));
     paths.learn(host(4), vec![nowhere(); 2 * MAX_FURTHER]);
     assert_eq!(paths.further()[&host(4)].len(), MAX_FURTHER);
