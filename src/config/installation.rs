@@ -30,7 +30,7 @@ pub const USUAL_STATE: &str = "/var/lib/palisade";
 /// Depth of folders that is followed; a data directory has three levels.
 const MAX_DEPTH: usize = 8;
 
-/// The places of an installed host. The owner of `state` is the host's user.
+/// The paths of an installed host. The owner of `state` is the host's user.
 pub struct Installation {
     configuration: PathBuf,
     state: PathBuf,
@@ -70,14 +70,13 @@ struct Move {
 }
 
 impl Installation {
-    /// With this configuration file, and keys and data in the folder `state`.
+    /// An installation with this configuration file, and with keys and data in the folder `state`.
     pub fn new(configuration: &Path, state: &Path) -> anyhow::Result<Self> {
         let absolute =
             |path: &Path| std::path::absolute(path).with_context(|| format!("find '{}'", path.display()));
         Ok(Self { configuration: absolute(configuration)?, state: absolute(state)? })
     }
 
-    /// The configuration file.
     pub fn configuration(&self) -> &Path {
         &self.configuration
     }
@@ -94,8 +93,8 @@ impl Installation {
         Ok(staging)
     }
 
-    /// The folder of a new host that an interrupted setup has not moved into place. Removes what
-    /// is of no use: a folder that was half written, and half of a move.
+    /// The folder of a new host that an interrupted setup has not moved into place. Removes
+    /// unusable leftovers: a folder that was half written, and half of a move.
     pub fn interrupted(&self) -> anyhow::Result<Option<PathBuf>> {
         let staging = self.staging();
         let clear = |path: &Path| match path.exists() {
@@ -114,8 +113,8 @@ impl Installation {
                 clear(&copy.path())?;
             }
         }
-        // They stay if they hold anything else, and the move is then refused.
-        [self.keys(), self.data()].iter().for_each(|folder| drop(fs::remove_dir(folder)));
+        // A folder that holds anything else stays, and the move is then refused.
+        for folder in [self.keys(), self.data()] { drop(fs::remove_dir(folder)); }
         Ok(Some(staging))
     }
 
@@ -140,23 +139,22 @@ impl Installation {
         )?;
         let _lock = lock(&config.data)?;
         let mut moves = self.keys_of(&config)?;
-        moves.extend(
-            (!stays && config.data.exists()).then(|| Move { from: config.data.clone(), to: data.clone() }),
-        );
+        if !stays && config.data.exists() { moves.push(Move { from: config.data.clone(), to: data.clone() }); }
         let named = named_files(&text, &folder)
             .into_iter()
             .filter(|name| !moves.iter().any(|key| key.from == folder.join(name)));
         let named: Vec<Move> =
             named.map(|name| Move { from: folder.join(&name), to: self.folder().join(name) }).collect();
-        let (kept, named): (Vec<_>, Vec<_>) = named.into_iter().partition(|_| is_in_place);
+        let (kept, named) = if is_in_place { (named, Vec::new()) } else { (Vec::new(), named) };
         unused(named.iter().map(|file| &file.to))?;
         moves.extend(named);
         let text = rewrite::with_paths(&text, &data, &self.keys()).map_err(anyhow::Error::from)?;
         let owned = kept.into_iter().map(|file| file.to).chain(stays.then(|| data.clone())).collect();
         self.make_folders()?;
         if let Err(error) = self.install(&moves, owned, &text) {
-            // Only copies: these names were unused before.
-            moves.iter().map(|moved| &moved.to).chain([&self.keys()]).for_each(|copy| drop(remove(copy)));
+            // This removes only copies, since these names were unused before.
+            for moved in &moves { drop(remove(&moved.to)); }
+            drop(remove(&self.keys()));
             return Err(error.into());
         }
         let originals = moves.into_iter().map(|moved| moved.from).chain((!is_in_place).then_some(file));
@@ -296,10 +294,10 @@ fn named_files(text: &str, folder: &Path) -> BTreeSet<PathBuf> {
     paths.filter(|path| folder.join(path).is_file()).collect()
 }
 
-/// Links files where it can, so that a large log needs neither time nor room.
+/// Copies a tree. Hard-links files where it can, so that a large log needs neither time nor space.
 fn copy(from: &Path, to: &Path, depth: usize) -> anyhow::Result<()> {
     let kind = from.symlink_metadata()?.file_type();
-    // Such as to a certificate that another program renews.
+    // A link stays a link. It may point to a certificate that another program renews.
     if kind.is_symlink() {
         return Ok(std::os::unix::fs::symlink(from.canonicalize()?, to)?);
     }
@@ -314,7 +312,8 @@ fn copy(from: &Path, to: &Path, depth: usize) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Follows no link. A folder comes after its contents, so its new owner cannot swap them meanwhile.
+/// Gives a tree to `owner`, without following links. A folder comes after its contents, so its new
+/// owner cannot swap them meanwhile.
 fn chown_tree(path: &Path, owner: &Metadata, depth: usize) -> anyhow::Result<()> {
     let found = path.symlink_metadata()?;
     if found.is_dir() {

@@ -1,8 +1,10 @@
-//! Start-up configuration: one small TOML file per host, read and validated once. Also the
-//! files that it names, and how they are made and installed.
+//! Start-up configuration: one small TOML file per host, read and validated once. This package also
+//! creates and installs the files that the configuration names.
+//!
+//! The main type is [`Config`], which is always valid. An error names the file and the line.
 //!
 //! Everything that the whole cluster shares (ports, thresholds, lists) is a cluster setting
-//! instead: an event of the log.
+//! instead, and is stored in the log.
 
 pub mod console_certificate;
 mod file;
@@ -35,53 +37,49 @@ use thiserror::Error;
 pub use self::file::PortText;
 pub use self::validate::{engines_folder, load, parse};
 
-/// The token of this machine's command line.
+/// The name of the file with the API token of this machine's command line.
 pub const LOCAL_TOKEN: &str = "local-token";
 /// Why a host downloads no database.
 pub const URL_IS_EMPTY: &str = "downloads of the country database are off: geo.url is empty";
-/// Length of a host's name: what fits a console chip and a certificate.
+/// The maximum length of a host's name, which must fit a label in the console and a certificate.
 const MAX_NAME_LENGTH: usize = 31;
 
-/// A host's start-up configuration, valid.
+/// A host's start-up configuration, after validation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Config {
-    /// The file that it was read from.
+    /// The file that the configuration was read from.
     pub file: PathBuf,
     pub host: HostId,
-    /// Its name, as people see it.
     pub name: String,
-    /// Where it keeps its data.
+    /// The data directory.
     pub data: PathBuf,
     pub cluster: ClusterConfig,
-    /// Where the console and the API listen.
     pub console: ConsoleConfig,
-    /// Where packets come from.
     pub sensor: SensorConfig,
-    /// Where telephone systems report their own SIP messages.
+    /// Where telephone systems mirror their SIP messages.
     pub hep: Option<HepConfig>,
-    /// What the sensor is told of this host's network.
     pub network_hints: NetworkHints,
-    /// Where packets are dropped.
     pub firewall: FirewallConfig,
-    /// Where countries come from.
+    /// The source of the country database.
     pub geo: GeoConfig,
     /// The licence server.
     pub license_url: Option<String>,
     /// The folder of the engine service.
     pub engines: PathBuf,
-    /// How long replicated virtual servers run on while this host hears no majority.
+    /// How long replicated servers stay on the network while this host has no quorum.
     pub lease_seconds: u32,
-    /// The seconds for which replicated servers run on after Palisade has stopped in order.
+    /// How long replicated servers stay on the network after an orderly stop of Palisade.
     pub long_lease_seconds: u32,
-    /// How long a matter of set-up must last before its alert is recorded and mailed.
+    /// How long a problem that is usual during set-up must last before its alert is recorded and
+    /// mailed.
     pub alert_delay: Duration,
-    /// From where files of others may come.
+    /// The rules for connections to outside servers.
     pub outside: Outside,
-    /// What messages to the webhook are signed with.
+    /// The key that signs messages to the webhook.
     pub webhook_key: Option<SharedKey>,
-    /// What stands for `{key}` in the URL of a feed, by the name of its server.
+    /// The text that replaces `{key}` in the URL of a feed, by the name of the feed's server.
     pub feed_keys: BTreeMap<String, SharedKey>,
-    /// When the log's chapters are cut, and what stays.
+    /// When chapters of the log are sealed, and how much of the log is kept.
     pub log: ChapterSettings,
     /// What this host protects, and whether it tests that by itself.
     pub selftest: SelfTestConfig,
@@ -93,8 +91,10 @@ impl Config {
     /// The address under which other machines reach this host's console.
     pub fn console_url(&self) -> String {
         let listen = self.console.listen;
-        let own = self.cluster.hosts.get(&self.host).filter(|_| listen.ip().is_unspecified());
-        let address = own.map_or(listen, |host| SocketAddr::new(host.address.ip(), listen.port()));
+        let address = match self.cluster.hosts.get(&self.host) {
+            Some(host) if listen.ip().is_unspecified() => SocketAddr::new(host.address.ip(), listen.port()),
+            _ => listen,
+        };
         match (&self.console.security, self.console.names.first()) {
             (ConsoleSecurity::PlainOnLoopback, _) => format!("http://{address}"),
             (ConsoleSecurity::Files { .. }, Some(name)) => format!("https://{name}:{}", listen.port()),
@@ -106,36 +106,36 @@ impl Config {
     }
 }
 
-/// A syslog server that takes TLS.
+/// A syslog server that is reached over TLS.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SyslogConfig {
-    /// Its name or address, which its certificate must have.
+    /// The server's name or address, which its certificate must have.
     pub server: ServerName<'static>,
     pub port: u16,
     /// The authorities that may have signed its certificate.
     pub ca: PathBuf,
     /// This host's certificate and key, for a server that asks for them.
     pub identity: Option<(PathBuf, PathBuf)>,
-    /// How records are written.
     pub format: AuditFormat,
-    /// Whether what the cluster did by itself is sent, too.
+    /// Whether the cluster's automatic actions are sent too.
     pub has_automatic: bool,
 }
 
-/// What a host protects, as a person says, and whether it tests that by itself.
+/// What a host protects according to its configuration, and whether it tests that by itself.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct SelfTestConfig {
     /// Whether the host tests its protection after a start and once a day.
     pub is_daily: bool,
-    /// Telephone systems to test; without a port on the cluster's first SIP port.
+    /// Telephone systems to test. A system without a port is tested at the cluster's first SIP
+    /// port.
     pub systems: BTreeSet<(IpAddr, Option<u16>)>,
-    /// Networks that belong to this host: systems in them are tested once its sensors saw them
+    /// Networks behind this host. A system in them is tested once the host's sensors have seen it
     /// answer.
     pub networks: BTreeSet<IpNet>,
 }
 
 impl SelfTestConfig {
-    /// Everything that a person says is protected here: what comes from there is no attack.
+    /// All configured systems and networks. Traffic from them never counts as an attack.
     pub fn protected(&self) -> Vec<IpNet> {
         let systems = self.systems.iter().map(|(address, _)| IpNet::from(*address));
         self.networks.iter().copied().chain(systems).collect()
@@ -145,26 +145,25 @@ impl SelfTestConfig {
 /// What the sensor cannot know of a host's network by itself.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct NetworkHints {
-    /// Networks of which no address is in use: who sends there is looking around.
+    /// Networks in which no address is in use. A packet to them comes from a scanner.
     pub decoys: BTreeSet<IpNet>,
-    /// Users that nobody is: who asks for one is guessing.
+    /// User names that no phone has. A request for one is a guess.
     pub canary_users: Vec<String>,
-    /// Ports on which SIP is expected over TCP only; `None`: the sensor's own.
+    /// Ports on which SIP is expected over TCP only; `None`: the sensor's default.
     pub tcp_ports: Option<Vec<PortRange>>,
-    /// Ports on which it is expected over WebSocket, in clear.
+    /// Ports on which SIP is expected over unencrypted WebSocket.
     pub websocket_ports: Option<Vec<PortRange>>,
-    /// Ports on which it is expected over TLS.
+    /// Ports on which SIP is expected over TLS.
     pub tls_ports: Option<Vec<PortRange>>,
 }
 
 /// The cluster, as this host joins it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClusterConfig {
-    /// The cluster's identity.
     pub id: ClusterId,
     /// Where this host listens for its peers.
     pub listen: SocketAddr,
-    /// At which other addresses of the machine it listens for them, on the same port.
+    /// The other addresses of the machine at which the host listens for peers, on the same port.
     pub further_addresses: FurtherAddresses,
     /// Every host of the cluster, this one too.
     pub hosts: BTreeMap<HostId, HostConfig>,
@@ -174,15 +173,17 @@ pub struct ClusterConfig {
     pub certificate: PathBuf,
     /// This host's private key.
     pub key: PathBuf,
-    /// The authority's private key; there on hosts that may have a vote, so that a leader can sign.
+    /// The authority's private key. Hosts that may vote have it, so that any leader can sign.
     pub ca_key: PathBuf,
-    /// The members before the first entry of the log, for a host that came later; `None`: `hosts`.
+    /// The members before the first entry of the log, on a host that joined later. With `None`,
+    /// they follow from `hosts`.
     pub first_members: Option<ConfState>,
 }
 
 impl ClusterConfig {
     /// The members before the first entry of the log. The largest odd number of hosts vote, in
-    /// order of their number; an even one would need a larger majority for nothing.
+    /// order of their ids. An even number would need a larger majority without tolerating more
+    /// failures.
     pub fn first_members(&self) -> ConfState {
         if let Some(members) = &self.first_members {
             return members.clone();
@@ -197,17 +198,16 @@ impl ClusterConfig {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum FurtherAddresses {
-    /// None.
     Off,
-    /// Those of RFC 1918 and RFC 4193.
+    /// The addresses of RFC 1918 and RFC 4193.
     Private,
-    /// Public ones too.
+    /// Private and public addresses.
     All,
 }
 
 impl FurtherAddresses {
-    /// Those of a host at this address whose configuration names none. A cluster on loopback
-    /// addresses is meant to stay inside its machine.
+    /// The default for a host at this address. A cluster on loopback addresses is meant to stay
+    /// inside its machine.
     const fn usual_at(address: IpAddr) -> Self {
         if address.is_loopback() { Self::Off } else { Self::Private }
     }
@@ -227,14 +227,14 @@ impl FurtherAddresses {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HostConfig {
     pub name: String,
-    /// Where its peers connect to.
+    /// The address that the host's peers connect to.
     pub address: SocketAddr,
-    /// More addresses of its own, which are never blocked.
+    /// More addresses of the host, which are never blocked.
     pub own_addresses: Vec<IpAddr>,
 }
 
 impl HostConfig {
-    /// Every address of its own: where its peers reach it, and the others given.
+    /// The address at which peers reach the host, and its other configured addresses.
     pub fn addresses(&self) -> impl Iterator<Item = IpAddr> + '_ {
         self.own_addresses.iter().copied().chain([self.address.ip()])
     }
@@ -243,17 +243,16 @@ impl HostConfig {
 /// Where the console and the API listen, and how.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConsoleConfig {
-    /// The address.
     pub listen: SocketAddr,
     /// TLS, or plain HTTP on a loopback address.
     pub security: ConsoleSecurity,
-    /// Networks from which anybody may read the addresses that this cluster publishes.
+    /// Networks that may read the cluster's published feed without signing in.
     pub subscribers: BTreeSet<IpNet>,
     /// Names under which the console is reached, besides those that the host knows by itself.
     pub names: Vec<String>,
 }
 
-/// How the console is protected on its way.
+/// How connections to the console are protected.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ConsoleSecurity {
     /// TLS with the host's own cluster certificate.
@@ -262,7 +261,6 @@ pub enum ConsoleSecurity {
     Files {
         /// The certificate chain.
         certificate: PathBuf,
-        /// Its private key.
         key: PathBuf,
     },
     /// Plain HTTP; only ever on a loopback address.
@@ -274,22 +272,22 @@ pub enum ConsoleSecurity {
 pub enum SensorConfig {
     /// Live capture on these devices.
     Devices(Vec<String>),
-    /// A capture file or a FIFO that somebody writes one to.
+    /// A capture file, or a FIFO to which another program writes a capture.
     Playback(PathBuf),
     /// No sensor on this host.
     Off,
 }
 
-/// Where telephone systems report, over HEP version 3, what the wire shows only encrypted.
+/// Where telephone systems mirror, over HEP version 3, the messages that are encrypted on the wire.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HepConfig {
     /// Where to listen, over UDP.
     pub listen: SocketAddr,
-    /// What a report must carry; only ever `None` on a loopback address.
+    /// The key that each HEP packet must carry; `None` is allowed only on a loopback address.
     pub key: Option<SharedKey>,
 }
 
-/// A key that somebody else has, too. It is not shown.
+/// A secret that is shared with another system. It is never printed.
 #[derive(Clone, PartialEq, Eq)]
 pub struct SharedKey(String);
 
@@ -308,7 +306,8 @@ impl fmt::Debug for SharedKey {
 /// Where the firewall drops packets.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FirewallConfig {
-    /// Ingress of these devices; none: prerouting, before connection tracking.
+    /// Packets are dropped at the ingress of these devices. If there are none, they are dropped at
+    /// prerouting, before connection tracking.
     pub devices: Vec<String>,
     /// Name of Palisade's own table.
     pub table: String,
@@ -320,11 +319,11 @@ pub struct FirewallConfig {
     pub on_stop: OnStop,
     /// Networks that this host never drops, whatever the log says.
     pub never_block: BTreeSet<IpNet>,
-    /// Names whose addresses it never drops.
+    /// Host names whose addresses this host never drops.
     pub never_block_names: BTreeSet<String>,
 }
 
-/// What becomes of blocks when the host stops in order.
+/// What happens to blocks at an orderly stop of the host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OnStop {
     /// They stay in the kernel and end on time: fail closed.
@@ -339,18 +338,14 @@ pub enum ConfigError {
     /// The file is not text in a known encoding.
     #[error("read configuration {}", path.display())]
     Encoding {
-        /// The file.
         path: PathBuf,
-        /// Why.
         #[source]
         source: std::io::Error,
     },
     /// The file cannot be read.
     #[error("read configuration {} (give yours with --config FILE)", path.display())]
     Read {
-        /// The file.
         path: PathBuf,
-        /// Why.
         #[source]
         source: std::io::Error,
     },
@@ -361,26 +356,21 @@ pub enum ConfigError {
         path.display()
     )]
     Denied {
-        /// The file.
         path: PathBuf,
-        /// Why.
         #[source]
         source: std::io::Error,
     },
-    /// The file is not TOML, or has keys that do not exist or lack.
+    /// The file is not TOML, has unknown keys, or lacks required ones.
     #[error("configuration {}, line {line}: {reason}", path.display())]
     Syntax {
-        /// The file.
         path: PathBuf,
         /// The line, from 1.
         line: usize,
-        /// What is wrong.
         reason: String,
     },
     /// A value cannot be used.
     #[error("configuration {}, line {line}: {key}: {reason}", path.display())]
     Value {
-        /// The file.
         path: PathBuf,
         /// The line, from 1.
         line: usize,
@@ -390,8 +380,8 @@ pub enum ConfigError {
     },
 }
 
-/// Small letters, digits and hyphens, a letter or digit first (SECURITY: validated at the edge by
-/// one rule).
+/// Whether a name has only lower-case letters, digits and hyphens, and begins with a letter or
+/// digit. Security: this one rule validates names where they enter the program.
 pub fn is_name(name: &str) -> bool {
     let usable = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
     (1..=MAX_NAME_LENGTH).contains(&name.len()) && !name.starts_with('-') && name.bytes().all(usable)

@@ -5,12 +5,13 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use projections::decide::{SHORTEST_V4_PREFIX, SHORTEST_V6_PREFIX};
 
-/// Networks that a configuration may name: each is a range in a kernel set that is asked first.
+/// The maximum number of networks. Each is a range in a kernel set that is checked before all
+/// others.
 pub const MAX_NAMED: usize = 256;
-/// Names that a configuration may have: each is asked for every minute.
+/// The maximum number of host names. Each is resolved every minute.
 pub const MAX_NAMES: usize = 64;
 
-/// A network, or an address on its own, as a configuration names it; else what is wrong with it.
+/// Parses a network or a single address. The error says what is wrong with the text.
 pub fn network(text: &str) -> Result<IpNet, String> {
     let address = || text.parse::<IpAddr>().map(IpNet::from);
     let network = text.parse().or_else(|_| address());
@@ -28,8 +29,8 @@ pub fn network(text: &str) -> Result<IpNet, String> {
     Ok(network)
 }
 
-/// Whether this is a name of a host (RFC 1123, 2.1): labels of letters, digits and hyphens, joined
-/// by dots, the last of them no number, so that no slip in an address is taken for a name.
+/// Whether this is a host name (RFC 1123, 2.1): labels of letters, digits and hyphens, joined by
+/// dots. The last label must not be a number, so that a mistyped address is not taken for a name.
 pub fn is_name(text: &str) -> bool {
     let is_label = |label: &str| {
         (1..=63).contains(&label.len())

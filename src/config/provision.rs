@@ -30,7 +30,7 @@ const VALID_YEARS: u32 = 10;
 /// Days for which the certificates of a cluster's first hosts are valid: the most that all browsers
 /// accept.
 const FIRST_VALID_DAYS: u32 = 397;
-/// A cluster's first certificates are dated back so far. They are then due for renewal, so a host
+/// How far a cluster's first certificates are backdated. They are then due for renewal, so a host
 /// replaces the key that was copied to it at its first start.
 const FIRST_AGE: Duration = Duration::from_secs(31 * 24 * 60 * 60);
 /// Days for which a certificate from a running cluster is valid.
@@ -70,9 +70,8 @@ pub struct NewHost {
 /// Whether a host may change the kernel's firewall.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FirewallSwitch {
-    /// It may.
     On,
-    /// It may not: it only detects.
+    /// The host only detects attacks.
     Off,
 }
 
@@ -100,23 +99,19 @@ pub enum ProvisionError {
         path.display()
     )]
     Used {
-        /// The existing file.
         path: PathBuf,
     },
     /// A certificate could not be made.
     #[error("make the certificate of {subject}")]
     Certificate {
         subject: String,
-        /// Why.
         #[source]
         source: rcgen::Error,
     },
     /// A file could not be written.
     #[error("write {}", path.display())]
     Write {
-        /// The file.
         path: PathBuf,
-        /// Why.
         #[source]
         source: std::io::Error,
     },
@@ -351,13 +346,14 @@ impl Authority {
         Ok(Successor { certificate: certificate.der().to_vec(), key_pem: key.serialize_pem() })
     }
 
-    /// Signs a host's public key for [`VALID_DAYS`]. The current time is between the two given
-    /// ones.
+    /// Signs a host's public key for [`VALID_DAYS`]. The current time is between `earliest` and
+    /// `latest`.
     pub fn sign(
         &self,
         subject: &Subject,
         public_key: &[u8],
-        (earliest, latest): (Timestamp, Timestamp),
+        earliest: Timestamp,
+        latest: Timestamp,
     ) -> Result<String, ProvisionError> {
         let failed = |source| ProvisionError::Certificate { subject: subject.name.clone(), source };
         let mut params = host_params(subject).map_err(failed)?;
@@ -424,7 +420,8 @@ fn host_params(subject: &Subject) -> Result<CertificateParams, rcgen::Error> {
     params.subject_alt_names.extend(addresses.into_iter().map(SanType::IpAddress));
     params.distinguished_name.push(DnType::CommonName, name.clone());
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
-    // Strict clients, such as Python 3.13, refuse a certificate without it (RFC 5280, 4.2.1.1).
+    // Strict clients, such as Python 3.13, refuse a certificate without this extension (RFC 5280,
+    // 4.2.1.1).
     params.use_authority_key_identifier_extension = true;
     params.extended_key_usages =
         vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];

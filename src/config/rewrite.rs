@@ -1,5 +1,5 @@
-//! Gives a configuration another cluster or other files for this host's data and identity, and
-//! leaves everything else as a person wrote it.
+//! Changes the cluster, or the paths of the host's data and keys, in a configuration's text.
+//! Everything else stays as the administrator wrote it.
 
 use std::ops::Range;
 use std::path::Path;
@@ -48,7 +48,7 @@ pub fn with_engines(text: &str, folder: &Path) -> Option<String> {
 /// A configuration that cannot be changed.
 #[derive(Debug, Error)]
 pub enum RewriteError {
-    /// It is none.
+    /// The text is not a valid configuration.
     #[error("read the configuration's places")]
     Syntax(#[from] toml::de::Error),
     /// A path has no last part that could get another name.
@@ -104,7 +104,7 @@ pub fn with_paths(text: &str, data: &Path, keys: &Path) -> Result<String, Rewrit
     Ok(replaced(text, changes))
 }
 
-/// Replaces from the back to the front, so that no place moves before its turn.
+/// Applies the changes from back to front, so that the remaining ranges stay valid.
 fn replaced(text: &str, mut changes: Vec<(Range<usize>, String)>) -> String {
     changes.sort_by_key(|(place, _)| std::cmp::Reverse((place.start, place.end)));
     let mut text = text.to_owned();

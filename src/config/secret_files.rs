@@ -7,7 +7,7 @@ use crate::{Config, ConsoleSecurity};
 
 /// The folder of a data directory with the keys of users' secrets.
 pub const SECRET_KEYS: &str = "secrets";
-/// What a data directory holds of tokens, keys and the cluster's data.
+/// The entries of a data directory that hold tokens, keys and the cluster's data.
 const IN_DATA: [&str; 8] = [
     "local-token",
     "metrics-token",
@@ -18,12 +18,12 @@ const IN_DATA: [&str; 8] = [
     "projections.sled",
     SECRET_KEYS,
 ];
-/// Permissions of group and others: all of them, and those to write.
+/// The mode bits of group and others. The next constant has only their write bits.
 const ANY: u32 = 0o077;
 const WRITE: u32 = 0o022;
 
-/// The key that encrypts the files in [`SECRET_KEYS`]. It is not in the data directory, so a copy
-/// of that opens no secret.
+/// The key that encrypts the files in [`SECRET_KEYS`]. It is outside the data directory, so a copy
+/// of that directory reveals no secret.
 pub fn wrapping_key(config: &Config) -> PathBuf {
     config.cluster.key.with_file_name("secrets.key")
 }
@@ -32,7 +32,7 @@ pub fn wrapping_key(config: &Config) -> PathBuf {
 pub struct SecretFiles(Vec<(PathBuf, u32)>);
 
 impl SecretFiles {
-    /// Those that a configuration names or implies.
+    /// The secret files that a configuration names or implies.
     pub fn of(config: &Config) -> Self {
         let mut secret =
             vec![config.cluster.key.clone(), config.cluster.ca_key.clone(), wrapping_key(config)];

@@ -42,8 +42,8 @@ fn a_good_file_is_understood() {
     assert_eq!(config.firewall.fast_path, UseFastPath::Auto);
     assert_eq!(config.firewall.never_block, BTreeSet::from(["192.0.2.0/24".parse().unwrap()]));
     assert_eq!(config.firewall.never_block_names, BTreeSet::from(["trunk.example.net".to_owned()]));
-    let own: Vec<IpAddr> = config.cluster.hosts[&HostId::new(2)].addresses().collect();
-    assert_eq!(own, [IpAddr::from([192, 0, 2, 2]), IpAddr::from([10, 0, 0, 2])]);
+    let addresses: Vec<IpAddr> = config.cluster.hosts[&HostId::new(2)].addresses().collect();
+    assert_eq!(addresses, [IpAddr::from([192, 0, 2, 2]), IpAddr::from([10, 0, 0, 2])]);
 }
 
 #[test]

@@ -1,4 +1,5 @@
-//! Reads the text files that users give, and names the cause if one in TOML only looks right.
+//! Reads the text files that users provide, and explains TOML errors that come from look-alike
+//! characters.
 
 use std::io::{self, ErrorKind};
 use std::path::Path;

@@ -32,12 +32,13 @@ use super::{
 };
 use crate::never_block;
 
-/// Entries of a chapter at least: its cut, its seal, a witness for each host, a roll-up and an
-/// erasure are entries too.
+/// The minimum number of entries in a chapter. Its cut, its seal, a witness for each host, a
+/// roll-up and an erasure are entries too.
 const MIN_CHAPTER_ENTRIES: u64 = 64;
-/// Canary users at most: guessers try the same few hundred names.
+/// The maximum number of canary users. Attackers try the same few hundred names.
 const MAX_CANARIES: usize = 64;
-/// Lengths of a key that others have, too: short ones are guessed, and longer ones are not needed.
+/// The allowed lengths of a shared key. Shorter keys can be guessed, and longer ones are not
+/// needed.
 const KEY_LENGTHS: RangeInclusive<usize> = 12..=64;
 /// The port of syslog over TLS (RFC 5425).
 const SYSLOG_PORT: u16 = 6_514;
@@ -73,8 +74,8 @@ pub fn engines_folder(path: &Path) -> Result<PathBuf, ConfigError> {
     })
 }
 
-/// Validates the text of a configuration file; `path` gives the folder of relative paths and the
-/// errors their name.
+/// Validates the text of a configuration file. `path` names the file in errors, and relative paths
+/// are resolved against its folder.
 pub fn parse(path: &Path, text: &str) -> Result<Config, ConfigError> {
     let context = Context { path, text };
     let file: File = toml::from_str(text).map_err(|error| {
@@ -228,16 +229,16 @@ impl Context<'_> {
             self.refuse("cluster.id", section.id.span(), reason)
         })?;
         let hosts = self.hosts(&section.hosts)?;
-        let Some(own) = hosts.get(&host) else {
+        let Some(this_host) = hosts.get(&host) else {
             let reason = format!("{host} is not among cluster.hosts; add it there or correct it");
             return Err(self.refuse("host.id", file.host.id.span(), reason));
         };
         Ok(ClusterConfig {
             id,
-            listen: section.listen.unwrap_or(own.address),
+            listen: section.listen.unwrap_or(this_host.address),
             further_addresses: section
                 .further_addresses
-                .unwrap_or(FurtherAddresses::usual_at(own.address.ip())),
+                .unwrap_or(FurtherAddresses::usual_at(this_host.address.ip())),
             ca: self.resolve(&section.ca),
             certificate: self.resolve(&section.certificate),
             key: self.resolve(&section.key),
@@ -364,7 +365,7 @@ impl Context<'_> {
         Err(self.refuse(name, key.span(), reason))
     }
 
-    /// The errors name only the line, since the key may stand on either side.
+    /// Errors name only the line, since a user may have put the secret on either side of the `=`.
     fn feed_keys(
         &self,
         keys: &BTreeMap<String, Spanned<toml::Value>>,
@@ -483,7 +484,7 @@ impl Context<'_> {
         Ok(GeoConfig { database: section.database.as_ref().map(|path| self.resolve(path)), url })
     }
 
-    /// A lease outlasts an election and a restart of the host.
+    /// Validates the lease, which must outlast an election and a restart of the host.
     fn lease(&self, seconds: Option<&Spanned<u32>>) -> Result<u32, ConfigError> {
         let Some(seconds) = seconds else { return Ok(15) };
         if matches!(seconds.get_ref(), 0 | 10..=3_600) {
@@ -510,7 +511,7 @@ impl Context<'_> {
         if fetch::is_url(url.get_ref()) {
             return Ok(url.get_ref().clone());
         }
-        // It may hold a password, so the error names only its line.
+        // The URL may hold a password, so the error names only its line.
         Err(self.refuse("license.url", url.span(), "is no URL like https://example.net/licenses".to_owned()))
     }
 
@@ -550,17 +551,17 @@ impl Context<'_> {
     }
 }
 
-/// The key that stands at a place, or whose value does, with the tables around it.
+/// The dotted path of the key whose name or value covers the byte range `at`.
 fn key_at(table: &DeTable<'_>, at: &Range<usize>) -> Option<String> {
-    let holds = |place: Range<usize>| place.start <= at.start && at.end <= place.end;
+    let holds = |span: Range<usize>| span.start <= at.start && at.end <= span.end;
     table.iter().find_map(|(name, value)| {
-        let own = name.get_ref();
+        let segment = name.get_ref();
         let inner = value.get_ref();
         let items = inner.as_array().into_iter().flat_map(|items| items.iter());
         let mut tables = items.map(|item| item.get_ref()).chain([inner]).filter_map(|value| value.as_table());
         match tables.find_map(|table| key_at(table, at)) {
-            Some(key) => Some(format!("{own}.{key}")),
-            None => (holds(name.span()) || holds(value.span())).then(|| own.to_string()),
+            Some(key) => Some(format!("{segment}.{key}")),
+            None => (holds(name.span()) || holds(value.span())).then(|| segment.to_string()),
         }
     })
 }

@@ -35,10 +35,9 @@ const MARK: &str = "projections.opening";
 const CACHE_BYTES: u64 = 4 << 20;
 /// Maximum size of a value. A state is split into values that sled handles well.
 const CHUNK_BYTES: usize = 1 << 20;
-/// How often a locked database is tried again: for a second in all, far longer than the start of a
-/// child process takes.
+/// How often a locked database is retried. That takes a second in all, far longer than the start of
+/// a child process.
 const LOCK_TRIES: u32 = 50;
-/// Between two tries.
 const LOCK_PAUSE: Duration = Duration::from_millis(20);
 
 /// Why a checkpoint could not be written.
@@ -55,7 +54,6 @@ pub enum CheckpointsError {
     Part {
         /// The directory.
         path: PathBuf,
-        /// Why.
         #[source]
         source: std::io::Error,
     },
@@ -64,7 +62,6 @@ pub enum CheckpointsError {
     Replace {
         /// The new directory.
         path: PathBuf,
-        /// Why.
         #[source]
         source: std::io::Error,
     },
@@ -151,7 +148,7 @@ impl Checkpoints {
         self.database = open_database(&self.path(DIRECTORY));
     }
 
-    /// The same checkpoints, emptied.
+    /// Empties the directory and returns `self`.
     #[must_use]
     pub fn cleared(mut self) -> Self {
         self.clear();
@@ -262,7 +259,7 @@ fn is_locked(error: &sled::Error) -> bool {
     matches!(error, sled::Error::Io(source) if source.to_string().contains("could not acquire lock"))
 }
 
-/// Writes a checkpoint into an empty database, behind its parts.
+/// Writes a checkpoint into an empty database, after its parts.
 fn put<P: Projection>(database: &sled::Db, path: &Path, state: &P) -> Result<(), CheckpointsError> {
     Parts::of::<P>(path).put(&state.parts())?;
     let tree = database.open_tree(tree_of(P::NAME, P::VERSION))?;

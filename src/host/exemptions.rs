@@ -1,8 +1,8 @@
-//! What a host must never cut itself off from: what its configuration names, its gateways and its
-//! resolvers.
+//! The exempt networks, from which a host must never cut itself off: those in its configuration,
+//! its gateways and its resolvers.
 //!
-//! It is this host's own: the cluster's lists know nothing of it. The host's sensors hold nothing
-//! against such an address, and its kernel never drops it, whatever the log says.
+//! The exemptions are local to this host, and are in none of the cluster's lists. The host's
+//! sensors never accuse an exempt address, and its kernel never drops one, whatever the log says.
 
 #![expect(
     clippy::disallowed_methods,
@@ -17,13 +17,13 @@ use api::ports::ExemptReason;
 use ipnet::IpNet;
 use projections::decide::SHORTEST_V4_PREFIX;
 
-/// Gateways and resolvers that are taken at most; a host has a few.
+/// The maximum number of gateways and resolvers that are exempted. A host has a few.
 const MAX_FOUND: usize = 32;
 
 /// Networks that this host never drops, each with the reason.
 pub(crate) type ExemptNetworks = BTreeMap<IpNet, ExemptReason>;
 
-/// The networks of a configuration, and what this machine says of its gateways and resolvers now.
+/// The configured networks, and this machine's current gateways and resolvers.
 pub(crate) fn exempt_networks(named: &BTreeSet<IpNet>) -> ExemptNetworks {
     let files = ["/proc/net/route", "/proc/net/ipv6_route", "/etc/resolv.conf"].map(read);
     let [routes4, routes6, resolver] = &files;
@@ -36,18 +36,19 @@ pub(crate) fn exempt_networks(named: &BTreeSet<IpNet>) -> ExemptNetworks {
     found.chain(named).collect()
 }
 
-/// Odd bytes in the name of an interface or in a comment must not hide the other lines.
+/// Reads a file lossily: invalid UTF-8 in the name of an interface or in a comment must not hide
+/// the other lines.
 fn read(path: &str) -> String {
     config::text_file::decode(&std::fs::read(path).unwrap_or_default()).text.into_owned()
 }
 
-/// Without the reasons.
+/// The exempt networks without their reasons.
 pub(crate) fn networks(exempt: &ExemptNetworks) -> BTreeSet<IpNet> {
     exempt.keys().copied().collect()
 }
 
-/// The smallest of these networks that holds an address. A session ends, so any other reason counts
-/// before it.
+/// The smallest exempt network that contains an address. A session is temporary, so any other
+/// reason takes precedence over it.
 pub(crate) fn exemption_of(exempt: &ExemptNetworks, address: IpAddr) -> Option<(IpNet, &ExemptReason)> {
     let holding = exempt.iter().filter(|(network, _)| network.contains(&address));
     let order =
@@ -55,8 +56,7 @@ pub(crate) fn exemption_of(exempt: &ExemptNetworks, address: IpAddr) -> Option<(
     holding.max_by_key(order).map(|(network, by)| (*network, by))
 }
 
-/// Default gateways of `/proc/net/route`: numbers in hexadecimal, in the order of the machine's
-/// bytes.
+/// The default gateways in `/proc/net/route`, which has hexadecimal numbers in native byte order.
 fn gateways4(table: &str) -> impl Iterator<Item = IpAddr> {
     table.lines().skip(1).filter_map(|line| {
         let mut fields = line.split_whitespace().skip(1);
@@ -99,7 +99,7 @@ fn gateways6(table: &str) -> impl Iterator<Item = IpAddr> {
     })
 }
 
-/// Name servers of `/etc/resolv.conf` (resolv.conf(5)); a zone behind `%` is of no matter here.
+/// The name servers in `/etc/resolv.conf` (resolv.conf(5)). A zone after `%` is ignored.
 fn resolvers(file: &str) -> impl Iterator<Item = IpAddr> {
     file.lines().filter_map(|line| {
         let address = line.trim().strip_prefix("nameserver")?.split_whitespace().next()?;

@@ -1,5 +1,8 @@
-//! The host process: `runtime` is the shell that drives a `node`, and the other modules keep its
-//! files. The library has the program's name, because filters for its log name it.
+//! The host process. `runtime` is the shell that does all I/O and drives the pure state machine of
+//! the package `node`. The other modules manage the host's files: checkpoints, audit exports and
+//! offline recovery.
+//!
+//! The library has the program's name, because log filters refer to it.
 
 pub mod audit;
 pub mod checkpoints;

@@ -1,11 +1,12 @@
-//! What a panic ends. A thread or task that dies unseen would leave a host that seems to work, so
-//! a panic aborts the process, and the service manager starts it again. Only work on one piece of
-//! input fails alone: a packet, a connection to the API, a job such as reading a feed.
+//! Decides what a panic ends. A thread or Tokio task that dies unnoticed would leave a host that
+//! only seems to work, so a panic aborts the process, and the service manager restarts it. Only
+//! work on one piece of input fails alone: a packet, a connection to the API, or blocking work such
+//! as reading a feed.
 
 use std::cell::{Cell, RefCell};
 use std::panic::{self, AssertUnwindSafe, PanicHookInfo};
 
-/// The name of threads that run single jobs. The task that waits for a job gets its panic as an
+/// The name of Tokio's blocking threads. The task that waits for their work gets its panic as an
 /// error.
 pub(crate) const BLOCKING_THREAD: &str = "job";
 /// Characters kept of a panic's message, which may quote its input.
@@ -30,7 +31,7 @@ pub fn abort_on_panic() {
     }));
 }
 
-/// Runs `work`, and returns the place and message of its panic instead of printing them.
+/// Runs `work`, and returns the location and message of its panic instead of printing them.
 pub(crate) fn contain<T>(work: impl FnOnce() -> T) -> Result<T, String> {
     let before = IS_CONTAINED.replace(true);
     let done = panic::catch_unwind(AssertUnwindSafe(work));

@@ -30,10 +30,8 @@ use thiserror::Error;
 /// Why a recovery did not happen. The log is unchanged, unless the disk failed.
 #[derive(Debug, Error)]
 pub enum RecoverError {
-    /// A rule refuses it.
     #[error(transparent)]
     Refused(#[from] Refusal),
-    /// Something failed.
     #[error(transparent)]
     Failed(#[from] anyhow::Error),
 }

@@ -3,9 +3,9 @@
 //! ```text
 //!  sensors (processes) ──provisional─────────────────────────> firewall thread ──> its process
 //!        └──observation──> ┌────────┐ ──changes, plans───────────────^
-//!  API (tokio) ──command──>│ driver │ ──jobs──> WAL writer ──> disk
+//!  API (tokio) ──command──>│ driver │ ──writes──> WAL writer ──> disk
 //!  peers (tokio) ─────────>│ thread │ ──messages──> peers (tokio)
-//!                          └────────┘ ──views, picture, applied──> API (tokio)
+//!                          └────────┘ ──views, overview, applied──> API (tokio)
 //! ```
 //!
 //! A thread that must not end takes the process with it: a supervisor starts it again, and the log
@@ -79,15 +79,15 @@ pub use self::workers::worker::COMMAND as WORKER;
 use self::workers::{Workers, launcher};
 use crate::panics;
 
-/// Threads that run tasks.
+/// The number of Tokio's worker threads.
 const ASYNC_THREADS: usize = 2;
 /// How often a running host checks that its threads run.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
-/// How often it returns free memory to the system.
+/// How often the host returns free memory to the system.
 const FREE_INTERVAL: Duration = Duration::from_secs(5);
-/// How often a host that stops checks whether another leads.
+/// How often a stopping host checks whether another host leads.
 const HAND_OVER_POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// How many times at most: one second, less than an election.
+/// The maximum number of these checks. They take one second, less than an election.
 const HAND_OVER_POLLS: u32 = 20;
 /// How long the API may take to end its answers when the process stops.
 const DRAIN: Duration = Duration::from_secs(3);
@@ -109,7 +109,7 @@ pub fn run(
     let (priority_spawner, process) = PrioritySpawner::across(|| confinement::confine("host".to_owned(), &rights))?;
     workers.note(process);
     let tokio = start_tokio()?;
-    // Caught before the start, which may take long: it would end the process.
+    // SIGHUP would end the process, so it is caught before the start, which may take long.
     let hangups = Hangups::listen(&tokio)?;
     let reloader = Reloader::new(config);
     let watchdog_feeder = WatchdogFeeder::start().context("start the thread that feeds the watchdog")?;
@@ -135,7 +135,8 @@ pub fn run(
     stopped.and(ended)
 }
 
-/// The runtime starts its threads for tasks first; all later ones run blocking jobs.
+/// Tokio starts its worker threads first. All later threads run blocking work, and are named for
+/// that.
 fn start_tokio() -> io::Result<Runtime> {
     let started = AtomicUsize::new(0);
     let name =
@@ -144,12 +145,12 @@ fn start_tokio() -> io::Result<Runtime> {
     builder.worker_threads(ASYNC_THREADS).thread_name_fn(move || name().to_owned()).enable_all().build()
 }
 
-/// Runs a worker of a host: `palisade worker JOB`, or `palisade worker launcher JOB...`.
+/// Runs a worker of a host: `palisade worker ROLE`, or `palisade worker launcher ROLE...`.
 pub fn work(arguments: &[String]) -> anyhow::Result<()> {
     let is_closed =
         |error: &io::Error| [ErrorKind::BrokenPipe, ErrorKind::UnexpectedEof].contains(&error.kind());
     match run_worker(arguments) {
-        // The host needs it no more.
+        // The host has closed the channel, and needs this worker no more.
         Err(error) if error.downcast_ref().is_some_and(is_closed) => Ok(()),
         ended => ended,
     }
@@ -176,8 +177,8 @@ fn run_worker(arguments: &[String]) -> anyhow::Result<()> {
 }
 
 impl Host {
-    /// Waits for a signal, or for a thread that must not end. The pulse beats while both this
-    /// loop and that of the node turn.
+    /// Waits for a signal, or for the end of an essential thread. The pulse beats while both this
+    /// loop and the node's loop keep running.
     async fn wait_for_end(
         &mut self,
         mut hangups: Hangups,

@@ -72,15 +72,12 @@ pub enum SharedFileError {
     #[error("{operation} {}: {source}", path.display())]
     Io {
         operation: &'static str,
-        /// The file.
         path: PathBuf,
-        /// Why.
         source: io::Error,
     },
 }
 
 impl SharedFiles {
-    /// The files in a data directory.
     pub fn open(data: &Path) -> Self {
         Self { folder: data.join(FOLDER), limits: SpaceLimits::default(), writing: Mutex::default() }
     }

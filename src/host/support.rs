@@ -23,7 +23,7 @@ use crate::runtime::storage::data_dir::DataDirectory;
 
 /// The folder of waiting notes, in the data directory.
 const FOLDER: &str = "support";
-/// Notes that may wait. Beyond this, support can only be closed.
+/// The maximum number of waiting notes. Beyond this, support can only be closed.
 const MAX_WAITING: usize = 1_000;
 
 /// What happened.
@@ -31,7 +31,7 @@ const MAX_WAITING: usize = 1_000;
 pub enum Step {
     /// The machine was opened to remote support.
     Open,
-    /// Somebody signed in.
+    /// A supporter has signed in.
     SignIn,
     /// The machine was closed again.
     Close,
@@ -42,20 +42,18 @@ pub enum Step {
 pub struct Note {
     /// Makes a repeated submission harmless.
     pub id: CommandId,
-    /// When it happened.
     pub at: Timestamp,
-    /// What happened.
     pub step: Step,
     /// The administrator who opened or closed, or the key that signed in.
     pub by: String,
-    /// From which address.
+    /// The address from which the step was taken.
     pub from: IpAddr,
     /// Key, account and end of the opening.
     pub detail: String,
 }
 
 impl Note {
-    /// Stores it durably.
+    /// Stores the note durably.
     pub fn leave(&self, data: &Path) -> anyhow::Result<()> {
         let folder = data.join(FOLDER);
         StdDisk.create_dir(&folder)?;
@@ -88,7 +86,8 @@ impl Note {
             path: text(&format!("{route} {}", self.detail)),
             user_agent: Text::default(),
         };
-        // Access to the data directory is what the local token proves, too.
+        // The note counts as made with the local token, since both prove access to the data
+        // directory.
         let credential =
             Credential { kind: CredentialKind::LocalToken, id: CredentialId::default(), address: self.from };
         RequestNoted {

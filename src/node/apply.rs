@@ -15,17 +15,17 @@ use super::state::foldable;
 use super::submit::Speculation;
 use super::{HaltReason, Node, Outcome, Output};
 
-/// Bytes of entries read and folded at once: bounds memory while a long log is folded at start, and
-/// a turn while a host folds a snapshot.
+/// The bytes of entries that are read and folded at once. This bounds the memory while a long log
+/// is folded at the start, and the length of an iteration while a host folds a snapshot.
 pub(super) const READ_BYTES: usize = 4 << 20;
 
 impl Node {
-    /// Folds everything committed up to there.
+    /// Folds all committed entries up to `upto`.
     pub(super) fn apply_upto(&mut self, upto: LogIndex, outputs: &mut Vec<Output>) {
         self.apply(upto, usize::MAX, outputs);
     }
 
-    /// Consensus committed up to there: it is folded at once, or after what a snapshot brought.
+    /// Handles a new commit index. The entries are folded at once, or after those of a snapshot.
     pub(super) fn committed(&mut self, upto: LogIndex, outputs: &mut Vec<Output>) {
         match self.behind {
             Some(behind) => self.behind = Some(behind.max(upto)),
@@ -33,21 +33,23 @@ impl Node {
         }
     }
 
-    /// Folds the commit that this turn has put off.
+    /// Folds the commit that this iteration has deferred.
     pub(super) fn fold_unfolded(&mut self, outputs: &mut Vec<Output>) {
         if let Some(upto) = self.unfolded.take() {
             self.committed(upto, outputs);
         }
     }
 
-    /// Folds one piece of a snapshot at the end of a turn, so that other turns come between.
+    /// Folds one piece of a snapshot at the end of an iteration, so that other inputs are handled
+    /// in between.
     pub(super) fn fold_piece(&mut self, outputs: &mut Vec<Output>) {
         if let Some(upto) = self.behind {
             self.apply(upto, 1, outputs);
         }
     }
 
-    /// Whether more of a snapshot is to be folded: the next turn need not wait for an input.
+    /// Whether more of a snapshot is to be folded. Then the next iteration need not wait for an
+    /// input.
     pub fn is_folding(&self) -> bool {
         self.behind.is_some() && !self.is_halted
     }
@@ -111,7 +113,7 @@ impl Node {
         Ok(())
     }
 
-    /// What an entry says. A leader still has what it wrote itself.
+    /// Decodes an entry. A leader still has the envelopes of the entries that it wrote itself.
     fn envelope_of(&mut self, entry: &LogEntry) -> Result<Option<Envelope>, HaltReason> {
         let leads_since = self.speculation.as_ref().map(Speculation::term);
         match self.in_flight.remove(&entry.index) {
@@ -127,7 +129,7 @@ impl Node {
         let span =
             tracing::debug_span!("apply", host = %self.identity.host, %index, command_id = %envelope.command);
         let _entered = span.enter();
-        // Restored states may stand at different entries: each folds what it lacks.
+        // Restored states may be at different entries, so each folds only what it lacks.
         let (model_from, views_from) = self.restored;
         if model_from < index {
             self.model.evolve(index, envelope);
@@ -151,8 +153,8 @@ impl Node {
         }
     }
 
-    /// Answers commands that are folded here now, once for the whole turn; lifts provisional blocks
-    /// that the log did not ratify.
+    /// Answers the commands that are now folded here, once for the whole iteration. Also lifts
+    /// provisional blocks that the log did not confirm.
     pub(super) fn settle(&mut self, outputs: &mut Vec<Output>) {
         self.is_settling_due = false;
         for source in self.outbox.settle(self.applied, outputs) {
@@ -167,7 +169,8 @@ impl Node {
     }
 }
 
-/// One line for the host's own log; the addresses of attackers are the attack record itself.
+/// Writes a line about an event to the host's text log. Attackers' addresses are included, since
+/// they are the attack record itself.
 fn log_fact(event: &Event) {
     if let Event::Attack(AttackEvent::Observed(attack)) = event {
         tracing::info!(
@@ -182,7 +185,8 @@ fn log_fact(event: &Event) {
         );
     }
     if let Event::Denylist(change) = event {
-        // Addresses may be customers'. The log has them; the text log is not protected as well.
+        // Only at the debug level: the addresses may be customers', and the text log is less
+        // protected than the cluster's log.
         tracing::debug!(change = ?change, "address list changed");
     }
 }

@@ -41,15 +41,15 @@ use projections::decide::{CommandBody, Model};
 use super::{HaltReason, Node, Now, Output};
 use crate::witness::{self, WitnessKey};
 
-/// Chapters that a host still vouches for: what is older it was too late for.
+/// How many of the newest chapters a host still signs. It skips older ones that it has missed.
 const MAX_LOOK_BACK: usize = 64;
 /// How long a host waits for its signature or its key to enter the log before it submits them
 /// again: longer than a command waits in the outbox.
 const SUBMIT_AGAIN: Duration = Duration::from_secs(10);
-/// How long a leader waits before it has a chapter counted again that could not be read.
+/// How long a leader waits before it retries counting a chapter that could not be read.
 const COUNT_AGAIN: Duration = Duration::from_secs(10);
 
-/// When chapters are cut, and what stays.
+/// When chapters are cut, and how much of the log is kept.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ChapterSettings {
     /// When the leader cuts.
@@ -57,11 +57,12 @@ pub struct ChapterSettings {
     /// Entries that the log keeps although chapters have them, so that a host that lags a little
     /// needs no chapter.
     pub keep_entries: u64,
-    /// The same in bytes; the smaller of both is kept.
+    /// The same limit in bytes. The smaller of both applies.
     pub keep_bytes: u64,
     /// How long attack data is kept.
     pub retention: Duration,
-    /// How often it is looked at, counted from 1970: at midnight (UTC).
+    /// How often retention is checked. Intervals count from 1970, so a daily check runs at midnight
+    /// UTC.
     pub retention_every: Duration,
 }
 
@@ -103,7 +104,7 @@ pub struct CountOrder {
 /// Chapters whose attack data is to be erased.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct EraseOrder {
-    /// The last one.
+    /// The last chapter to erase.
     pub upto: ChapterNumber,
     /// Whether the expiring events that earlier versions wrote go too.
     pub covers_old_events: bool,
@@ -139,11 +140,11 @@ pub(super) struct ChapterTracker {
     compared: usize,
     /// The chapter that is being sealed.
     ordered: Option<ChapterNumber>,
-    /// Bytes of the entries behind the last cut.
+    /// Bytes of the entries after the last cut.
     open_bytes: u64,
     /// The last erasure that this host was asked for.
     erased: Option<EraseOrder>,
-    /// Whether chapters have got their files since.
+    /// Whether chapters have been fetched since the last erasure, so that it must be repeated.
     must_erase_again: bool,
     /// The entry of the newest retention cut.
     retention_cut: LogIndex,
@@ -151,7 +152,7 @@ pub(super) struct ChapterTracker {
     base: LogPosition,
     /// Number of seals reported to consensus.
     told: usize,
-    /// When this host may say its word again.
+    /// When this host may submit its next signature, key or hash.
     submit_after: Duration,
     /// The chapter whose attacks are counted, and their counts once they are here.
     counting: Option<(ChapterNumber, Option<Vec<AttackCount>>)>,
@@ -184,35 +185,35 @@ impl ChapterTracker {
 
     fn counts_of(&self, chapter: ChapterNumber) -> Option<&Vec<AttackCount>> {
         let (counted, counts) = self.counting.as_ref()?;
-        counts.as_ref().filter(|_| *counted == chapter)
+        if *counted == chapter { counts.as_ref() } else { None }
     }
 
-    /// So many bytes behind the last cut were folded before.
+    /// Starts with this many bytes that were already folded after the last cut.
     pub(super) fn begin_with(&mut self, open_bytes: u64) {
         self.open_bytes = open_bytes;
     }
 
-    /// An entry was folded.
+    /// Counts a folded entry.
     pub(super) fn note_entry(&mut self, bytes: usize) {
         self.open_bytes = self.open_bytes.saturating_add(bytes as u64);
     }
 
-    /// Events of the log's own bookkeeping were folded.
-    pub(super) fn note_event(&mut self, event: &Event, index: LogIndex, own: HostId) {
+    /// Follows the folded events that concern the log's own bookkeeping.
+    pub(super) fn note_event(&mut self, event: &Event, index: LogIndex, this_host: HostId) {
         match event {
             Event::Chapter(ChapterEvent::Cut(_)) => self.open_bytes = 0,
             Event::Chapter(ChapterEvent::Erased(_)) => self.retention_cut = index,
-            // This host's word entered the log: the next may be said.
-            Event::Chapter(ChapterEvent::Witnessed(said)) if said.host == own => {
+            // This host's last submission has entered the log, so the next may follow at once.
+            Event::Chapter(ChapterEvent::Witnessed(said)) if said.host == this_host => {
                 self.submit_after = Duration::ZERO
             }
-            Event::Chapter(ChapterEvent::StateSaved(said)) if said.host == own => {
+            Event::Chapter(ChapterEvent::StateSaved(said)) if said.host == this_host => {
                 self.submit_after = Duration::ZERO
             }
-            Event::Host(HostEvent::KeyAnnounced(said)) if said.host == own => {
+            Event::Host(HostEvent::KeyAnnounced(said)) if said.host == this_host => {
                 self.submit_after = Duration::ZERO
             }
-            Event::Host(HostEvent::Switched(said)) if said.host == own => self.submit_after = Duration::ZERO,
+            Event::Host(HostEvent::Switched(said)) if said.host == this_host => self.submit_after = Duration::ZERO,
             Event::Chapter(_)
             | Event::Attack(_)
             | Event::Denylist(_)
@@ -251,9 +252,9 @@ impl ChapterTracker {
         base
     }
 
-    /// The chapter behind which the log must begin, so that none of its files has erased data: the
-    /// second behind the cut that erased, or the first while there is no other. A log file may
-    /// reach past that cut, and the second chapter behind it is certainly in another file.
+    /// The chapter after which the log must begin, so that none of its files has erased data. That
+    /// is the second chapter after the retention cut, or the first while there is no other. A log
+    /// file may reach past that cut, but the second chapter after it is certainly in another file.
     fn urgent<'a>(&self, compared: &'a [Seal]) -> Option<&'a Seal> {
         let cut = Some(self.retention_cut).filter(|cut| *cut != LogIndex::default())?;
         let behind = compared.partition_point(|seal| seal.last.index < cut);
@@ -290,7 +291,7 @@ impl Node {
         self
     }
 
-    /// A chapter is sealed here.
+    /// Records that this host has sealed a chapter.
     pub(super) fn sealed(&mut self, seal: Seal) {
         self.tracker.ordered = None;
         if seal.follows(self.tracker.seals.last()) {
@@ -298,8 +299,8 @@ impl Node {
         }
     }
 
-    /// A snapshot names chapters that are missing here: the shell fetches them, by the hashes of
-    /// their seals.
+    /// Asks the shell to fetch the chapters that a snapshot names and this host lacks, by the
+    /// hashes of their seals.
     pub(super) fn fetch(
         &mut self,
         from: HostId, at: LogPosition,
@@ -307,7 +308,8 @@ impl Node {
         now: Now,
         outputs: &mut Vec<Output>,
     ) {
-        match read_manifest(manifest).filter(|_| self.tracker.key.is_some()) {
+        let seals = if self.tracker.key.is_some() { read_manifest(manifest) } else { None };
+        match seals {
             Some(seals) => {
                 let applied = self.applied;
                 let last = self.core.status().last;
@@ -320,10 +322,10 @@ impl Node {
         }
     }
 
-    /// The chapters of a snapshot are here.
+    /// Records that the chapters of a snapshot have arrived.
     pub(super) fn fetched(&mut self, index: LogIndex, seals: Vec<Seal>, now: Now, outputs: &mut Vec<Output>) {
         if self.tracker.seals.len() < seals.len() {
-            // What is to be erased of them is erased again.
+            // The fetched chapters may hold expired data, so the erasure is repeated.
             self.tracker.ordered = None;
             self.tracker.erased = None;
             self.tracker.seals = seals;
@@ -331,13 +333,14 @@ impl Node {
         self.drive(CoreInput::Fetched { index }, now, outputs);
     }
 
-    /// The log continues after the fetched chapters; their entries are folded a piece a turn.
+    /// Continues the log after the fetched chapters. Their entries are folded one piece in each
+    /// iteration.
     pub(super) fn begin_after(&mut self, at: LogPosition) {
         self.tracker.base = at;
         self.behind = self.behind.max(Some(at.index));
     }
 
-    /// Does what the committed model and the seals that are here ask for.
+    /// Takes the steps that follow from the committed model and this host's seals.
     pub(super) fn keep_chapters(&mut self, now: Now, outputs: &mut Vec<Output>) {
         if !self.keeps_chapters() {
             return;
@@ -350,7 +353,8 @@ impl Node {
         self.shorten(now, outputs);
     }
 
-    /// A model that is folded half-way speaks of chapters that lie before the log's beginning.
+    /// Whether chapters are maintained now. A model that is folded half-way refers to chapters
+    /// before the log's beginning.
     pub(super) fn keeps_chapters(&self) -> bool {
         self.tracker.key.is_some() && !self.is_halted && self.behind.is_none()
     }
@@ -359,9 +363,8 @@ impl Node {
         let previous = self.tracker.seals.last();
         let chapter = ChapterNumber::new(self.tracker.seals.len() as u64 + 1);
         let first = self.tracker.last().next();
-        let Some(cut) = self.model.chapters().get(chapter).filter(|_| self.tracker.ordered.is_none()) else {
-            return;
-        };
+        if self.tracker.ordered.is_some() { return; }
+        let Some(cut) = self.model.chapters().get(chapter) else { return };
         outputs.push(Output::Seal(SealOrder { chapter, first, last: cut.last, previous: previous.cloned() }));
         self.tracker.ordered = Some(chapter);
     }
@@ -397,7 +400,7 @@ impl Node {
             && (std::mem::take(&mut self.tracker.must_erase_again) || self.tracker.erased < Some(order))
         {
             if self.tracker.erased.is_none() {
-                // Of a cut before this start it is not known what is left.
+                // For a retention cut before this start, it is unknown which data is left.
                 self.tracker.retention_cut = self.tracker.retention_cut.max(self.applied);
             }
             self.tracker.erased = Some(order);
@@ -448,7 +451,7 @@ impl Node {
         bodies
     }
 
-    /// The next step of erasing what is too old: first what is kept of it, then the erasure.
+    /// The next step of erasing expired data: first the roll-up of its counts, then the erasure.
     fn retention(&self, speculation: &Model, now: Timestamp) -> Option<Retention> {
         let ChapterSettings { retention, retention_every, .. } = self.tracker.settings;
         let every = u64::try_from(retention_every.as_nanos()).unwrap_or(u64::MAX).max(1);
@@ -458,7 +461,7 @@ impl Node {
         let retention = retention.max(chapters::KEPT_AT_LEAST);
         let is_due = |at: Timestamp| at.after(retention) <= looked_at;
         let due = chapters.iter().skip_while(|(chapter, _)| Some(*chapter) <= erased);
-        // The state depends on expiring events, so hosts must agree on a saved state behind them.
+        // The state depends on expiring events, so hosts must agree on a saved state after them.
         let is_saved = |chapter| Some(chapter) <= speculation.agreed_state();
         let due = due
             .take_while(|(chapter, held)| held.seal.is_some() && is_due(held.cut_at) && is_saved(*chapter));
@@ -480,18 +483,18 @@ impl Node {
         if tracker.key.is_none() || is_known || now.monotonic < tracker.count_after {
             return None;
         }
-        // Not here yet: this leader waits until it has sealed it too.
+        // If this leader has not sealed the chapter yet, it waits until it has.
         let seal = tracker.get(chapter)?;
         Some(CountOrder { chapter, first: seal.first.index, last: seal.last.index })
     }
 
-    /// Has a chapter's attacks counted.
+    /// Requests the count of a chapter's attacks.
     pub(super) fn count(&mut self, order: CountOrder, outputs: &mut Vec<Output>) {
         self.tracker.counting = Some((order.chapter, None));
         outputs.push(Output::Count(order));
     }
 
-    /// A chapter's attacks are counted, or it could not be read.
+    /// Takes the counts of a chapter's attacks; `None` if the chapter could not be read.
     pub(super) fn counted(&mut self, chapter: ChapterNumber, counts: Option<Vec<AttackCount>>, now: Now) {
         let tracker = &mut self.tracker;
         if tracker.counting.as_ref().is_none_or(|(counted, _)| *counted != chapter) {
@@ -503,8 +506,8 @@ impl Node {
         tracker.counting = counts.map(|counts| (chapter, Some(counts)));
     }
 
-    /// Says what only this host can say: its key, the hash of its saved state, and that it vouches
-    /// for a seal.
+    /// Submits what only this host can attest: its key, the hash of its saved state, and its
+    /// signature of a seal.
     pub(super) fn submit_own(&mut self, now: Now) {
         let Some(key) = &self.tracker.key else { return };
         if now.monotonic < self.tracker.submit_after {
@@ -538,13 +541,13 @@ impl Node {
         self.outbox.submit_own(id, body, submitted_at);
     }
 
-    /// The next order from this host's own console that the log does not have, and when it was
-    /// given. Before its key is in the log a host submits none.
+    /// The next use of this host's panic-open switch that the log lacks, and its time. A host
+    /// submits none before its key is in the log.
     fn switched(&self) -> Option<(HostSwitched, Option<Timestamp>)> {
         let host = self.identity.host;
         self.model.host_key(host)?;
         let newest = self.peers.panic_open()?;
-        // An order without a time, or from a clock that went back, is new if the log has another
+        // A switch without a time, or from a clock that went back, is new if the log has another
         // mode for this host.
         let differs = || Some(newest).filter(|newest| newest.mode != self.model.host_switch(host));
         let Switch { mode, by, note, at, earlier: _ } =

@@ -1,4 +1,4 @@
-//! What a node is told, and what it asks of its shell.
+//! The inputs of a node, and the outputs that its shell must carry out.
 
 use consensus::core::{CoreError, Halt, PersistRequest, Ticket};
 use consensus::rt::transport::{PeerMessage, TwinSign};
@@ -23,77 +23,65 @@ use crate::{
     ClusterOverview, CountOrder, EraseOrder, Handover, Members, Observation, SealOrder, Spooled, Trust,
 };
 
-/// What happened.
+/// An input of the node.
 #[derive(Debug)]
 pub enum Input {
-    /// One tick went by.
     Tick,
-    /// A peer said something.
+    /// A message from a peer.
     Peer {
         /// The host that the peer's certificate names.
         from: HostId,
-        /// What.
         message: PeerMessage,
     },
     /// Messages to a peer were lost.
     Unreachable {
-        /// The peer.
         host: HostId,
     },
     /// A peer reports that this host was removed from the cluster.
     Removed {
-        /// The peer.
         by: HostId,
     },
     /// A peer says that the cluster knows this host with another incarnation.
     IncarnationMismatch {
-        /// The peer.
         by: HostId,
     },
     /// A peer says that another machine has this host's identity.
     Twin {
-        /// The peer.
         by: HostId,
-        /// How the peer knows.
+        /// The peer's evidence.
         sign: TwinSign,
     },
-    /// A person wants something. Answered by [`Output::Reply`] with the same ticket.
+    /// A user's command. Answered by [`Output::Reply`] with the same ticket.
     Submit {
-        /// The caller's name for it.
         ticket: Ticket,
-        /// The command's identity; the same one never takes effect twice.
+        /// The command's id. A command with the same id never takes effect twice.
         id: CommandId,
-        /// Who asks for it.
         by: Caller,
-        /// What.
         body: CommandBody,
     },
-    /// A sensor of this host saw something.
+    /// An observation by a sensor of this host.
     Observe(Observation),
     /// An answer of the spool.
     Spooled(Spooled),
-    /// The writer made this job durable.
+    /// The writer has made this request and all earlier ones durable.
     Persisted {
-        /// The job's number.
         number: u64,
     },
     /// What the host reports about itself.
     Status {
-        /// For every host.
+        /// The status that is sent to every host.
         status: Box<HostStatus>,
-        /// The last order at its own console, which only the host itself knows.
+        /// The host's panic-open switch, which only the host itself knows.
         panic_open: Option<Switch>,
     },
     /// Asks for the whole plan; answered by [`Output::Plan`].
     Plan,
     /// Asks for the state hash; answered by [`Output::StateHash`].
     StateHash {
-        /// The caller's name for it.
         ticket: Ticket,
     },
-    /// Asks where each projection stands; answered by [`Output::KnownSources`].
+    /// Asks for the progress of each projection; answered by [`Output::KnownSources`].
     KnownSources {
-        /// The caller's name for it.
         ticket: Ticket,
     },
     /// Projections that were rebuilt beside the served ones; answered by [`Output::Handover`].
@@ -101,15 +89,14 @@ pub enum Input {
     /// Asks to read everything that was acknowledged before now; answered by [`Output::ReadReady`]
     /// or [`Output::ReadRefused`].
     Read {
-        /// The caller's name for it.
         ticket: Ticket,
     },
-    /// A chapter is sealed here: what [`Output::Seal`] asked for is done.
+    /// Answers [`Output::Seal`]: this host has sealed the chapter.
     Sealed {
-        /// Its seal, as it is on the disk.
+        /// The chapter's seal, as it is on the disk.
         seal: Box<Seal>,
     },
-    /// A chapter's attacks are counted: what [`Output::Count`] asked for is done.
+    /// Answers [`Output::Count`]: the chapter's attacks are counted.
     Counted {
         chapter: ChapterNumber,
         /// How many attacks each host saw on each day; `None` if the chapter cannot be read now.
@@ -121,14 +108,14 @@ pub enum Input {
         index: LogIndex,
         /// The seals of all chapters that are here now, from the first on.
         seals: Vec<Seal>,
-        /// A saved state at or before the snapshot's index, from which this host can go on.
+        /// A saved state at or before the snapshot's index, from which this host can continue.
         state: Option<Box<Folded>>,
     },
-    /// What [`Chore::Save`] asked for is durable; `None` if it cannot be saved now.
+    /// Answers [`Housekeeping::Save`]: the state is durable. `None` if it cannot be saved now.
     Saved(Option<Header>),
-    /// [`Chore::Mend`] is done.
+    /// Answers [`Housekeeping::Mend`].
     Mended(Mended),
-    /// They could not be fetched now; the leader offers them again.
+    /// The chapters of a snapshot could not be fetched now. The leader offers them again.
     FetchFailed {
         /// The snapshot's index.
         index: LogIndex,
@@ -140,37 +127,32 @@ pub enum Input {
     },
 }
 
-/// What is to be done, in order.
+/// An output of the node. The shell must carry outputs out in their order.
 #[derive(Debug)]
 pub enum Output {
-    /// Send; losing it is allowed.
+    /// Send a message to a peer. It may be lost.
     Send {
-        /// The receiver.
         to: HostId,
-        /// What.
         message: PeerMessage,
     },
-    /// Give to the writer.
+    /// Pass to the log's writer.
     Persist(PersistRequest),
-    /// Give to the spool; answered by [`Spooled::Durable`].
+    /// Append to the spool; answered by [`Spooled::Durable`].
     Spool(SpoolRecord),
-    /// The log has this host's observations up to there: the spool may forget them.
+    /// The log has this host's observations up to this number, so the spool may remove them.
     SpoolTaken {
-        /// The last number.
         upto: OriginSequence,
     },
     /// Read the spool; answered by [`Spooled::Read`].
     ReadSpool {
         /// From this number on.
         from: OriginSequence,
-        /// So many records at most.
+        /// The maximum number of records.
         most: usize,
     },
     /// Return the outcome of a command to the caller.
     Reply {
-        /// The caller's name for it.
         ticket: Ticket,
-        /// What became of it.
         outcome: Outcome,
     },
     /// Every host has the same log up to here, and it is folded into this host's views.
@@ -178,14 +160,14 @@ pub enum Output {
         /// The last entry folded.
         index: LogIndex,
     },
-    /// The desired kernel contents changed by this.
+    /// The desired contents of the kernel's firewall have changed.
     Firewall {
         /// The changes, in log order.
         changes: projections::plan::firewall::FirewallChange,
-        /// The entry that they come from.
+        /// The last entry that the changes come from.
         upto: LogIndex,
     },
-    /// The log did not ratify this host's provisional block.
+    /// The log did not confirm this host's provisional block.
     LiftProvisional {
         source: std::net::IpAddr,
     },
@@ -193,43 +175,39 @@ pub enum Output {
     Plan {
         /// What the kernel should hold.
         plan: FirewallPlan,
-        /// The entry up to which that is so.
+        /// The last entry that the plan includes.
         upto: LogIndex,
     },
     /// The cluster as this host sees it, for display.
     Cluster(ClusterOverview),
-    /// The hash of everything that is a fold of the log.
+    /// The hash of all state that is derived from the log.
     StateHash {
-        /// The caller's name for it.
         ticket: Ticket,
         /// The entry up to which everything is folded.
         index: LogIndex,
         hash: [u8; 32],
     },
-    /// Where each projection stands.
+    /// The progress of each projection.
     KnownSources {
-        /// The caller's name for it.
         ticket: Ticket,
-        /// One for each.
+        /// One element for each projection.
         progress: [Progress; 2],
     },
-    /// What became of rebuilt projections.
+    /// The result of offering rebuilt projections.
     Handover(Handover),
     /// This host's views show everything that was acknowledged when the reader asked.
     ReadReady {
-        /// The caller's name for it.
         ticket: Ticket,
         /// The entry up to which everything is folded.
         index: LogIndex,
     },
     /// No quorum confirmed the read in time.
     ReadRefused {
-        /// The caller's name for it.
         ticket: Ticket,
     },
-    /// The members of the cluster changed: speak with these hosts only.
+    /// The members of the cluster have changed. Connect only to these hosts.
     Members(Members),
-    /// The authorities that the log names changed: trust these.
+    /// The authorities in the log have changed. Trust these.
     Trust(Trust),
     /// Seal this chapter in the background ([`crate::seal::seal`]), then send [`Input::Sealed`].
     /// Asked for one at a time, and again after a start.
@@ -240,8 +218,8 @@ pub enum Output {
     /// Erase the attack data of all chapters up to this one ([`EraseOrder::carry_out`]). There
     /// is no answer; after a start it is asked for again.
     Erase(EraseOrder),
-    /// The log may begin later: its writer removes files whose entries all lie below, and starts a
-    /// new file if the current one was begun before what is erased (`Wal::leave_behind`, then
+    /// The log may begin later. Its writer removes the files whose entries are all below `below`,
+    /// and starts a new file if the current one began before `erased` (`Wal::leave_behind`, then
     /// `Wal::retire`).
     Retire {
         /// Entries below this are in chapters, durably.
@@ -256,28 +234,29 @@ pub enum Output {
     Housekeeping(Housekeeping),
     /// This host's saved state of this chapter differs from another host's; `None`: no longer.
     Disputed(Option<ChapterNumber>),
-    /// Going on would break a promise: log it and end the process.
+    /// Continuing would break a guarantee. Log the reason and end the process.
     Halt(HaltReason),
 }
 
-/// What became of a command.
+/// The outcome of a command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
-    /// It is committed, and folded into this host's views if it was submitted here.
+    /// The command is committed. If it was submitted here, it is also folded into this host's
+    /// views.
     Committed {
-        /// Where.
+        /// The command's entry.
         index: LogIndex,
     },
-    /// The domain says no.
+    /// The rules refuse the command.
     Rejected(Refusal),
-    /// No outcome came in time. It may or may not take effect; asking again with the same id is
-    /// harmless.
+    /// No outcome came in time. The command may or may not take effect; repeating it with the same
+    /// id is harmless.
     Unknown,
-    /// It had no effect: too much is under way, or there was no leader to take it. Ask again.
+    /// The command had no effect, because too much is in flight or there was no leader. Try again.
     Busy,
 }
 
-/// Why a host may not go on.
+/// Why a host must stop.
 #[derive(Debug, Error)]
 pub enum HaltReason {
     /// A committed record is unreadable: skipping it would fork the state.
@@ -285,28 +264,23 @@ pub enum HaltReason {
         "decode committed entry {index}: this palisade is older than what wrote it, or the log is damaged"
     )]
     Undecodable {
-        /// Where.
         index: LogIndex,
-        /// Why.
         #[source]
         source: EnvelopeError,
     },
     /// The state depends on an event that has expired.
     #[error("events of entry {index} have expired, so the log cannot be folded past it")]
     Expired {
-        /// Where.
         index: LogIndex,
     },
     /// The log cannot be read.
     #[error("read committed entries from {from}")]
     Unreadable {
-        /// From where.
         from: LogIndex,
-        /// Why.
         #[source]
         source: CoreError,
     },
-    /// This host's log is not the others': it says something else about the past.
+    /// This host's log differs from that of the other hosts.
     #[error(
         "chapter {chapter} is sealed here as {} and in the log as {}: this host's past differs from the cluster's. Keep its data directory for analysis, and let the host join again",
         hex(here),
@@ -319,24 +293,24 @@ pub enum HaltReason {
         /// The hash that the log names.
         log: Hash,
     },
-    /// What this host once promised and acknowledged is lost: its vote would count for entries that
-    /// it does not have.
+    /// This host has lost entries that it has acknowledged, so its vote would count for entries
+    /// that it does not have.
     #[error(
         "host {by} says that the cluster knows this host with another data directory: this one was created again under its old id, and acknowledged entries were lost. Remove the id from the cluster and let the machine join again, into an empty folder"
     )]
     IncarnationMismatch {
-        /// Who says so.
+        /// The peer that reports it.
         by: HostId,
     },
     /// Two machines with one id could vote twice in a term.
     #[error("two machines have this host's identity, says host {by}: {sign}")]
     Twin {
-        /// Who says so.
+        /// The peer that reports it.
         by: HostId,
-        /// How that host knows.
+        /// The peer's evidence.
         sign: TwinSign,
     },
-    /// Consensus says so.
+    /// The consensus core has halted.
     #[error("consensus")]
     Consensus(#[source] Halt),
 }

@@ -1,6 +1,7 @@
-//! Rebuilt projections replace the served ones (blue/green). A background thread rebuilds them and
-//! hands them over when they are nearly there; the node folds the last few entries and returns the
-//! old ones. Folding and hashing, which take long, thus happen elsewhere.
+//! Replaces the served projections with rebuilt ones (blue/green). A background thread rebuilds
+//! them, and hands them over when they have nearly caught up. The node folds the last few entries
+//! and returns the old projections. The slow work of folding and hashing thus happens off the
+//! node's thread.
 
 use std::sync::PoisonError;
 
@@ -11,38 +12,37 @@ use super::apply::READ_BYTES;
 use super::state::foldable;
 use super::{HaltReason, Node, Output, Ticket};
 
-/// Entries that the node folds at most before it takes projections over: a millisecond of ordinary
-/// ones, half a second of the largest. Projections that are further behind are returned to fold on.
+/// The maximum number of entries that the node folds itself before it takes projections over. That
+/// takes a millisecond for ordinary entries, and half a second for the largest. Projections that
+/// lag more are returned to catch up.
 const WITHIN: u64 = 512;
 
-/// What became of projections that were handed over.
+/// The result of offering rebuilt projections.
 #[derive(Debug)]
 pub enum Handover {
-    /// They are served from this entry on; here are the previous ones, at the same entry.
+    /// The rebuilt projections are served from this entry on.
     Taken {
-        /// The entry.
         index: LogIndex,
-        /// What was served before.
+        /// The projections that were served before, at the same entry.
         old: Box<Folded>,
     },
-    /// They are too far behind: fold them up to this entry at least.
+    /// The rebuilt projections lag too much. Fold them at least up to `applied`.
     TooFarBehind {
-        /// The entry.
         applied: LogIndex,
-        /// What was handed over.
+        /// The offered projections, which are returned.
         green: Box<Folded>,
     },
 }
 
 impl Node {
-    /// Where each projection stands. It takes as long as hashing the states.
+    /// Reports the progress of each projection. This takes as long as hashing the states.
     pub(super) fn progress(&self, ticket: Ticket, outputs: &mut Vec<Output>) {
         let views = self.views.read().unwrap_or_else(PoisonError::into_inner);
         let progress = [Progress::of(&self.model), Progress::of(&*views)];
         outputs.push(Output::KnownSources { ticket, progress });
     }
 
-    /// Serves these projections from now on, if they are nearly there.
+    /// Serves these projections from now on, if they have nearly caught up.
     pub(super) fn take_over(&mut self, mut green: Box<Folded>, outputs: &mut Vec<Output>) {
         let applied = self.applied;
         let behind = applied.get().checked_sub(green.applied().get());
@@ -55,7 +55,7 @@ impl Node {
         std::mem::swap(&mut self.model, &mut green.model);
         std::mem::swap(&mut *self.views.write().unwrap_or_else(PoisonError::into_inner), &mut green.views);
         self.restored = (applied, applied);
-        // A leader decides against what it serves from now on.
+        // A leader must decide against the model that it serves from now on.
         self.is_speculation_stale |= self.speculation.is_some();
         outputs.push(Output::Handover(Handover::Taken { index: applied, old: green }));
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::{Node, Now, Output};
 
-/// Decisions that are kept back for the next group; more go out at once.
+/// The maximum number of decisions that are held for the next group. More are proposed at once.
 const MAX_GATHERED: usize = 4_096;
 /// With this many uncommitted entries a leader is busy. Single commands never wait for each other.
 const BUSY_FROM: usize = 4;
@@ -24,8 +24,8 @@ impl Node {
         }
     }
 
-    /// While a busy leader waits for its last group to commit: the monotonic time at which it stops
-    /// waiting. It needs a turn then, and none for a new command before.
+    /// The monotonic time at which a busy leader stops waiting for its last group to commit; `None`
+    /// if it does not wait. The leader needs an iteration then, but none for new commands before.
     pub fn gathers_until(&self, now: Now) -> Option<Duration> {
         let until = self.proposed_at + GATHER_FOR;
         let mut uncommitted = self.in_flight.range(self.unfolded.unwrap_or(self.applied).next()..);
@@ -33,7 +33,7 @@ impl Node {
     }
 }
 
-/// Drops the notice of a commit if the next group follows it in the same turn and carries it too.
+/// Drops the notice of a commit if the next group follows it in the same iteration and carries it too.
 pub(super) fn drop_covered(outputs: &mut Vec<Output>) {
     let mut last_to = BTreeMap::new();
     let mut covered = Vec::new();

@@ -1,6 +1,7 @@
-//! Hosts of two versions in one cluster. A host stops at an event that it cannot read. The leader
-//! writes new events only after every member has reported their level. No host below
-//! [`OLDEST_LEVEL`] takes part, so the leader raises a log to that level without asking.
+//! Lets hosts of two versions share a cluster. A *level* numbers the set of events that a version
+//! can read, and a host stops at an event that it cannot read. So the leader writes new events only
+//! after every member has reported their level. No host below [`OLDEST_LEVEL`] takes part, so the
+//! leader raises a log to that level without asking.
 
 use log_format::event::{AttackEvent, Event, Kind, LEVEL, LevelRaised, OLDEST_LEVEL};
 use log_format::ids::{HostId, Level};
@@ -16,7 +17,7 @@ impl Node {
         let reported =
             awaited(model).map(|member| self.peers.level_of(member.host).unwrap_or_default()).min();
         // A configured host that is not enrolled yet may be older than the members.
-        let reported = reported.filter(|_| self.identity.unenrolled(model).is_empty());
+        let reported = if self.identity.unenrolled(model).is_empty() { reported } else { None };
         let level = reported.unwrap_or_default().max(OLDEST_LEVEL);
         (model.level() < level).then_some(CommandBody::RaiseLevel(LevelRaised { level }))
     }

@@ -7,14 +7,20 @@
 //! Input ──> handle ──> Output        submit.rs   a command finds the leader, is decided, becomes an entry
 //! (exchange.rs)                      groups.rs   which decisions are proposed together
 //!                                    apply.rs    a committed entry is folded, on every host
-//!                                    peers.rs    who answers, and what each host says of itself
-//!                                    membership.rs  who takes part
-//!                                    transfer.rs who leads next
+//!                                    peers.rs    which hosts answer, and their status
+//!                                    membership.rs  which hosts are members
+//!                                    transfer.rs transfers of leadership
 //!                                    frame.rs    rebuilt projections replace the served ones
-//!                                    chapters.rs what is sealed, witnessed, erased and given up of the log
+//!                                    chapters.rs sealing, signing, erasing and truncating the log
 //!                                    saving.rs   when the state is saved, and whether hosts agree on it
-//!                                    wire.rs     how that travels between hosts
+//!                                    wire.rs     the encoding of messages between hosts
 //! ```
+//!
+//! The main type is [`Node`]. The *shell* is the code that drives it, and an *iteration* is one
+//! round of the shell's loop. To *fold* an entry is to apply its events to the models. An
+//! *observation* is a sensor's report on its way into the log, and the *spool* keeps it on disk
+//! until then. A *chapter* is a finished range of the log, and its *seal* holds the hashes that
+//! prove its contents.
 //!
 //! Only the leader proposes; only [`apply`] evolves the committed models. The leader decides
 //! against `speculation`: the committed model plus everything that it has proposed and that is not
@@ -77,18 +83,18 @@ use saving::Saving;
 use submit::{Decided, Requester, Speculation};
 use transfer::Transfer;
 
-/// What a host is.
+/// The identity of a host, and what it knows at its start.
 #[derive(Debug, Clone)]
 pub struct Identity {
     pub cluster: ClusterId,
     pub host: HostId,
-    /// Drawn when its data directory was made: another directory under the same id is another
-    /// incarnation.
+    /// A random number from the creation of the data directory. Another directory under the same
+    /// host id is another incarnation.
     pub incarnation: Incarnation,
     /// The last number in the spool that earlier starts left, if it holds any.
     pub spooled: Option<OriginSequence>,
-    /// How often the process was started on this data directory, from 1: keeps observation numbers
-    /// rising.
+    /// How often the process was started on this data directory, from 1. This keeps the numbers of
+    /// observations rising.
     pub start: u32,
     /// The hosts of the cluster, to be enrolled once.
     pub hosts: Vec<KnownHost>,
@@ -106,13 +112,13 @@ pub struct KnownHost {
 /// The two clocks, read by the shell.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Now {
-    /// The wall clock, for what is written down.
+    /// The wall clock, for times that are recorded.
     pub wall: Timestamp,
-    /// Time since the process started, for everything that waits.
+    /// The time since the process started, for timeouts.
     pub monotonic: Duration,
 }
 
-/// Random bytes for ids and salts, from one secret that the shell drew.
+/// Random bytes for ids and salts, derived from one secret that the shell has generated.
 pub(crate) struct Randomness {
     secret: [u8; 32],
     drawn: u64,
@@ -124,7 +130,7 @@ impl Randomness {
         let digest =
             Sha256::new().chain_update(self.secret).chain_update(self.drawn.to_le_bytes()).finalize();
         let mut bytes = [0; 16];
-        bytes.iter_mut().zip(digest).for_each(|(to, from)| *to = from);
+        for (to, from) in bytes.iter_mut().zip(digest) { *to = from; }
         bytes
     }
 
@@ -147,34 +153,36 @@ pub struct Node {
     /// The last state hash and its index: many callers may ask, and computing it reads the whole
     /// state.
     hashed: Option<(LogIndex, [u8; 32])>,
-    /// A snapshot is folded up to there, a piece a turn; entries committed meanwhile wait behind
-    /// it.
+    /// The index up to which a snapshot is being folded, one piece in each iteration. Entries that
+    /// are committed meanwhile wait for it.
     behind: Option<LogIndex>,
-    /// Committed up to there in this turn, and folded once the next group is on its way.
+    /// The index that was committed in this iteration. It is folded once the next group has been
+    /// proposed.
     unfolded: Option<LogIndex>,
     /// Up to where `model` and `views` were folded when they were restored; the two may differ.
     restored: (LogIndex, LogIndex),
     speculation: Option<Speculation>,
     /// Commands in this leader's log that are not committed yet, with those that wait for them.
     waiting: BTreeMap<LogIndex, Vec<(Term, Requester)>>,
-    /// Decided, handed to consensus at the end of this turn or with the next group.
+    /// Decisions that go to consensus at the end of this iteration, or with the next group.
     decided: Vec<(Proposal, Decided)>,
     /// When the last group was proposed, by the monotonic clock.
     proposed_at: Duration,
-    /// Handed to consensus, which has not said where it put them.
+    /// Decisions that consensus has received, but not yet given a position.
     proposed: BTreeMap<Ticket, Decided>,
-    /// Wait for the effect of something decided in this turn, which may not enter the log.
+    /// Requesters that wait for the effect of a decision of this iteration, which may not enter the
+    /// log.
     following: Vec<(LogIndex, Requester)>,
-    /// In this leader's log and not folded yet: the difference between `speculation` and the
-    /// committed model.
+    /// The entries in this leader's log that are not folded yet. They are the difference between
+    /// `speculation` and the committed model.
     in_flight: BTreeMap<LogIndex, Envelope>,
     /// A decision did not enter the log, or not where it was expected: `speculation` has to be
     /// rebuilt.
     is_speculation_stale: bool,
     outbox: Outbox,
-    /// An outcome came of something that is folded here already.
+    /// Whether an outcome has arrived for an entry that is already folded here.
     is_settling_due: bool,
-    /// When the leader last spoke, by the monotonic clock.
+    /// When the last message of the leader arrived, by the monotonic clock.
     leader_heard: Duration,
     reads: Reads,
     /// Reads that consensus lost since the last tick.
@@ -249,13 +257,13 @@ impl Node {
         self.applied
     }
 
-    /// Consensus's own picture.
+    /// The status of the consensus core.
     pub fn consensus(&self) -> consensus::core::Status {
         self.core.status()
     }
 
-    /// Restores states that were folded up to a committed entry, and the number of bytes of entries
-    /// behind the last cut of a chapter, as far as that is known. A shell calls it before
+    /// Restores states that were folded up to a committed entry. `open_bytes` is the size of the
+    /// entries after the last cut of a chapter, as far as that is known. A shell calls this before
     /// [`Node::start`].
     pub fn restore(&mut self, folded: Folded, open_bytes: u64) {
         let Folded { model, views } = folded;
@@ -279,7 +287,7 @@ impl Node {
         }
     }
 
-    /// Handles everything that happened in one turn. Commands decided in one turn are proposed
+    /// Handles all inputs of one iteration. Commands that are decided in one iteration are proposed
     /// together.
     pub fn handle_all(
         &mut self,
@@ -291,16 +299,17 @@ impl Node {
         self.end_iteration(now, outputs);
     }
 
-    /// The first half of [`Node::handle_all`]. A shell that carries out its outputs before
-    /// [`Node::end_iteration`] has disks and peers work on the next group while the last one is folded.
+    /// The first half of [`Node::handle_all`]. If a shell carries out these outputs before
+    /// [`Node::end_iteration`], disks and peers work on the next group while the last one is
+    /// folded.
     pub fn begin_iteration(
         &mut self,
         inputs: impl IntoIterator<Item = Input>,
         now: Now,
         outputs: &mut Vec<Output>,
     ) {
-        // What a leader did not take is sent again with the next command or tick, not at once:
-        // otherwise a busy leader would be asked without end.
+        // A command that the leader did not accept is sent again with the next command or tick, not
+        // at once. Otherwise a busy leader would be asked without end.
         let mut is_due = false;
         for input in inputs {
             if self.is_halted {
@@ -346,7 +355,7 @@ impl Node {
             Input::Tick => self.tick(now, outputs),
             Input::Peer { from, message } => self.handle_peer_message(from, message, now, outputs),
             Input::Unreachable { host } => self.drive(CoreInput::Unreachable { host }, now, outputs),
-            // A host that only senses has no say in who belongs to the cluster.
+            // A sensor-only host has no say in which hosts belong to the cluster.
             Input::Removed { by } | Input::IncarnationMismatch { by } | Input::Twin { by, .. }
                 if self.model.is_sensor_only(by) => {}
             Input::Twin { by, sign } => self.halt(HaltReason::Twin { by, sign }, outputs),
@@ -407,7 +416,7 @@ impl Node {
         outputs: &mut Vec<Output>,
     ) {
         match message {
-            // It never leads, so it must not pass for a leader or a candidate.
+            // A sensor-only host never leads, so it must not pass for a leader or a candidate.
             _ if message.needs_a_vote() && self.model.is_sensor_only(from) => {}
             PeerMessage::Raft(_) if self.is_too_old(from) => {}
             PeerMessage::Raft(message) => {
@@ -435,7 +444,7 @@ impl Node {
         }
     }
 
-    /// Gives consensus one input and carries out what it says.
+    /// Gives consensus one input and carries out its effects.
     fn drive(&mut self, input: CoreInput, now: Now, outputs: &mut Vec<Output>) {
         self.fold_unfolded(outputs);
         let mut effects = Vec::new();
@@ -443,7 +452,7 @@ impl Node {
         self.carry_out(effects, now, outputs);
     }
 
-    /// The same, but puts off the fold of a commit if consensus only replicates entries.
+    /// Like [`Self::drive`], but defers the fold of a commit if consensus only replicates entries.
     fn replicate(&mut self, input: CoreInput, now: Now, outputs: &mut Vec<Output>) {
         let mut effects = Vec::new();
         self.core.handle(input, &mut effects);

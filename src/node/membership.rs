@@ -1,8 +1,8 @@
-//! Membership: the leader leads consensus, step by step, to the hosts that belong to the cluster
-//! according to the log; every host speaks with those only.
+//! Membership. The log says which hosts belong to the cluster, and the leader changes Raft's
+//! members to match, one step at a time. Every host talks only to those hosts.
 //!
-//! A host of the start-up configuration that the log does not know yet counts as a member: the
-//! first leader is about to enrol it. Once the log knows a host, the log alone decides.
+//! A host of the start-up configuration that the log does not know yet counts as a member, since
+//! the first leader is about to enrol it. Once the log knows a host, the log alone decides.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -22,15 +22,15 @@ use super::{Node, Now, Outcome, Output};
 pub const REMOVED: &str = "this host was removed from the cluster: no host speaks with it any more, and it protects itself alone, with what it \
                           knew. Stop it; to use the machine again, let it join again into an empty folder (`palisade cluster join`)";
 
-/// The hosts to speak with.
+/// The hosts to connect to.
 pub type Members = BTreeMap<HostId, Contact>;
 
 /// How a host is known to the others.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Contact {
-    /// Where it is reached; `None`: as the start-up configuration says.
+    /// The host's address; `None`: the one in the start-up configuration.
     pub peer: Option<SocketAddr>,
-    /// Its incarnation; `None`: the log does not have it yet.
+    /// The host's incarnation; `None` if the log does not have it yet.
     pub incarnation: Option<Incarnation>,
 }
 
@@ -40,7 +40,7 @@ pub struct Trust {
     /// Certificates of the trusted authorities, DER, in the order in which they were added: the
     /// last one signs.
     pub added: Vec<Vec<u8>>,
-    /// Hashes of the keys of those that are no longer trusted.
+    /// The key hashes of the authorities that are no longer trusted.
     pub retired: BTreeSet<[u8; 32]>,
 }
 
@@ -48,14 +48,14 @@ pub struct Trust {
 #[derive(Default)]
 pub(super) struct Membership {
     catch_up: CatchUp,
-    /// The host to which this leader, which has to go, last tried to hand over.
+    /// The host to which this departing leader last tried to hand over.
     last_successor: Option<HostId>,
     told: Members,
     /// [`projections::decide::Model::authority_changes`] at the last [`Output::Trust`].
     reported_authorities: usize,
-    /// A peer that reported this host's removal, while no leader speaks to it.
+    /// A peer that has reported this host's removal. A message of a leader clears it.
     removed_by: Option<HostId>,
-    /// Whether this host's log has said so.
+    /// Whether the removal has been written to this host's text log.
     is_removal_logged: bool,
 }
 
@@ -65,16 +65,17 @@ impl Membership {
         self.removed_by = Some(peer);
     }
 
-    /// A leader speaks to this host: it belongs to the cluster, whatever a peer said.
+    /// Records a message of a leader, which proves that this host is a member, whatever a peer has
+    /// said.
     pub(super) fn belongs(&mut self) {
         self.removed_by = None;
     }
 }
 
 impl Node {
-    /// The hosts to speak with, this one among them, as far as this host has folded the log: the
-    /// members, and removed hosts while consensus still counts on them. That is a moment, in which
-    /// a removed leader hands over.
+    /// The hosts to connect to, including this one, as far as this host has folded the log. These
+    /// are the members, and removed hosts that consensus still counts. That lasts only a moment, in
+    /// which a removed leader hands over.
     pub fn members(&self) -> Members {
         let status = self.core.status();
         let taking_part = status.voters.into_iter().chain(status.learners);
@@ -136,8 +137,8 @@ impl Node {
         }
     }
 
-    /// Why an authority cannot be retired yet: hosts that show a certificate of it, or have not
-    /// reported which they show. That is soft state, so the leader checks it and not the rules.
+    /// Refuses to retire an authority while hosts show a certificate of it, or have not reported
+    /// which one they show. That is soft state, so the leader checks it and not the rules.
     pub(super) fn authority_in_use(&self, body: &CommandBody) -> Option<Outcome> {
         let CommandBody::RetireAuthority { key_hash } = body else { return None };
         let shown = self.authorities_in_use();
@@ -162,7 +163,7 @@ impl Node {
         (!users.is_empty()).then(|| refuse("authority_in_use", detail))
     }
 
-    /// One tick went by: a leader takes the next step towards the members that the log names.
+    /// On each tick, a leader takes the next step towards the members that the log names.
     pub(super) fn reconcile_members(&mut self, now: Now, outputs: &mut Vec<Output>) {
         if self.speculation.is_none() {
             return self.membership.catch_up.clear();
@@ -184,10 +185,10 @@ impl Node {
         match next_step(&self.desired(&members), &input) {
             None | Some(Step::Wait) => {}
             Some(Step::Transfer { to }) => self.leave_to(to, now, outputs),
-            // A witness that took the last other vote could never hand on.
+            // A witness that demoted the last other voter could never hand the leadership on.
             Some(Step::Change(Change::Demote(_))) if self.model.is_witness(self.identity.host) => {}
             Some(Step::Change(change)) => {
-                // Whatever was decided has its place in the log before the change.
+                // Pending decisions must get their positions in the log before the change.
                 self.propose_all(now, outputs);
                 let ticket = self.fresh_ticket();
                 tracing::debug!(?change, "next step towards the members that the log names");
@@ -205,8 +206,8 @@ impl Node {
         }
     }
 
-    /// A leader whose disk is nearly full refuses commands and observations of all hosts: another
-    /// host with room should lead.
+    /// A successor with free disk space. A leader whose disk is nearly full refuses the commands
+    /// and observations of all hosts, so another host should lead.
     fn successor_with_room(&self, successors: &[HostId]) -> Option<HostId> {
         let is_low = self.peers.disk() == DiskState::Low;
         successors.iter().copied().find(|host| is_low && self.peers.disk_of(*host) == Some(DiskState::Ample))
@@ -219,7 +220,7 @@ impl Node {
             self.model.host_state(*host) != Some(HostState::Removed)
                 && self.peers.disk_of(*host) != Some(DiskState::Low)
         };
-        successors.iter().copied().find(is_fit).filter(|_| self.model.is_witness(self.identity.host))
+        if self.model.is_witness(self.identity.host) { successors.iter().copied().find(is_fit) } else { None }
     }
 
     /// Voters that could lead within moments. The host that was tried last comes last, except for a

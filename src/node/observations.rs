@@ -26,22 +26,29 @@ use projections::decide::{Caller, Command, CommandBody};
 use super::outbox::{Observation, Sent, Waiting};
 use super::{Identity, Now, Output, Randomness, wire};
 
-/// Observations held in memory; those behind them are read back from the spool. A minute of a
-/// heavy, aggregated attack.
+/// The maximum number of observations in memory, which is a minute of a heavy, aggregated attack.
+/// Later ones are read back from the spool.
 const MAX_IN_MEMORY: usize = 16_384;
-/// Observations that the disk has not confirmed; more are counted and dropped before they get a
-/// number.
+/// The maximum number of observations that are not durable yet. More are counted and dropped before
+/// they get a number.
 const MAX_NOT_DURABLE: u64 = 16_384;
-/// Observations read back at once: some milliseconds of the spool's thread.
+/// The number of observations that are read back at once, which takes the spool's thread some
+/// milliseconds.
 const READ_AT_ONCE: usize = 4_096;
-/// Observations on their way at once; what is behind them waits, so that one lost message is cheap
+/// The maximum number of observations in flight. Later ones wait, so that one lost message is cheap
 /// to repeat.
 const WINDOW: usize = 256;
 /// Bits of an observation's number that count within one start of the process; the start's number
 /// is above them.
 pub(super) const SEQUENCE_BITS: u32 = 40;
 
-/// Whether the spool holds observations behind those in memory.
+/// Whether the spool holds observations after those in memory.
+///
+/// ```text
+/// Nothing ──memory is full──> Unread ──space in memory: ReadSpool──> Reading
+///    ^                          ^──────────── more is left ─────────────┤
+///    └──────────────────────────────────────── all is read ─────────────┘
+/// ```
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Behind {
     Nothing,
@@ -51,17 +58,17 @@ enum Behind {
 
 /// Observations of this host that the log does not have yet.
 pub(super) struct Observations {
-    /// Of the newest observation.
+    /// The origin of the newest observation.
     origin: Origin,
     window: VecDeque<(Ticket, Waiting)>,
     behind: Behind,
     /// The last number that is in the window, or was.
     last: OriginSequence,
-    /// Everything up to there is on the disk.
+    /// All observations up to this number are on the disk.
     durable: OriginSequence,
-    /// Everything up to there is folded here; the spool knows.
+    /// All observations up to this number are folded here, and the spool has been notified.
     taken: OriginSequence,
-    /// Not durable yet.
+    /// The number of observations that are not durable yet.
     unconfirmed: u64,
     dropped: u64,
 }
@@ -69,18 +76,17 @@ pub(super) struct Observations {
 /// An answer of the spool.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Spooled {
-    /// Everything up to this number is durable; so many records more than before.
+    /// All records up to this number are durable.
     Durable {
-        /// The number.
         upto: OriginSequence,
-        /// Records of this group.
+        /// The number of records that have become durable since the last answer.
         count: u64,
     },
-    /// What was asked for with [`Output::ReadSpool`], and whether the spool ended with it.
+    /// Answers [`Output::ReadSpool`].
     Read {
-        /// In order.
+        /// The records and gaps, in order.
         items: Vec<SpoolItem>,
-        /// Whether nothing was behind them.
+        /// Whether the spool ends after these items.
         is_end: bool,
     },
 }
@@ -105,8 +111,8 @@ impl Observations {
         }
     }
 
-    /// Whether this is the first observation of a start of its host's process: none has to come
-    /// before it.
+    /// Whether this is the first observation since its host's process started. It needs no
+    /// predecessor.
     pub(super) fn is_first_of_a_start(sequence: OriginSequence) -> bool {
         sequence.get() & ((1 << SEQUENCE_BITS) - 1) == 1
     }
@@ -125,17 +131,18 @@ impl Observations {
         self.window.is_empty()
     }
 
-    /// The log has everything up to there, according to restored states: the spool is read from
-    /// behind it.
+    /// Resumes after the last observation that the restored states have. The spool is read from
+    /// there.
     pub(super) fn resume(&mut self, acknowledged: OriginSequence) {
         self.last = acknowledged;
     }
 
-    /// Numbers an observation and has it written down.
+    /// Numbers an observation and sends it to the spool.
     pub(super) fn observe(
         &mut self,
         observation: Observation,
-        (ticket, randomness): (Ticket, &mut Randomness),
+        ticket: Ticket,
+        randomness: &mut Randomness,
         outputs: &mut Vec<Output>,
     ) {
         if MAX_NOT_DURABLE <= self.unconfirmed {
@@ -168,7 +175,7 @@ impl Observations {
         }
     }
 
-    /// An answer of the spool.
+    /// Handles an answer of the spool.
     pub(super) fn spooled(
         &mut self,
         told: Spooled,
@@ -189,7 +196,7 @@ impl Observations {
                     let next = after(self.durable);
                     self.fill_gap_before(next, now.wall, randomness.command_id(), fresh_ticket);
                 }
-                // What was numbered since is behind what was read.
+                // Observations that were numbered since the read come after its items.
                 let is_all = is_end && self.unconfirmed == 0;
                 self.behind = if is_all { Behind::Nothing } else { Behind::Unread };
             }
@@ -248,9 +255,9 @@ impl Observations {
         observed_at: Timestamp, id: CommandId,
         fresh_ticket: &mut dyn FnMut() -> Ticket,
     ) {
-        // No start uses the number zero. Reported under it, the loss would belong to the start
-        // behind it, whose first observation the leader takes whatever came before it, and then not
-        // the loss.
+        // No start uses the number zero. A loss under that number would belong to the following
+        // start. The leader accepts that start's first observation whatever came before it, and
+        // would then skip the loss.
         let zero = given_before(u32::try_from(start_of(to)).unwrap_or(u32::MAX));
         #[cfg(bug = "loss_in_later_start")]
         let zero =
@@ -259,7 +266,8 @@ impl Observations {
         if to < from {
             return;
         }
-        // The leader refuses more than there are numbers, and would then wait for them for ever.
+        // The count is capped: the leader refuses a loss of more observations than there are
+        // numbers, and would then wait for them for ever.
         let numbers = to.get().saturating_sub(from.get()).saturating_add(1);
         let count = if numbers < count { 0 } else { count };
         let origin = Origin { sequence: to, ..self.origin };
@@ -274,9 +282,9 @@ impl Observations {
         self.window.push_back((ticket, Waiting::new(command)));
     }
 
-    /// Asks for more from the spool, if there is room for it. After a start the spool does not know
-    /// what the log has: without this message a quiet host would keep its old records until its
-    /// next observation.
+    /// Reads more from the spool, if the memory has space. Also reports what the log has, which the
+    /// spool does not know after a start. Otherwise a quiet host would keep its old records until
+    /// its next observation.
     pub(super) fn refill(&mut self, outputs: &mut Vec<Output>) {
         if self.window.is_empty() {
             self.report_taken(self.last, outputs);
@@ -287,8 +295,9 @@ impl Observations {
         }
     }
 
-    /// What can be sent now; it counts as sent. The leader takes the first observation of a start
-    /// whatever came before it, so a start waits until the log has all earlier starts.
+    /// Takes the observations that can be sent now, and marks them as sent. The leader accepts the
+    /// first observation of a start whatever came before it, so a start waits until the log has all
+    /// earlier starts.
     pub(super) fn take_unsent(&mut self, sent: Sent, unsent: &mut Vec<(Ticket, Command)>) {
         let durable = self.durable;
         let start = self.window.front().map(|(_, waiting)| start_of(waiting.command.origin.sequence));
@@ -309,16 +318,16 @@ impl Observations {
         }
     }
 
-    /// Marks what was sent to another leader, or too long ago, to be sent again; also what follows
-    /// it, to keep the order.
+    /// Marks observations for resending that went to another leader or were sent too long ago. All
+    /// later ones are marked too, to keep the order.
     pub(super) fn recall(&mut self, leader: Option<HostId>, now: Now) {
         if let Some(first) = self.window.iter().position(|(_, waiting)| waiting.is_stale(leader, now)) {
             self.recall_from(first);
         }
     }
 
-    /// The leader did not take it: it is to be sent again. What follows it has an answer of its
-    /// own, so one that came out of order does not repeat the whole window.
+    /// Marks an observation for resending that the leader did not accept. Later ones get answers of
+    /// their own, so one that arrived out of order does not repeat the whole window.
     pub(super) fn not_taken(&mut self, ticket: Ticket) {
         if let Some((_, waiting)) = self.window.iter_mut().find(|(other_ticket, _)| *other_ticket == ticket)
             && waiting.committed.is_none()
@@ -335,16 +344,16 @@ impl Observations {
         }
     }
 
-    /// The log has it there.
+    /// Records the entry at which an observation was committed.
     pub(super) fn committed(&mut self, ticket: Ticket, index: LogIndex) {
         if let Some((_, waiting)) = self.window.iter_mut().find(|(other_ticket, _)| *other_ticket == ticket) {
             waiting.committed = Some(index);
         }
     }
 
-    /// The leader refused it. An observation is refused only if it cannot be written (too large,
-    /// say). Its number must not be missing, or those behind it would wait for ever, so an empty
-    /// one takes its place.
+    /// Handles an observation that the leader has refused, which happens only if it cannot be
+    /// written, for example because of its size. An empty observation replaces it, since later ones
+    /// would wait for ever for a missing number.
     pub(super) fn rejected(&mut self, ticket: Ticket) {
         if let Some((_, waiting)) = self.window.iter_mut().find(|(other_ticket, _)| *other_ticket == ticket) {
             self.dropped += 1;

@@ -38,8 +38,7 @@ impl World {
         }
         self.tickets += 1;
         let mut outputs = Vec::new();
-        let aids = (Ticket::new(self.tickets), &mut self.randomness);
-        self.observations.observe(observation, aids, &mut outputs);
+        self.observations.observe(observation, Ticket::new(self.tickets), &mut self.randomness, &mut outputs);
         self.keep(outputs);
     }
 
@@ -55,8 +54,7 @@ impl World {
             self.tickets += 1;
             let mut outputs = Vec::new();
             let observation = Observation { observed_at: Timestamp::ZERO, fact };
-            let aids = (Ticket::new(self.tickets), &mut self.randomness);
-            self.observations.observe(observation, aids, &mut outputs);
+            self.observations.observe(observation, Ticket::new(self.tickets), &mut self.randomness, &mut outputs);
             self.keep(outputs);
         }
     }

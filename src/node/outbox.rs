@@ -17,27 +17,33 @@ use projections::decide::{Caller, Command, CommandBody};
 use super::observations::{Observations, SEQUENCE_BITS, Spooled};
 use super::{Identity, Now, Outcome, Output, Randomness};
 
-/// How long a person waits: longer than two elections, shorter than a browser's patience.
+/// How long a user's command waits: longer than two elections, and shorter than a browser's
+/// timeout.
 const DEADLINE: Duration = Duration::from_secs(5);
 /// After this time without an outcome a command is sent again: many round trips, half an election.
 const RESEND_AFTER: Duration = Duration::from_millis(500);
-/// Commands of people that wait at once; more are answered busy.
+/// The maximum number of users' commands that wait. More are answered as busy.
 const MAX_PEOPLE: usize = 1_024;
 
 /// What a sensor of this host saw.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Observation {
-    /// When, by this host's clock.
+    /// The time by this host's clock.
     pub observed_at: Timestamp,
-    /// What.
     pub fact: AttackEvent,
 }
 
+/// Whether a waiting command is on its way to a leader.
+///
+/// ```text
+/// No ──take_unsent──> To ──outcome──> (answered)
+/// ^                   │
+/// └───────────────────┘ another leader, no outcome in time, or not accepted
+/// ```
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Sent {
-    /// Not sent.
     No,
-    /// To a leader, then.
+    /// Sent to this leader, at this monotonic time.
     To { host: HostId, at: Duration },
 }
 
@@ -45,7 +51,7 @@ pub(super) enum Sent {
 pub(super) struct Waiting {
     pub(super) command: Command,
     pub(super) sent: Sent,
-    /// Where it was committed, while that is not folded into this host's views yet.
+    /// The entry at which it was committed, until that entry is folded into this host's views.
     pub(super) committed: Option<LogIndex>,
 }
 
@@ -75,7 +81,8 @@ struct Person {
     /// Who receives the outcome; `None`: the host submitted it itself.
     caller: Option<Ticket>,
     deadline: Duration,
-    /// Whether a leader may have it: then it may take effect, whatever is heard of it.
+    /// Whether a leader may have received the command. Then it may take effect, whatever answers
+    /// arrive.
     was_sent: bool,
     waiting: Waiting,
 }
@@ -113,7 +120,7 @@ impl Outbox {
         self.observations.dropped()
     }
 
-    /// What the log already has of this host's observations.
+    /// Resumes after the last of this host's observations that the log has.
     pub(super) fn resume(&mut self, acknowledged: OriginSequence) {
         self.observations.resume(acknowledged);
     }
@@ -136,7 +143,8 @@ impl Outbox {
         self.people.insert(ticket, Person::new(Some(caller), waiting, now));
     }
 
-    /// Something that the host says itself, and says again later if it does not enter the log.
+    /// Queues a command of the host itself. The host submits it again later if it does not enter
+    /// the log.
     pub(super) fn submit_own(&mut self, id: CommandId, body: CommandBody, now: Now) {
         let origin = Origin { sequence: OriginSequence::new(0), ..self.observations.origin() };
         let waiting = Waiting::new(Command { id, origin, observed_at: now.wall, by: Caller::SYSTEM, body });
@@ -151,10 +159,10 @@ impl Outbox {
         outputs: &mut Vec<Output>,
     ) {
         let ticket = self.fresh_ticket();
-        self.observations.observe(observation, (ticket, randomness), outputs);
+        self.observations.observe(observation, ticket, randomness, outputs);
     }
 
-    /// An answer of the spool.
+    /// Handles an answer of the spool.
     pub(super) fn spooled(&mut self, told: Spooled, now: Now, randomness: &mut Randomness) {
         let next = &mut self.next_ticket;
         self.observations.spooled(told, now, randomness, &mut || {
@@ -168,7 +176,8 @@ impl Outbox {
         self.observations.refill(outputs);
     }
 
-    /// What can be sent to this leader now, people first; it counts as sent.
+    /// Takes the commands that can be sent to this leader now, users' first, and marks them as
+    /// sent.
     pub(super) fn take_unsent(&mut self, leader: HostId, now: Now) -> Vec<(Ticket, Command)> {
         let sent = Sent::To { host: leader, at: now.monotonic };
         let mut unsent = Vec::new();
@@ -184,8 +193,8 @@ impl Outbox {
         unsent
     }
 
-    /// Marks what was sent to another leader, or too long ago, to be sent again; also what follows
-    /// it, to keep the order.
+    /// Marks commands for resending that went to another leader or were sent too long ago. All
+    /// later ones are marked too, to keep the order.
     pub(super) fn recall(&mut self, leader: Option<HostId>, now: Now) {
         for person in self.people.values_mut().filter(|person| person.waiting.is_stale(leader, now)) {
             person.waiting.sent = Sent::No;
@@ -198,7 +207,7 @@ impl Outbox {
         self.observations.recall(leader, now);
     }
 
-    /// The leader did not take it: it is to be sent again at the next opportunity.
+    /// Marks a command that the leader did not accept, to be sent again at the next opportunity.
     pub(super) fn not_taken(&mut self, ticket: Ticket) {
         if let Some(person) = self.people.get_mut(&ticket) {
             person.waiting.sent = Sent::No;
@@ -207,7 +216,7 @@ impl Outbox {
         }
     }
 
-    /// The log has it there.
+    /// Records the entry at which a command was committed.
     pub(super) fn committed(&mut self, ticket: Ticket, index: LogIndex) {
         if let Some(person) = self.people.get_mut(&ticket) {
             person.waiting.committed = Some(index);
@@ -216,7 +225,7 @@ impl Outbox {
         }
     }
 
-    /// The leader said no.
+    /// Handles a command that the leader has refused.
     pub(super) fn rejected(&mut self, ticket: Ticket, outcome: Outcome, outputs: &mut Vec<Output>) {
         if let Some(person) = self.people.remove(&ticket) {
             outputs.extend(person.caller.map(|ticket| Output::Reply { ticket, outcome }));
@@ -239,8 +248,8 @@ impl Outbox {
         self.observations.settle(applied, outputs)
     }
 
-    /// Answers commands that waited too long, and those that came when too many waited: what was
-    /// never sent has no effect.
+    /// Answers the commands that have waited too long, and those that came when too many waited. A
+    /// command that was never sent is known to have no effect.
     pub(super) fn expire(&mut self, now: Now, outputs: &mut Vec<Output>) {
         self.people.retain(|_, person| {
             let is_late = person.deadline <= now.monotonic;

@@ -1,10 +1,10 @@
-//! Panic-open: an order at the host's own console to drop nothing, whatever the cluster's settings
-//! are, also without the cluster.
+//! Panic-open: a switch with which an administrator on the host itself stops all drops, whatever
+//! the cluster's settings are, and also without the cluster.
 //!
-//! It is a file in the data directory. Its first four lines are the order in force: `watch` or
-//! `block`, the user, a note, and the time. Earlier orders follow, the newest first, so that the
-//! log gets each of them, also one that was over before the host read the file. Without the file no
-//! such order was ever given.
+//! The switch is a file in the data directory. Its first four lines are the setting in force:
+//! `watch` or `block`, the user, a note, and the time. Earlier settings follow, the newest first,
+//! so that the log gets each of them, even one that ended before the host read the file. Without
+//! the file, the switch was never used.
 
 use std::time::Duration;
 
@@ -13,40 +13,44 @@ use log_format::time::Timestamp;
 
 /// The file's name in the data directory.
 pub const FILE: &str = "switch";
-/// How often the host looks for it.
+/// How often the host reads the file.
 pub const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// Earlier orders that are kept: more than are given while a host cannot reach its cluster.
+/// The maximum number of earlier settings that are kept. That is more than are made while a host
+/// cannot reach its cluster.
 pub const MOST_EARLIER: usize = 63;
 
-/// An order, with those before it.
+/// A setting of the switch, with its history.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Switch {
-    /// Watch: this host drops nothing.
+    /// In watch mode, this host drops nothing.
     pub mode: EnforcementMode,
-    /// The user of this machine who gave it.
+    /// The user of this machine who set the switch.
     pub by: Text,
-    /// Why.
+    /// The user's reason.
     pub note: Text,
-    /// When, later than every earlier one; `None`: an older version wrote it.
+    /// The time, which is later than that of every earlier setting; `None` if an older version
+    /// wrote it.
     pub at: Option<Timestamp>,
-    /// Earlier orders, the newest first, none with earlier ones of its own.
+    /// Earlier settings, the newest first. They have no history of their own.
     pub earlier: Vec<Switch>,
 }
 
 impl Switch {
-    /// A first order.
+    /// A setting without history.
     pub fn new(mode: EnforcementMode, by: Text, note: Text, now: Timestamp) -> Self {
         Self { mode, by, note, at: Some(now), earlier: Vec::new() }
     }
 
-    /// The order that follows on another. To end what is not in force changes nothing.
+    /// Appends this setting to the previous one. Ending a panic-open that is not in force changes
+    /// nothing.
     #[must_use]
     pub fn after(self, before: Option<Self>) -> Self {
         let Some(mut before) = before else { return self };
         if (before.mode, self.mode) == (EnforcementMode::Block, EnforcementMode::Block) {
             return before;
         }
-        // Also if the clock went back: the log takes them in order.
+        // The time must rise even if the clock went back, since the log takes the settings in
+        // order.
         let next = before.at.map(|at| at.after(Duration::from_micros(1)));
         let mut earlier = std::mem::take(&mut before.earlier);
         earlier.insert(0, before);
@@ -60,13 +64,13 @@ impl Switch {
         orders.take_while(|order| order.mode == EnforcementMode::Watch).last()?.at
     }
 
-    /// The oldest order that is newer than what the log has.
+    /// The oldest setting that is newer than what the log has.
     pub fn next_after(&self, logged: Timestamp) -> Option<&Self> {
         let is_new = |order: &&Self| order.at.is_some_and(|at| logged < at);
         std::iter::once(self).chain(&self.earlier).take_while(is_new).last()
     }
 
-    /// Reads the file. What says anything but `watch` switches nothing off.
+    /// Parses the file. Any mode other than `watch` leaves the firewall on.
     pub fn read(text: &str) -> Self {
         let mut lines = text.lines();
         let newest = Self::read_one(&mut lines);
@@ -86,7 +90,7 @@ impl Switch {
         Self { mode, by, note, at: lines.next().and_then(Timestamp::parse), earlier: Vec::new() }
     }
 
-    /// What the file says.
+    /// The text of the file.
     pub fn write(&self) -> String {
         let orders = std::iter::once(self).chain(&self.earlier);
         let orders = orders.map(|Self { mode, by, note, at, earlier: _ }| {
@@ -138,7 +142,7 @@ mod tests {
             told.push((next.mode, next.note.visible()));
             logged = next.at.unwrap();
         }
-        // To end twice is one order, and the clock that went back loses none.
+        // Ending twice counts once, and a clock that went back loses no setting.
         let expected = [(watch, "10"), (block, "12"), (watch, "13"), (watch, "13"), (block, "5")];
         assert_eq!(told, expected.map(|(mode, note)| (mode, note.to_owned())));
     }

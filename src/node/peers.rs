@@ -19,16 +19,17 @@ use crate::panic_open::Switch;
 
 use super::{Identity, Members, Node, Now, Output, PeerMessage, wire};
 
-/// How often every host speaks to every other.
+/// How often every host pings every other.
 const PING_EVERY: Duration = Duration::from_secs(1);
-/// A host that was not heard for this long is inactive (FEATURES P19).
+/// A host that has been silent for this long is inactive (FEATURES P19).
 const INACTIVE_AFTER: Duration = Duration::from_secs(15);
 /// A host is active again after this many pings within [`BACK_WITHIN`]: one lucky packet is no
 /// recovery.
 const BACK_PINGS: u32 = 3;
 /// See [`BACK_PINGS`].
 const BACK_WITHIN: Duration = Duration::from_secs(5);
-/// A host that was not heard for this long is shown as unknown, well before it is called inactive.
+/// A host that has been silent for this long is shown as unknown, well before it counts as
+/// inactive.
 const QUIET_AFTER: Duration = Duration::from_secs(4);
 
 /// The cluster as this host sees it now.
@@ -40,9 +41,9 @@ pub struct ClusterOverview {
     pub leader: Option<HostId>,
     /// This host's term.
     pub term: Term,
-    /// The end of what is committed.
+    /// The last committed entry.
     pub commit: LogIndex,
-    /// The end of what is folded here.
+    /// The last entry that is folded here.
     pub applied: LogIndex,
     /// How old the data on this host may be: the time since the last message of a leader; zero for
     /// the leader itself.
@@ -51,11 +52,10 @@ pub struct ClusterOverview {
     pub is_removed: bool,
     /// Hosts with a vote.
     pub voters: Vec<HostId>,
-    /// Every host.
     pub hosts: Vec<HostOverview>,
     /// Observations that this host could not hand to a leader and dropped.
     pub observations_dropped: u64,
-    /// The last order at this host's own console to drop nothing, or to drop again.
+    /// This host's panic-open switch.
     pub panic_open: Option<Switch>,
 }
 
@@ -63,18 +63,16 @@ pub struct ClusterOverview {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HostOverview {
     pub host: HostId,
-    /// What it is in the cluster.
     pub role: Option<Role>,
-    /// Whether it answers.
     pub presence: Presence,
-    /// How long ago it was heard; zero for this host.
+    /// The time since the host's last message; zero for this host.
     pub last_heard: Option<Duration>,
-    /// Since when this host does not know what it does: its last ping, or this host's start.
-    /// `None`: it answers.
+    /// Since when the host's state is unknown: its last ping, or this host's start. `None` while it
+    /// answers.
     pub unknown_since: Option<Timestamp>,
-    /// What it folded.
+    /// The last entry that the host has folded.
     pub applied: LogIndex,
-    /// What it knows to be committed.
+    /// The last entry that the host knows to be committed.
     pub commit: LogIndex,
     /// Its clock minus this host's, in milliseconds.
     pub clock_offset_ms: i64,
@@ -84,7 +82,8 @@ pub struct HostOverview {
 
 #[derive(Debug, Clone, Default)]
 struct Peer {
-    /// When this host learnt of it. Until its first ping, its silence counts from here.
+    /// When this host learnt of the peer. Until the peer's first ping, its silence counts from
+    /// here.
     known_since: Duration,
     last_heard: Option<Duration>,
     pings: u32,
@@ -95,7 +94,7 @@ struct Peer {
 
 /// The other hosts, and what this one reports about itself.
 pub(super) struct Peers {
-    own: HostId,
+    this_host: HostId,
     started: Duration,
     next_ping: Duration,
     own_status: HostStatus,
@@ -110,7 +109,7 @@ impl Peers {
             .map(|known| (known.host, Peer { known_since: now.monotonic, ..Peer::default() }))
             .collect();
         Self {
-            own: identity.host,
+            this_host: identity.host,
             started: now.monotonic,
             next_ping: now.monotonic,
             own_status: HostStatus::default(),
@@ -119,10 +118,10 @@ impl Peers {
         }
     }
 
-    /// Speaks with these hosts from now on, and with no others.
+    /// Tracks these hosts from now on, and no others.
     pub(super) fn follow(&mut self, members: &Members) {
         self.peers.retain(|host, _| members.contains_key(host));
-        for host in members.keys().filter(|host| **host != self.own) {
+        for host in members.keys().filter(|host| **host != self.this_host) {
             // The next ping is within a second of now.
             self.peers.entry(*host).or_insert(Peer { known_since: self.next_ping, ..Peer::default() });
         }
@@ -137,27 +136,28 @@ impl Peers {
 
     /// A host's level; `None` until it has reported its version.
     pub(super) fn level_of(&self, host: HostId) -> Option<Level> {
-        let status = if host == self.own { &self.own_status } else { &self.peers.get(&host)?.said.status };
+        let status = if host == self.this_host { &self.own_status } else { &self.peers.get(&host)?.said.status };
         (!status.version.is_empty()).then_some(status.level)
     }
 
-    /// Whether this host's disk has room.
+    /// The state of this host's disk.
     pub(super) fn disk(&self) -> DiskState {
         self.own_status.disk
     }
 
-    /// Whether another host's disk has room, as it said last.
+    /// The state of another host's disk, as it last reported it.
     pub(super) fn disk_of(&self, host: HostId) -> Option<DiskState> {
         Some(self.peers.get(&host)?.said.status.disk)
     }
 
     /// Whether another host lacks old chapters of the log; `None` if it does not answer.
     pub(super) fn lacks_chapters(&self, host: HostId, now: Now) -> Option<bool> {
-        let peer = self.peers.get(&host).filter(|_| self.silence_of(host, now).is_none())?;
+        let peer = self.peers.get(&host)?;
+        if self.silence_of(host, now).is_some() { return None; }
         Some(peer.said.lacks_chapters)
     }
 
-    /// The last order at this host's own console.
+    /// This host's panic-open switch.
     pub(super) fn panic_open(&self) -> Option<&Switch> {
         self.panic_open.as_ref()
     }
@@ -167,8 +167,8 @@ impl Peers {
         self.panic_open = panic_open;
     }
 
-    /// A ping came. A status that does not decode is a newer host's: it counts as a sign of life
-    /// all the same.
+    /// Handles a ping. A status that does not decode comes from a newer host, and still counts as a
+    /// sign of life.
     pub(super) fn heard(&mut self, from: HostId, said: &[u8], now: Now) {
         let Some(peer) = self.peers.get_mut(&from) else { return };
         peer.last_heard = Some(now.monotonic);
@@ -182,7 +182,7 @@ impl Peers {
         }
     }
 
-    /// A pong came: with half the round trip it shows how far the peer's clock is from this one.
+    /// Handles a pong. With half the round trip, it gives the offset of the peer's clock.
     pub(super) fn answered(&mut self, from: HostId, sent_at: Timestamp, received_at: Timestamp, now: Now) {
         let Some(peer) = self.peers.get_mut(&from) else { return };
         let middle = i128::from(sent_at.nanos()).midpoint(i128::from(now.wall.nanos()));
@@ -190,7 +190,7 @@ impl Peers {
         peer.clock_offset_ms = i64::try_from(offset).unwrap_or(i64::MAX);
     }
 
-    /// The progress of the hosts that are heard, this one included.
+    /// The progress of the hosts that answer, including this one.
     pub(super) fn progress(
         &self,
         applied: LogIndex, commit: LogIndex,
@@ -198,7 +198,7 @@ impl Peers {
     ) -> impl Iterator<Item = (HostId, Progress)> {
         let heard = self.peers.iter().filter(move |(host, _)| self.silence_of(**host, now).is_none());
         let said = heard.map(|(host, peer)| (*host, peer.said.applied, &peer.said.status));
-        said.chain([(self.own, applied, &self.own_status)]).map(move |(host, applied, status)| {
+        said.chain([(self.this_host, applied, &self.own_status)]).map(move |(host, applied, status)| {
             (host, Progress { applied, is_behind: applied < commit, misses_renewals: status.misses_renewals })
         })
     }
@@ -211,8 +211,8 @@ impl Peers {
             true => Now { monotonic: now.monotonic + BACK_WITHIN, ..now },
             false => now,
         };
-        if matches!(model.host_state(self.own), Some(HostState::Inactive { .. })) {
-            due.push(CommandBody::MarkHostActive { host: self.own });
+        if matches!(model.host_state(self.this_host), Some(HostState::Inactive { .. })) {
+            due.push(CommandBody::MarkHostActive { host: self.this_host });
         }
         for (&host, peer) in &self.peers {
             let is_active = match model.host_state(host) {
@@ -249,7 +249,7 @@ impl Identity {
 }
 
 impl Node {
-    /// Speaks to every peer, once a second.
+    /// Pings every peer, once a second.
     pub(super) fn ping(&mut self, now: Now, outputs: &mut Vec<Output>) {
         if now.monotonic < self.peers.next_ping {
             return;
@@ -266,17 +266,17 @@ impl Node {
         }
     }
 
-    /// The authority of the certificate that each host shows, as it said last.
+    /// The authority of the certificate that each host shows, as it last reported it.
     pub(super) fn authorities_in_use(&self) -> BTreeMap<HostId, Option<[u8; 32]>> {
-        let own = (self.identity.host, self.peers.own_status.authority);
+        let of_this_host = (self.identity.host, self.peers.own_status.authority);
         let others = self.peers.peers.iter().map(|(host, peer)| (*host, peer.said.status.authority));
-        others.chain([own]).collect()
+        others.chain([of_this_host]).collect()
     }
 
     /// The cluster as this host sees it now.
     pub fn overview(&self, now: Now) -> ClusterOverview {
         let status = self.core.status();
-        let own = HostOverview {
+        let this_host = HostOverview {
             host: self.identity.host,
             role: Some(status.role),
             presence: Presence::Active,
@@ -288,7 +288,7 @@ impl Node {
             status: self.peers.own_status.clone(),
         };
         let others = self.peers.peers.iter().map(|(&host, peer)| self.overview_of(host, peer, now));
-        let mut hosts: Vec<HostOverview> = others.chain([own]).collect();
+        let mut hosts: Vec<HostOverview> = others.chain([this_host]).collect();
         hosts.sort_by_key(|overview| overview.host);
         ClusterOverview {
             cluster: self.identity.cluster,

@@ -2,7 +2,7 @@
 //! read arrived, and the read waits until this host has folded that far.
 //!
 //! ```text
-//!            next turn's end            quorum            folded
+//!           end of iteration            quorum            folded
 //!  asked ───────────────────> confirming ──────> folding ───────> ReadReady
 //!    ^                            │ dropped         │
 //!    └──────── next tick ─────────┘                 │
@@ -26,18 +26,20 @@ use log_format::ids::LogIndex;
 use super::submit::Requester;
 use super::{Node, Now, Outcome, Output};
 
-/// How long a reader waits: longer than an election, shorter than patience.
+/// How long a reader waits: longer than an election, but short enough for a user.
 const DEADLINE: Duration = Duration::from_secs(2);
-/// Readers at once; more are refused. Far more than connections that a host takes.
+/// The maximum number of waiting readers; more are refused. That is far more than the connections
+/// that a host accepts.
 const MAX_READS: usize = 16_384;
 
+/// The stage of a read. The documentation at the top of this file draws the transitions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Stage {
-    /// To be asked.
+    /// Consensus has yet to be asked.
     Asked,
     /// Consensus was asked.
     Confirming,
-    /// Consensus has answered: everything up to there must be folded.
+    /// Consensus has answered, and the entries up to this index must be folded.
     Folding(LogIndex),
 }
 
@@ -50,7 +52,7 @@ pub(super) enum Reader {
     Refusal {
         /// Who receives the answer.
         requester: Requester,
-        /// What.
+        /// The refusal to send.
         outcome: Outcome,
         /// The last entry that the leader decided on, which may not be committed yet.
         rests_on: LogIndex,
@@ -73,7 +75,7 @@ pub(super) struct Reads {
 }
 
 impl Reads {
-    /// Takes a reader in, unless too many wait.
+    /// Adds a reader, unless too many wait.
     fn ask(&mut self, ticket: Ticket, reader: Reader, now: Now) -> Result<(), Reader> {
         if MAX_READS <= self.waiting.len() {
             return Err(reader);
@@ -113,7 +115,7 @@ impl Reads {
         self.take(|read| read.deadline <= now.monotonic)
     }
 
-    /// The refusals, none of which may be sent any more.
+    /// Removes all pending refusals, since none of them may be sent any more.
     fn take_refusals(&mut self) -> Vec<Reader> {
         self.take(|read| matches!(read.reader, Reader::Refusal { .. }))
     }
@@ -138,7 +140,7 @@ impl Reads {
 }
 
 impl Reader {
-    /// How far must be folded, once a quorum has confirmed an index.
+    /// The index that must be folded, once a quorum has confirmed `confirmed`.
     fn needs(&self, confirmed: LogIndex) -> LogIndex {
         match self {
             Reader::Caller(_) => confirmed,
@@ -148,14 +150,14 @@ impl Reader {
 }
 
 impl Node {
-    /// A reader wants everything that was acknowledged, anywhere in the cluster, before now.
+    /// Starts a read of everything that was acknowledged, anywhere in the cluster, before now.
     pub(super) fn ask_to_read(&mut self, ticket: Ticket, now: Now, outputs: &mut Vec<Output>) {
         #[cfg(bug = "read_index_ignored")]
         if log_format::planted::is_on("read_index_ignored") {
             return outputs.push(Output::ReadReady { ticket, index: self.applied });
         }
-        let own = self.fresh_ticket();
-        if self.reads.ask(own, Reader::Caller(ticket), now).is_err() {
+        let read_ticket = self.fresh_ticket();
+        if self.reads.ask(read_ticket, Reader::Caller(ticket), now).is_err() {
             outputs.push(Output::ReadRefused { ticket });
         }
     }
@@ -169,13 +171,14 @@ impl Node {
         now: Now,
         outputs: &mut Vec<Output>,
     ) {
-        let own = self.fresh_ticket();
-        if self.reads.ask(own, Reader::Refusal { requester, outcome, rests_on }, now).is_err() {
+        let read_ticket = self.fresh_ticket();
+        if self.reads.ask(read_ticket, Reader::Refusal { requester, outcome, rests_on }, now).is_err() {
             self.answer(requester, Outcome::Busy, outputs);
         }
     }
 
-    /// What the leader decided on will not be in the log, or is another's to say.
+    /// Drops the pending refusals, because the entries that they rest on will not be in the log, or
+    /// another leader decides on them.
     pub(super) fn forget_refusals(&mut self, outputs: &mut Vec<Output>) {
         let refusals = self.reads.take_refusals();
         self.give_up(refusals, outputs);
@@ -190,7 +193,7 @@ impl Node {
         }
     }
 
-    /// Asks consensus once for all readers of this turn.
+    /// Asks consensus once for all readers of this iteration.
     pub(super) fn confirm_reads(&mut self, now: Now, outputs: &mut Vec<Output>) {
         let asked = self.reads.take_asked();
         if asked.is_empty() {
@@ -201,7 +204,7 @@ impl Node {
         self.carry_out(effects, now, outputs);
     }
 
-    /// Consensus says how far a reader must have folded.
+    /// Records the index that consensus has confirmed for a reader.
     pub(super) fn read_confirmed(&mut self, ticket: Ticket, index: LogIndex, outputs: &mut Vec<Output>) {
         self.reads.note(ticket, Stage::Folding(index));
         self.finish_reads(outputs);
@@ -224,7 +227,7 @@ impl Node {
         }
     }
 
-    /// Tries again what was lost, and gives up on what is late.
+    /// Retries the lost reads, and gives up on the late ones.
     pub(super) fn tick_reads(&mut self, now: Now, outputs: &mut Vec<Output>) {
         let late = self.reads.take_late(now);
         self.give_up(late, outputs);
@@ -244,7 +247,7 @@ mod tests {
         Now { wall: Timestamp::ZERO, monotonic: Duration::from_secs(seconds) }
     }
 
-    /// A reader, whose own ticket is another than the read's.
+    /// A reader whose own ticket differs from that of the read.
     fn reader(ticket: Ticket) -> Reader {
         Reader::Caller(Ticket::new(ticket.get() + 1_000))
     }

@@ -1,9 +1,9 @@
 //! When this host saves its state, and what follows from that.
 //!
 //! ```text
-//!  sealed, compared ──> Chore::Save ──> Input::Saved ──> AnnounceState ──> two agree: erasure may follow
-//!                                            └──> Chore::Tidy       └──> the others agree on another: fetch it
-//!  start, snapshot ───> Chore::Mend ──> Input::Mended
+//! sealed, compared ──> Housekeeping::Save ──> Input::Saved ──> AnnounceState ──> two agree: may erase
+//!                                               └──> Housekeeping::Tidy   └──> others differ: fetch theirs
+//! start, snapshot ───> Housekeeping::Mend ──> Input::Mended
 //! ```
 
 use std::time::Duration;
@@ -25,15 +25,15 @@ use crate::{Node, Now, Outcome, Output};
 /// Of the chapters that are cut within this time, hosts save the state of the first, and that of
 /// the last if no other follows. All hosts thus choose the same, however fast chapters fill.
 const SAVE_EVERY: Duration = Duration::from_secs(15 * 60);
-/// The pause before a chore that has failed is done again.
+/// The pause before failed housekeeping is repeated.
 const TRY_AGAIN: Duration = Duration::from_secs(10);
 
-/// Whether a chore that has an answer may be ordered.
+/// When a kind of housekeeping may be requested again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum NextRun {
     /// From this time on, by the monotonic clock.
     From(Duration),
-    /// Not before its answer.
+    /// A request is in flight, and its answer is awaited.
     Ordered,
 }
 
@@ -50,7 +50,7 @@ pub(super) struct Saving {
     save: NextRun,
     /// The newest state, the last erased entry, and whether old events expire, at the last tidying.
     tidied: Option<(ChapterNumber, LogIndex, bool)>,
-    /// The chapters that are not whole here; `None` until all were checked.
+    /// The chapters that are incomplete here; `None` until all were checked.
     lacking: Option<Vec<ChapterNumber>>,
     mend: NextRun,
     /// Whether chapters have come since the check was ordered.
@@ -87,8 +87,8 @@ impl Node {
         self.behind.is_some() || !(self.tracker.compared().is_empty() || self.has_whole_log())
     }
 
-    /// Why a host cannot be removed yet: the others still fetch old chapters from it. One that does
-    /// not answer gives them none.
+    /// Refuses to remove a host while the others still fetch old chapters from it. A host that does
+    /// not answer provides none, and may be removed.
     pub(super) fn holds_only_chapters(&self, body: &CommandBody, now: Now) -> Option<Outcome> {
         let CommandBody::RemoveHost { host } = *body else { return None };
         let lacks = |member: HostId| match member == self.identity.host {
@@ -111,25 +111,27 @@ impl Node {
         }
     }
 
-    /// Orders the chores that are due, once a tick.
+    /// Requests the housekeeping that is due, once a tick.
     pub(super) fn keep_states(&mut self, now: Now, outputs: &mut Vec<Output>) {
         if !self.keeps_chapters() {
             return;
         }
         self.saving.fetched.take_if(|state| state.applied() <= self.applied);
-        if let Some(order) = self.saving.save.is_due(now).then(|| self.state_to_save(now)).flatten() {
+        if self.saving.save.is_due(now) && let Some(order) = self.state_to_save(now) {
             self.saving.save = NextRun::Ordered;
             outputs.push(Output::Housekeeping(Housekeeping::Save(order)));
         }
         if self.saving.mend.is_due(now) && !self.has_whole_log() {
             let has_more = std::mem::take(&mut self.saving.has_more_chapters);
             self.saving.mend = NextRun::Ordered;
-            outputs.push(Output::Housekeeping(Housekeeping::Mend(self.saving.lacking.take().filter(|_| !has_more))));
+            let lacking = self.saving.lacking.take();
+            let to_check = if has_more { None } else { lacking };
+            outputs.push(Output::Housekeeping(Housekeeping::Mend(to_check)));
         }
         let erased = self.model.chapters().erased_upto().map(|(_, last)| last).unwrap_or_default();
         let covers_old = self.model.accounts().do_old_events_expire();
         let due = self.saving.newest.map(|newest| (newest.name.chapter, erased, covers_old));
-        if let Some((newest, ..)) = due.filter(|_| self.saving.tidied != due) {
+        if self.saving.tidied != due && let Some((newest, ..)) = due {
             self.saving.tidied = due;
             let views = self.views.read().unwrap_or_else(std::sync::PoisonError::into_inner);
             outputs.push(Output::Housekeeping(Housekeeping::Tidy(newest, Box::new(views.forgotten()))));
@@ -165,19 +167,19 @@ impl Node {
         Some(SaveOrder { chapter: name.chapter, last, durable, agreed: Some(agreed) })
     }
 
-    /// A state is saved, or could not be.
+    /// Handles the result of saving a state; `None` if it failed.
     pub(super) fn saved(&mut self, header: Option<Header>, now: Now) {
         self.saving.save =
             NextRun::From(if header.is_some() { now.monotonic } else { now.monotonic + TRY_AGAIN });
         self.saving.newest = header.or(self.saving.newest);
     }
 
-    /// The old chapters and the states are checked.
+    /// Handles the result of checking the old chapters and the states.
     pub(super) fn mended(&mut self, Mended { lacking, has_changed }: Mended, now: Now) {
         self.saving.lacking = lacking;
         self.saving.mend = NextRun::From(now.monotonic + TRY_AGAIN);
         if has_changed {
-            // What has come may hold erased data, and the newest state may have been damaged.
+            // The fetched files may hold erased data, and the newest state may have been damaged.
             self.saving.newest = None;
             self.saving.tidied = None;
             self.tracker.erase_again();
@@ -192,13 +194,13 @@ impl Node {
         (is_asked && self.model.chapters().states.is_unrecorded(&saved)).then_some(saved)
     }
 
-    /// The chapters of a snapshot are here, some perhaps without their files.
+    /// Records that the chapters of a snapshot have arrived, some perhaps without their files.
     pub(super) fn note_fetched(&mut self, state: Option<Box<Folded>>) {
         self.saving.fetched = state;
         self.saving.has_more_chapters = true;
     }
 
-    /// Goes on from the state that came with the snapshot up to this entry, if there is one.
+    /// Continues from the state that came with the snapshot up to this entry, if there is one.
     pub(super) fn take_fetched(&mut self, upto: LogIndex, now: Now, outputs: &mut Vec<Output>) {
         let is_ahead = |state: &Folded| self.applied < state.applied() && state.applied() <= upto;
         let Some(state) = self.saving.fetched.take().filter(|state| is_ahead(state)) else { return };

@@ -1,5 +1,9 @@
 //! Seals one chapter of a host's own log, and counts its attacks: the work behind [`SealOrder`] and
 //! [`CountOrder`], for a background thread or the simulator.
+//!
+//! To seal a chapter is to copy its entries into files of their own and to hash them. Every host
+//! does that by itself, and must arrive at the same seal. `fetch` and `repair` get chapters from
+//! other hosts, and accept only what matches a known seal.
 
 pub mod fetch;
 pub mod repair;
@@ -44,7 +48,7 @@ pub fn seal<D: Disk>(
         if order.first <= history.wal().base().index || !chapter::is_awaited(disk, data, order.chapter)? {
             return Ok(seal);
         }
-        // Only its seal has come, and the log has its entries after all.
+        // Only the chapter's seal was fetched, but the log has its entries, so it is built here.
         chapter::unseal(disk, data, order.chapter)?;
     }
     let entries = || history.iter(order.first, order.last.next());

@@ -8,36 +8,33 @@ use log_format::wal::SpareProgress;
 
 use crate::Spooled;
 
-/// What a spool is asked for. The node bounds how many records wait.
+/// A request to the spool. The node limits how many records wait.
 #[derive(Debug)]
 pub enum SpoolOrder {
     /// Make a record durable.
     Append(SpoolRecord),
-    /// Forget everything up to there.
+    /// Remove the records up to this number.
     Taken(OriginSequence),
     /// Remove everything that was taken, also from the file that is being written: old attack data
     /// is being erased.
     LeaveBehind,
-    /// Read back.
     Read {
         /// From this number on.
         from: OriginSequence,
-        /// So many records at most.
+        /// The maximum number of records.
         most: usize,
     },
 }
 
-/// Carries orders out.
 pub struct SpoolWorker<D: Disk> {
     spool: Spool<D>,
     /// The last number that the log has.
     taken: OriginSequence,
-    /// Said once, not for every record.
+    /// Whether the spool is full, so that this is logged once and not for every record.
     is_full: bool,
 }
 
 impl<D: Disk> SpoolWorker<D> {
-    /// Works on an opened spool.
     pub fn new(spool: Spool<D>) -> Self {
         Self { spool, taken: OriginSequence::default(), is_full: false }
     }
@@ -59,14 +56,15 @@ impl<D: Disk> SpoolWorker<D> {
         for order in orders {
             match order {
                 SpoolOrder::Append(record) => records.push(record),
-                // Under load one comes between any two records: if it separated them, each would
-                // cost a sync.
+                // This does not end the group. Under load such a request comes between any two
+                // records, and each record would then cost a sync.
                 SpoolOrder::Taken(upto) => self.taken = self.taken.max(upto),
                 SpoolOrder::LeaveBehind => {
                     self.append(&std::mem::take(&mut records), tell)?;
                     self.spool.close_file();
                 }
-                // It gives everything that was given before it, and nothing that came later.
+                // A read returns all records that were appended before it, and none that came
+                // later.
                 SpoolOrder::Read { from, most } => {
                     self.append(&std::mem::take(&mut records), tell)?;
                     self.read(from, most, tell)?;
@@ -82,7 +80,7 @@ impl<D: Disk> SpoolWorker<D> {
         self.spool.prepare_spare()
     }
 
-    /// Makes room of what the log has.
+    /// Frees the space of the records that the log has.
     fn forget(&mut self) -> Result<(), SpoolError> {
         self.spool.acknowledge(self.taken).map(drop)
     }
@@ -116,9 +114,9 @@ impl<D: Disk> SpoolWorker<D> {
         Ok(())
     }
 
-    /// Places that cannot be read are gaps among the items. Any other error must not look like the
-    /// end: the node would report everything behind it as lost, and the spool would remove records
-    /// that can be read after a new start.
+    /// Reads records back. Unreadable ranges become gaps among the items. Any other error must not
+    /// look like the end: the node would report everything after it as lost, and the spool would
+    /// remove records that can be read after a restart.
     fn read(
         &mut self,
         from: OriginSequence,

@@ -1,5 +1,5 @@
-//! Saved states on a host's disk: the work behind a [`Chore`], for a background thread or the
-//! simulator, and where every fold begins.
+//! Saved states on a host's disk, from which every fold begins. This is the work behind
+//! [`Housekeeping`], for a background thread or the simulator.
 //!
 //! ```text
 //!  saved state ──chapters, log──> next state ──read back──> .state ──two newer ones──> .past
@@ -32,9 +32,10 @@ use crate::{HaltReason, Input};
 /// Background work on saved states and old chapters.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Housekeeping {
-    /// Make sure that there is a state at or behind a chapter; answered by [`Input::Saved`].
+    /// Make sure that there is a state at or after a chapter; answered by [`Input::Saved`].
     Save(SaveOrder),
-    /// Turn older states than this one into states of the past; there is no answer.
+    /// Turn older states than this one into states of the past, which lack the attack log. There is
+    /// no answer.
     Tidy(ChapterNumber, Box<Forgotten>),
     /// Check these chapters, or else all chapters and states, and fetch what is damaged or missing;
     /// answered by [`Input::Mended`].
@@ -45,7 +46,7 @@ pub enum Housekeeping {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SaveOrder {
     pub chapter: ChapterNumber,
-    /// Its last entry.
+    /// The chapter's last entry.
     pub last: LogIndex,
     /// A later state will do, up to this entry.
     pub durable: LogIndex,
@@ -53,16 +54,15 @@ pub struct SaveOrder {
     pub agreed: Option<Hash>,
 }
 
-/// What a chore has led to.
+/// The result of housekeeping.
 #[derive(Debug)]
 pub struct HousekeepingResult {
     /// The answer for the node.
     pub answer: Option<Input>,
-    /// What went wrong.
     pub result: anyhow::Result<()>,
 }
 
-/// What a chore works with.
+/// The resources that housekeeping uses.
 pub struct HousekeepingContext<'a, D: Disk> {
     /// The host's log.
     pub history: &'a History<D>,
@@ -75,7 +75,6 @@ pub struct HousekeepingContext<'a, D: Disk> {
 }
 
 impl Housekeeping {
-    /// Does it.
     pub fn work<D: Disk>(&self, context: &mut HousekeepingContext<'_, D>) -> HousekeepingResult {
         match self {
             Self::Save(order) => {
@@ -117,7 +116,7 @@ pub fn expired_at(error: &anyhow::Error) -> Option<LogIndex> {
     if let Some(HaltReason::Expired { index }) = error.downcast_ref() { Some(*index) } else { None }
 }
 
-/// Folds the entries up to this one; `see` gets each before that.
+/// Folds the entries up to this one. `see` gets each entry before it is folded.
 pub fn fold<D: Disk>(
     history: &History<D>,
     folded: &mut Folded,
@@ -171,7 +170,7 @@ pub fn newest<D: Disk>(
     })
 }
 
-/// The newest whole state behind `folded` and up to this entry.
+/// The newest whole state after `folded` and up to this entry.
 pub fn ahead_of<D: Disk>(
     history: &History<D>,
     folded: &Folded,
@@ -214,9 +213,9 @@ fn write_as<D: Disk>(
     let at = folded.model.last_accepted_at();
     let hash = state::hash(&frames);
     let header = Header { name, form: FORM, level, last, at, erased, hash };
-    let attacks = folded.attack_frames().take_while(|_| !name.is_past);
+    let attacks = if name.is_past { None } else { Some(folded.attack_frames()) };
     let hash_of = |other_folded: &Folded| projections::state_hash(&other_folded.model, &other_folded.views);
-    let written = state::write(disk, data, &header, frames.into_iter().map(Ok).chain(attacks));
+    let written = state::write(disk, data, &header, frames.into_iter().map(Ok).chain(attacks.into_iter().flatten()));
     let installed = written.map_err(anyhow::Error::new).and_then(|()| {
         if !name.is_past {
             let (_, read) = load(Reader::staged(disk, data, name)?, &folded.views.attacks.parts())?;
@@ -224,7 +223,7 @@ fn write_as<D: Disk>(
         }
         Ok(state::install(disk, data, name)?)
     });
-    // On a full disk the log needs the space.
+    // A failed attempt is removed, since on a full disk the log needs the space.
     installed.inspect_err(|_| drop(state::unstage(disk, data))).map(|()| header)
 }
 

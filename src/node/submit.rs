@@ -21,10 +21,11 @@ use projections::plan::lapses::Leader;
 use super::observations::Observations;
 use super::{Node, Now, Outcome, Output, PeerMessage, wire};
 
-/// Commands in the leader's log that are not committed; more are answered busy. A second's worth at
-/// full speed.
+/// The maximum number of uncommitted commands in the leader's log, a second's worth at full speed.
+/// More are answered as busy.
 const MAX_IN_FLIGHT: usize = 65_536;
-/// Of these, observations never take the last: however heavy an attack, people come through.
+/// The part of [`MAX_IN_FLIGHT`] that observations may not use, so that users' commands get through
+/// however heavy an attack is.
 const KEPT_FOR_PEOPLE: usize = 4_096;
 
 /// Who waits for a command's outcome.
@@ -41,7 +42,7 @@ pub(super) enum Requester {
 /// The model that the leader decides against: everything it has proposed is folded in.
 pub(super) struct Speculation {
     term: Term,
-    /// The log's time when this host began to lead, and when that was.
+    /// The log's time when this host began to lead, and the monotonic time of that moment.
     began: (Timestamp, Duration),
     model: Model,
     next: LogIndex,
@@ -80,7 +81,7 @@ impl Node {
         }
     }
 
-    /// A peer's command arrives at this host, which it takes for the leader.
+    /// Handles a command that a peer has forwarded, because it takes this host for the leader.
     pub(super) fn take_forwarded(
         &mut self,
         host: HostId, ticket: Ticket,
@@ -119,7 +120,7 @@ impl Node {
         let Some(speculation) = &mut self.speculation else {
             return self.answer(requester, Outcome::Unknown, outputs);
         };
-        // It was sent again: what is decided now holds, also if it was to be refused before.
+        // The command was sent again. The new decision holds, even if a refusal was pending.
         self.reads.withdraw(requester);
         let clock = now.wall;
         let now = speculation.time(now);
@@ -135,7 +136,7 @@ impl Node {
         // The last entry that the decision rests on.
         let rests_on = speculation.model.applied();
         let decision = match decide::decide_at(&speculation.model, command, Times { log: now.wall, clock }) {
-            // What is in the log already needs no room.
+            // Only new events pass the gate: a command that is in the log already needs no space.
             Ok(Decision::Events(events)) if !events.is_empty() => self.gate(command, events, now),
             decided => decided.map_err(|rejection| Outcome::Rejected((&rejection).into())),
         };
@@ -153,11 +154,11 @@ impl Node {
         }
     }
 
-    /// What the leader itself has against writing it.
+    /// Applies the leader's own checks to events that the rules have accepted.
     fn gate(&self, command: &Command, events: Vec<Event>, now: Now) -> Result<Decision, Outcome> {
         match (self.peers.disk(), command.body.priority()) {
             (DiskState::Ample, _) | (DiskState::Low, CommandPriority::Necessary) => {}
-            // It waits in the spool of the host that saw it, which has a bound.
+            // The observation waits in the spool of the host that saw it, whose size is limited.
             (DiskState::Low, CommandPriority::Observation) => return Err(Outcome::Busy),
             (DiskState::Low, CommandPriority::Ordinary) => {
                 let detail = "the leader's disk is nearly full: make room there; until then only unblocking, retention \
@@ -181,7 +182,8 @@ impl Node {
         Ok(Decision::Events(events))
     }
 
-    /// The command's effect is in the log up to there, which may not be committed yet.
+    /// Answers a requester once the log is committed up to `index`, which holds the command's
+    /// effect.
     fn answer_once_committed(&mut self, index: LogIndex, requester: Requester, outputs: &mut Vec<Output>) {
         if self.decided.first().is_some_and(|(_, decided)| decided.expected <= index) {
             return self.following.push((index, requester));
@@ -227,7 +229,7 @@ impl Node {
         }
     }
 
-    /// Hands what was decided to consensus, whatever the log does.
+    /// Hands all decisions to consensus, even while the log is still writing.
     pub(super) fn propose_all(&mut self, now: Now, outputs: &mut Vec<Output>) {
         if self.decided.is_empty() {
             return;
@@ -250,7 +252,8 @@ impl Node {
         }
         for (index, requester) in mem::take(&mut self.following) {
             if is_stale {
-                // What it follows may not be in the log; something else may come to stand there.
+                // The decision that the requester waits for may not be in the log, and another
+                // entry may take its index.
                 self.answer(requester, Outcome::Unknown, outputs);
             } else {
                 self.answer_once_committed(index, requester, outputs);
@@ -266,8 +269,8 @@ impl Node {
         self.is_speculation_stale |= at.index != expected;
     }
 
-    /// Consensus may have put an entry of its own at the log's end: the next decision comes behind
-    /// it. To be called while no decision is on its way there.
+    /// Skips an entry that consensus itself may have appended, so that the next decision comes
+    /// after it. Call this only while no decision is on its way to the log.
     pub(super) fn skip_foreign(&mut self) {
         debug_assert!(self.decided.is_empty());
         if let Some(speculation) = &mut self.speculation {
@@ -281,7 +284,7 @@ impl Node {
         self.is_speculation_stale = true;
         let outcome = match reason {
             Refusal::NotLeader { .. } | Refusal::Transferring { .. } => Outcome::Unknown,
-            // The last two are said of changes of members only.
+            // The last two refusals occur only for membership changes.
             Refusal::Busy | Refusal::ChangePending | Refusal::ChangeInapplicable => Outcome::Busy,
             Refusal::Size { bytes } => {
                 let detail = format!("the command needs {bytes} bytes in the log; make it smaller");
@@ -301,12 +304,14 @@ impl Node {
         self.dispatch(now, outputs);
     }
 
-    /// This host no longer leads: whether what waits will be committed is another leader's to say.
+    /// Ends this host's leadership. Another leader decides whether the waiting entries are
+    /// committed.
     pub(super) fn stop_leading(&mut self, term: Term, outputs: &mut Vec<Output>) {
         tracing::info!(%term, "no longer leads the cluster");
         #[cfg(bug = "keep_speculation_after_loss")]
-        let kept =
-            self.speculation.take().filter(|_| log_format::planted::is_on("keep_speculation_after_loss"));
+        let kept = self.speculation.take();
+        #[cfg(bug = "keep_speculation_after_loss")]
+        let kept = if log_format::planted::is_on("keep_speculation_after_loss") { kept } else { None };
         self.speculation = None;
         #[cfg(bug = "keep_speculation_after_loss")]
         {
@@ -349,7 +354,7 @@ impl Node {
         }
     }
 
-    /// An outcome reaches this host's outbox.
+    /// Passes an outcome to this host's outbox.
     pub(super) fn take_outcome(&mut self, ticket: Ticket, outcome: Outcome, outputs: &mut Vec<Output>) {
         match outcome {
             Outcome::Committed { index } => {
@@ -371,8 +376,8 @@ impl Node {
         bodies.extend(self.identity.unenrolled(&speculation.model));
         bodies.extend(speculation.clock_to_record(clocks));
         bodies.extend(self.peers.transitions(&speculation.model, now));
-        // By the log's time: otherwise a leader whose clock went back would keep blocks listed that
-        // have ended.
+        // The log's time is used, since a leader whose clock went back would otherwise keep listing
+        // blocks that have ended.
         let at = speculation.model.next_accepted_at(now.wall);
         if speculation.model.next_expiry().is_some_and(|expiry| expiry <= at) {
             bodies.push(CommandBody::ExpireBlocks);
@@ -407,7 +412,7 @@ impl Node {
     }
 }
 
-/// A refusal that is not the domain's.
+/// A refusal by the leader itself, not by the rules.
 pub(super) fn refuse(code: &str, detail: String) -> Outcome {
     Outcome::Rejected(decide::Refusal::new(code, detail))
 }
@@ -438,8 +443,8 @@ impl Speculation {
         self.next = self.next.next();
     }
 
-    /// Whether an earlier observation of the same start has not arrived: taking this one would lose
-    /// that one.
+    /// Whether an earlier observation of the same start has not arrived. Accepting this one would
+    /// lose the earlier one.
     fn has_gap_before(&self, command: &Command) -> bool {
         #[cfg(bug = "observation_gap_accepted")]
         if log_format::planted::is_on("observation_gap_accepted") {

@@ -132,7 +132,7 @@ fn a_leader_without_a_majority_refuses_nothing() {
     let mut cluster = Cluster::led([ONE, TWO, THREE]);
     let old = cluster.leader();
     cluster.cut.insert(old);
-    // It cannot know whether another host, which leads by now, knows better.
+    // The old leader cannot know whether another host leads by now and would decide differently.
     assert_eq!(cluster.submit(old, id(1), block("127.0.0.1")), Outcome::Unknown);
     cluster.cut.clear();
     cluster.pass(Duration::from_secs(10));
@@ -154,11 +154,8 @@ fn a_leader_with_a_full_disk_takes_only_what_is_necessary() {
         panic!("the disk has room")
     };
     let leader = cluster.leader();
-    // The others have said so before the leader looks for one with more room.
-    [ONE, TWO, THREE]
-        .into_iter()
-        .filter(|host| *host != leader)
-        .for_each(|host| cluster.give(host, disk(DiskState::Low)));
+    // The others have reported their disks before the leader looks for one with more space.
+    for host in [ONE, TWO, THREE].into_iter().filter(|host| *host != leader) { cluster.give(host, disk(DiskState::Low)); }
     cluster.pass(Duration::from_secs(2));
     cluster.give(leader, disk(DiskState::Low));
     let Outcome::Rejected(refusal) = cluster.submit(TWO, id(2), block("192.0.2.2")) else {
@@ -295,7 +292,7 @@ fn a_committed_entry_that_does_not_decode_halts_the_host() {
     host.node.start(&mut outputs);
     let halted = |output: &Output| matches!(output, Output::Halt(HaltReason::Undecodable { index, .. }) if index.get() == 1);
     assert!(outputs.iter().any(halted), "{outputs:?}");
-    // It takes nothing in any more.
+    // The halted node ignores all further inputs.
     outputs.clear();
     host.node.handle_all([Input::Plan], at(Duration::ZERO), &mut outputs);
     assert!(outputs.is_empty(), "{outputs:?}");
@@ -381,7 +378,7 @@ fn a_silent_host_is_inactive_after_fifteen_seconds_and_active_again_after_three_
 struct Cluster {
     hosts: BTreeMap<HostId, Host>,
     cut: BTreeSet<HostId>,
-    /// So far are all clocks behind.
+    /// How far all clocks are behind.
     behind: Duration,
     now: Duration,
     tickets: u64,
@@ -540,7 +537,7 @@ impl Host {
         Self { node, wal, hard_state, replies: BTreeMap::new(), reads: BTreeMap::new() }
     }
 
-    /// Does what the runtime does; gives what is sent.
+    /// Carries out outputs as the runtime does, and returns the sent messages.
     fn carry_out(
         &mut self,
         output: Output,

@@ -1,9 +1,9 @@
-//! Leadership transfer: any host may ask, the leader judges, and it is done once another host
-//! leads.
+//! Leadership transfer. Any host may request it, the leader decides, and it is done once another
+//! host leads.
 //!
-//! It travels like a command and makes no event. A leader that lost its leadership answers that it
-//! does not know, so the asking host repeats the command: the next leader accepts it if it is the
-//! requested one.
+//! The request travels like a command and makes no event. A leader that has lost its leadership
+//! answers with an unknown outcome, so the requesting host repeats the command. The next leader
+//! accepts it if it is the requested one.
 
 use consensus::core::Input as CoreInput;
 use consensus::core::membership::CATCH_UP_ENTRIES;
@@ -12,11 +12,11 @@ use log_format::ids::HostId;
 use super::submit::{Requester, refuse};
 use super::{Node, Now, Outcome, Output};
 
-/// Raft gives the other host an election's time, 1 s to 2 s; after so many ticks it will not take
-/// over any more. The rest of the time is for commands: raft takes none during a transfer.
+/// The ticks after which a transfer has failed. Raft gives the other host one election timeout, 1 s
+/// to 2 s. The rest of the time is left for commands, since raft accepts none during a transfer.
 const TICKS: u32 = 25;
-/// Hosts that wait for one transfer at most: each asks again for itself, and there are no more
-/// hosts than this.
+/// The maximum number of hosts that wait for one transfer. Each repeats only its own request, and a
+/// cluster has no more hosts than this.
 const MAX_WAITING: usize = 64;
 
 /// A transfer under way.
@@ -28,7 +28,7 @@ pub(super) struct Transfer {
 }
 
 impl Node {
-    /// This host leads and is asked to let another one lead, which belongs to the cluster.
+    /// Handles a request that this leader hand over to another member.
     pub(super) fn hand_over(
         &mut self,
         to: HostId,
@@ -62,8 +62,8 @@ impl Node {
         self.drive(CoreInput::Transfer { to }, now, outputs);
     }
 
-    /// This leader has to go; there is no requester. Returns whether the attempt began: during
-    /// another transfer none does.
+    /// Starts a transfer without a requester, because this leader must go. Returns false if another
+    /// transfer is in progress.
     pub(super) fn go_to(&mut self, to: HostId, now: Now, outputs: &mut Vec<Output>) -> bool {
         if self.transfer.is_some() {
             return false;
@@ -98,7 +98,7 @@ impl Node {
         Ok(())
     }
 
-    /// One tick went by.
+    /// Counts one tick of the transfer.
     pub(super) fn tick_transfer(&mut self, outputs: &mut Vec<Output>) {
         let Some(under_way) = &mut self.transfer else { return };
         under_way.ticks += 1;

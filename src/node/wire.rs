@@ -49,16 +49,16 @@ mod generated {
 }
 use generated::host as proto;
 
-/// A command from a peer that cannot be taken.
+/// Why a peer's command cannot be decoded.
 #[derive(Debug, Error)]
 pub enum WireError {
-    /// Not the message that it should be.
+    /// The bytes are not the expected protobuf message.
     #[error("command from a peer does not decode: {0}")]
     Protobuf(#[from] protobuf::ProtobufError),
     /// A field has a value that no host of this version sends.
     #[error("command from a peer has a wrong {0}")]
     Field(&'static str),
-    /// The fact in it does not decode.
+    /// The event in the command does not decode.
     #[error("command from a peer")]
     Fact(#[from] codec::CodecError),
 }
@@ -492,7 +492,7 @@ mod tests {
         let network = "2001:db8::/32".parse().expect("a network");
         check(CommandBody::BlockAddress { source, seconds: Some(60), note: Text::new(b"n") });
         check(CommandBody::UnblockAddress { source, allow_seconds: None });
-        // No time is not a time of zero, which the leader refuses.
+        // A missing duration must not become zero, which the leader refuses.
         check(CommandBody::BlockAddress { source, seconds: Some(0), note: Text::default() });
         let item = |seconds| BlockItem { source, seconds, note: Text::new(b"n") };
         check(CommandBody::BlockAddresses { items: vec![item(None), item(Some(0))] });

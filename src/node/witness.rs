@@ -1,4 +1,4 @@
-//! Ed25519 (RFC 8032): how a host vouches for a seal. The arithmetic is ring's, which TLS uses too.
+//! Ed25519 signatures (RFC 8032) with which a host vouches for a seal. They use ring, as TLS does.
 
 use log_format::merkle::Hash;
 use ring::signature::{ED25519, Ed25519KeyPair, KeyPair, UnparsedPublicKey};
@@ -20,7 +20,7 @@ impl WitnessKey {
     /// The key with which others check signatures.
     pub fn public(&self) -> [u8; 32] {
         let mut key = [0; 32];
-        key.iter_mut().zip(self.0.public_key().as_ref()).for_each(|(to, from)| *to = *from);
+        for (to, from) in key.iter_mut().zip(self.0.public_key().as_ref()) { *to = *from; }
         key
     }
 

@@ -14,13 +14,13 @@ use serde_json::Value;
 
 use super::line::{EventLine, Line};
 
-/// Keys that are remembered: a host announces one for each data directory.
+/// The maximum number of remembered keys. A host announces one for each data directory.
 const MAX_KEYS: usize = 65_536;
 
 pub(super) struct Entries {
     /// The entry whose events are being read.
     open: Option<Entry>,
-    /// The entry before it.
+    /// The entry before the open one.
     closed: LogIndex,
     values: Values,
     keys: BTreeMap<String, HostId>,
@@ -101,8 +101,8 @@ impl Entries {
     }
 }
 
-/// Exports of earlier versions have whole URLs in their events, and this part of them in their
-/// records. What today's exports show of a URL stays as it is.
+/// The part of a URL that a record shows. Exports of earlier versions have whole URLs in their
+/// events, and only this part in their records. A URL that is already redacted stays as it is.
 fn url_in_record(position: TextLocation, url: &[u8]) -> Option<String> {
     let marks: &[char] = match (position.owner, position.variant, position.field) {
         ("SettingChange", "Webhook", _) => &['/', '?'],

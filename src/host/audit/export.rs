@@ -21,7 +21,7 @@ use super::summary::LogSummary;
 /// The totals of an export.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Exported {
-    /// Seals.
+    /// The number of seals in the file.
     pub chapters: u64,
     pub events: u64,
     /// The last entry under a seal.
@@ -43,8 +43,8 @@ pub fn export<D: Disk + Clone>(
     file.end()
 }
 
-/// Writes the audit log with its proof: the chapters that meet the query's entries and times, and
-/// what is not sealed yet.
+/// Writes the audit log with its proof: the chapters that overlap the query's entries and times,
+/// and the entries that are not sealed yet.
 pub fn prove<D: Disk>(
     log: &StoredLog<'_, D>,
     summary: &LogSummary,

@@ -29,7 +29,7 @@ pub(super) enum Line {
     Export { format: u32, cluster: String, class: String, from: u64, until: u64 },
     /// A chapter, in order from the first.
     Seal { chapter: u64, hash: String, bytes: String },
-    /// An event of the chapter before.
+    /// An event of the chapter whose seal came last.
     Event(Box<EventLine>),
     /// The chapter's events of this class are erased.
     Erased { chapter: u64 },
@@ -42,15 +42,15 @@ pub(super) enum Line {
     /// No seal covers the events that follow. The log is sealed up to `after` and ends at `upto`;
     /// the host knows that a majority has it up to `committed`.
     Unsealed { after: u64, committed: u64, upto: u64 },
-    /// The hash of the lines before it, signed if the host's key was at hand.
+    /// The hash of all earlier lines, signed if the host's key was available.
     Digest { sha256: String, key: Option<String>, signature: Option<String> },
     /// The end, with the totals.
     End { chapters: u64, events: u64 },
 }
 
 impl Line {
-    /// The line of an entry's record. It has no sentence: a later version could not verify words
-    /// that it writes in another way.
+    /// The line of an entry's record. It omits the English sentence, which a later version may word
+    /// differently and then could not verify.
     pub(super) fn record(record: &Record, sealed: LogIndex) -> Self {
         let mut object = api::audit::json(record, sealed);
         if let Some(object) = object.as_object_mut() {
@@ -65,12 +65,13 @@ impl Line {
 pub(super) struct LineDigest(Sha256);
 
 impl LineDigest {
-    /// A seal begins with other bytes, so the signature of a file is never that of a seal.
+    /// Starts with a prefix that differs from a seal's, so the signature of a file is never that of
+    /// a seal.
     pub(super) fn new() -> Self {
         Self(Sha256::new_with_prefix("palisade audit export\n"))
     }
 
-    /// Adds a line without its end.
+    /// Adds a line, given without its line break.
     pub(super) fn push(&mut self, line: &str) {
         self.0.update(line);
         self.0.update("\n");
@@ -95,10 +96,10 @@ pub(super) struct EventLine {
     payload: String,
     /// The payload as text.
     text: String,
-    /// `false` if no seal in the file proves it.
+    /// `false` if no seal in the file proves the event.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) sealed: Option<bool>,
-    /// The hash of the stored event, if the payload here lacks a text of it.
+    /// The hash of the stored event, if a text was redacted from the payload here.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     leaf: Option<String>,
 }
@@ -136,7 +137,10 @@ impl EventLine {
         let parts = Split::events(&split.record).unwrap_or_default();
         let mut stored = Vec::new();
         for (part, payload) in parts.iter().zip(&split.payloads) {
-            let payload = payload.as_deref().filter(|_| is_wanted(part));
+            let payload = match payload.as_deref() {
+                Some(payload) if is_wanted(part) => Some(payload),
+                _ => None,
+            };
             stored.push(payload.map(|payload| Self::new(part, payload)).transpose()?);
         }
         let mut shown = stored.clone();
@@ -161,7 +165,8 @@ impl EventLine {
 
     /// The line with `shown` in place of the stored event, whose hash keeps the seal's tree whole.
     fn redacted(self, part: &EventPart<'_>, stored: &[u8], shown: &Event) -> anyhow::Result<Self> {
-        // With the salt, the hash would let a reader test guesses of the text.
+        // The salt is zeroed, since with it a reader could test guesses of the text against the
+        // hash.
         let mut payload = vec![0; if part.class.is_erasable() { SALT } else { 0 }];
         payload.extend(codec::encode(shown)?);
         Ok(Self {

@@ -1,5 +1,5 @@
-//! A host's log without its attacks and its routine, which are most of it and are never decoded
-//! here.
+//! Reads a host's log for audits. Attacks and routine events are most of the log, and are never
+//! decoded here.
 
 use std::cell::Cell;
 use std::path::Path;
@@ -22,11 +22,11 @@ const WITNESS_KEY: &str = "tls/witness.key";
 /// Which events are read. The others are passed on as erased.
 #[derive(Clone, Copy)]
 pub(super) enum EventFilter {
-    /// All that never expire: what an export proves.
+    /// All events that never expire. An export proves these.
     Permanent,
-    /// Those of them that are of such a kind.
+    /// The events that never expire and whose kind the function accepts.
     Kinds(fn(Kind) -> bool),
-    /// What records are made of, automatic blocks included.
+    /// The events that audit records are made of, including automatic blocks.
     Records,
 }
 
@@ -45,7 +45,7 @@ const fn is_of_block(kind: Kind) -> bool {
     matches!(kind, Kind::AddressBlocked | Kind::AddressReleased | Kind::AddressDenied | Kind::AddressDelisted)
 }
 
-/// A place within a long chapter, so that reading on does not unpack it from its start.
+/// A position within a long chapter, so that the next read need not decompress it from its start.
 pub struct Bookmark<D: Disk> {
     reader: ChapterReader<D>,
     next: LogIndex,
@@ -60,7 +60,8 @@ pub struct StoredLog<'a, D: Disk> {
     pub bookmark: Cell<Option<Bookmark<D>>>,
     seals: Vec<Seal>,
     last: LogIndex,
-    /// That of the newest seal: after a forced recovery the new cluster has sealed nothing yet.
+    /// The cluster of the newest seal. After a forced recovery, the new cluster has sealed nothing
+    /// yet.
     pub(super) cluster: ClusterId,
     /// The last entry that is known to be committed.
     pub(super) committed: LogIndex,
@@ -81,8 +82,8 @@ impl<'a, D: Disk + Clone> StoredLog<'a, D> {
         Ok(Self { disk, data, history, bookmark: Cell::new(None), seals, last, cluster, committed: last })
     }
 
-    /// Everything in the files. They learn of a commit only with the next write, so ending at their
-    /// commit index would leave out the newest change.
+    /// The log with all entries in its files. The files record a commit only with the next write,
+    /// so ending at their commit index would leave out the newest change.
     pub fn written(disk: &'a D, data: &'a Path, view: &'a LogView<D>) -> anyhow::Result<Self> {
         let history = view.history();
         let sealed = history.seals()?.last().map(|seal| seal.last.index).unwrap_or_default();
@@ -114,7 +115,6 @@ impl<D: Disk> StoredLog<'_, D> {
         })
     }
 
-    /// The whole log.
     pub const fn history(&self) -> &History<D> {
         self.history
     }
@@ -130,7 +130,7 @@ impl<D: Disk> StoredLog<'_, D> {
         Ok(entries)
     }
 
-    /// Passes on the entries of a span that have wished events, as bytes and decoded.
+    /// Passes on the entries of a span that have wanted events, as bytes and decoded.
     pub(super) fn each(
         &self,
         span: &Span<'_>, event_filter: EventFilter,

@@ -28,7 +28,6 @@ pub struct LogSummary {
 }
 
 impl LogSummary {
-    /// Reads the log.
     pub fn of<D: Disk>(log: &StoredLog<'_, D>) -> anyhow::Result<Self> {
         let mut summary = Self::default();
         let mut views = ReadModels::default();
@@ -43,7 +42,7 @@ impl LogSummary {
             )
         };
         log.each_of_kinds(is_needed, |index, mut envelope| {
-            envelope.events.iter().for_each(|recorded| summary.note(&recorded.event));
+            for recorded in envelope.events.iter() { summary.note(&recorded.event); }
             if envelope.events.iter().any(|recorded| recorded.event.kind() == Kind::StateRestored) {
                 summary.recovered_at = envelope.accepted_at;
             }

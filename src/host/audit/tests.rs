@@ -36,7 +36,8 @@ fn an_export_is_valid_and_each_changed_byte_is_detected() {
     let verified = verify(file.as_slice(), &witness::is_signed).unwrap();
     assert_eq!((verified.chapters, verified.events, verified.witnessed), (2, 6, 1));
     assert_eq!((verified.seals.len(), verified.sealed), (2, 12));
-    // What was asked for is proven by nothing, nor is which host a key belongs to; all else is.
+    // Nothing proves the requested range, nor which host a key belongs to. Everything else is
+    // proven.
     let proven = file.iter().position(|byte| *byte == b'\n').unwrap();
     let host = b"\"host\":";
     let host = file.windows(host.len()).position(|bytes| bytes == host).unwrap() + host.len();
@@ -138,7 +139,8 @@ fn disk() -> MemoryDisk {
     disk_of([OURS, OURS], changed())
 }
 
-/// The same; each chapter is sealed for its cluster, and the second begins with this event.
+/// Like [`disk`], but each chapter is sealed for its own cluster, and the second begins with this
+/// event.
 fn disk_of(clusters: [ClusterId; 2], second: Event) -> MemoryDisk {
     let disk = MemoryDisk::new();
     let identity = WalIdentity { cluster: clusters[1], host: HOST, incarnation: Incarnation::new(1) };
@@ -149,7 +151,7 @@ fn disk_of(clusters: [ClusterId; 2], second: Event) -> MemoryDisk {
     };
     let members = ConfState::new([HOST], []);
     let mut wal = Wal::create(Arc::new(disk.clone()), Path::new(DATA), setup, members.clone()).unwrap();
-    // Changes by people and reports of sensors in turn.
+    // Changes by people alternate with reports of sensors.
     let event = |index| match index {
         7 => second.clone(),
         _ if index % 2 == 0 => auth_failures(),

@@ -19,7 +19,7 @@ use super::line::{EventLine, Line, LineDigest, ONE_CLASS, WITH_RECORDS, ExportOp
 
 /// Maximum length of a line: the record of an import with a thousand different notes has 2 MiB.
 const MAX_LINE: u64 = 8 << 20;
-/// Entries with a hidden text that are named.
+/// The maximum number of entries with a redacted text that the result lists.
 const MAX_REDACTED: usize = 1_000;
 const NO_PROOF: &str = "these are records without their proof; take the file of `palisade audit export` without \
     filters, or of /audit/export?format=proof";
@@ -73,7 +73,7 @@ pub struct Recent {
     pub events: u64,
     /// Its records in the file.
     pub records: u64,
-    /// The last entry of which the host knew that a majority has it.
+    /// The last entry that the host knew to be committed.
     pub committed: u64,
     /// The host's last entry.
     pub upto: u64,
@@ -95,7 +95,6 @@ pub enum AuditError {
     #[error("read line {line}")]
     Read {
         line: u64,
-        /// Why.
         #[source]
         source: std::io::Error,
     },
@@ -103,7 +102,6 @@ pub enum AuditError {
     #[error("line {line}: {what}")]
     Wrong {
         line: u64,
-        /// What is wrong.
         what: String,
     },
     /// It ends too early.
@@ -186,21 +184,18 @@ impl<'a> Reader<'a> {
     }
 
     fn take_text(&mut self, line: Line, text: &str) -> Result<(), &'static str> {
-        // A key that stands twice would show one value to this reader and another to the next.
+        // A duplicate JSON key would show one value to this reader and another to the next.
         if matches!(line, Line::Record(_)) && !serde_json::to_string(&line).is_ok_and(|serde_json| serde_json == text) {
             return Err("the record is not written as an export writes it");
         }
         self.take(line)?;
-        self.digest.iter_mut().for_each(|digest| digest.push(text));
+        if let Some(digest) = &mut self.digest { digest.push(text); }
         Ok(())
     }
 
     fn take(&mut self, line: Line) -> Result<(), &'static str> {
-        if let Some(entries) = self
-            .entries
-            .as_mut()
-            .filter(|_| !matches!(line, Line::Event(_) | Line::Record(_) | Line::Expired { .. }))
-        {
+        let continues_entry = matches!(line, Line::Event(_) | Line::Record(_) | Line::Expired { .. });
+        if !continues_entry && let Some(entries) = self.entries.as_mut() {
             entries.finish()?;
         }
         match line {
@@ -280,7 +275,7 @@ impl<'a> Reader<'a> {
         self.seal = Some(seal);
         self.is_erased = false;
         self.last = None;
-        self.trees.values_mut().for_each(|tree| *tree = Tree::default());
+        for tree in self.trees.values_mut() { *tree = Tree::default(); }
         Ok(())
     }
 
@@ -353,7 +348,7 @@ impl<'a> Reader<'a> {
         let entries = self.entries.as_mut().ok_or("an export of one class has no records")?;
         entries.take_record(record, LogIndex::new(self.verified.sealed))?;
         self.verified.records += 1;
-        self.verified.recent.iter_mut().for_each(|recent| recent.records += 1);
+        if let Some(recent) = &mut self.verified.recent { recent.records += 1; }
         Ok(())
     }
 
@@ -370,7 +365,7 @@ impl<'a> Reader<'a> {
 
     fn take_expired(&mut self, height: u8, root: &str) -> Result<(), &'static str> {
         let root = unhex(root).and_then(|root| root.try_into().ok()).ok_or("the hash is damaged")?;
-        let tree = self.trees.get_mut(&Class::Control).filter(|_| self.seal.is_some());
+        let tree = if self.seal.is_some() { self.trees.get_mut(&Class::Control) } else { None };
         let subtree = log_format::merkle::Subtree { height, root };
         tree.ok_or("events of this class cannot be erased, or not here")?.push_subtree(subtree);
         self.verified.expired = self.verified.expired.saturating_add(subtree.leaves());
@@ -413,7 +408,7 @@ impl<'a> Reader<'a> {
             (None, None) => {}
             _ => return Err("the signature is damaged"),
         }
-        // A part of the log may lack the announcements.
+        // An export of a part of the log may lack the announcements of keys.
         let (from, until) = self.verified.range;
         let mut used = self.verified.keys.values().flatten().chain(&key);
         if from <= 1 && recent.upto <= until && used.any(|key| entries.host_of(key).is_none()) {

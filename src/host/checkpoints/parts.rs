@@ -10,7 +10,7 @@ use projections::projection::{Part, PartName, Projection};
 
 use super::{CheckpointsError, tree_of};
 
-/// The directory in that of the database.
+/// The subdirectory of the database's directory that holds the parts.
 const DIRECTORY: &str = "parts";
 /// Name of a file while it is written.
 const UNFINISHED: &str = "unfinished";
@@ -25,7 +25,7 @@ impl Parts {
         Self(database.join(DIRECTORY).join(tree_of(P::NAME, P::VERSION)))
     }
 
-    /// Writes the missing ones.
+    /// Writes the parts that are missing.
     pub(super) fn put(&self, parts: &[Part]) -> Result<(), CheckpointsError> {
         let missing: Vec<(PathBuf, &Part)> = parts
             .iter()
@@ -50,7 +50,7 @@ impl Parts {
         fs::rename(&unfinished, path)
     }
 
-    /// Links the ones that another directory has. `put` writes those that cannot be linked.
+    /// Hard-links the parts that another directory has. `put` writes those that cannot be linked.
     pub(super) fn link(&self, other: &Self, parts: &[Part]) {
         if fs::create_dir_all(&self.0).is_ok() {
             for name in parts.iter().map(Part::name) {
@@ -59,8 +59,8 @@ impl Parts {
         }
     }
 
-    /// Reads one; `None`, with a warning, if it is missing or damaged. A damaged file is removed,
-    /// so that the next checkpoint writes it again.
+    /// Reads a part; `None`, with a warning, if it is missing or damaged. A damaged file is
+    /// removed, so that the next checkpoint writes it again.
     pub(super) fn get(&self, name: PartName) -> Option<Part> {
         let path = self.path(name);
         let warn = |error: &dyn std::fmt::Display| {

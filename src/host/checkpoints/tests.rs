@@ -205,7 +205,7 @@ fn erased_attacks_are_in_no_file() {
     assert!(same(&Checkpoints::open(&data.0).1, &folded));
 }
 
-/// Whether any file below the directory says this.
+/// Whether any file below the directory contains this text.
 fn says(directory: &Path, text: &str) -> bool {
     fs::read_dir(directory).expect("a directory").map(|file| file.expect("a file").path()).any(|path| {
         if path.is_dir() {
@@ -222,7 +222,7 @@ fn holds(data: &Path, block: u32) -> bool {
     bytes.windows(address.len()).any(|found| found == address)
 }
 
-/// A directory of its own, gone with the test.
+/// A temporary directory that is removed when the test ends.
 struct Scratch(PathBuf);
 
 impl Scratch {

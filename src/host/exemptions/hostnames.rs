@@ -1,9 +1,9 @@
-//! Names whose addresses a host never drops: which addresses they have, by the last good answer.
+//! Caches the last good DNS answer for each host name whose addresses a host never drops.
 //!
-//! A resolver that fails must not take protection away: it may be a server on this very host, and
-//! is most likely to fail when everything else does. So an answer holds for a day after it was last
-//! given, also across a restart. An answer that a resolver gives instead of none (no address, or
-//! one that no packet can come from) is no good one.
+//! A failing resolver must not end an exemption: it may be a server on this very host, and is most
+//! likely to fail when everything else does. So an answer stays valid for a day after it was last
+//! given, also across a restart. An empty answer is ignored, and so are placeholder addresses that
+//! no packet can come from.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -11,10 +11,10 @@ use std::time::Duration;
 
 use log_format::time::Timestamp;
 
-/// Addresses of one name that are taken: pools of providers have a handful.
+/// The maximum number of addresses of one name. A provider's pool has a handful.
 const MAX_ADDRESSES: usize = 32;
-/// How long an answer holds after it was last given: long enough to mend a resolver, short enough
-/// that an address given up by the name does not stay protected.
+/// How long an answer stays valid after it was last given: long enough to repair a resolver, and
+/// short enough that an address which the name no longer has does not stay exempt.
 const KEPT: Duration = Duration::from_secs(24 * 3_600);
 
 /// The last good answer for each name that has one.
@@ -28,8 +28,8 @@ struct Answer {
 }
 
 impl Names {
-    /// What an earlier run knew of these names: a line each, with the name, the seconds since 1970
-    /// at which it was answered, and the addresses. What cannot be read is passed over.
+    /// Parses the answers that an earlier run saved for these names. Each line has a name, the Unix
+    /// time of the answer, and the addresses. Unreadable lines are skipped.
     pub(crate) fn read(text: &str, names: &BTreeSet<String>) -> Self {
         let answer = |line: &str| {
             let mut words = line.split_whitespace();
@@ -41,7 +41,7 @@ impl Names {
         Self(text.lines().filter_map(answer).collect())
     }
 
-    /// What [`read`](Self::read) understands.
+    /// The text that [`read`](Self::read) parses.
     pub(crate) fn write(&self) -> String {
         let line = |(name, answer): (&String, &Answer)| {
             let addresses: String = answer.addresses.iter().map(|address| format!(" {address}")).collect();
@@ -50,7 +50,7 @@ impl Names {
         self.0.iter().map(line).collect()
     }
 
-    /// Takes an answer in. False: it is none, and what was known before holds.
+    /// Stores an answer. Returns false, and keeps the previous answer, if it has no usable address.
     pub(crate) fn answered(
         &mut self,
         name: &str,
@@ -65,15 +65,15 @@ impl Names {
         is_good
     }
 
-    /// The addresses that hold now, each with its name.
+    /// The addresses that are still valid, each with its name.
     pub(crate) fn addresses(&self, now: Timestamp) -> impl Iterator<Item = (IpAddr, &str)> {
         let holding = self.0.iter().filter(move |(_, answer)| now.since(answer.at) < KEPT);
         holding.flat_map(|(name, answer)| answer.addresses.iter().map(|address| (*address, name.as_str())))
     }
 }
 
-/// Addresses that a packet from elsewhere can come from; `0.0.0.0` and the like are what some
-/// resolvers say instead of "no".
+/// Keeps the addresses that a packet from another machine can come from. Some resolvers answer
+/// `0.0.0.0` and the like for a name that they refuse.
 fn good(addresses: impl Iterator<Item = IpAddr>) -> BTreeSet<IpAddr> {
     addresses
         .map(projections::canonical)
@@ -111,7 +111,7 @@ mod tests {
         }
         assert_eq!(held(&names, at(60 + 86_399)), ["trunk.example.net 192.0.2.2"]);
         assert_eq!(held(&names, at(60 + 86_400)), [""; 0]);
-        // A clock that is set back takes nothing away.
+        // Setting the clock back does not expire an answer.
         assert_eq!(held(&names, at(0)).len(), 1);
     }
 

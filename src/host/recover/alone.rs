@@ -53,8 +53,8 @@ const MARK: usize = 8;
 const CHUNK: u64 = 1 << 20;
 /// Observations copied at once.
 const RECORDS: usize = 256;
-/// Small files that are copied: the host's identity, its panic-open order, the addresses of names
-/// in its configuration, the token for monitoring, and the direct alerts that wait.
+/// Small files that are copied: the host's identity, its panic-open switch, the addresses of names
+/// in its configuration, the token for monitoring, and the pending direct alerts.
 const OWN_FILES: [&str; 7] = [
     "starts",
     INCARNATION,
@@ -106,7 +106,7 @@ pub fn force_new_cluster(configuration: &Path) -> Result<Forced, RecoverError> {
     let mark: String = cluster.to_string().chars().take(MARK).collect();
     let new_text = text_for(&config, &text, cluster, &mark)?;
     let new = config::parse(configuration, &new_text).map_err(anyhow::Error::from)?;
-    // The data continue, so the incarnation stays the one that the log knows.
+    // The data is kept, so the incarnation stays the one that the log knows.
     let incarnation = DataDirectory::open(&config.data).incarnation().map_err(anyhow::Error::from)?;
     let identity =
         |config: &Config| WalIdentity { cluster: config.cluster.id, host: config.host, incarnation };
@@ -235,8 +235,8 @@ impl NewDataDirectory<'_> {
         Ok(StdDisk.sync_dir(&states)?)
     }
 
-    /// Saves the state of the past from which the fold had to begin. A start would not take it: the
-    /// newest seal still names other voters.
+    /// Saves the older state from which the replay had to begin. A normal start would not accept
+    /// that state, because the newest seal still names other voters.
     fn save_older_state(&self, wal: &Wal<StdDisk>) -> anyhow::Result<()> {
         let Some(upto) = self.replayed.attacks_lost_upto else { return Ok(()) };
         let history = History::new(Arc::new(StdDisk), self.data, wal.reader());
@@ -406,10 +406,10 @@ fn committed(found: &Recovered, commit: LogIndex) -> HardState {
 /// Creates a new authority and this host's certificate. The old cluster's certificates are not
 /// trusted.
 fn make_identity(config: &Config) -> anyhow::Result<()> {
-    let own = config.cluster.hosts.get(&config.host).context("the configuration does not name this host")?;
+    let this_host = config.cluster.hosts.get(&config.host).context("the configuration does not name this host")?;
     let host = NewHost {
         name: config.name.clone(),
-        address: own.address,
+        address: this_host.address,
         console: config.console.listen,
         plain_console: false,
         devices: Vec::new(),
@@ -451,7 +451,7 @@ fn link_or_copy(from: &Path, to: &Path) -> anyhow::Result<()> {
     if !from.exists() || fs::hard_link(from, to).is_ok() {
         return Ok(());
     }
-    // Another file system, or one without hard links.
+    // The target is on another file system, or on one without hard links.
     fs::copy(from, to).with_context(|| format!("copy {} to {}", from.display(), to.display()))?;
     give_to_host(to)
 }

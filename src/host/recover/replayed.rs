@@ -1,4 +1,4 @@
-//! The state that a stopped host's log adds up to, and the entries that a recovery appends.
+//! Replays a stopped host's log, and builds the entries that a recovery appends.
 
 use std::sync::Arc;
 
@@ -23,12 +23,13 @@ use projections::projection::Folded;
 /// Author of a recovery in the log: anyone who can write to the host's files.
 const OPERATOR: &[u8] = b"operator of the host";
 
-/// The state that a whole log adds up to.
+/// The state that results from replaying a whole log.
 pub(super) struct ReplayedLog {
     pub(super) model: Model,
     /// The members after the last entry.
     pub(super) members: ConfState,
-    /// The last entry of the state of the past from which the fold had to begin.
+    /// The last entry of the older state from which the replay had to begin, if the newest saved
+    /// states were lost.
     pub(super) attacks_lost_upto: Option<LogIndex>,
 }
 

@@ -112,8 +112,8 @@ fn append(
     Ok(())
 }
 
-/// The events as a log of this level stores them, so that those expire that would in a running
-/// cluster.
+/// Adds salts to the events as a log of this level does, so that the same events expire as in a
+/// running cluster.
 fn with_salts(events: &[Recorded], level: Level) -> anyhow::Result<Vec<Recorded>> {
     let mut stored = Vec::new();
     for Recorded { observed_at, event, .. } in events {
@@ -143,7 +143,7 @@ fn check_is_new(model: &Model, is_alone: bool) -> Result<(), String> {
     Ok(())
 }
 
-/// Fits the events to this host. Returns the jobs that are left out, each with its site.
+/// Adapts the events to this host. Returns the jobs that are left out, each with its site.
 fn adapt_to_host(events: &mut Vec<Recorded>, config: &Config, model: &Model) -> Result<Vec<(String, String)>, String> {
     let pools = model.compute().host(config.host).map_or(&[][..], |host| &host.capabilities.pools);
     let mut left_out = Vec::new();

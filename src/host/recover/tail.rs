@@ -23,7 +23,8 @@ use log_format::wal::{ConfState, LogPosition, Wal, WalIdentity};
 use super::{RecoverError, Refusal, replayed};
 use crate::checkpoints;
 
-/// File in the data directory from before the cut until the log has its record.
+/// A file that exists in the data directory from before the cut until the log has recorded the
+/// loss.
 const MARK: &str = "recovering";
 /// Suffix of the files with the parts that were cut off.
 const CUT: &str = ".cut";
@@ -37,16 +38,16 @@ pub struct Accepted {
     pub loss: Option<TailLoss>,
     /// The last entry that was kept.
     pub kept: LogIndex,
-    /// The entry that records it.
+    /// The entry that records the loss.
     pub written: LogIndex,
 }
 
 /// Whether other hosts may have the damaged entries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Others {
-    /// They may have them: then nothing is cut off.
+    /// Other hosts may have the entries, so nothing is cut off.
     Count,
-    /// They are gone for good, as the operator has said.
+    /// The operator has declared the other hosts lost for good.
     GivenUp,
 }
 

@@ -23,9 +23,9 @@ const LAST: u64 = 9;
 fn a_learner_with_chapters_continues_alone_with_all_its_data() {
     let host = Stopped::new("learner", 2, 2);
     let before = host.log_lines();
-    let own = ["switch", "names", "metrics-token", "files/a-list"];
+    let local_files = ["switch", "names", "metrics-token", "files/a-list"];
     fs::create_dir(host.config.data.join("files")).unwrap();
-    own.iter().for_each(|name| fs::write(host.config.data.join(name), *name).unwrap());
+    for name in local_files { fs::write(host.config.data.join(name), name).unwrap(); }
     fs::create_dir(host.folder.join("data.recovering")).unwrap(); // Left by an interrupted attempt.
     let forced = force_new_cluster(&host.configuration).unwrap();
     assert_eq!((forced.host, forced.kept.get(), forced.committed.get()), (HostId::new(2), LAST, LAST - 1));
@@ -40,7 +40,7 @@ fn a_learner_with_chapters_continues_alone_with_all_its_data() {
     for file in [&new.cluster.ca, &new.cluster.ca_key, &new.cluster.certificate, &new.cluster.key] {
         assert!(fs::read_to_string(file).unwrap().contains("-----BEGIN"), "{}", file.display());
     }
-    for name in own {
+    for name in local_files {
         assert_eq!(fs::read_to_string(new.data.join(name)).unwrap(), name, "no other host has it");
     }
     let report = verify::verify(&StdDisk, &new.data, &witness::is_signed).unwrap();
@@ -54,7 +54,7 @@ fn a_learner_with_chapters_continues_alone_with_all_its_data() {
     assert_eq!(found.conf_state, ConfState::new([HostId::new(2)], []));
     assert_eq!(found.hard_state.commit, found.last.index);
     assert_eq!(wal.reader().base().index, LogIndex::new(5), "new hosts fetch the old cluster's chapters");
-    // The old one is as it was, and can be gone back to.
+    // The old cluster's files are unchanged, and the host can return to them.
     fs::rename(&forced.old_configuration, &host.configuration).unwrap();
     assert_eq!(host.log_lines(), before);
     assert!(force_new_cluster(&host.configuration).is_ok());
@@ -68,7 +68,7 @@ fn a_running_host_is_never_recovered() {
         force_new_cluster(&host.configuration).unwrap_err(),
         accept_tail_loss(&host.config.data, Others::Count).unwrap_err(),
     ] {
-        assert!(error.to_string().contains("stop the host first"), "{error}");
+        assert!(matches!(error, RecoverError::Refused(Refusal::Running(_))), "{error}");
     }
     assert!(!must_finish(&host.config.data));
 }
@@ -78,9 +78,9 @@ fn a_damaged_end_is_cut_off_only_if_no_other_host_may_have_it() {
     let host = Stopped::new("several", 3, 1);
     host.damage();
     let refused = accept_tail_loss(&host.config.data, Others::Count).unwrap_err();
-    assert!(refused.to_string().contains("one of 3"), "{refused}");
+    assert!(matches!(refused, RecoverError::Refused(Refusal::NotAlone { members: 3 })), "{refused}");
     let damaged = force_new_cluster(&host.configuration).unwrap_err();
-    assert!(damaged.to_string().contains("add --accept-tail-loss"), "{damaged}");
+    assert!(matches!(damaged, RecoverError::Refused(Refusal::Damaged(_))), "{damaged}");
     let accepted = accept_tail_loss(&host.config.data, Others::GivenUp).unwrap();
     assert_eq!((accepted.kept.get(), accepted.written.get()), (LAST - 2, LAST - 1));
     assert_eq!(accepted.loss.unwrap().lost_upto, LogIndex::new(LAST));
@@ -93,7 +93,7 @@ fn the_next_attempt_records_an_interrupted_cut() {
     let host = Stopped::new("unfinished", 1, 1);
     let data = &host.config.data;
     let sound = accept_tail_loss(data, Others::Count).unwrap_err();
-    assert!(sound.to_string().contains("not damaged"), "{sound}");
+    assert!(matches!(sound, RecoverError::Refused(Refusal::NotDamaged)), "{sound}");
     fs::write(data.join("recovering"), b"").unwrap();
     fs::write(data.join("wal/0000000000000001.wal.1.cut"), [1; 4_096]).unwrap();
     assert!(must_finish(data));
@@ -103,8 +103,8 @@ fn the_next_attempt_records_an_interrupted_cut() {
     assert!(last.contains("TailLossAccepted") && last.contains("4096"), "{last}");
 }
 
-/// A host that is stopped, of a cluster of some. Its log holds a sealed chapter and one that was
-/// only cut, and begins behind the first.
+/// A stopped host of a cluster. Its log holds a sealed chapter and one that was only cut, and
+/// begins after the first.
 struct Stopped {
     folder: PathBuf,
     configuration: PathBuf,
@@ -112,11 +112,11 @@ struct Stopped {
 }
 
 impl Stopped {
-    fn new(name: &str, hosts: u16, own: usize) -> Self {
+    fn new(name: &str, hosts: u16, host_number: usize) -> Self {
         let folder = std::env::temp_dir().join(format!("palisade-recover-{}-{name}", std::process::id()));
         let _ = fs::remove_dir_all(&folder); // It is mostly not there.
         let cluster = NewCluster { id: OLD, hosts: (1..=hosts).map(new_host).collect() };
-        let configuration = provision(&cluster, &folder).unwrap().swap_remove(own - 1).configuration;
+        let configuration = provision(&cluster, &folder).unwrap().swap_remove(host_number - 1).configuration;
         let config = config::load(&configuration).unwrap();
         fill(&config);
         Self { folder: configuration.parent().unwrap().to_owned(), configuration, config }
@@ -126,7 +126,7 @@ impl Stopped {
         log_lines(&self.config.data)
     }
 
-    /// Turns a byte of the last entry but one.
+    /// Corrupts a byte of the last entry but one.
     fn damage(&self) {
         let files = StdDisk.list(&self.config.data.join("wal")).unwrap();
         let newest = files.iter().rfind(|name| name.ends_with(".wal")).unwrap();

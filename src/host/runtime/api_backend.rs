@@ -1,5 +1,5 @@
-//! Implements the API's ports: commands go to the driver, answers come from the read models, the
-//! cluster's picture and the log.
+//! Implements the API's ports. Commands go to the driver. Answers come from the read models, the
+//! cluster's overview and the log.
 
 use std::net::IpAddr;
 use std::sync::{Arc, PoisonError, RwLockReadGuard};
@@ -55,7 +55,7 @@ pub(crate) struct ApiBackend {
     pub(crate) license_server: LicenseServer,
     /// Folds the log up to an earlier moment.
     pub(crate) past: HistoryCache,
-    /// Finds entries, and tries other settings on them.
+    /// Searches the log, and replays entries with other settings.
     pub(crate) log_search: LogSearch,
     pub(crate) selftest: Arc<SelfTest>,
     pub(crate) machine: Machine,

@@ -16,22 +16,22 @@ use tokio::task::spawn_blocking;
 use super::handle::HostHandle;
 use crate::audit::{self, Bookmark, StoredLog, LogSummary};
 
-/// Proofs that are written at once; each reads the whole log on one core.
+/// The maximum number of proofs that are written at once. Each reads the whole log on one core.
 const PROOFS: usize = 2;
 /// Bytes of a proof that are passed on at once.
 const CHUNK: usize = 64 << 10;
 
-/// Copies share what searches have learnt.
+/// Reads the audit log. Clones share the index that searches build.
 #[derive(Clone)]
 pub(crate) struct AuditReader {
     host: Arc<HostHandle>,
     history: Arc<History<StdDisk>>,
-    /// Searches take turns, so together they use one core.
+    /// Searches run one at a time, so together they use one core.
     searches: Arc<Mutex<Searches>>,
     proofs: Arc<Semaphore>,
 }
 
-/// What one search leaves for the next.
+/// The state that is cached between searches.
 #[derive(Default)]
 struct Searches {
     index: Index,
@@ -54,11 +54,11 @@ impl AuditReader {
 impl AuditLog for AuditReader {
     fn records(&self, query: Query) -> BoxFuture<'_, Result<Found, PastError>> {
         async move {
-            let own = self.clone();
+            let reader = self.clone();
             let mut searches = Arc::clone(&self.searches).lock_owned().await;
             let found = spawn_blocking(move || {
-                let log = own.log()?;
-                let hosts = own.host.views().hosts.clone();
+                let log = reader.log()?;
+                let hosts = reader.host.views().hosts.clone();
                 log.bookmark.set(searches.bookmark.take());
                 let found = searches.index.find(&log, &query, &hosts);
                 searches.bookmark = log.bookmark.take();
@@ -71,13 +71,13 @@ impl AuditLog for AuditReader {
 
     fn proof(&self, query: Query) -> Result<ChunkStream, PastError> {
         let permit = Arc::clone(&self.proofs).try_acquire_owned().map_err(|_| PastError::Busy)?;
-        let own = self.clone();
+        let reader = self.clone();
         let (sender, chunks) = mpsc::channel(1);
         spawn_blocking(move || {
             let mut out = BufWriter::with_capacity(CHUNK, Sink(&sender));
-            let written = own.log().and_then(|log| audit::prove(&log, &LogSummary::of(&log)?, &query, &mut out));
+            let written = reader.log().and_then(|log| audit::prove(&log, &LogSummary::of(&log)?, &query, &mut out));
             drop((out, permit));
-            if let Some(error) = written.err().filter(|_| !sender.is_closed()) {
+            if let Err(error) = written && !sender.is_closed() {
                 let _ = sender.blocking_send(Err(unreadable(error))); // The client may have left.
             }
         });
@@ -85,7 +85,7 @@ impl AuditLog for AuditReader {
     }
 }
 
-/// Waits until the client takes what is written.
+/// A writer that blocks until the client has taken the data.
 struct Sink<'a>(&'a mpsc::Sender<Result<Vec<u8>, PastError>>);
 
 impl Write for Sink<'_> {

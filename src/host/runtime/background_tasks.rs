@@ -1,4 +1,5 @@
-//! Background work: each file is one job that follows the log or a timer.
+//! A host's background tasks. Each file has one, which runs when the log changes or a timer
+//! expires. They are not the users' tasks, such as a move.
 
 pub(crate) mod addresses;
 pub(crate) mod alerts;

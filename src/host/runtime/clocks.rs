@@ -24,18 +24,18 @@ pub(crate) struct Clocks {
 }
 
 impl Clocks {
-    /// Starts both with the system's time.
+    /// Starts both clocks at the system's time.
     pub(crate) fn start() -> Self {
         Self::start_at(Timestamp::from_nanos(u64::try_from(system_nanos()).unwrap_or_default()))
     }
 
-    /// Starts both with the wall clock of another process.
+    /// Starts both clocks at the wall time of another process.
     pub(crate) fn start_at(now: Timestamp) -> Self {
         let wall = Arc::new(Mutex::new(Wall { read_at: Duration::ZERO, nanos: now.nanos().into() }));
         Self { started: Instant::now(), wall }
     }
 
-    /// Reads both.
+    /// Reads both clocks.
     pub(crate) fn now(&self) -> Now {
         // A panic of another thread leaves a valid value.
         let mut wall = self.wall.lock().unwrap_or_else(PoisonError::into_inner);

@@ -1,4 +1,4 @@
-//! Converts the node's picture of the cluster for the API.
+//! Converts the node's overview of the cluster for the API.
 
 use std::net::SocketAddr;
 
@@ -16,8 +16,8 @@ pub(crate) fn cluster_view(
     addresses: &Addresses,
     trusted: Vec<[u8; 32]>,
 ) -> ClusterView {
-    let own = overview.hosts.iter().find(|host| host.host == overview.host);
-    let provisional = own.map_or(0, |host_overview| host_overview.status.firewall.provisional);
+    let this_host = overview.hosts.iter().find(|host| host.host == overview.host);
+    let provisional = this_host.map_or(0, |host_overview| host_overview.status.firewall.provisional);
     ClusterView {
         is_from_log: false,
         cluster: overview.cluster,

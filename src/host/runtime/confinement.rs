@@ -15,10 +15,11 @@ use rustix::thread::{self, CapabilitySet, CapabilitySets};
 pub(crate) use self::calls::Calls;
 pub(crate) use self::files::Files;
 
-/// Open files that the host asks for: connections to the API alone may take the usual 1,024.
+/// The limit of open files that the host requests. Connections to the API alone may use up the
+/// usual 1,024.
 const OPEN_FILES: u64 = 8_192;
 
-/// What a process keeps.
+/// The privileges that a process keeps.
 pub(crate) struct Rights {
     pub(crate) capabilities: CapabilitySet,
     pub(crate) calls: Calls,
@@ -51,7 +52,7 @@ pub(crate) fn confine(name: String, rights: &Rights) -> anyhow::Result<ProcessVi
     Ok(ProcessView { name, id: std::process::id(), capabilities, seccomp, landlock })
 }
 
-/// What this kernel offers: seccomp and Landlock. A thread of its own tries them and ends.
+/// Whether this kernel offers seccomp and Landlock. They are tried on a temporary thread.
 pub fn offered() -> [SandboxState; 2] {
     let tried = std::thread::spawn(|| {
         let landlock = files::restrict(&Files::None);
@@ -60,10 +61,11 @@ pub fn offered() -> [SandboxState; 2] {
     tried.join().unwrap_or([SandboxState::Unavailable; 2])
 }
 
-/// Without new privileges, a program that the process runs, such as `nft`, gets no more than these.
+/// Drops all other capabilities. With `no_new_privs`, a program that the process runs, such as
+/// `nft`, gets no more either.
 fn keep_only(mut needed: CapabilitySet) -> rustix::io::Result<CapabilitySet> {
     let CapabilitySets { effective, permitted, inheritable } = thread::capabilities(None)?;
-    // Some containers grant only this wider one for loading the XDP program.
+    // Some containers grant only the wider `CAP_SYS_ADMIN` for loading the XDP program.
     if needed.contains(CapabilitySet::BPF) && !permitted.contains(CapabilitySet::BPF | CapabilitySet::PERFMON)
     {
         needed |= CapabilitySet::SYS_ADMIN;

@@ -21,12 +21,12 @@ use super::storage::chapters::{self, ChapterRequest};
 use super::storage::checkpoints;
 use super::storage::spool::SpoolHandle;
 
-/// Inputs in one turn at most, so that outputs are not delayed.
+/// The maximum number of inputs in one iteration, so that outputs are not delayed.
 const MAX_INPUTS_PER_ITERATION: usize = 4_096;
 /// Raft's tick: elections after 1 s to 2 s of silence, heartbeats every 200 ms
 /// (`consensus::core::CoreConfig`).
 const TICK: Duration = Duration::from_millis(100);
-/// Missed ticks that are repeated after a pause; the rest is skipped.
+/// The maximum number of missed ticks that are made up after a pause. The rest is skipped.
 const CATCH_UP_TICKS: u32 = 2;
 
 /// Where the node's outputs go.
@@ -49,13 +49,13 @@ struct Driver {
     next_tick: Duration,
     persisted: u64,
     held: HeldCommit,
-    /// Outcomes of this turn.
+    /// Outcomes of this iteration.
     replies: Vec<(Ticket, Outcome)>,
     /// Until when commands wait in the inbox for the leader's next group.
     gathers_until: Option<Duration>,
     /// The last applied entry.
     applied: LogIndex,
-    /// Peers for which Raft messages were lost in the last turn.
+    /// Peers for which Raft messages were lost in the last iteration.
     unreachable: BTreeSet<HostId>,
 }
 
@@ -108,7 +108,8 @@ impl Driver {
             if let Some(request) = self.held.take_due(if stop { Duration::MAX } else { now.monotonic }) {
                 self.sinks.writer.submit(request);
             }
-            // Comes last, so that woken tasks find members and authorities of these entries.
+            // The applied index is published last, so that woken tasks find the members and
+            // authorities of these entries.
             let applied = self.applied;
             let advance = |shown: &mut LogIndex| std::mem::replace(shown, applied) != applied;
             self.sinks.host.state.applied.send_if_modified(advance);
@@ -120,8 +121,8 @@ impl Driver {
         }
     }
 
-    /// Hands out the turn's outcomes. Several go through one task: from this thread, each of them
-    /// would wake a worker, which answers one request and sleeps again.
+    /// Delivers the iteration's outcomes. Several outcomes go through one Tokio task. Sent from
+    /// this thread, each would wake a worker, which answers one request and sleeps again.
     fn reply(&mut self) {
         let replies = std::mem::take(&mut self.replies);
         let host = Arc::clone(&self.sinks.host);
@@ -213,7 +214,7 @@ impl Driver {
                 self.sinks.chapters.submit(ChapterRequest::Erase(order));
             }
             Output::Fetch(order) => self.sinks.chapters.submit(ChapterRequest::Fetch(order)),
-            Output::Housekeeping(housekeeping) => self.sinks.chapters.submit(ChapterRequest::Chore(housekeeping)),
+            Output::Housekeeping(housekeeping) => self.sinks.chapters.submit(ChapterRequest::Housekeeping(housekeeping)),
             Output::Disputed(chapter) => shared.note_dispute(chapter),
             Output::Retire { below, erased } => {
                 self.sinks.writer.leave_behind(erased);

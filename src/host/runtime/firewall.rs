@@ -1,5 +1,11 @@
-//! The firewall of this host: the thread that brings blocks to the kernel, and what others exchange
-//! with it.
+//! The firewall of this host. The thread in `worker` brings blocks to the kernel, through the
+//! privileged process in `process`. Other threads reach it with a `FirewallHandle`.
+//!
+//! The *plan* is what the kernel should hold according to the log. A *convergence* compares the
+//! kernel with the whole plan and corrects it. A *provisional* block comes from a sensor and lasts
+//! until the log has decided; it never shortens a block of the log. A block *at a system* applies
+//! to one telephone system only, and *spares* the working phones behind the blocked address.
+//! *Exempt* networks are never dropped, whatever the log says.
 
 mod at_systems;
 mod block_change;

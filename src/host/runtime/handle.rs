@@ -26,7 +26,7 @@ use super::identity::{Addresses, CertificateFiles};
 use super::inbox::Inbox;
 use super::state::SharedState;
 
-/// Readers further behind must load their data again.
+/// How many entries a reader may be behind. Readers further behind must load their data again.
 const TAIL: u64 = 10_000;
 /// Bytes of the log read at once.
 const TAIL_BYTES: u64 = 1 << 20;
@@ -47,7 +47,7 @@ pub(crate) struct HostHandle {
 }
 
 impl HostHandle {
-    /// The order at this host's own console to drop nothing.
+    /// The state of `palisade panic-open`, if it is in force on this host.
     pub(crate) fn opened(&self) -> Option<PanicOpened> {
         let overview = self.overview();
         let switch =
@@ -55,7 +55,7 @@ impl HostHandle {
         Some(PanicOpened { since: switch.open_since(), by: switch.by.clone(), note: switch.note.clone() })
     }
 
-    /// The read models, up to the last applied entry. They cannot change while this is held.
+    /// The read models, up to the last applied entry. They cannot change while the guard is held.
     pub(crate) fn views(&self) -> RwLockReadGuard<'_, ReadModels> {
         self.views.read().unwrap_or_else(PoisonError::into_inner)
     }
@@ -77,7 +77,8 @@ impl HostHandle {
 
     /// The cluster's state for people and webhooks.
     pub(crate) fn cluster(&self) -> ClusterView {
-        // A copy, since the driver must not wait for the lock of the read models.
+        // The overview is cloned, so that its lock is free while this waits for the read models.
+        // Otherwise the driver would have to wait for both.
         let overview = self.overview().clone();
         match overview {
             Some(overview) => {
@@ -133,9 +134,11 @@ impl HostHandle {
         }
     }
 
-    /// A leader of an older version calls a command malformed if it does not know its kind.
+    /// Explains a refusal by an older leader, which calls a command malformed if it does not know
+    /// its kind.
     fn explained(&self, refusal: Refusal) -> Refusal {
-        let older = self.overview().as_ref().filter(|_| refusal.code == "malformed").and_then(|overview| {
+        if refusal.code != "malformed" { return refusal; }
+        let older = self.overview().as_ref().and_then(|overview| {
             let leader = overview.hosts.iter().find(|host| Some(host.host) == overview.leader)?;
             (leader.status.level < LEVEL).then_some(leader.host)
         });
@@ -160,7 +163,7 @@ impl HostHandle {
         confirmed.await.ok()
     }
 
-    /// Applied entries behind `after`, at most `max`.
+    /// The applied entries after `after`, at most `max`.
     pub(crate) fn events_after(&self, after: LogIndex, max: usize) -> Tail {
         let applied = *self.state.applied.borrow();
         if after.get() + TAIL < applied.get() {

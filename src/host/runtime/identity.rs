@@ -15,7 +15,7 @@ use node::Members;
 /// Names and addresses of the hosts in the start-up configuration.
 #[derive(Clone)]
 pub(crate) struct Addresses {
-    pub(crate) own: HostId,
+    pub(crate) this_host: HostId,
     pub(crate) configured: BTreeMap<HostId, SocketAddr>,
     pub(crate) names: BTreeMap<HostId, String>,
 }
@@ -24,7 +24,7 @@ impl Addresses {
     pub(crate) fn new(config: &Config) -> Self {
         let hosts = &config.cluster.hosts;
         Self {
-            own: config.host,
+            this_host: config.host,
             configured: hosts.iter().map(|(id, host)| (*id, host.address)).collect(),
             names: hosts.iter().map(|(id, host)| (*id, host.name.clone())).collect(),
         }
@@ -37,11 +37,11 @@ impl Addresses {
 
     /// The other members with their addresses.
     pub(crate) fn resolve(&self, members: &Members) -> BTreeMap<HostId, SocketAddr> {
-        let others = members.iter().filter(|(host, _)| **host != self.own);
+        let others = members.iter().filter(|(host, _)| **host != self.this_host);
         others.filter_map(|(host, known)| Some((*host, self.of(*host, known.peer)?))).collect()
     }
 
-    /// The same for the transport, with their incarnations.
+    /// The other members with their addresses and incarnations, for the transport.
     pub(crate) fn peers(&self, members: &Members) -> Peers {
         let incarnation = |host| members.get(&host).and_then(|known| known.incarnation);
         let reached = self.resolve(members).into_iter();
@@ -52,7 +52,7 @@ impl Addresses {
     /// configuration.
     pub(crate) fn with(&self, remembered: &BTreeMap<HostId, SocketAddr>) -> Vec<(HostId, SocketAddr)> {
         let configured = self.configured.iter().filter(|(host, _)| !remembered.contains_key(host));
-        let all = remembered.iter().chain(configured).filter(|(host, _)| **host != self.own);
+        let all = remembered.iter().chain(configured).filter(|(host, _)| **host != self.this_host);
         all.map(|(host, address)| (*host, *address)).collect()
     }
 }
@@ -96,15 +96,15 @@ impl CertificateFiles {
         let new_key = fresh(&self.key);
         let new_certificate = fresh(&self.certificate);
         if new_key.exists() {
-            // The certificate goes first: alone it would look like the rest of a finished
-            // replacement.
+            // The certificate is removed first. Left alone, it would look like a replacement whose
+            // key was already renamed.
             remove(&new_certificate)?;
             return remove(&new_key);
         }
         if new_certificate.exists() { rename(&new_certificate, &self.certificate) } else { Ok(()) }
     }
 
-    /// Replaces both, so that a crash leaves the old pair or the new one.
+    /// Replaces key and certificate, so that a crash leaves the old pair or the new one.
     pub(crate) fn replace(&self, tls: &PeerTls) -> anyhow::Result<()> {
         let PeerTls { ca_pem, cert_pem, key_pem } = tls;
         remove(&fresh(&self.certificate))?;
@@ -156,7 +156,7 @@ mod tests {
         let at = |port| SocketAddr::from(([10, 0, 0, 1], port));
         let hosts = |hosts: [(u64, u16); 3]| hosts.map(|(host, port)| (HostId::new(host), at(port)));
         let configured = hosts([(1, 1), (2, 2), (3, 3)]).into();
-        let addresses = Addresses { own: HostId::new(1), configured, names: BTreeMap::new() };
+        let addresses = Addresses { this_host: HostId::new(1), configured, names: BTreeMap::new() };
         // Host 2 moved, 3 was replaced by 4 and 5.
         let remembered = hosts([(2, 22), (4, 4), (5, 5)]).into();
         let asked: Vec<_> =

@@ -11,10 +11,11 @@ use consensus::rt::transport::{self, PeerEvent};
 use node::Input;
 use tokio::sync::Notify;
 
-/// Messages at most. When it is full, observations are dropped and counted, messages of peers wait
-/// on their connections, and commands are refused as busy.
+/// The maximum number of queued messages. When the inbox is full, observations are dropped and
+/// counted, messages of peers wait on their connections, and commands are refused as busy.
 const CAPACITY: usize = 16_384;
-/// Messages at most for observations to be accepted: the rest is for commands and peers.
+/// Observations are accepted only up to this many queued messages. The rest is reserved for
+/// commands and peers.
 const CAPACITY_FOR_OBSERVATIONS: usize = 12_288;
 
 /// A message for the driver.
@@ -40,10 +41,10 @@ pub(crate) enum InboxError {
 /// Whether a command wakes the sleeping driver.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) enum Commands {
-    /// It does, like every other message.
+    /// A command wakes the driver, like every other message.
     #[default]
     Wake,
-    /// It is taken with the next other message, or when the time is over.
+    /// A command waits for the next other message, or for the driver's timeout.
     Wait,
 }
 
@@ -93,7 +94,8 @@ impl Inbox {
         Ok(())
     }
 
-    /// Passes on the answer to an order of the driver, also to a full inbox: few orders are open.
+    /// Delivers the result of work that the driver has requested. Even a full inbox takes it, since
+    /// few such requests are open.
     pub(crate) fn answer(&self, input: Input) {
         let queue = self.0.lock();
         if !queue.is_closed {

@@ -10,7 +10,7 @@ use projections::license::MAX_FILE_BYTES;
 
 use super::handle::HostHandle;
 
-/// The file is small, and an administrator waits for it.
+/// The timeout for a download. The file is small, and an administrator waits for it.
 const WITHIN: Duration = Duration::from_secs(15);
 /// Stands for the licence's key in a URL.
 const KEY: &str = "{key}";
@@ -22,7 +22,8 @@ pub(crate) struct LicenseServer {
 }
 
 impl LicenseServer {
-    /// The server's file for a key that was checked. Its contents are not checked.
+    /// Downloads the file for a key that the caller has validated. The file's contents are not
+    /// checked here.
     pub(crate) async fn fetch(&self, host: &HostHandle, key: String) -> Result<Vec<u8>, LicenseFetchError> {
         let url = file_url(self.url.as_deref().ok_or(LicenseFetchError::NoServer)?, &key);
         let wanted = Wanted { url: &url, max_bytes: MAX_FILE_BYTES, within: WITHIN, known: None };

@@ -22,7 +22,7 @@ const BIND_PAUSE: Duration = Duration::from_millis(100);
 pub(crate) struct Listeners {
     pub(crate) peers: TcpListener,
     pub(crate) console: TcpListener,
-    /// For reports of telephone systems.
+    /// The socket for SIP messages that telephone systems mirror over HEP.
     pub(crate) reports: Option<UdpSocket>,
 }
 

@@ -21,11 +21,12 @@ use super::workers::worker::Starting;
 
 /// Where telephone systems usually listen.
 const USUAL_PORTS: PortRange = PortRange { first: 5060, last: 5070 };
-/// Devices shown at most: a hypervisor has one or two for each of its guests.
+/// The maximum number of devices shown. A hypervisor has one or two for each of its guests.
 const MAX_DEVICES: usize = 1_024;
-/// Listeners shown at most.
+/// The maximum number of listeners shown.
 const MAX_LISTENERS: usize = 256;
-/// Open files of all programs that are compared with the listeners: a second's work.
+/// The maximum number of open files, of all programs, that are compared with the listeners. That
+/// takes a second.
 const MAX_OPEN_FILES: usize = 1 << 18;
 /// How long the search for programs may take.
 const TIMEOUT: Duration = Duration::from_secs(20);
@@ -126,7 +127,7 @@ impl Survey {
     }
 }
 
-/// The worker's side of [`Survey`].
+/// The worker process of [`Survey`].
 pub(crate) fn survey() -> anyhow::Result<()> {
     let (starting, sockets) = Starting::begin(&WorkerRole::Survey)?;
     Ok(starting.confine()?.reports.send(&programs(sockets))?)
@@ -185,8 +186,8 @@ mod tests {
         let MachineView { devices, listeners } = machine.inspect(&sip_ports, programs);
         assert!(devices.iter().all(|device| device.is_watched && device.name != "lo"), "{devices:?}");
         for (port, protocol) in ports.into_iter().zip([ListenerProtocol::Udp, ListenerProtocol::Tcp]) {
-            let own = listeners.iter().find(|row| (row.port, row.protocol) == (port, protocol));
-            assert!(own.is_some_and(|row| row.program.is_some()), "{port}: {listeners:?}");
+            let listener = listeners.iter().find(|row| (row.port, row.protocol) == (port, protocol));
+            assert!(listener.is_some_and(|row| row.program.is_some()), "{port}: {listeners:?}");
         }
     }
 }

@@ -24,7 +24,7 @@ const BOUNDS_US: [u64; 13] =
 pub(crate) struct MonitoringCounters {
     /// How often each rule triggered, and when last.
     rules: Mutex<BTreeMap<Rule, (u64, Duration)>>,
-    /// By sensor.
+    /// The fill levels of each sensor's tables.
     tables: Mutex<BTreeMap<String, Tables>>,
     evicted: AtomicU64,
     panics: AtomicU64,
@@ -81,7 +81,12 @@ impl MonitoringCounters {
 
     /// All values for monitoring.
     pub(crate) fn read(&self, now: Now) -> api::ports::MonitoringCounters {
-        let (rules, tables) = (lock(&self.rules).clone(), lock(&self.tables).clone());
+        let (rules, tables) = {
+            // Both locks are held together, in this order.
+            let rules = lock(&self.rules);
+            let tables = lock(&self.tables);
+            (rules.clone(), tables.clone())
+        };
         let FirewallCounters { sets, drops, drift } = self.firewall().clone();
         api::ports::MonitoringCounters {
             started: now.wall.before(now.monotonic),
@@ -145,7 +150,8 @@ impl Delays {
             upto = upto.saturating_add(*count);
             wanted <= upto
         };
-        let index = self.counts.iter().position(is_reached).filter(|_| 0 < all)?;
+        if all == 0 { return None; }
+        let index = self.counts.iter().position(is_reached)?;
         BOUNDS_US.get(index).or(BOUNDS_US.last()).copied().map(Duration::from_micros)
     }
 

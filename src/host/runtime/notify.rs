@@ -1,4 +1,6 @@
-//! Sends what the outbox holds: mails and the webhook's messages. See docs/internals/log.md.
+//! Sends mails and the webhook's messages. The *outbox* is their queue in the log. The leader
+//! claims a message in the log before it sends it, and records the result there. Only the alert
+//! that no host leads bypasses the log (`direct`). See docs/internals/log.md.
 
 pub(crate) mod direct;
 pub(crate) mod notifier;

@@ -11,9 +11,10 @@ use actuators::geo::Geo;
 use log_format::event::Country;
 use log_format::time::Timestamp;
 
-/// How long one is remembered: a day, and an hour more, since sensors report a source once an hour.
+/// How long an address is remembered: a day, plus an hour since sensors report a source once an
+/// hour.
 pub(crate) const LASTS: Duration = Duration::from_secs(25 * 3_600);
-/// Addresses at most, as many as a sensor remembers.
+/// The maximum number of addresses, which is as many as a sensor remembers.
 const MAX_SOURCES: usize = 65_536;
 
 #[derive(Clone, Default)]

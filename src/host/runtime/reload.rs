@@ -24,12 +24,12 @@ impl<'a> Reloader<'a> {
     pub(crate) fn new(started: &'a Config) -> Self {
         // A pipe cannot be read twice; a reload then reports that.
         let is_file = started.file.is_file();
-        let text = is_file.then(|| text_file::read_toml(&started.file).ok()).flatten();
+        let text = if is_file { text_file::read_toml(&started.file).ok() } else { None };
         Self { started, text: text.unwrap_or_default() }
     }
 
-    /// Neither part waits for the other: a slip in the configuration must not let a certificate
-    /// expire.
+    /// Reloads the certificate and the configuration independently, so that a mistake in the
+    /// configuration cannot let a certificate expire.
     pub(crate) fn reload(&self, host: &Host) {
         actuators::resolver::expire();
         let transport = self.reload_certificate(host);
@@ -44,7 +44,8 @@ impl<'a> Reloader<'a> {
         }
     }
 
-    /// The host's own certificate is left to its renewal.
+    /// Reloads the console's certificate. The host's own certificate is replaced only by its
+    /// renewal.
     fn reload_certificate(&self, host: &Host) -> anyhow::Result<Transport> {
         let transport = api_server::transport(self.started)?;
         if let (ConsoleSecurity::Files { .. }, Transport::Tls { certificates_pem, key_pem }) =

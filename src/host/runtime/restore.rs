@@ -34,8 +34,8 @@ use crate::checkpoints::Checkpoints;
 
 /// The witness key's file below the directory of keys.
 const WITNESS_KEY: &str = "witness.key";
-/// A long fold saves its state at the end of a chapter, once it has run for this time since the
-/// last save, and so many times as long as that took.
+/// A long fold saves its state at the end of a chapter if two conditions hold: this duration has
+/// passed since the last save, and so has this multiple of the time that the save took.
 const SAVE_AFTER: (Duration, u32) = (Duration::from_secs(1), 5);
 /// How often a long fold writes its progress into the host's log.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
@@ -45,7 +45,7 @@ pub(crate) struct RestoredHost {
     pub(crate) identity: WalIdentity,
     pub(crate) wal: Wal<StdDisk>,
     pub(crate) spool: Spool<StdDisk>,
-    /// Up to the last committed entry.
+    /// The node, with all committed entries applied.
     pub(crate) node: Node,
     pub(crate) checkpoints: Checkpoints,
     /// The last entry in the checkpoints of the decision model and the read models.
@@ -65,8 +65,8 @@ impl RestoredHost {
             addresses: host.addresses().collect(),
         });
         let WalIdentity { cluster, host, incarnation } = identity;
-        let own = Identity { cluster, host, incarnation, spooled, start, hosts: known.collect() };
-        let mut node = compose(config, own, restored, &wal.reader(), clocks)?;
+        let node_identity = Identity { cluster, host, incarnation, spooled, start, hosts: known.collect() };
+        let mut node = compose(config, node_identity, restored, &wal.reader(), clocks)?;
         let mut repair_sources = PeerRepairSources::new(config, identity, tokio);
         let (checkpoints, saved) = restore_state(config, &mut node, &wal.reader(), &mut repair_sources, clocks)?;
         Ok(Self { identity, wal, spool, node, checkpoints, saved })
@@ -86,7 +86,7 @@ fn open_log(config: &Config, clocks: &Clocks, tokio: &Runtime) -> anyhow::Result
         options: WalOptions::default(),
         stamps: stamps(clocks),
     };
-    // A host without a log gets its incarnation later, and needs no donors.
+    // A host without a log gets its incarnation later, and needs no repair sources.
     let identity = identity(config, &DataDirectory::open(&config.data))?;
     let mut repair_sources = PeerRepairSources::new(config, identity, tokio);
     let opened = log::open(&config.data, setup, config.cluster.first_members(), &mut repair_sources)?;
@@ -256,7 +256,7 @@ fn refuse_lost_end(data: &Path, ahead: LogIndex, last: LogIndex) -> anyhow::Resu
     )
 }
 
-/// Has the node check its restored state.
+/// Lets the node check its restored state.
 fn begin(node: &mut Node) -> anyhow::Result<()> {
     let mut outputs = Vec::new();
     node.start(&mut outputs);

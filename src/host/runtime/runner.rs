@@ -1,7 +1,7 @@
-//! Runs background work. Each task is one job that follows the log or a timer.
+//! Runs the background tasks, each of which follows the log or a timer.
 //!
-//! To add a task, implement [`BackgroundTask`] in a file of its own, mostly below `tasks/`, and
-//! start it in `start.rs`. `GET /api/v1/tasks` shows how each of them is doing.
+//! To add one, implement [`BackgroundTask`] in a file of its own, mostly below `background_tasks/`,
+//! and start it in `start.rs`. `GET /api/v1/tasks` shows how each of them is doing.
 
 use std::sync::{Arc, LazyLock, PoisonError};
 use std::time::Duration;
@@ -16,7 +16,7 @@ use super::handle::HostHandle;
 /// How often a task for the leader checks whether this host leads.
 const LEADER_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Waits of a second or more end at multiples of this, so that an idle host wakes once for many
-/// tasks. To wake costs more than most of them do.
+/// tasks. Waking costs more than most of their runs.
 const GRID: Duration = Duration::from_millis(100);
 static GRID_START: LazyLock<Instant> = LazyLock::new(Instant::now);
 
@@ -39,7 +39,7 @@ impl Next {
         }
     }
 
-    /// Waits for it. The log ends the wait only after the pause.
+    /// Waits until the next run is due. A new log entry ends the wait only after the pause.
     async fn wait(self, pause: Duration, applied: &mut watch::Receiver<LogIndex>) {
         let now = Instant::now();
         let advanced = async {
@@ -87,7 +87,7 @@ impl BackgroundTaskOutcome {
         Self { next, problem: Some(problem), progress: None }
     }
 
-    /// The same, while long work goes on; the text is for people.
+    /// Adds a description of long work that is still in progress.
     pub(crate) fn with_progress(self, progress: Option<String>) -> Self {
         Self { progress, ..self }
     }

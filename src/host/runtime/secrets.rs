@@ -1,5 +1,9 @@
-//! Secrets of users. The log has each one encrypted under a key of its own, and the hosts that may
-//! vote keep those keys beside the log. See docs/internals/access.md.
+//! Secrets of users. The log has each one encrypted (*sealed*) under a key of its own, and the
+//! hosts that may vote keep those keys beside the log. Deleting a key thus erases its secret,
+//! although the log never changes.
+//!
+//! The main type is `Vault`, which seals and opens secrets. A new key is on a majority of the
+//! voters before its event is submitted. See docs/internals/access.md.
 
 mod cipher;
 mod exchange;

@@ -56,7 +56,7 @@ const REQUEST: &[u8] = b"self-test:";
 const DROPPED_FOR: Duration = Duration::from_secs(20);
 /// How long after the answer the capture may still deliver the request.
 const SEEN_WITHIN: Duration = Duration::from_secs(1);
-/// How often to check for it.
+/// How often to check whether the capture has delivered the request.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// When a host tests itself after its start, and how often it retries while no other host can help.
 const FIRST_AFTER: Duration = Duration::from_secs(5 * 60);
@@ -67,7 +67,7 @@ const REMEMBERED_FOR: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
 pub(crate) struct SelfTest {
     config: SelfTestConfig,
-    own: Vec<IpAddr>,
+    own_addresses: Vec<IpAddr>,
     devices: Vec<String>,
     host: Arc<HostHandle>,
     workers: Arc<Workers>,
@@ -85,10 +85,10 @@ impl SelfTest {
         workers: Arc<Workers>,
         firewall_handle: FirewallHandle,
     ) -> Arc<Self> {
-        let own = config.cluster.hosts.get(&config.host);
+        let host_config = config.cluster.hosts.get(&config.host);
         Arc::new(Self {
             config: config.selftest.clone(),
-            own: own.map(|host_config| host_config.addresses().collect()).unwrap_or_default(),
+            own_addresses: host_config.map(|host_config| host_config.addresses().collect()).unwrap_or_default(),
             devices: tested_devices(config).to_vec(),
             host,
             workers,
@@ -254,11 +254,11 @@ impl SelfTest {
         let is_fresh = |passed| now.since(passed) < REMEMBERED_FOR;
         let passed = tests.filter(|(_, test)| test.passed.is_some_and(is_fresh)).map(|(system, _)| *system);
         let seen = self.sensors.get().map(|sensors| sensors.systems().into_iter().collect());
-        let own = self.own.clone();
+        let own_addresses = self.own_addresses.clone();
         let seen = seen.unwrap_or_default();
         let connected = exemptions::connected();
         let passed = passed.collect();
-        Known { config: &self.config, own, connected, seen, passed, sip_ports }.candidates()
+        Known { config: &self.config, own_addresses, connected, seen, passed, sip_ports }.candidates()
     }
 
     fn sip_ports(&self) -> Vec<PortRange> {

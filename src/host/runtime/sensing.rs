@@ -1,4 +1,8 @@
-//! Sensors: the processes that watch packets and reports, and the policy that they follow.
+//! The host's side of the sensors, which are the processes that watch packets and mirrored SIP.
+//!
+//! The host starts and restarts them, sends them their policy, and collects their verdicts and what
+//! they see of phones and calls. A sensor parses hostile input, so it runs in a confined process of
+//! its own.
 
 mod bridges;
 pub(crate) mod calls;

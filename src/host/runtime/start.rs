@@ -127,7 +127,7 @@ pub(crate) struct Host {
     pub(crate) sensors: Arc<sensor::SensorState>,
     pub(crate) transport: Transport,
     pub(crate) http_server: HttpServer,
-    /// Ends the server when it turns true.
+    /// Stops the API's HTTP server when it turns true.
     pub(crate) stop: watch::Sender<bool>,
     pub(crate) signals: StopSignals,
     pub(crate) exemptions: Exemptions,
@@ -393,7 +393,7 @@ impl Startup<'_> {
         }
     }
 
-    /// Starts the tasks for virtual servers. They rest on a host without an engine service.
+    /// Starts the background tasks for servers. They are idle on a host without an engine service.
     fn start_compute(&self, services: &HostServices) {
         let engines = || Arc::clone(&services.engines);
         self.start_background_task(CapabilityReportTask { engines: engines(), misses: 0 });
@@ -422,7 +422,7 @@ impl Startup<'_> {
         });
     }
 
-    /// Starts the tasks that watch virtual servers, which need the sensors. Returns the client of
+    /// Starts the tasks that watch servers, which need the sensors. Returns the client of
     /// the engine service, which counts calls from now on.
     fn start_watching(&self, services: &HostServices, sensors: &Arc<sensor::SensorState>) -> Arc<EngineHost> {
         services.engines.sensors.get_or_init(|| Arc::clone(sensors));
@@ -532,7 +532,7 @@ impl Startup<'_> {
             sensors: Arc::clone(sensors),
             firewall_handle: firewall_handle.clone(),
             known_sources: Partners::new(self.host.state.registered.clone()),
-            own: self.hosts_addresses(),
+            host_addresses: self.hosts_addresses(),
             protected: self.config.selftest.protected(),
             network_hints: self.config.network_hints.clone(),
             servers: SensorServers::default(),

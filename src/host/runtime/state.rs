@@ -23,9 +23,9 @@ use crate::exemptions::ExemptNetworks;
 pub(crate) struct SharedState {
     /// The last entry in the read models.
     pub(crate) applied: watch::Sender<LogIndex>,
-    /// Whether the node has had a turn since the last look of the main thread.
+    /// Whether the node's loop has run an iteration since the main thread last checked.
     pub(crate) has_iterated: AtomicBool,
-    /// An entry at or behind the last erasure: states that were folded before it must not stay on
+    /// An entry at or after the last erasure. States that were folded before it must not stay on
     /// the disk.
     pub(crate) erased: watch::Sender<LogIndex>,
     /// The cluster's members.
@@ -44,15 +44,15 @@ pub(crate) struct SharedState {
     pub(crate) monitoring_counters: MonitoringCounters,
     /// Recent registrations at this host's telephone systems.
     pub(crate) registered: RecentRegistrations,
-    /// Their number by country.
+    /// The number of recent registrations by country.
     pub(crate) registered_from: watch::Sender<BTreeMap<Country, u32>>,
     /// Status of the checkpoint thread.
     pub(crate) checkpoint_status: Mutex<CheckpointStatus>,
-    /// What fails on saved states and old chapters, by the kind of work.
+    /// The failures of maintenance on saved states and old chapters, by the kind of work.
     pub(crate) log_troubles: Mutex<BTreeMap<&'static str, String>>,
     /// How background tasks are doing, by name.
     pub(crate) background_tasks: Mutex<BTreeMap<&'static str, BackgroundTaskView>>,
-    /// The old chapters of which this host has only the seals.
+    /// The number of old chapters of which this host has only the seals.
     pub(crate) awaited_chapters: AtomicUsize,
     /// Dangers that this host has noticed.
     pub(crate) dangers: watch::Sender<Vec<Danger>>,
@@ -152,10 +152,10 @@ pub(crate) type Expected<T> = Mutex<BTreeMap<Ticket, oneshot::Sender<T>>>;
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Certificates {
     /// The authority that signed this host's certificate.
-    pub(crate) own: Option<[u8; 32]>,
+    pub(crate) signer: Option<[u8; 32]>,
     /// The trusted authorities, the oldest first.
     pub(crate) trusted: Vec<[u8; 32]>,
-    /// When the last of them ends.
+    /// When the last trusted authority expires.
     pub(crate) ends: Option<log_format::time::Timestamp>,
 }
 
@@ -183,7 +183,7 @@ pub(crate) struct CheckpointStatus {
     pub(crate) rebuilds: u64,
     /// The last folded entry of the current rebuild.
     pub(crate) rebuild: Option<LogIndex>,
-    /// How the last one ended.
+    /// How the last rebuild ended.
     pub(crate) last: Option<EndedRebuild>,
     /// Projections that differed from the log since the start, each with the entry of the last
     /// difference.
@@ -193,12 +193,12 @@ pub(crate) struct CheckpointStatus {
 /// How a rebuild ended.
 #[derive(Debug, Clone)]
 pub(crate) struct EndedRebuild {
-    /// Its number since the start.
+    /// The rebuild's number since the start.
     pub(crate) number: u64,
-    /// The entry at which it took over; zero if it did not.
+    /// The entry at which the rebuilt projections took over; zero if they did not.
     pub(crate) index: LogIndex,
     /// Projections that differed.
     pub(crate) differed: Vec<String>,
-    /// Why it did not take over; empty if it did.
+    /// Why they did not take over; empty if they did.
     pub(crate) failure: String,
 }

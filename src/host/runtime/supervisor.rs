@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use engines::supervisor::notify;
 
-/// How often a start reports its progress at most.
+/// The minimum time between two progress reports of a start.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a start may go on after its last progress: the unit's `TimeoutStartSec`.
 const START_TIMEOUT: Duration = Duration::from_secs(30 * 60);
@@ -16,7 +16,7 @@ pub(crate) struct Progress {
 }
 
 impl Progress {
-    /// The start has advanced, at this time of the monotonic clock.
+    /// Reports that the start has advanced. `now` is monotonic.
     pub(crate) fn note(&mut self, now: Duration, status: std::fmt::Arguments<'_>) {
         if self.next <= now {
             self.next = now + PROGRESS_INTERVAL;

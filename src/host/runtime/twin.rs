@@ -1,5 +1,5 @@
-//! What a data directory remembers so that a copy of it cannot take its host's place. The other
-//! hosts judge (`consensus::rt::transport`).
+//! The files with which a data directory keeps a copy of itself (a twin) from replacing its host.
+//! The other hosts decide which is the copy (`consensus::rt::transport`).
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -14,8 +14,8 @@ use super::storage::data_dir::DataDirectory;
 
 /// The address at which this directory first ran.
 const HOME: &str = "home";
-/// Present once the host was found running twice. Otherwise this copy, with its older log and
-/// vote, would get in at the other one's next restart.
+/// A file that marks this directory as the copy, once the host was found running twice. Without it,
+/// this copy, with its older log and vote, would be admitted at the original's next restart.
 const TWIN: &str = "twin";
 const FOR_A_COPY: &str =
     "Nothing is lost. If this machine is the copy, empty its folder and let it join as a new host";
@@ -67,6 +67,8 @@ fn running_twice(found: &str, data: &Path) -> String {
 /// Where this host listens; its configured address stands in for "all addresses".
 fn own_address(config: &Config) -> SocketAddr {
     let listen = config.cluster.listen;
-    let named = config.cluster.hosts.get(&config.host).filter(|_| listen.ip().is_unspecified());
-    named.map_or(listen, |host_config| SocketAddr::new(host_config.address.ip(), listen.port()))
+    match config.cluster.hosts.get(&config.host) {
+        Some(host_config) if listen.ip().is_unspecified() => SocketAddr::new(host_config.address.ip(), listen.port()),
+        _ => listen,
+    }
 }

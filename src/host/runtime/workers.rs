@@ -1,11 +1,11 @@
-//! The host's workers: processes that do one job with the privileges of that job.
+//! The host's workers: processes that each have one role, and only the privileges of that role.
 //!
 //! ```text
-//!  host (no capabilities) ──job, socket──> launcher ──starts──> sensor, firewall, ...
+//!  host (no capabilities) ──role, socket─> launcher ──starts──> sensor, firewall, ...
 //!    └───────────────── typed messages over that socket ─────────────┘
 //! ```
 //!
-//! The launcher is started before the host gives up its privileges, with the list of jobs that the
+//! The launcher is started before the host gives up its privileges, with the list of roles that the
 //! configuration needs. It starts no others. Every worker ends with the host.
 
 pub(super) mod channel;
@@ -40,7 +40,7 @@ pub(crate) struct Workers {
     roles: Vec<WorkerRole>,
     launcher: Mutex<Child>,
     requests: Mutex<UnixStream>,
-    /// By process id.
+    /// The running processes, by process id.
     running: Mutex<BTreeMap<u32, ProcessView>>,
 }
 
@@ -64,7 +64,8 @@ impl Workers {
         let (requests, theirs) = UnixStream::pair()?;
         let mut command = worker::command(theirs.into());
         command.arg(launcher::NAME).args(roles.iter().map(WorkerRole::argument));
-        // The keys of a terminal stop the host, which still needs its firewall for that.
+        // A process group of its own shields the workers from Ctrl-C. That stops the host, which
+        // still needs its firewall while it stops.
         let launcher = command.process_group(0).spawn()?;
         drop(command);
         let process = hello(&mut Receiver::of_worker(requests.try_clone()?))?;
@@ -73,7 +74,7 @@ impl Workers {
     }
 
     /// Starts a worker with these settings and this open file, and waits until it has confined
-    /// itself. An earlier worker with the same job is ended first.
+    /// itself. An earlier worker with the same role is ended first.
     pub(crate) fn start(
         self: &Arc<Self>,
         role: &WorkerRole,
@@ -88,7 +89,7 @@ impl Workers {
         let mut commands = Sender::new(ours.try_clone()?);
         let mut reports = Receiver::of_worker(ours);
         let sent = commands.send_file(file).and_then(|()| commands.send(settings));
-        // If the worker has ended, its last words say why.
+        // If the worker has ended, its last message says why.
         let process = ProcessView { name: role.to_string(), ..hello(&mut reports)? };
         sent?;
         let listed = Listed { workers: Arc::clone(self), id: process.id };

@@ -21,41 +21,40 @@ use thiserror::Error;
 pub use self::snapshot::{FetchOrder, Fetcher};
 pub(crate) use self::states::{past_states, state, state_of_a_voter, voters};
 
-/// Bytes by which a compressed file may be larger than what it holds, beyond a sixty-fourth.
+/// The bytes by which a compressed file may exceed its contents, in addition to a sixty-fourth of
+/// their size.
 const MORE_THAN_RAW: u64 = 1 << 16;
 
-/// Asked for in place of a chapter's file: the names of the saved states, one in each line.
+/// The file name that requests the list of saved states, one in each line, instead of a chapter's
+/// file.
 const STATES: &str = "states";
 
 /// A host that has chapters.
 pub trait RepairSource {
-    /// Which one.
     fn host(&self) -> HostId;
 
     /// A part of a chapter's file, from a byte on.
     fn file(&mut self, chapter: ChapterNumber, name: &str, offset: u64) -> Result<FilePart, BulkError>;
 }
 
-/// A chapter, or a file of it, is not here.
+/// Why a chapter, or a file of it, could not be fetched.
 #[derive(Debug, Error)]
 pub enum FetchError {
-    /// The other host did not give it.
+    /// The request to the other host failed.
     #[error("ask for chapter {chapter}")]
     Ask {
         chapter: ChapterNumber,
-        /// Why.
         #[source]
         source: BulkError,
     },
-    /// What it gave is no seal.
+    /// The other host's answer is not a valid seal.
     #[error("read the seal of chapter {chapter}")]
     Seal {
         chapter: ChapterNumber,
-        /// Why.
         #[source]
         source: SealError,
     },
-    /// It has sealed something else.
+    /// The other host has a different seal for the chapter.
     #[error("the other host has another seal of chapter {chapter}")]
     OtherSeal {
         chapter: ChapterNumber,
@@ -66,16 +65,16 @@ pub enum FetchError {
         chapter: ChapterNumber,
         file: &'static str,
     },
-    /// This host's disk refused.
+    /// This host's disk failed.
     #[error("write what was fetched")]
     Disk(#[from] DiskError),
-    /// What came is not what the seal says, or cannot be kept.
+    /// The fetched data does not match the seal, or cannot be stored.
     #[error("take in what was fetched")]
     Chapter(#[from] ChapterError),
 }
 
-/// Makes sure that the chapter of a seal is here, behind its predecessor: fetches it if it is
-/// missing. Of one that may wait, only the seal is fetched.
+/// Fetches the chapter of a seal if it is missing. Its predecessor must be here. If the chapter may
+/// wait, only its seal is fetched.
 fn chapter<D: Disk>(
     (disk, data): (&D, &Path),
     repair_source: &mut dyn RepairSource,
@@ -111,7 +110,7 @@ pub fn seal(repair_source: &mut dyn RepairSource, chapter: ChapterNumber, hash: 
     Ok(seal)
 }
 
-/// Fetches one file of a chapter to a staging place, where it is compared, unless the other host
+/// Fetches one file of a chapter into a staging file, where it is verified, unless the other host
 /// has erased it.
 pub fn part<D: Disk>(
     disk: &D, data: &Path,

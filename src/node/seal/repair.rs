@@ -29,11 +29,12 @@ use log_format::wal::WalReader;
 
 use super::fetch::{self, RepairSource};
 
-/// Repairs at one start: more than a log has chapters in a human life.
+/// The maximum number of repairs at one start. That is more chapters than a log gets in a human
+/// life.
 const MAX_REPAIRS: u32 = 1_000_000;
 
-/// A start checks so many chapters before its saved state: recent history is asked for at once, and
-/// the state before that one usually lies there.
+/// How many chapters before its saved state a start checks. Users ask for recent history at once,
+/// and the previous state usually lies in these chapters.
 const CHAPTERS_BEFORE_STATE: u64 = 7;
 
 /// The first chapter that a host needs if it starts from the saved state of this one.
@@ -48,18 +49,18 @@ pub fn first_checked<D: Disk>(place: (&D, &Path), commit: LogIndex) -> ChapterNu
     newest.map(|header| first_needed(header.name.chapter)).unwrap_or_default()
 }
 
-/// What a check in the background has led to.
+/// The result of a check in the background.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Mended {
     /// The chapters that are still damaged or without files; `None` if the check did not finish.
     pub lacking: Option<Vec<ChapterNumber>>,
-    /// Whether files have come, or damaged states were removed.
+    /// Whether files were fetched, or damaged states were removed.
     pub has_changed: bool,
 }
 
 /// Hosts that may have what is damaged here.
 pub trait RepairSources {
-    /// One after the other, as far as they can be reached.
+    /// The reachable hosts, one after the other.
     fn each(&mut self) -> Box<dyn Iterator<Item = Box<dyn RepairSource>> + '_>;
 }
 
@@ -94,7 +95,8 @@ struct Repair<'a, D: Disk> {
     named: Option<BTreeMap<ChapterNumber, Hash>>,
 }
 
-/// Makes the chapters from `first` on whole, or says which cannot be, in words for a person.
+/// Repairs the chapters from `first` on. The error tells an administrator which one cannot be
+/// repaired.
 pub fn repair<D: Disk>(
     (disk, data): (&D, &Path),
     log: &WalReader<D>,
@@ -103,7 +105,7 @@ pub fn repair<D: Disk>(
 ) -> anyhow::Result<()> {
     let mut repair = Repair { disk, data, log, first, before: None, named: None };
     for _ in 0..MAX_REPAIRS {
-        let Some(damaged) = repair.look_on()? else { return Ok(()) };
+        let Some(damaged) = repair.next_damaged()? else { return Ok(()) };
         tracing::warn!(chapter = %damaged.chapter, damage = %damaged.why, "a chapter is damaged");
         repair.mend(&damaged, repair_sources)?;
     }
@@ -130,7 +132,9 @@ fn mend_all<D: Disk>(
 ) -> anyhow::Result<()> {
     let (disk, data) = history.place();
     let seals = history.seals()?;
-    for name in state::list(disk, data)?.into_iter().filter(|_| only.is_none()) {
+    let mut states_to_check = state::list(disk, data)?;
+    if only.is_some() { states_to_check.clear(); }
+    for name in states_to_check {
         if let Err(error @ SavedError::Damaged(..)) = Reader::open(disk, data, name).and_then(Reader::check) {
             tracing::warn!(%error, "removing a damaged state");
             state::remove(disk, data, name)?;
@@ -145,10 +149,14 @@ fn mend_all<D: Disk>(
         {
             let is_noted = is_of_note(&damage.why) && chapter::note_again(disk, data, seal, before)?;
             mended.has_changed |= is_noted;
-            damaged.extend((!is_noted).then_some((seal, before, damage)));
+            if !is_noted { damaged.push((seal, before, damage)); }
         }
     }
-    let mut others = (!damaged.is_empty()).then(|| repair_sources.each()).into_iter().flatten();
+    if damaged.is_empty() {
+mended.lacking = Some(Vec::new());
+return Ok(());
+}
+let mut others = repair_sources.each();
     while !damaged.is_empty()
         && let Some(mut repair_source) = others.next()
     {
@@ -174,13 +182,13 @@ fn mend_all<D: Disk>(
 }
 
 impl<D: Disk> Repair<'_, D> {
-    /// Goes on from the last sound chapter to the next damaged one.
-    fn look_on(&mut self) -> Result<Option<Damaged>, ChapterError> {
+    /// Continues from the last sound chapter to the next damaged one.
+    fn next_damaged(&mut self) -> Result<Option<Damaged>, ChapterError> {
         loop {
             let chapter = self.due();
             let unusable = |why| Some(Damaged { chapter, seal: None, parts: Vec::new(), why });
             match chapter::next_seal(self.disk, self.data, self.before.as_ref()) {
-                // What is behind the last chapter is in the log.
+                // The entries after the last chapter are in the log.
                 Ok(None) if self.log.base().index <= self.sealed() => return Ok(None),
                 Ok(None) => return Ok(unusable(ChapterError::Missing { chapter, file: chapter::SEAL })),
                 Ok(Some(seal)) if self.may_wait(&seal)? => self.before = Some(seal),
@@ -217,7 +225,7 @@ impl<D: Disk> Repair<'_, D> {
 
     fn mend(&mut self, damaged: &Damaged, repair_sources: &mut dyn RepairSources) -> anyhow::Result<()> {
         let chapter = damaged.chapter;
-        if let Some(seal) = damaged.seal.as_ref().filter(|_| is_of_note(&damaged.why))
+        if let Some(seal) = damaged.seal.as_ref() && is_of_note(&damaged.why)
             && chapter::note_again(self.disk, self.data, seal, self.before.as_ref())?
         {
             tracing::warn!(%chapter, "the chapter's checksums are noted again; nothing was lost");

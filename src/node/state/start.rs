@@ -19,7 +19,7 @@ use crate::HaltReason;
 use crate::seal::fetch;
 use crate::seal::repair::{RepairSources, repair};
 
-/// Where the state that is folded on has come from.
+/// The source of the state from which the fold continues.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Origin {
     /// A checkpoint, which proves nothing: no state may be saved from it.
@@ -36,7 +36,7 @@ pub fn restore<D: Disk, T>(
     mut fold: impl FnMut(&mut Folded, Origin) -> anyhow::Result<T>,
 ) -> anyhow::Result<(Folded, T)> {
     let mut from = |mut folded: Folded, origin| fold(&mut folded, origin).map(|seen| (folded, seen));
-    let own = || ahead_of(history, &Folded::default(), commit, &[]).unwrap_or_default();
+    let newest_local = || ahead_of(history, &Folded::default(), commit, &[]).unwrap_or_default();
     let first = match ahead_of(history, &checkpoint, commit, &[]) {
         Some(saved) => from(saved, Origin::Log),
         None if checkpoint.farthest() == LogIndex::default() => from(checkpoint, Origin::Log),
@@ -48,11 +48,11 @@ pub fn restore<D: Disk, T>(
     }
     tracing::warn!(error = format!("{error:#}"), "asking the other hosts for a saved state");
     fetch::state_of_a_voter(history, repair_sources, commit);
-    if let Ok(restored) = from(own(), Origin::Log) {
+    if let Ok(restored) = from(newest_local(), Origin::Log) {
         return Ok(restored);
     }
     repair(history.place(), history.wal(), ChapterNumber::default(), repair_sources)?;
-    let whole = from(own(), Origin::Log);
+    let whole = from(newest_local(), Origin::Log);
     if whole.as_ref().err().and_then(expired_at).is_none() {
         return whole;
     }

@@ -1,4 +1,4 @@
-//! Older saved states: they lose what the log has erased, and are thinned out.
+//! Removes erased data from older saved states, and thins them out.
 
 use log_format::disk::{Access, Disk, DiskFile};
 use log_format::event::Feature;
@@ -18,7 +18,7 @@ const MAX_BYTES: u64 = 1 << 30;
 pub enum Rewrite {
     /// Only those that become states of the past now.
     Whole,
-    /// Also those that have yet to lose something.
+    /// Also the states of the past that still hold data to erase.
     All,
 }
 
@@ -37,7 +37,7 @@ pub fn tidy<D: Disk>(
         let due =
             |header: &Header| name.is_past && rewrite == Rewrite::All && header.erased < forgotten.upto();
         let tidied = Header::read(disk, data, name).map_err(anyhow::Error::new).and_then(|header| {
-            // No fold gets from there past the expired events.
+            // No fold can get from that state past the expired events.
             let may_lack = forgotten.covers_old_events || Feature::Expiry.is_in(header.level);
             if may_lack && header.last < forgotten.upto() {
                 Ok(state::remove(disk, data, name)?)
@@ -73,8 +73,8 @@ fn make_past<D: Disk>(history: &History<D>, name: Name, forgotten: &Forgotten) -
     Ok(())
 }
 
-/// The files that go so that the rest fits: each time the one that leaves the shortest gap. Each
-/// has its last entry and its bytes. The oldest and the newest stay.
+/// The files to remove so that the rest fits. Each step picks the one that leaves the shortest gap.
+/// `kept` has the last entry and the size of each file. The oldest and the newest stay.
 fn surplus<T>(mut kept: Vec<(LogIndex, u64, T)>) -> Vec<T> {
     let mut removed = Vec::new();
     while MAX_FILES < kept.len() || MAX_BYTES < kept.iter().map(|(_, bytes, _)| bytes).sum() {

@@ -10,12 +10,13 @@ use projections::projection::Folded;
 
 use super::{expired_at, fold, load};
 
-/// What a host's saved states were found to be.
+/// The result of verifying a host's saved states.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Verified {
     /// States whose files are sound.
     pub states: u64,
-    /// Those of them that were compared with a fold. The log before the others has expired events.
+    /// The sound states that were compared with a fold. The log before the others has expired
+    /// events.
     pub folded: u64,
     /// What is wrong.
     pub problems: Vec<String>,

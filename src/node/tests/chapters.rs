@@ -9,14 +9,14 @@ fn a_leader_has_old_attacks_counted_elsewhere_and_asks_once() {
     let mut host = host_with_an_old_chapter();
     let mut now = Duration::ZERO;
     let mut asked = 0;
-    // Long after it leads.
+    // Runs until long after the host has become leader.
     for _ in 0..50 {
         now += TICK;
         asked += iteration(&mut host, Input::Tick, now).iter().filter(|output| is_count(output)).count();
     }
     assert_eq!(asked, 1);
     assert_eq!(rolled_up(&host), Some(false));
-    // It could not be read: it is asked for again, later.
+    // A chapter that could not be read is requested again later.
     iteration(&mut host, Input::Counted { chapter: CHAPTER, counts: None }, now);
     let mut again = |seconds: u64| {
         let end = now + Duration::from_secs(seconds);

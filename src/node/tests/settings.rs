@@ -30,7 +30,7 @@ fn unconfirmed_countries_are_restored_after_two_minutes() {
     assert!(matches!(cluster.submit(leader, id(3), set_geo(3, denying("CN"))), Outcome::Committed { .. }));
     cluster.pass(Duration::from_secs(130));
     assert_eq!(geo(&cluster, leader), denying("CN"), "who wants the same again has confirmed it");
-    // What is on trial comes back to what was confirmed last.
+    // A setting on trial reverts to the last confirmed one.
     assert!(matches!(cluster.submit(leader, id(4), set_geo(4, denying("RU"))), Outcome::Committed { .. }));
     cluster.pass(Duration::from_secs(130));
     assert_eq!(geo(&cluster, leader), denying("CN"));

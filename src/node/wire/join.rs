@@ -8,7 +8,7 @@ use protobuf::Message;
 
 use super::{bytes_of, proto};
 
-/// Who a joiner wants to be.
+/// What a joining host says about itself.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JoinDetails {
     /// The name that people will see.
@@ -17,17 +17,17 @@ pub struct JoinDetails {
     pub address: SocketAddr,
     /// More addresses of its own.
     pub own_addresses: Vec<IpAddr>,
-    /// Which kinds of events it reads.
+    /// The level of events that the host can read.
     pub level: Level,
     /// Whether it asks to be a witness.
     pub is_witness: bool,
 }
 
-/// What a host has to know that was let in.
+/// What an admitted host needs to know.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JoinAnswer {
     pub cluster: ClusterId,
-    /// The host's own id, for ever.
+    /// The host's id, which never changes.
     pub host: HostId,
     /// The hosts of the cluster, this one too, with name and address.
     pub members: Vec<(HostId, String, SocketAddr)>,
@@ -38,7 +38,6 @@ pub struct JoinAnswer {
 }
 
 impl JoinDetails {
-    /// As it travels.
     pub fn encode(&self) -> Vec<u8> {
         let Self { name, address, own_addresses, level, is_witness } = self;
         let mut message = proto::JoinDetails::new();
@@ -52,7 +51,7 @@ impl JoinDetails {
         bytes_of(&message)
     }
 
-    /// What travelled, if it makes sense.
+    /// `None` if the bytes are not a valid message.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let message = proto::JoinDetails::parse_from_bytes(bytes).ok()?;
         let is_witness = !message.get_witness_name().is_empty();
@@ -71,7 +70,6 @@ impl JoinDetails {
 }
 
 impl JoinAnswer {
-    /// As it travels.
     pub fn encode(&self) -> Vec<u8> {
         let Self { cluster, host, members, first_members, unproven } = self;
         let ids = |hosts: &[HostId]| hosts.iter().map(|host| host.get()).collect::<Vec<_>>();
@@ -91,7 +89,7 @@ impl JoinAnswer {
         bytes_of(&message)
     }
 
-    /// What travelled, if it makes sense.
+    /// `None` if the bytes are not a valid message.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let message = proto::JoinAnswer::parse_from_bytes(bytes).ok()?;
         let hosts = |ids: &[u64]| ids.iter().copied().map(HostId::new).collect::<Vec<_>>();

@@ -1,4 +1,4 @@
-//! Commands about the lists that people keep.
+//! Encodes the commands that change lists of addresses.
 
 use ipnet::IpNet;
 use log_format::event::{Actor, AddressList, Text};

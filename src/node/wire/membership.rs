@@ -1,4 +1,4 @@
-//! Commands about the cluster itself: who belongs to it.
+//! Encodes the commands that change the cluster's members.
 
 use std::net::{IpAddr, SocketAddr};
 

@@ -18,18 +18,16 @@ use super::{bytes_of, proto};
 /// What a host reports about itself with every ping.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Ping {
-    /// What it has applied.
+    /// The last entry that the host has applied.
     pub applied: LogIndex,
-    /// What it knows to be committed.
+    /// The last entry that the host knows to be committed.
     pub commit: LogIndex,
     /// Whether it lacks old chapters of the log, or has yet to check them.
     pub lacks_chapters: bool,
-    /// The rest.
     pub status: HostStatus,
 }
 
 impl Ping {
-    /// As it travels.
     pub fn encode(self) -> Vec<u8> {
         let Self { applied, commit, lacks_chapters, status } = self;
         let HostStatus {
@@ -94,7 +92,7 @@ impl Ping {
         bytes_of(&message)
     }
 
-    /// What travelled, if it makes sense.
+    /// `None` if the bytes are not a valid message.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let mut message = proto::HostStatus::parse_from_bytes(bytes).ok()?;
         let status = HostStatus {
@@ -144,7 +142,7 @@ fn danger_message(danger: Danger) -> proto::Alert {
 fn danger(message: proto::Alert) -> Option<Danger> {
     const LONGEST: usize = 1_000;
     let plain = |text: &str| text.chars().filter(|character| !character.is_control()).take(LONGEST).collect();
-    // A host of 0.3.0 repeats the remedy behind the trouble.
+    // A host of 0.3.0 appends the remedy to the description of the problem.
     let trouble = message.trouble.strip_suffix(&format!(". {}", message.remedy)).unwrap_or(&message.trouble);
     let host = HostId::new(message.host);
     let kind = AlertKind::from_name(&message.kind)?;

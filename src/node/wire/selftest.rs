@@ -11,9 +11,9 @@ use protobuf::Message;
 
 use super::{address, address_bytes, bytes_of, proto};
 
-/// Systems in one question at most.
+/// The maximum number of systems in one [`Question`].
 pub const MAX_ASKED: usize = 32;
-/// Systems in one report at most.
+/// The maximum number of systems in one report.
 pub const MAX_REPORTED: usize = 256;
 
 /// What one host asks of another.
@@ -27,10 +27,10 @@ pub enum TestRequest {
     Show,
 }
 
-/// Systems to be asked.
+/// The systems to send OPTIONS requests to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Question {
-    /// The test: its Call-IDs have this token.
+    /// The token of the test, which its Call-IDs contain.
     pub token: [u8; 16],
     /// Which of the test's rounds.
     pub round: u32,
@@ -38,7 +38,7 @@ pub struct Question {
     pub systems: Vec<(u32, SocketAddr)>,
 }
 
-/// What became of one system's question.
+/// The result for one system.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SystemAnswer {
     /// The system's number.
@@ -52,7 +52,6 @@ pub struct SystemAnswer {
 }
 
 impl TestRequest {
-    /// As it travels.
     pub fn encode(&self) -> Vec<u8> {
         let mut message = proto::TestRequest::new();
         match self {
@@ -75,7 +74,7 @@ impl TestRequest {
         bytes_of(&message)
     }
 
-    /// What travelled, if it makes sense.
+    /// `None` if the bytes are not a valid message.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         use proto::TestRequest_oneof_body as Body;
         match proto::TestRequest::parse_from_bytes(bytes).ok()?.body? {
@@ -96,7 +95,6 @@ impl TestRequest {
     }
 }
 
-/// What became of a question, as it travels.
 pub fn encode_answers(heard: &[SystemAnswer]) -> Vec<u8> {
     let mut message = proto::SystemsAsked::new();
     for SystemAnswer { number, has_answered, source, refusal } in heard {
@@ -113,7 +111,7 @@ pub fn encode_answers(heard: &[SystemAnswer]) -> Vec<u8> {
     bytes_of(&message)
 }
 
-/// What travelled, if it makes sense.
+/// `None` if the bytes are not a valid message.
 pub fn decode_answers(bytes: &[u8]) -> Option<Vec<SystemAnswer>> {
     let message = proto::SystemsAsked::parse_from_bytes(bytes).ok()?;
     let heard = |asked: &proto::AskedSystem| SystemAnswer {
@@ -125,7 +123,7 @@ pub fn decode_answers(bytes: &[u8]) -> Option<Vec<SystemAnswer>> {
     (message.systems.len() <= MAX_ASKED).then(|| message.systems.iter().map(heard).collect())
 }
 
-/// How a host's test of its own protection goes, or why none was started, as it travels.
+/// Encodes the progress of a host's self-test, or why none was started.
 pub fn encode_report(report: &Result<ProtectionTest, Refusal>) -> Vec<u8> {
     let mut message = proto::TestReport::new();
     match report {
@@ -144,7 +142,7 @@ pub fn encode_report(report: &Result<ProtectionTest, Refusal>) -> Vec<u8> {
     bytes_of(&message)
 }
 
-/// What travelled, if it makes sense.
+/// `None` if the bytes are not a valid message.
 pub fn decode_report(bytes: &[u8]) -> Option<Result<ProtectionTest, Refusal>> {
     let message = proto::TestReport::parse_from_bytes(bytes).ok()?;
     if !message.refusal_code.is_empty() {

@@ -15,7 +15,7 @@ pub struct Warning {
     pub source: (IpAddr, Option<u16>),
     /// A block, or one of SIP ports alone.
     pub sanction: Sanction,
-    /// How long the sensor's verdict asks for; whole seconds travel.
+    /// The duration in the sensor's verdict. Only whole seconds are encoded.
     pub lasts: Duration,
 }
 
@@ -33,7 +33,8 @@ pub fn encode_warnings(warnings: &[Warning]) -> Vec<u8> {
     bytes_of(&message)
 }
 
-/// Reads [`encode_warnings`]; what makes no sense is left out, since the log will say it again.
+/// Reads [`encode_warnings`]. Invalid warnings are skipped, since the log will bring the block
+/// anyway.
 pub fn decode_warnings(bytes: &[u8]) -> Vec<Warning> {
     let message = proto::Warnings::parse_from_bytes(bytes).unwrap_or_default();
     let read = |item: &proto::Warning| {

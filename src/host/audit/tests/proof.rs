@@ -9,7 +9,7 @@ use projections::audit::{Filter, Log, Query, Span};
 use super::*;
 use crate::audit::line::{Line, LineDigest};
 
-/// The seed of the host's key, and that of a stranger's.
+/// The seed of the host's key. The next constant is that of a foreign key.
 const OWN: u8 = 3;
 const STRANGER: u8 = 4;
 
@@ -33,7 +33,7 @@ fn it_reaches_to_the_last_entry_and_says_what_is_sealed() {
 fn a_changed_byte_is_detected() {
     let lines = proof_of("ada");
     let file = lines.join("\n").into_bytes();
-    // The digest covers all lines before it alike; behind it every byte is tried.
+    // The digest covers all earlier lines alike. From the digest on, every byte is tried.
     let end = lines[..lines.len() - 2].join("\n").len();
     for at in (0..end).step_by(23).chain(end..file.len()) {
         let mut changed = file.clone();
@@ -211,10 +211,11 @@ fn proof(disk: &MemoryDisk, query: &Query) -> Vec<String> {
 fn signed(mut lines: Vec<String>, seed: u8) -> Vec<String> {
     lines.truncate(lines.len() - 2);
     let mut digest = LineDigest::new();
-    lines.iter().for_each(|line| digest.push(line));
+    for line in lines.iter() { digest.push(line); }
     let hash = digest.hash();
     let key = WitnessKey::from_seed(&[seed; 32]).unwrap();
-    let (key, signature) = (Some(hex(&key.public())), Some(hex(&key.sign(&hash))));
+    let signature = Some(hex(&key.sign(&hash)));
+    let key = Some(hex(&key.public()));
     let events = lines.iter().filter(|line| is_a(line, "event")).count() as u64;
     lines.extend(
         [Line::Digest { sha256: hex(&hash), key, signature }, Line::End { chapters: 2, events }]

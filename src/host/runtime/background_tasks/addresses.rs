@@ -17,12 +17,12 @@ use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// The pause before the same report is made again: another host may still have an address in it.
 const REPEAT_AFTER: Duration = Duration::from_secs(60);
-/// How long an address may be missing, as during a boot or a repair, and stay the host's.
+/// How long an address may be missing, as during a boot or a repair, and still count as the host's.
 const ABSENCE: Duration = Duration::from_secs(600);
 
 pub(crate) struct AddressReporter {
     host: Arc<HostHandle>,
-    own: HostConfig,
+    configured: HostConfig,
     /// Since when each address in the log is missing, by the monotonic clock.
     missing: BTreeMap<IpAddr, Duration>,
     /// The last report that the leader has decided, and when.
@@ -35,7 +35,7 @@ impl BackgroundTask for AddressReporter {
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let next = Next::After(POLL_INTERVAL);
         let now = self.host.clocks.now().monotonic;
-        // The task `member_list` tells of a machine whose addresses cannot be listed.
+        // The task `member_list` reports a machine whose addresses cannot be listed.
         let report = self.present().ok().and_then(|present| self.report(&present, now));
         let is_new = |new: &HostRenumbered| {
             self.sent.as_ref().is_none_or(|(last, at)| last != new || *at + REPEAT_AFTER <= now)
@@ -50,23 +50,23 @@ impl BackgroundTask for AddressReporter {
 }
 
 impl AddressReporter {
-    pub(crate) const fn new(host: Arc<HostHandle>, own: HostConfig) -> Self {
-        Self { host, own, missing: BTreeMap::new(), sent: None }
+    pub(crate) const fn new(host: Arc<HostHandle>, configured: HostConfig) -> Self {
+        Self { host, configured, missing: BTreeMap::new(), sent: None }
     }
 
     /// The machine's addresses, without those that it has for the networks of servers.
     fn present(&self) -> std::io::Result<BTreeSet<IpAddr>> {
         let devices = devices()?;
         let tunnelled = tunnelled_bridges()?;
-        let own = devices.into_iter().filter(|device| !tunnelled.contains(&device.name));
+        let untunnelled = devices.into_iter().filter(|device| !tunnelled.contains(&device.name));
         let gateways = Vec::from_iter(self.host.views().compute.networks().map(|network| network.gateway));
-        Ok(own.flat_map(|device| device.addresses).filter(|address| !gateways.contains(address)).collect())
+        Ok(untunnelled.flat_map(|device| device.addresses).filter(|address| !gateways.contains(address)).collect())
     }
 
     fn report(&mut self, present: &BTreeSet<IpAddr>, now: Duration) -> Option<HostRenumbered> {
         let host = self.host.identity.host;
         let views = self.host.views();
-        let main = self.own.address;
+        let main = self.configured.address;
         let row = views.hosts.get(host)?;
         // An address may lie on the loopback device, which the list leaves out.
         let is_here = |address: &IpAddr| present.contains(address) || UdpSocket::bind((*address, 0)).is_ok();
@@ -74,7 +74,7 @@ impl AddressReporter {
             Some(known) => known != main,
             None => !row.addresses.contains(&main.ip()) && is_here(&main.ip()),
         };
-        let named = Vec::from_iter(self.own.addresses());
+        let named = Vec::from_iter(self.configured.addresses());
         let gone = row.addresses.iter().filter(|address| !is_here(address) && !named.contains(address));
         self.missing = gone.map(|address| (*address, self.missing.get(address).copied().unwrap_or(now))).collect();
         let stays = |address: &&IpAddr| self.missing.get(address).is_none_or(|at| !has_moved && now < *at + ABSENCE);

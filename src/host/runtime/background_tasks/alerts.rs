@@ -25,18 +25,18 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a refused copy of a host is shown after its last attempt.
 const TWIN_SHOWN: Duration = Duration::from_secs(3_600);
 
-/// What waits for the upgrade of a host of each level, from [`OLDEST_LEVEL`] to the one below
-/// [`LEVEL`]. Each sentence continues "Until it is upgraded,".
+/// The features that wait for the upgrade of a host of each level, from [`OLDEST_LEVEL`] to the one
+/// below [`LEVEL`]. Each sentence continues "Until it is upgraded,".
 const HELD_UP: [&str; (LEVEL.get() - OLDEST_LEVEL.get()) as usize] =
     ["a takeover does not send the last changes first, and backups are not kept by their age"];
 
-/// A trouble and its remedy.
+/// The description of a problem, and its remedy.
 type AlertText = (String, String);
 
 pub(crate) struct AlertTask {
     pub(crate) host: Arc<HostHandle>,
     pub(crate) secrets: SecretFiles,
-    /// Where telephone systems report.
+    /// The address to which telephone systems mirror over HEP.
     pub(crate) reports: Option<SocketAddr>,
     pub(crate) sensors: Arc<SensorState>,
     pub(crate) fetcher: Fetcher,
@@ -50,21 +50,21 @@ impl BackgroundTask for AlertTask {
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let this = self.host.identity.host;
         let cluster = self.host.cluster();
-        let own = [
+        let local = [
             (AlertKind::Clock, self.clock()),
             (AlertKind::Secrets, self.secrets.exposed().map(without_remedy)),
             (AlertKind::Webhook, self.webhook().map(without_remedy)),
             (AlertKind::Reports, self.reports().map(without_remedy)),
         ];
-        let own = own.into_iter().chain(self.coverage(&cluster));
-        let own = own.filter_map(|(kind, words)| {
+        let local = local.into_iter().chain(self.coverage(&cluster));
+        let local = local.filter_map(|(kind, words)| {
             words.map(|(trouble, remedy)| Danger { host: this, kind, trouble, remedy })
         });
         let older = cluster.hosts.iter().filter_map(|host| {
             let (trouble, remedy) = held_up_by(host.status.as_ref()?.level, &HELD_UP)?;
             Some(Danger { host: host.id, kind: AlertKind::Version, trouble, remedy })
         });
-        let noticed = Vec::from_iter(own.chain(self.twins()).chain(older).take(Danger::MOST));
+        let noticed = Vec::from_iter(local.chain(self.twins()).chain(older).take(Danger::MOST));
         let about_this = cluster.dangers().into_iter().filter(|danger| danger.host == this);
         self.log_new(noticed.iter().cloned().chain(about_this));
         self.host.state.dangers.send_replace(noticed);
@@ -106,8 +106,8 @@ let remedy = "Set the clocks of all hosts, and restart a host that started with 
             cluster.hosts.iter().filter(|host| host.id != cluster.this && host.unknown_since.is_none());
         let others = others.filter_map(|host| host.status.as_ref()?.reports.as_ref());
         let coverage_hints = self.sensors.coverage_hints();
-        let own = listen.map(|listen| coverage_hints.reports(listen, now.wall));
-        let all: Vec<_> = own.iter().chain(others).collect();
+        let local_status = listen.map(|listen| coverage_hints.reports(listen, now.wall));
+        let all: Vec<_> = local_status.iter().chain(others).collect();
         [
             (AlertKind::Unprotected, coverage_hints.blocks_warning(now.wall)),
             (AlertKind::Tls, coverage_hints.tls_warning(&all, now.wall)),
@@ -117,7 +117,7 @@ let remedy = "Set the clocks of all hosts, and restart a host that started with 
             ),
             (
                 AlertKind::NoReports,
-                own.as_ref()
+                local_status.as_ref()
                     .and_then(|status| silence_warning(status, now.monotonic, now.wall))
                     .map(without_remedy),
             ),

@@ -20,7 +20,7 @@ pub(crate) struct CountryBlocks {
     lookup: Arc<Lookup>,
     firewall_handle: FirewallHandle,
     known: GeoInputs,
-    /// The countries that partitions name, and the database from which their networks are.
+    /// The countries in the customers' rules, and the database from which their networks were read.
     of_customers: (Named, Option<FileDigest>),
     /// When to count again, by the monotonic clock.
     next_count: Duration,
@@ -74,7 +74,7 @@ impl BackgroundTask for CountryBlocks {
             }
         }
         let named = self.lookup.named_by_customers();
-        let database = inputs.database.filter(|_| !named.is_empty());
+        let database = if named.is_empty() { None } else { inputs.database };
         let wanted = (named, database);
         if wanted != self.of_customers {
             let lookup = Arc::clone(&self.lookup);
@@ -110,7 +110,8 @@ impl Lookup {
         GeoInputs { protection, database: self.geo.now().database.map(|database| database.file.digest) }
     }
 
-    /// A partition that allows countries drops all others that are known.
+    /// The countries in the customers' rules. A customer that allows some countries drops all other
+    /// known ones.
     fn named_by_customers(&self) -> Named {
         let views = self.host.views();
         let chosen = views.compute.customer_lists().map(|(_, lists)| &lists.geo).filter(|geo| geo.is_on);
@@ -130,7 +131,7 @@ impl Lookup {
 
     /// The networks to block. Addresses of unknown countries pass.
     fn networks(&self, protection: &GeoProtection) -> Networks {
-        let database = self.geo.now().database.filter(|_| protection.is_on);
+        let database = if protection.is_on { self.geo.now().database } else { None };
         let networks =
             database.map(|database| database.countries.networks(|country| protection.drops(country)));
         networks.unwrap_or_default()

@@ -1,5 +1,6 @@
-//! Background task that finds the settings which were chosen before an upgrade. No saved state of
-//! that time says so. The leader therefore reads the log once, and the state keeps its report.
+//! Background task that finds out which settings users chose before an upgrade. Saved states of
+//! older versions do not record that. The leader therefore reads the log once, and reports the
+//! result to the log.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -17,7 +18,7 @@ use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
 const RETRY_DELAY: Duration = Duration::from_secs(60);
-/// Between two runs once nothing is left to do.
+/// The interval between runs once nothing is left to do.
 const REST: Duration = Duration::from_secs(86_400);
 
 pub(crate) struct EarlierChoices {

@@ -29,10 +29,10 @@ use crate::shared_files::{MAX_FILE_BYTES, SharedFiles};
 
 /// How often to check for feeds that are due.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// How long the pages of one feed may take in a row; other feeds wait.
+/// How long one feed may download without a pause. Other feeds wait meanwhile.
 const WITHIN: Duration = Duration::from_secs(60);
-/// Pages that a provider is asked for in a row, and the pause behind them: APIBan limits its
-/// requests within a few minutes.
+/// How many pages are requested in a row before a pause, whose length is the next constant. APIBan
+/// limits the requests within a few minutes.
 const PAGES_IN_A_ROW: usize = 10;
 const BETWEEN_ROWS: Duration = Duration::from_secs(150);
 /// Maximum pages of a feed: 100,000 addresses of APIBan, which has some thousands.
@@ -47,9 +47,9 @@ struct DownloadState {
     at: Option<Timestamp>,
     /// A provider's `Retry-After`, which a new request does not end.
     wait: Option<Timestamp>,
-    /// The last file's version and its result; failures keep it.
+    /// The version of the last downloaded file and its result. A failure does not clear it.
     came: Option<(Version, FeedRefreshed)>,
-    /// A download that goes on later.
+    /// A paused download.
     begun: Option<Download>,
 }
 
@@ -59,7 +59,7 @@ struct Download {
     url: String,
     pages: Pages,
     count: usize,
-    /// When to go on; `None`: when the feed is due again.
+    /// When to resume; `None`: when the feed is due again.
     goes_on: Option<Timestamp>,
 }
 
@@ -122,8 +122,8 @@ impl FeedDownloadTask {
         self.host.views().log_time(self.host.clocks.now().wall)
     }
 
-    /// Downloads from a feed's whole URL. The reason of a failure goes into the log, so it has none
-    /// of that URL's keys.
+    /// Decrypts a feed's URL and downloads from it. The reason of a failure goes into the log, so
+    /// the URL's keys are removed from it.
     async fn open_and_download(
         &self,
         name: &Text,
@@ -155,7 +155,8 @@ impl FeedDownloadTask {
             let (bytes, version) = match self.fetch(&download.url, &known).await? {
                 Ok(Fetched::File { bytes, version }) => (bytes, version),
                 Ok(Fetched::Unchanged) => return Ok(came.map(|(_, refreshed)| refreshed.clone())),
-                // APIBan says "no new bans" with this status; the reader tells that from an error.
+                // APIBan answers "no new bans" with this status. The parser distinguishes that from
+                // an error.
                 Err(Reason::Declined { status: StatusCode::BAD_REQUEST, body, .. }) if 0 < download.count => {
                     (body, Version::default())
                 }
@@ -173,7 +174,7 @@ impl FeedDownloadTask {
             (download, next) = self.read(name, download, bytes).await?;
             let Some(next) = next else {
                 // An unchanged first page says nothing about the others.
-                let version = Some(version).filter(|_| download.count == 1);
+                let version = if download.count == 1 { Some(version) } else { None };
                 let refreshed = self.store(name.clone(), download.pages).await?;
                 tried.came = version.map(|version| (version, refreshed.clone()));
                 return Ok(Some(refreshed));
@@ -211,7 +212,8 @@ impl FeedDownloadTask {
     }
 
     fn key(&self, url: &str) -> Option<String> {
-        let key = self.keys.get(&provider::server(url)?).filter(|_| url.contains(provider::KEY))?;
+        if !url.contains(provider::KEY) { return None; }
+        let key = self.keys.get(&provider::server(url)?)?;
         Some(String::from_utf8_lossy(key.as_bytes()).into_owned())
     }
 
@@ -294,8 +296,8 @@ impl FeedDownloadTask {
         let members = views.hosts.rows().filter(|row| row.state != HostState::Removed);
         let mut exempt: Vec<IpNet> =
             members.flat_map(|row| row.addresses.iter().copied().map(IpNet::from)).collect();
-        let own = self.host.state.exempt_networks.read().unwrap_or_else(PoisonError::into_inner);
-        exempt.extend(own.keys().copied());
+        let exempt_networks = self.host.state.exempt_networks.read().unwrap_or_else(PoisonError::into_inner);
+        exempt.extend(exempt_networks.keys().copied());
         exempt
     }
 }

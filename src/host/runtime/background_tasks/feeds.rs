@@ -22,7 +22,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Feeds with their modes and files, and how many of them must list an address.
 type Applied = (Vec<(Text, RuleMode, FileDigest)>, usize);
 
-/// Background task that has the firewall block what feeds list.
+/// Background task that makes the firewall block the addresses in feeds.
 pub(crate) struct FeedTask {
     pub(crate) host: Arc<HostHandle>,
     pub(crate) files: Arc<SharedFiles>,

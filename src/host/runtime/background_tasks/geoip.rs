@@ -48,14 +48,14 @@ struct ChosenDatabase {
     files: Arc<SharedFiles>,
     host: Arc<HostHandle>,
     /// The database until the cluster has chosen one.
-    own: Option<PathBuf>,
+    fallback: Option<PathBuf>,
 }
 
 impl GeoIpTask {
     /// Loads the available database at once, so that sensors have it from their start.
     pub(crate) fn start(config: &Config, files: Arc<SharedFiles>, host: Arc<HostHandle>) -> Self {
-        let own = config.geo.database.clone().or_else(installed);
-        let chosen = ChosenDatabase { geo: Geo::default(), files, host, own };
+        let fallback = config.geo.database.clone().or_else(installed);
+        let chosen = ChosenDatabase { geo: Geo::default(), files, host, fallback };
         chosen.load_chosen();
         Self { chosen: Arc::new(chosen), tried: None, reminder: None }
     }
@@ -119,8 +119,8 @@ impl ChosenDatabase {
             }
         }
         if self.geo.now().database.is_none() {
-            let own = self.own.as_deref().map(Database::open);
-            match own {
+            let fallback = self.fallback.as_deref().map(Database::open);
+            match fallback {
                 Some(Ok(database)) => self.take(database),
                 Some(Err(error)) if problem.is_empty() => {
                     problem =
@@ -138,7 +138,7 @@ impl ChosenDatabase {
     fn open(&self, file: SharedFile) -> anyhow::Result<Database> {
         match Database::open(&self.files.path(file.digest)) {
             Ok(database) if database.file == file => Ok(database),
-            // This says what is wrong, and removes a damaged file.
+            // `get` explains what is wrong, and removes a damaged file.
             Ok(_) | Err(_) => Database::read(&self.files.get(file.digest)?),
         }
     }

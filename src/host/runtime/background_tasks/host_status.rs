@@ -30,9 +30,9 @@ pub(crate) struct StatusReporter {
     pub(crate) sensors: Arc<sensor::SensorState>,
     pub(crate) firewall: Arc<FirewallStatus>,
     pub(crate) firewall_handle: FirewallHandle,
-    /// Where this host's packets come from, for people.
+    /// The source of this host's packets, for display.
     pub(crate) source: String,
-    /// Where telephone systems report.
+    /// The address to which telephone systems mirror over HEP.
     pub(crate) reports: Option<SocketAddr>,
     pub(crate) kernel: String,
     pub(crate) space: Space,
@@ -72,7 +72,7 @@ impl StatusReporter {
             drop_delay: shared.monitoring_counters.drop_delay(),
             geo: GeoStatus { registered: shared.registered_from.borrow().clone(), ..geoip::state(&self.geo) },
             disk: self.space.state(),
-            authority: shared.certificates.borrow().own,
+            authority: shared.certificates.borrow().signer,
             level: log_format::event::LEVEL,
             is_disk_filling: self.space.is_filling(),
             misses_renewals: lock(&shared.misses_renewals_from)

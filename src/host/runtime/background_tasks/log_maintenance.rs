@@ -1,5 +1,5 @@
-//! Shows the work on saved states and old chapters as a task, and so its failure as an alert. The
-//! work itself is that of the chapters' thread.
+//! Shows the maintenance of saved states and old chapters as a background task, so that a failure
+//! raises an alert. The chapter thread does the work itself.
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
@@ -35,14 +35,15 @@ impl BackgroundTask for LogMaintenance {
 }
 
 impl SharedState {
-    /// A kind of work has failed, or succeeded.
+    /// Records that a kind of maintenance has failed, or with `None` that it has succeeded.
     pub(crate) fn note_log_trouble(&self, kind: &'static str, trouble: Option<String>) {
         let mut troubles = self.log_troubles.lock().unwrap_or_else(PoisonError::into_inner);
         troubles.remove(kind);
         troubles.extend(trouble.map(|trouble| (kind, trouble)));
     }
 
-    /// This host's saved state of a chapter differs from another host's, or no longer does.
+    /// Records the chapter whose saved state differs from another host's; `None` clears the
+    /// dispute.
     pub(crate) fn note_dispute(&self, chapter: Option<ChapterNumber>) {
         let describe = |chapter| {
             format!(

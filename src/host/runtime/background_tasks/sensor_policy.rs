@@ -1,4 +1,4 @@
-//! Background task that updates the sensors' policy when settings, exemptions, virtual servers or
+//! Background task that updates the sensors' policy when settings, exemptions, servers or
 //! business partners change.
 
 use std::net::IpAddr;
@@ -20,7 +20,7 @@ use crate::runtime::sensing::{guests, sensor};
 
 /// How often the machine's addresses and routes are read.
 const LOCAL_NETWORKS_INTERVAL: Duration = Duration::from_secs(30);
-/// How often the lists of partitions are read for entries that have ended, and for new names.
+/// How often the customers' lists are checked for expired entries and new names.
 const PASSES_INTERVAL: Duration = Duration::from_secs(5);
 /// Maximum number of the machine's addresses that the sensors know; they search the list.
 const MAX_ADDRESSES: usize = 256;
@@ -33,16 +33,17 @@ pub(crate) struct SensorPolicy {
     pub(crate) firewall_handle: FirewallHandle,
     pub(crate) known_sources: Partners,
     /// Every address of the configured hosts.
-    pub(crate) own: Vec<IpAddr>,
+    pub(crate) host_addresses: Vec<IpAddr>,
     /// Networks and systems that this host protects, as its configuration says.
     pub(crate) protected: Vec<IpNet>,
     pub(crate) network_hints: NetworkHints,
     pub(crate) servers: SensorServers,
-    /// What partitions let through, with the state's revision and the period from which that is.
+    /// The sources that customers allow, with the state's revision and the period in which they
+    /// were computed.
     pub(crate) passes: (sensors::customers::CustomerPasses, (u64, u64)),
-    /// Where this machine is, and when that is read again.
+    /// This machine's networks, and when they are read again.
     pub(crate) local_networks: (LocalNetworks, Duration),
-    /// The MAC addresses of its guests, and when they are read again.
+    /// The MAC addresses of this host's guests, and when they are read again.
     pub(crate) guests: (Vec<[u8; 6]>, Duration),
 }
 
@@ -91,7 +92,7 @@ impl BackgroundTask for SensorPolicy {
             }
             views.settings.current().clone()
         };
-        let policy = self.servers.added_to(policy_of(&settings, &self.own, &never_block, &self.network_hints));
+        let policy = self.servers.added_to(policy_of(&settings, &self.host_addresses, &never_block, &self.network_hints));
         let policy = Policy { local_networks: self.local_networks(), customers: self.passes.0.clone(), ..policy };
         let (known_sources, no_partners) = self.known_sources.known();
         let protected = self.protected.clone();
@@ -104,7 +105,7 @@ impl BackgroundTask for SensorPolicy {
         let policy = Policy { allowlist, ..policy };
         let followed = self.sensors.service.follow(&self.host);
         self.sensors.set_policy(Policy { partners: known_sources, no_partners, protected, followed, guests, ..policy });
-        // Partners are read at most this often, so the last change may still wait.
+        // Known sources are read at most this often, so the last change may still be pending.
         BackgroundTaskOutcome::ok(Next::OnLogOrAfter(POLL_INTERVAL))
     }
 }

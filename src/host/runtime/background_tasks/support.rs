@@ -31,7 +31,7 @@ impl BackgroundTask for SupportNotes {
 }
 
 impl SupportNotes {
-    /// A damaged note stays and is reported, but holds up no other.
+    /// Submits the pending notes. A damaged note stays and is reported, but delays no other.
     async fn submit(&self) -> anyhow::Result<()> {
         let mut damaged = Ok(());
         for file in support::waiting(&self.host.data)? {

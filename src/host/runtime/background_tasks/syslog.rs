@@ -126,7 +126,7 @@ async fn deliver(config: &SyslogConfig, batch: &str) -> anyhow::Result<()> {
     stream.shutdown().await?;
     // A server that closes with unread data resets the connection.
     match io::copy(&mut stream, &mut ignored).await {
-        // Many servers close the socket without a word of TLS.
+        // Many servers close the socket without TLS's `close_notify`.
         Err(error) if error.kind() != ErrorKind::UnexpectedEof => Err(error.into()),
         Ok(_) | Err(_) => Ok(()),
     }

@@ -11,7 +11,7 @@ use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
-/// Between two runs once nothing is left to do.
+/// The interval between runs once nothing is left to do.
 const REST: Duration = Duration::from_secs(86_400);
 
 pub(crate) struct DefaultTimeZone {
@@ -28,7 +28,8 @@ impl DefaultTimeZone {
         let views = self.host.views();
         let before = views.mail.notifications.clone();
         let after = Notifications { time_zone: zone.to_owned(), ..before.clone() };
-        // The leader then refuses it if a person has changed the notifications meanwhile.
+        // With `read_at`, the leader refuses the command if a user has changed the notifications
+        // meanwhile.
         let by = Caller { read_at: Some(views.applied()), ..Caller::SYSTEM };
         views
             .compute
@@ -46,7 +47,7 @@ impl BackgroundTask for DefaultTimeZone {
         let command = if zone.ends_with(Calendar::UTC.name()) { None } else { self.command(zone) };
         let Some((by, body)) = command else { return BackgroundTaskOutcome::ok(Next::After(REST)) };
         if self.may_write() {
-            // The next run sees whether it holds.
+            // The next run checks whether the command took effect.
             drop(self.host.submit(HOUSEKEEPING, by, body).await);
         }
         BackgroundTaskOutcome::ok(Next::OnLogOrAfter(POLL_INTERVAL))

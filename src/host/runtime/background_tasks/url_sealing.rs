@@ -1,4 +1,4 @@
-//! Background task that seals the URLs which events of older versions hold in clear.
+//! Background task that encrypts the URLs which events of older versions hold in plain text.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! Background task that records this host's versions in the log, so that an attack shows those of
-//! its time.
+//! Background task that records this host's versions in the log, so that an attack's record can
+//! show the versions that were running.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use projections::decide::{Caller, CommandBody, HOUSEKEEPING};
 use crate::runtime::handle::HostHandle;
 use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
-/// Between two attempts, and two looks at a log that has the versions.
+/// The pause between two attempts, and between two checks once the log has the versions.
 const PAUSE: std::time::Duration = std::time::Duration::from_secs(1);
 
 pub(crate) struct VersionReporter {
@@ -25,16 +25,16 @@ impl BackgroundTask for VersionReporter {
         let [version, kernel] =
             [env!("CARGO_PKG_VERSION"), &self.kernel].map(|text| Text::new(text.as_bytes()));
         let host = self.host.identity.host;
-        let own = (version, kernel);
+        let versions = (version, kernel);
         let is_due = {
             let views = self.host.views();
             views.hosts.get(host).is_some()
-                && views.attack_context.versions(host, views.applied()) != Some(&own)
+                && views.attack_context.versions(host, views.applied()) != Some(&versions)
         };
         if !is_due {
             return BackgroundTaskOutcome::ok(Next::OnLog);
         }
-        let body = CommandBody::ReportVersions(HostVersionsReported { host, version: own.0, kernel: own.1 });
+        let body = CommandBody::ReportVersions(HostVersionsReported { host, version: versions.0, kernel: versions.1 });
         // A cluster that takes no entries has an alert of its own.
         drop(self.host.submit(HOUSEKEEPING, Caller::SYSTEM, body).await);
         BackgroundTaskOutcome::ok(Next::After(PAUSE))

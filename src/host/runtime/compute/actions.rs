@@ -1,4 +1,4 @@
-//! Carries out one planned action: a step of a job, a start or a stop, or the removal of a
+//! Carries out one planned action: a step of a task, a start or a stop, or the removal of a
 //! leftover.
 
 use std::net::IpAddr;
@@ -26,11 +26,11 @@ const MAX_STATE_REPORT_ATTEMPTS: u32 = 5;
 const REPORT_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// How long a start waits for the check of its server's snapshots.
 const LONGEST_CHECK_BEFORE_START: Duration = Duration::from_secs(2);
-/// For so long after its start, a host asks its standbys before it starts a server.
+/// For this long after its start, a host consults its standbys before it starts a server.
 const BOOT_LASTS: Duration = Duration::from_secs(300);
 /// How often the calls of a server are counted while a task waits for a moment without one.
 const CALL_COUNT_INTERVAL: Duration = Duration::from_millis(100);
-/// How many counts in a row must find no call. The sensors tell of calls twice a second, so a
+/// How many counts in a row must find no call. The sensors report calls twice a second, so a
 /// shorter gap may be over already.
 const IDLE_COUNTS: u32 = 10;
 
@@ -105,7 +105,7 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
     Some(report)
 }
 
-/// An older host could not read that a server was reached.
+/// Adapts a report to the cluster's level: an older host cannot decode that a server was reached.
 fn within_level(engines: &EngineHost, mut report: Report) -> Report {
     if let Report::Step { result: result @ Ok(Output::Reached), .. } = &mut report
         && !engines.host.views().compute.knows_phones_way()
@@ -151,7 +151,7 @@ async fn await_gap(engines: &EngineHost, planned: &PlannedAction, server: Server
     engines.allow_command(task);
 }
 
-/// Waits until a server has had no call for a second. The job's deadline aborts the wait.
+/// Waits until a server has had no call for a second. The task's deadline aborts the wait.
 async fn await_idle(engines: &EngineHost, server: ServerId) {
     let mut idle_counts = 0;
     while idle_counts < IDLE_COUNTS {
@@ -176,7 +176,7 @@ fn calls_of(engines: &EngineHost, sensors: &SensorState, id: ServerId) -> Calls 
     };
     let summary = sensors.summary(&addresses, engines.host.clocks.now().wall);
     match (summary.calls, summary.served) {
-        // This host has not seen it answer any request, as after a move.
+        // This host has not seen the server answer any request, as after a move.
         (None, None) if is_telephone_system && !addresses.is_empty() => Calls::Unknown,
         (Some(0), _) | (None, None) => Calls::None,
         (Some(_), _) => Calls::Some,
@@ -265,7 +265,7 @@ async fn send_engine_request(
     answer
 }
 
-/// Boots the copy of a restore test, and has it called.
+/// Boots the copy of a restore test, and makes a test call to it.
 async fn test_boot(
     engines: &EngineHost,
     planned: &PlannedAction,
@@ -301,8 +301,8 @@ async fn send_both(
     engines.client.execute(second.clone()).await
 }
 
-/// Tells the cluster of lost snapshots before a volume is used. No copy is made until it has heard
-/// of them, since that could displace newer data. A start displaces nothing, so it goes on.
+/// Reports lost snapshots before a volume is used. No copy is made until the log has the report,
+/// since a copy could overwrite newer data. A start overwrites nothing, so it proceeds.
 async fn notice_older_disk(engines: &EngineHost, planned: &PlannedAction) -> Result<(), Problem> {
     let Some(server) = planned.uses_volume_of() else { return Ok(()) };
     if !planned.is_start {
@@ -319,7 +319,7 @@ async fn notice_older_disk(engines: &EngineHost, planned: &PlannedAction) -> Res
     Ok(())
 }
 
-/// Without it, phones on TCP only come back later, so the start or the stop goes on.
+/// A failure here only makes phones on TCP reconnect later, so the start or the stop continues.
 async fn hide_resets(engines: &EngineHost, planned: &PlannedAction, engine_request: &EngineRequest) {
     let ports = |server: &Server| {
         let addresses = Vec::from_iter(server.profile.addresses().map(|address| address.address));

@@ -1,5 +1,6 @@
-//! The shell of [`projections::plan::alone`]: keeps the engine service's list of what may start
-//! without the cluster, and tells the cluster what a person has started from it.
+//! The shell of [`projections::plan::alone`]. It updates the engine service's list of servers that
+//! may start without the cluster, and reports the servers that an administrator has started from
+//! that list.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,7 +16,7 @@ use super::host::EngineHost;
 use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
 const INTERVAL: Duration = Duration::from_secs(2);
-/// A host whose last ping is older does not answer.
+/// A host counts as silent once its last ping is older than this.
 const HEARD_WITHIN: Duration = Duration::from_secs(5);
 /// The most entries in one request.
 const MAX_CHANGED: usize = 256;
@@ -25,7 +26,7 @@ type List = (u64, BTreeMap<ServerId, Startable>);
 
 pub(crate) struct AloneTask {
     engines: Arc<EngineHost>,
-    /// What the engine service has.
+    /// The list that the engine service has.
     sent: Option<List>,
     borrowed: Vec<Startable>,
 }
@@ -75,7 +76,7 @@ impl AloneTask {
         let Some((request, list)) = self.request() else { return Ok(()) };
         match self.engines.query(EngineRequest::Alone(request)).await {
             Ok(EngineResponse::Borrowed(borrowed)) => self.borrowed = borrowed,
-            // Another alert tells of an engine service that is down.
+            // Another alert reports an engine service that is down.
             Err(problem) if problem.code != ProblemCode::EnginesUnreachable => return Err(problem.detail),
             Ok(_) | Err(_) => return Ok(()),
         }
@@ -84,7 +85,8 @@ impl AloneTask {
             return Ok(());
         }
         let reports = {
-            let (compute, this) = (&self.engines.host.views().compute, self.engines.local_host_id());
+            let compute = &self.engines.host.views().compute;
+            let this = self.engines.local_host_id();
             Vec::from_iter(self.borrowed.iter().filter_map(|startable| alone::report(compute, this, startable)))
         };
         join_all(reports.into_iter().map(|report| self.engines.report(report))).await;

@@ -1,4 +1,4 @@
-//! The small background tasks for virtual servers: they report the host's capabilities and the
+//! The small background tasks for servers: they report the host's capabilities and the
 //! state of its leases, and advance schedules.
 
 use std::path::Path;
@@ -108,7 +108,8 @@ impl BackgroundTask for LeaseTask {
         let this = self.0.local_host_id();
         let problem = self.0.reconcile(|reconciler, at, _| {
             let has_servers = at.compute.servers().any(|server| server.place.host == this);
-            reconciler.leases.last_outcome().filter(|_| has_servers)?.clone().err()
+            if !has_servers { return None; }
+            reconciler.leases.last_outcome()?.clone().err()
         });
         let next = Next::After(LEASE_POLL_INTERVAL);
         problem.map_or_else(|| BackgroundTaskOutcome::ok(next), |problem| BackgroundTaskOutcome::failed(next, problem.detail))
@@ -121,7 +122,7 @@ pub(crate) struct ScheduleTask {
     pub(crate) engines: Arc<EngineHost>,
     /// The state's revision and the monotonic time at which `Report::Due` was last submitted.
     pub(crate) asked: (u64, Duration),
-    /// The same for the last look at the jobs.
+    /// The state's revision and the monotonic time of the last poll of the schedules and tasks.
     pub(crate) last_poll: (u64, Duration),
 }
 
@@ -135,7 +136,7 @@ impl BackgroundTask for ScheduleTask {
         let second = Duration::from_secs(1);
         let (revision, may_be_due) = {
             let compute = &self.engines.host.views().compute;
-            // Most entries of the log are about attacks, and need no look at the jobs.
+            // Most entries of the log are about attacks, and need no poll.
             if compute.revision() == self.last_poll.0 && now.monotonic < self.last_poll.1 + second / 2 {
                 return BackgroundTaskOutcome::ok(Next::OnLogOrAfter(second / 2));
             }

@@ -18,7 +18,7 @@ use tokio::time::timeout;
 
 use super::host::EngineHost;
 
-/// The purpose for which a certificate is sealed with its key.
+/// The purpose under which a certificate and its key are encrypted.
 const CERTIFICATE: &str = "key of a certificate";
 /// How long a session may take, and how much of its output is kept: a guest may do anything.
 const SESSION_TIME: Duration = Duration::from_secs(60);

@@ -1,11 +1,11 @@
 //! Shares the engine service's sessions among the customers' servers of this host. The service
-//! takes 64, and 16 in one server; the rest stays for the provider.
+//! accepts 64 sessions, and 16 in one server. The limits here leave the rest to the provider.
 
 use api::{OwnerSlot, OwnerSlots};
 use log_format::event::{Problem, ProblemCode};
 use log_format::ids::ServerId;
 
-/// The most sessions in all servers of customers. One partition gets half of what others leave.
+/// The most sessions in all servers of customers. One customer gets half of what the others leave.
 const MAX_IN_ALL_SERVERS: usize = 56;
 /// The most sessions in one server of a customer.
 const MAX_PER_SERVER: usize = 14;

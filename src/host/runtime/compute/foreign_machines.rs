@@ -8,7 +8,8 @@ use log_format::event::{Mac, Problem, ProblemCode, ServerNetwork};
 use super::host::EngineHost;
 
 impl EngineHost {
-    /// The answers for these addresses, except those of servers and of a proxy.
+    /// Probes these addresses, and returns the answers that come from neither a server nor an ARP
+    /// proxy.
     pub(super) async fn foreign_machines_in(
         &self,
         network: &str,
@@ -21,8 +22,8 @@ impl EngineHost {
         let mut answers = self.probe(&network, addresses).await?;
         answers.retain(|(_, mac)| !self.host.views().compute.is_mac_of_a_server(*mac));
         if !answers.is_empty() {
-            // A proxy may delay each answer, on Linux by up to 0.8 s. The budget for ARP makes a
-            // probe of the four controls last longer than that.
+            // A proxy may delay each answer, on Linux by up to 0.8 s. The rate limit for ARP makes
+            // a probe of the four control addresses last longer than that.
             let controls = self.host.views().compute.control_addresses(&network);
             let of_controls = self.probe(&network, controls).await?;
             let compute = &self.host.views().compute;

@@ -1,4 +1,4 @@
-//! Access to this host's engine service (the root process that runs virtual servers) for background
+//! Access to this host's engine service (the root process that runs servers) for background
 //! tasks, the API and other hosts.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -44,7 +44,7 @@ const PEER_REQUEST_PREFIX: &[u8] = b"engines:";
 pub(super) const SESSION_STREAM_BYTE: u8 = b'S';
 /// How long an API request waits for live data from a host, such as progress or disk usage.
 const LIVE_DATA_TIMEOUT: Duration = Duration::from_secs(4);
-/// How long a host may take to probe addresses, which waits for its budget for ARP.
+/// How long a host may take to probe addresses. Probes wait for its rate limit for ARP.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(25);
 /// The timeout for a quick request to the engine service, such as a query or a lease renewal.
 pub(super) const ENGINE_QUERY_TIMEOUT: Duration = Duration::from_secs(20);
@@ -55,7 +55,7 @@ const STORED_SERVERS_TIMEOUT: Duration = Duration::from_secs(120);
 /// The most snapshots that this host receives at once. The sender of a further one tries again.
 const MAX_INCOMING_TRANSFERS: usize = 16;
 
-/// The requests that other hosts may send to this host. None of them changes a virtual server.
+/// The requests that other hosts may send to this host. None of them changes a server.
 #[derive(Serialize, Deserialize)]
 pub(super) enum PeerEngineRequest {
     Progress,
@@ -67,13 +67,13 @@ pub(super) enum PeerEngineRequest {
     Bridges,
     #[serde(rename = "Holdings")]
     StoredServers(String),
-    /// Asks for a promise to take none of these servers over for so many seconds.
+    /// Asks for a promise to take over none of these servers for this many seconds.
     Promise(u32, Vec<ServerId>),
     Borrowed,
     /// Asks which of these addresses of a network are those of machines outside the cluster.
     #[serde(rename = "Strangers")]
     ForeignMachines(String, Vec<IpAddr>),
-    /// Asks who has reached the ports of a server.
+    /// Asks which sources have reached the ports of a server.
     Visits(ServerId),
     /// Asks for a test call to a server.
     TestCall(ServerId),
@@ -84,19 +84,20 @@ pub(crate) struct EngineHost {
     pub(super) host: Arc<HostHandle>,
     pub(super) client: Client,
     pub(super) secrets: Arc<dyn Secrets>,
-    /// Where the servers of repositories may be.
+    /// The networks in which a repository's server may be.
     pub(super) outside: Outside,
     lease_seconds: u32,
     pub(super) long_lease_seconds: u32,
     /// When this process began, by the boot clock.
     pub(super) started: Duration,
-    /// The sensors, which count the calls of servers. They start after this.
+    /// The sensors, which count the calls of servers. They are set later, since they start after
+    /// this client.
     pub(crate) sensors: OnceLock<Arc<SensorState>>,
     /// The ports on which this host listens for its peers, and for console and API.
     pub(super) own_ports: (u16, u16),
     /// The ports of SIP over TCP and TLS that this host's configuration names.
     pub(super) own_sip_ports: Vec<PortRange>,
-    /// The port at which it takes mirrored SIP from other machines.
+    /// The port at which this host receives mirrored SIP from other machines.
     pub(super) hep_port: Option<u16>,
     incoming_transfers: Semaphore,
     pub(super) customer_sessions: CustomerSessions,
@@ -104,17 +105,17 @@ pub(crate) struct EngineHost {
     progress: Mutex<BTreeMap<TaskId, Progress>>,
     /// The open updates whose command this process may still begin.
     pub(super) due_commands: Mutex<BTreeSet<TaskId>>,
-    /// The open updates whose server has answered on the phones' way before their command.
+    /// The open updates whose server answered a health check from outside before their command ran.
     pub(super) reached_before_update: Mutex<BTreeSet<TaskId>>,
     /// Serialises capability queries, so that an old result is never reported after a newer one.
     surveying: tokio::sync::Mutex<()>,
-    /// The networks whose bridge has had an uplink. It is locked while bridges are reported.
+    /// The networks whose bridge has had an uplink. The lock is held while bridges are reported.
     pub(super) reporting_bridges: tokio::sync::Mutex<BTreeSet<String>>,
-    /// What the fence agent last made of each network's gateway.
+    /// The fence agent's latest verdict on each network's gateway.
     pub(super) probe_verdicts: Mutex<BTreeMap<String, ProbeVerdict>>,
     /// The reconciler, with its effects that have yet to be carried out.
     pub(super) reconciler: Mutex<(Reconciler, Vec<Effect>)>,
-    /// Changes whenever the reconciler has been told a result.
+    /// Changes whenever the reconciler has received a result.
     pub(super) results: watch::Sender<()>,
 }
 
@@ -150,7 +151,7 @@ impl EngineHost {
         self.host.identity.host
     }
 
-    /// Whether a host is sensor-only, and so may do nothing with virtual servers.
+    /// Whether a host is sensor-only, and so may do nothing with servers.
     pub(super) fn is_sensor_only(&self, host: HostId) -> bool {
         self.host.views().hosts.get(host).is_none_or(|row| row.role == HostRole::SensorOnly)
     }
@@ -166,7 +167,7 @@ impl EngineHost {
         timeout(ENGINE_QUERY_TIMEOUT, self.client.execute(engine_request)).await.unwrap_or_else(|_| Err(late()))
     }
 
-    /// Puts the question of a check to one of this host's servers.
+    /// Runs a health check on one of this host's servers.
     pub(super) async fn check_health(&self, server: ServerId, probe: Option<HealthProbe>) -> HealthCheckResult {
         let Some(probe) = probe else { return HealthCheckResult::Unknown };
         match self.query(EngineRequest::CheckHealth(vec![HealthCheck { server, probe }])).await {
@@ -197,7 +198,8 @@ impl EngineHost {
         self.refresh_capacity().await.map(|()| true)
     }
 
-    /// Reports the host's memory and the room in its pools, if they differ markedly from the log's.
+    /// Reports the host's memory and the free space in its pools, if they differ markedly from the
+    /// log's.
     async fn refresh_capacity(&self) -> Result<(), String> {
         let gateways = Vec::from_iter(self.host.views().compute.networks().map(|network| network.gateway));
         let Ok(EngineResponse::Capacity(capacity)) = self.query(EngineRequest::Capacity(gateways)).await

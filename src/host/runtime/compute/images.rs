@@ -12,7 +12,7 @@ use tokio::time::timeout;
 
 use super::host::EngineHost;
 
-/// A copy of an image fails when no data has moved for so long.
+/// A copy of an image fails when no data has moved for this long.
 const STALL_TIMEOUT: Duration = Duration::from_secs(300);
 
 impl EngineHost {

@@ -1,4 +1,4 @@
-//! Finds the phones and the ports of SIP that the filters of this host's servers admit.
+//! Finds the phones and the SIP ports that the inbound filters of this host's servers admit.
 
 use std::net::IpAddr;
 

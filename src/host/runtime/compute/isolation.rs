@@ -1,4 +1,5 @@
-//! Tells the engine service what guests must not reach, and reports what their filters have met.
+//! Sends the engine service the addresses that guests must not reach, and reports the packets that
+//! their filters have caught.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
@@ -27,7 +28,7 @@ pub(crate) struct IsolationTask {
     answered: Option<(u64, Duration)>,
     /// When to list the machine's addresses again, by the monotonic clock.
     next_listing: Duration,
-    /// What this host has dropped from the servers of others, and has written into its log.
+    /// The drops from other hosts' servers for which this host has logged a warning.
     reported: BTreeSet<(ServerId, Filtered)>,
 }
 
@@ -82,8 +83,8 @@ impl IsolationTask {
         if changes.is_empty() { Ok(()) } else { self.engines.report(Report::Filtered(changes)).await }
     }
 
-    /// Tells the cluster the addresses under which guests of other hosts could reach this one. The
-    /// private ones are closed to them anyway. After an upgrade it also tells what guests use.
+    /// Reports the addresses at which guests of other hosts could reach this host. Private
+    /// addresses are closed to them anyway. After an upgrade, it also reports what the guests use.
     async fn report_addresses(&self, has_service: bool) -> Result<(), String> {
         let host = &self.engines.host;
         if !host.views().compute.needs_public_addresses() {
@@ -128,7 +129,8 @@ impl IsolationTask {
         guard(&views.compute, hosts)
     }
 
-    /// Only a server's own host reports its packets, and that one cannot see what another drops.
+    /// Logs a warning for packets dropped from other hosts' servers. Only a server's own host
+    /// reports its packets, and it cannot see what another host drops.
     fn warn_of_foreign_servers(&mut self, found: &[FilterReport]) {
         let host = &self.engines.host;
         let compute = &host.views().compute;
@@ -172,13 +174,13 @@ impl IsolationTask {
         let host = &self.engines.host;
         let now = self.engines.host.clocks.now().wall;
         let compute = &host.views().compute;
-        let own = compute.servers().filter(|server| server.place.host == host.identity.host);
+        let local_servers = compute.servers().filter(|server| server.place.host == host.identity.host);
         let packets_of = |server: ServerId| {
             let reports = guarded.iter().chain(found).filter(|report| report.server == server);
             let all = reports.flat_map(|report| report.packets.iter().copied());
             Vec::from_iter(BTreeSet::from_iter(all.take(PacketsFiltered::MAX)))
         };
-        own.map(|server| (server.id, packets_of(server.id)))
+        local_servers.map(|server| (server.id, packets_of(server.id)))
             .filter(|(server, packets)| compute.is_filter_report_unrecorded(*server, packets, now))
             .take(Compute::MAX_FILTER_REPORTS)
             .collect()

@@ -1,4 +1,4 @@
-//! What a host does for its virtual servers when Palisade stops in order.
+//! What a host does for its servers at an orderly stop of Palisade.
 
 use std::time::Duration;
 
@@ -12,18 +12,19 @@ use super::host::EngineHost;
 
 /// How long the engine service may take to show that it answers. It may just be restarting.
 const ENGINE_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long it may take to stop all servers: the longest grace period, and a minute.
+/// How long the engine service may take to stop all servers: the longest grace period, plus a
+/// minute.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(660);
 /// How long the last copies of the stopped servers may take. Their phones wait meanwhile.
 const LAST_COPIES_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long the host tries to take its long lease: from a majority, then from the engine service.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(18);
-/// How long the host stays for the others, and how often it looks at them.
+/// How long the host waits for the other hosts to learn of its stop, and how often it checks.
 const LINGER: (Duration, Duration) = (Duration::from_secs(3), Duration::from_millis(50));
 
 impl EngineHost {
-    /// Takes a long lease, or stops the servers if the machine shuts down, and tells the cluster.
-    /// A cluster without replicated servers has no use for that.
+    /// Takes a long lease, or stops the servers if the machine shuts down, and reports that to the
+    /// cluster. A cluster without replicated servers needs none of this.
     pub(crate) async fn leave(&self) {
         let is_of_use = self.reconcile(|reconciler, at, _| {
             reconciler.stop();
@@ -34,8 +35,8 @@ impl EngineHost {
             return;
         }
         let has_leases = self.reconcile(|_, at, _| {
-            let mut own = at.compute.servers().filter(|server| server.place.host == self.local_host_id());
-            own.any(|server| server.is_on && at.compute.is_leased(server))
+            let mut local_servers = at.compute.servers().filter(|server| server.place.host == self.local_host_id());
+            local_servers.any(|server| server.is_on && at.compute.is_leased(server))
         });
         let is_answering = timeout(ENGINE_TIMEOUT, self.reach_engine_service(has_leases)).await == Ok(true);
         let absence = if is_answering && self.stop_servers_at_shutdown().await {
@@ -44,7 +45,8 @@ impl EngineHost {
             }
             LeaseAbsence::ShutDown
         } else if has_leases && !is_answering {
-            // The usual lease: a long one that the kernel never gets would only hold the failover up.
+            // Keep the usual lease: a long one that the kernel never gets would only delay the
+            // failover.
             LeaseAbsence::Stopped(0)
         } else {
             LeaseAbsence::Stopped(self.long_lease_seconds)
@@ -83,14 +85,14 @@ impl EngineHost {
         true
     }
 
-    /// Whether the machine shuts down, and its servers have stopped.
+    /// Stops the servers if the machine is shutting down. Returns whether they have stopped.
     async fn stop_servers_at_shutdown(&self) -> bool {
         let answer = timeout(SHUTDOWN_TIMEOUT, self.client.execute(EngineRequest::ShutDown)).await;
         answer == Ok(Ok(EngineResponse::ShutDown { has_stopped: true }))
     }
 
-    /// Copies the stopped servers, so that their failover loses nothing. Returns whether the
-    /// cluster has let it try all of them.
+    /// Replicates the stopped servers, so that their failover loses nothing. Returns whether the
+    /// cluster allowed an attempt for all of them.
     async fn copy_last_writes(&self) -> bool {
         if self.host.leader().is_none() {
             return false;
@@ -106,8 +108,9 @@ impl EngineHost {
         false
     }
 
-    /// Waits until the other hosts know of this stop. They may lose their majority with it, and the
-    /// entry frees their servers from leases. Hosts that stop at the same time get their turn, too.
+    /// Waits until the other hosts know of this stop. They may lose quorum with it, and the entry
+    /// frees their servers from leases. The wait also lets hosts that stop at the same time commit
+    /// their entries.
     async fn await_other_hosts(&self) {
         let this = self.local_host_id();
         let known = *self.host.state.applied.borrow();

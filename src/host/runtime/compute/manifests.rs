@@ -11,17 +11,18 @@ use projections::plan::manifests::Manifests;
 use super::host::EngineHost;
 use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
-/// The most manifests in one request, whose line has a limit.
+/// The most manifests in one request, since the length of a request's line is limited.
 const MAX_MANIFESTS_AT_ONCE: usize = 16;
 /// How often all manifests are sent again, in case one was lost.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(6 * 3_600);
 const RETRY_DELAY: Duration = Duration::from_secs(10);
 
-/// What the engine service has been given.
+/// The manifests that were sent to the engine service.
 #[derive(Default, Clone)]
 struct Written {
     volumes: BTreeMap<ServerId, (String, Epoch, Manifest)>,
-    /// The manifest of a snapshot never changes.
+    /// The snapshots whose manifest was sent. Their ids are enough, since such a manifest never
+    /// changes.
     points: BTreeSet<(RecoveryPointId, String)>,
 }
 
@@ -39,7 +40,7 @@ impl ManifestTask {
         Self { engines, written: Written::default(), revision: None, begun_at: Duration::ZERO }
     }
 
-    /// What the pools should hold, and the manifests that they lack for it.
+    /// The manifests that the pools should hold, and those of them that must be sent.
     fn plan(&self, manifests: Manifests<'_>) -> (Written, Vec<(String, Manifest)>) {
         let host = self.engines.local_host_id();
         let mut wanted = Written::default();

@@ -48,8 +48,8 @@ impl EngineHost {
         self.client.execute(EngineRequest::Migration(check)).await
     }
 
-    /// Brings the machine. Whether it has arrived is what the own engine service says afterwards,
-    /// also if an earlier process of this host has brought it.
+    /// Migrates the machine to this host. The local engine service says afterwards whether it has
+    /// arrived, also if an earlier process of this host began the migration.
     pub(super) async fn migrate(
         &self,
         machine: &LiveMove,
@@ -108,7 +108,7 @@ impl EngineHost {
     }
 }
 
-/// Hands the data of one service to the other, and returns how the first has ended.
+/// Forwards the data of one engine service to the other, and returns how the sender ended.
 async fn forward(
     from: &mut Receiver<Frame>,
     to: &Sender<Frame>,

@@ -23,7 +23,8 @@ const SIZE_MEASUREMENT_TIMEOUT: Duration = Duration::from_secs(900);
 /// How long after a failed measurement of a snapshot the next one is tried.
 const SIZE_MEASUREMENT_RETRY_DELAY: Duration = Duration::from_secs(600);
 
-/// Finds recovery points and backups that are missing from their pool, even while no job uses them.
+/// Finds recovery points and backups that are missing from their pool, even while no task uses
+/// them.
 pub(crate) struct LostSnapshotCheckTask(pub(crate) Arc<EngineHost>);
 
 impl BackgroundTask for LostSnapshotCheckTask {
@@ -75,9 +76,7 @@ impl BackgroundTask for SnapshotSizeTask {
         let next = {
             let compute = &self.engines.host.views().compute;
             let is_due = self.done_at != Some(compute.revision());
-            let mut left =
-                is_due.then(|| compute.unmeasured(self.engines.local_host_id())).into_iter().flatten();
-            let next = left.find(|point| !self.tried.contains_key(&point.id));
+            let next = if is_due { compute.unmeasured(self.engines.local_host_id()).find(|point| !self.tried.contains_key(&point.id)) } else { None };
             self.done_at = next.is_none().then(|| compute.revision());
             next.map(|point| (point.server, point.place.pool.clone(), point.id))
         };
@@ -106,12 +105,12 @@ impl EngineHost {
         let mut named = BTreeMap::<String, Vec<RecoveryPointId>>::new();
         {
             let compute = &self.host.views().compute;
-            let own = compute
+            let local_points = compute
                 .points_of(server)
                 .iter()
                 .filter(|point| point.place.host == self.local_host_id())
                 .filter(|point| compute.repository_of(point).is_none());
-            own.for_each(|point| named.entry(point.place.pool.clone()).or_default().push(point.id));
+            for point in local_points { named.entry(point.place.pool.clone()).or_default().push(point.id); }
         }
         for (pool, points) in named {
             // Check twice: a listing made while ZFS renames a dataset can miss a snapshot.

@@ -1,4 +1,7 @@
 //! Finds out whether phones would reach a server, before and after a move or an update.
+//!
+//! This file runs the health checks. `arrival` judges their results without any I/O: a server must
+//! be as reachable after a move as it was before, or the move is rolled back.
 
 mod arrival;
 
@@ -16,7 +19,7 @@ use self::arrival::{Arrival, Reach};
 use super::host::EngineHost;
 use crate::runtime::locks::lock;
 
-/// The pause between two questions. The phones are woken only after the last.
+/// The pause between two health checks. The phones are woken only after the last.
 const ASK_INTERVAL: Duration = Duration::from_millis(200);
 /// How long a machine may be silent after a live move. It need not boot.
 const LIVE_LIMIT: Duration = Duration::from_secs(45);
@@ -32,7 +35,7 @@ struct Moved {
 }
 
 impl EngineHost {
-    /// `None` if the server is gone, or switched off.
+    /// The server that a task moves; `None` if it is gone, or switched off.
     fn moved_by(&self, task: TaskId) -> Option<Moved> {
         let compute = &self.host.views().compute;
         let task = compute.task(task)?;
@@ -50,7 +53,7 @@ impl EngineHost {
         })
     }
 
-    /// The step before a move stops its server.
+    /// Checks the server's service. This is the step before a move stops the server.
     pub(super) async fn check_service(&self, task: TaskId) -> Output {
         let Some(moved) = self.moved_by(task) else { return Output::TestBooted(false) };
         match self.reach_of(&moved).await {
@@ -60,7 +63,8 @@ impl EngineHost {
         }
     }
 
-    /// The last step of a move. If it fails, the move turns back.
+    /// Waits until the server is reachable. This is the last step of a move; if it fails, the move
+    /// is rolled back.
     pub(super) async fn await_arrival(&self, task: TaskId) -> Result<Output, Problem> {
         let began = self.host.clocks.now();
         let Some(mut moved) = self.moved_by(task) else { return Ok(Output::Done) };
@@ -80,7 +84,8 @@ impl EngineHost {
 
     async fn reach_of(&self, moved: &Moved) -> Reach {
         let reply = self.check_health(moved.server, Some(moved.check.clone())).await;
-        // An answer to SIP from outside has needed the gateway, unless the guest remembers it.
+        // An answer to SIP from outside proves that the gateway works, unless the guest has cached
+        // its address.
         let is_proven = reply == HealthCheckResult::Answered && matches!(moved.check, HealthProbe::Sip { .. }) && !moved.is_live;
         if !is_proven && self.check_health(moved.server, moved.gateway.clone()).await == HealthCheckResult::Silent {
             return Reach::NoGateway;
@@ -114,12 +119,13 @@ impl EngineHost {
         let views = self.host.views();
         let mut reached = lock(&self.reached_before_update);
         reached.retain(|id| views.compute.task(*id).is_some_and(|task| task.end.is_none()));
-        reached.extend((reply == HealthCheckResult::Answered).then_some(task));
+        if reply == HealthCheckResult::Answered { reached.insert(task); }
         reply.is_alive()
     }
 
-    /// A reply after an update, for its verdict. One from nearby is enough for a server that dropped
-    /// strangers before, or that has answered a phone since the command's end.
+    /// Interprets a health check after an update. An answer that only nearby sources get is enough
+    /// if the server dropped unknown sources before, or has answered a phone since the command
+    /// ended.
     pub(super) fn judge_reply_after_update(&self, task: TaskId, addresses: &[IpAddr], reply: HealthCheckResult) -> HealthCheckResult {
         if !reply.is_only_nearby() {
             return reply;

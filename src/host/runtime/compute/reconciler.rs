@@ -21,14 +21,17 @@ use super::host::EngineHost;
 use crate::runtime::locks::lock;
 use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
-/// The longest rest of the task.
+/// The longest time between two runs of the task.
 const LONGEST_REST: Duration = Duration::from_secs(2);
 /// How long a host that boots keeps its servers waiting for a site that does not answer.
 const SITE_TIMEOUT: Duration = Duration::from_secs(10);
 const SITE_PAUSE: Duration = Duration::from_millis(250);
 
 impl EngineHost {
-    /// Hands the reconciler the present state and time. Its effects wait for the task.
+    /// Calls the reconciler with the current state and time. Its effects are queued for the
+    /// background task.
+    ///
+    /// Lock order: the reconciler's mutex first, then the read models.
     pub(super) fn reconcile<T>(
         &self,
         call: impl FnOnce(&mut Reconciler, HostContext<'_>, &mut Vec<Effect>) -> T,
@@ -45,7 +48,8 @@ impl EngineHost {
         result
     }
 
-    /// The same for a result, which wakes the task and all that wait for the reconciler.
+    /// Like [`Self::reconcile`], for a result. It wakes the background task and all callers that
+    /// wait for the reconciler.
     pub(super) fn apply_result(&self, call: impl FnOnce(&mut Reconciler, HostContext<'_>, &mut Vec<Effect>)) {
         self.reconcile(call);
         self.results.send_replace(());
@@ -104,7 +108,7 @@ impl BackgroundTask for ReconcilerTask {
             (std::mem::take(effects), rest.min(LONGEST_REST))
         });
         self.running.retain(|_, action| !action.is_finished());
-        effects.into_iter().for_each(|effect| self.execute(effect));
+        for effect in effects { self.execute(effect); }
         let is_at_step =
             |task| self.running.keys().any(|name| matches!(name, ActionKey::Step(task_id, ..) if *task_id == task));
         self.engines.progress().retain(|task, _| is_at_step(*task));
@@ -141,7 +145,7 @@ impl ReconcilerTask {
                 });
                 self.running.insert(name, action);
             }
-            Effect::Abort(name) => self.running.remove(&name).iter().for_each(JoinHandle::abort),
+            Effect::Abort(name) => { if let Some(action) = self.running.remove(&name) { action.abort(); } }
             Effect::Observe => drop(tokio::spawn(async move {
                 let answer = engines.query(EngineRequest::Observe).await;
                 let running =

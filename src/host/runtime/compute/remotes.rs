@@ -1,4 +1,5 @@
-//! The way to everything outside the cluster's log, for the API and for the steps of jobs.
+//! Gives the API and the steps of tasks access to repositories and sites, which are outside the
+//! cluster.
 
 use api::ports::{DraftInvitation, Remotes, SiteInventory, SubmitError};
 use engine_protocol::{StoredServer, RepositoryAccess};
@@ -14,7 +15,8 @@ use super::host::EngineHost;
 use super::sites::wire::SiteRequest;
 
 impl EngineHost {
-    /// Submits what this host has learnt, and returns once its own views have the result.
+    /// Submits a report about a repository or site, and returns once this host's read models have
+    /// the result.
     pub(crate) async fn report_remote(&self, report: RemoteReport) -> Result<(), Problem> {
         self.submit_and_await(ComputeCommand::RemoteReport(report)).await
     }
@@ -39,7 +41,7 @@ impl EngineHost {
         }
     }
 
-    /// Carries out the current step of a job that needs a repository or a site.
+    /// Carries out the current step of a task that needs a repository or a site.
     pub(super) async fn run_remote_step(&self, task: TaskId) -> Result<Output, Problem> {
         let step = {
             let compute = &self.host.views().compute;

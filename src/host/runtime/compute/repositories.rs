@@ -1,4 +1,4 @@
-//! Carries out the steps of jobs in a restic repository, and checks its address.
+//! Carries out the steps of tasks in a restic repository, and checks its address.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -19,16 +19,17 @@ use super::host::EngineHost;
 /// How long the name of a repository's server may take to resolve.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// The server in the address of a repository, and whether the way there is encrypted. `None`: the
-/// repository is a folder.
+/// The server in the address of a repository, and whether the connection to it is encrypted.
+/// `None`: the repository is a folder.
 fn server_of(location: &str) -> Option<(&str, bool)> {
-    let (scheme, rest) = location.split_once(':').filter(|_| !location.starts_with('/'))?;
+    if location.starts_with('/') { return None; }
+    let (scheme, rest) = location.split_once(':')?;
     let is_encrypted = !rest.to_ascii_lowercase().starts_with("http://");
     let is_url = rest.split('/').next().is_some_and(|start| start.is_empty() || start.ends_with(':'));
-    let rest = rest
-        .split_once("//")
-        .filter(|_| is_url && (scheme != "sftp" || rest.starts_with("//")))
-        .map_or(rest, |(_, rest)| rest);
+    let rest = match rest.split_once("//") {
+        Some((_, after_slashes)) if is_url && (scheme != "sftp" || rest.starts_with("//")) => after_slashes,
+        _ => rest,
+    };
     let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
     let host = authority.rsplit('@').next().unwrap_or_default();
     let host = match host.strip_prefix('[') {
@@ -78,7 +79,7 @@ impl EngineHost {
         request: RepositoryRequest,
     ) -> Result<Output, Problem> {
         let engine_request = EngineRequest::Repository(self.access_to(&dataset).await?, request);
-        let report = |progress| _ = self.progress().insert(task, progress);
+        let report = |progress| { self.progress().insert(task, progress); };
         let answer = self.client_for(task).execute_with_progress(engine_request, report).await?;
         if let EngineResponse::Backups(stored) = &answer {
             self.report_tidying(dataset, stored, &RepositoryFindings::default()).await?;
@@ -88,8 +89,8 @@ impl EngineHost {
         Ok(if let EngineResponse::Bytes(bytes) = answer { Output::Uploaded(bytes) } else { Output::Done })
     }
 
-    /// Records the findings and the list. A failed removal fails the task only afterwards, and never
-    /// the one that opens a repository.
+    /// Records the findings of a tidying and the list of backups. A failed removal fails the task
+    /// only after that, and never fails the task that opens a repository.
     async fn report_tidying(
         &self,
         dataset: String,
@@ -110,15 +111,15 @@ impl EngineHost {
             self.report_remote(RemoteReport::Examined(found)).await?;
         }
         self.report_backups(dataset, stored).await?;
-        problem.filter(|_| is_open).map_or(Ok(()), Err)
+        match problem { Some(problem) if is_open => Err(problem), _ => Ok(()) }
     }
 
-    /// Tells the cluster how a repository differs from the log. No upload runs meanwhile.
+    /// Reports how a repository differs from the log. No upload runs meanwhile.
     async fn report_backups(&self, dataset: String, stored: &[StoredBackup]) -> Result<(), Problem> {
         let known: BTreeSet<_> = {
             let compute = &self.host.views().compute;
-            let own = compute.points().filter(|point| compute.repository_of(point) == Some(&dataset));
-            own.map(|point| point.id).collect()
+            let in_repository = compute.points().filter(|point| compute.repository_of(point) == Some(&dataset));
+            in_repository.map(|point| point.id).collect()
         };
         let found = {
             let manifests =

@@ -16,16 +16,16 @@ use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
 /// How often the engine service is asked while nothing changes.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
-/// The same while a hook has yet to succeed.
+/// How often the engine service is asked while a hook has yet to succeed.
 const POLL_INTERVAL_FOR_HOOKS: Duration = Duration::from_millis(500);
-/// How long a host that answers may be silent in the tunnel, as while it sets that up.
+/// How long a responsive host may be silent in the tunnel, for example while it sets the tunnel up.
 const TUNNEL_TIMEOUT: Duration = Duration::from_secs(15);
 
 pub(crate) struct RoutingTask {
     engines: Arc<EngineHost>,
     /// The routing for which the service last answered, and the monotonic time.
     answered: Option<(Routing, Duration)>,
-    /// The revision of the state that was last looked at.
+    /// The revision of the state that was last checked.
     revision: u64,
     silent_since: BTreeMap<HostId, Duration>,
 }
@@ -64,7 +64,7 @@ impl RoutingTask {
         let this = host.identity.host;
         let now = host.clocks.now();
         let peers = host.peers();
-        let own = host.address_of(this).map(|address| (this, address.ip()));
+        let this_peer = host.address_of(this).map(|address| (this, address.ip()));
         let views = host.views();
         views.compute.capabilities_of(this).ok()?;
         let fresh = self
@@ -75,7 +75,7 @@ impl RoutingTask {
         {
             return None;
         }
-        let peers = peers.into_iter().map(|(peer, address)| (peer, address.ip())).chain(own).collect();
+        let peers = peers.into_iter().map(|(peer, address)| (peer, address.ip())).chain(this_peer).collect();
         let wanted = routing(&views.compute, this, Hosting::new(&views, now.wall).host_name(this), peers);
         fresh.is_none_or(|(last, _)| *last != wanted).then_some(wanted)
     }

@@ -121,12 +121,12 @@ impl EngineHost {
             self.admit_migration(from, session).await?;
             return Ok((self.client.open_session(request).await?, None));
         }
-        // The request does not name its caller, so it counts for the server's partition.
+        // The request does not name its caller, so it counts for the server's customer.
         let permit = self.customer_permit(&request)?;
         Ok((self.client.open_session(request).await?, permit))
     }
 
-    /// Takes a place for a session, if it enters a customer's server or one of its backups.
+    /// Takes a permit for a session, if it enters a customer's server or one of its backups.
     fn customer_permit(&self, request: &SessionRequest) -> Result<Option<SessionPermit>, Problem> {
         let Some(server_id) = request.server() else { return Ok(None) };
         let customer = {

@@ -1,4 +1,4 @@
-//! Receives the SIP messages that this host's virtual servers report, and gives them to the
+//! Receives the SIP messages that this host's servers report, and gives them to the
 //! sensors.
 
 use std::net::IpAddr;
@@ -19,7 +19,7 @@ use crate::runtime::sensing::sensor::SensorState;
 /// The pause before a session that was refused or cut is opened again.
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Keeps a session for reports open with the engine service, once this host has a virtual server.
+/// Keeps a session for reports open with the engine service, once this host has a server.
 pub(crate) struct SipReportTask {
     engines: Arc<EngineHost>,
     sensors: Arc<SensorState>,

@@ -1,4 +1,8 @@
-//! The connections between a source and its site. docs/internals/transfers.md has the protocol.
+//! The connections between two paired clusters. The *source* owns the servers and opens every
+//! connection. Its *site* keeps their replicas, and can take them over.
+//!
+//! The site does not trust the source: its own log decides everything. docs/internals/transfers.md
+//! has the protocol.
 
 mod handler;
 mod invitation;

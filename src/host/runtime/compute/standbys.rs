@@ -1,4 +1,4 @@
-//! What a host asks of the standbys of its servers while it may have no majority.
+//! The requests that a host sends to the standbys of its servers while it may have no quorum.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use super::host::{EngineHost, PeerEngineRequest};
 const STANDBY_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl EngineHost {
-    /// The other hosts whose last ping is younger than this, and the rest.
+    /// Splits the other hosts into those whose last ping is more recent than `limit`, and the rest.
     pub(super) fn hosts_heard_within(&self, limit: Duration) -> (Vec<HostId>, Vec<HostId>) {
         let overview = self.host.overview();
         let others = overview.iter().flat_map(|overview| &overview.hosts).filter(|overview| overview.host != self.local_host_id());
@@ -24,7 +24,7 @@ impl EngineHost {
         [heard, rest].map(|all| all.into_iter().map(|overview| overview.host).collect()).into()
     }
 
-    /// The servers of an answer; none if the host does not give one in time.
+    /// Returns the servers that a standby lists in its answer; none if it does not answer in time.
     async fn ask_standby(&self, host: HostId, question: PeerEngineRequest) -> Vec<ServerId> {
         let answer = timeout(STANDBY_TIMEOUT, self.request_from_host(host, question)).await;
         answer.ok().and_then(Result::ok).unwrap_or_default()

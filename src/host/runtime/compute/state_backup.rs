@@ -26,7 +26,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(60);
 /// How long a repository may take to store a state.
 const STORE_TIMEOUT: Duration = Duration::from_secs(3_600);
 
-/// Runs on the host of each such dataset.
+/// Runs on the host of each dataset that keeps the cluster's state.
 pub(crate) struct StateBackupTask {
     pub(crate) engines: Arc<EngineHost>,
     pub(crate) vault: Vault,
@@ -37,7 +37,8 @@ impl StateBackupTask {
     /// This host's datasets that are due, and that no task uses.
     fn due_datasets(&self) -> Vec<String> {
         let host = &self.engines.host;
-        let (compute, now) = (&host.views().compute, host.clocks.now().wall);
+        let compute = &host.views().compute;
+        let now = host.clocks.now().wall;
         let is_ready = |name: &str| {
             compute.dataset(name).is_some_and(|dataset| dataset.place.host == host.identity.host)
                 && !compute.is_repository_busy(name)
@@ -50,7 +51,7 @@ impl StateBackupTask {
     async fn collect(&self) -> anyhow::Result<Vec<u8>> {
         let host = Arc::clone(&self.engines.host);
         let files = Arc::clone(&self.files);
-        // A host that is cut off would put an old state in front of a newer one.
+        // A host that is cut off would store an old state as the newest backup.
         host.confirm().await.context("the cluster has no leader now")?;
         let wanted = {
             let views = host.views();

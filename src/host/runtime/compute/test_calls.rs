@@ -16,7 +16,8 @@ use tokio::time::{sleep, timeout};
 use super::host::EngineHost;
 use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
-/// A call ends by itself sooner, and another host waits no longer for an answer.
+/// The timeout of a call. A call ends by itself sooner, and another host does not wait longer for
+/// the result.
 const CALL_TIMEOUT: Duration = Duration::from_secs(29);
 /// How often a call that is known to work is tried, before its failure counts. A PBX answers its
 /// check before it has loaded its dial plan.
@@ -25,7 +26,8 @@ const ATTEMPT_PAUSE: Duration = Duration::from_secs(5);
 const REPORT_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// How often the log is searched for calls that are due.
 const POLL_INTERVAL: Duration = Duration::from_secs(3);
-/// How many of those are made at once. After a failover the host has better things to do.
+/// The most due calls that are made at once. The number is small, since a host is busy after a
+/// failover.
 const MAX_AT_ONCE: usize = 4;
 
 impl EngineHost {
@@ -73,7 +75,8 @@ impl EngineHost {
         Ok(TestCallOrder { port, account: Some(account) })
     }
 
-    /// Makes the call of an update. The leader rolls that back if its command has broken the call.
+    /// Makes the test call of an update. The leader rolls the update back if its command has broken
+    /// the call.
     pub(super) async fn call_for_update(&self, task: TaskId, occasion: TestCallOccasion) {
         let update = {
             let compute = &self.host.views().compute;
@@ -111,7 +114,7 @@ impl EngineHost {
         }
     }
 
-    /// The report of a step must not overtake this one, so it is repeated until the log has it.
+    /// Repeats the report until the log has it, since the report of the step must not overtake it.
     async fn report_test_call(&self, report: Report) {
         while self.report(report.clone()).await.is_err() {
             sleep(REPORT_RETRY_DELAY).await;

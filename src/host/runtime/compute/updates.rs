@@ -23,7 +23,7 @@ use crate::runtime::locks::lock;
 
 /// How many bytes from the end of a command's output are kept.
 const KEPT_BYTES: usize = 4_096;
-/// The pause between two questions. No PBX starts again in less.
+/// The pause between two health checks. No PBX restarts in less time.
 const ASK_INTERVAL: Duration = Duration::from_millis(300);
 /// How long the engine service may search a container for what a failed command has changed.
 const SEARCH_LIMIT: Duration = Duration::from_secs(60);
@@ -51,8 +51,9 @@ async fn is_unchanged(mut watch: GuestSession) -> bool {
 }
 
 impl EngineHost {
-    /// The log cannot tell whether a command had begun when its host's process ended. So only the
-    /// process that has seen the last wait of an update end runs its command, and only once.
+    /// Permits the update's command to run. The log cannot show whether a command had begun when
+    /// its host's process ended. So only the process that has seen the update's last wait end runs
+    /// the command, and only once.
     pub(super) fn allow_command(&self, task: TaskId) {
         let views = self.host.views();
         let mut due = lock(&self.due_commands);
@@ -94,7 +95,7 @@ impl EngineHost {
         let mut output = Vec::new();
         let mut silent_at = None;
         let limit = Duration::from_secs(update.command.timeout_seconds.into());
-        // The service refuses this for a machine, whose files it cannot see.
+        // The engine service refuses this for a VM, whose files it cannot see.
         let watch = self.open_session_at(self.local_host_id(), SessionRequest::Changes(update.server)).await;
         let exit_code = tokio::select! {
             ended = timeout(limit, self.execute(update.server, words, &mut output)) => ended.ok().transpose()?,
@@ -115,7 +116,7 @@ impl EngineHost {
         Ok(if has_changed_nothing && is_known { Output::Unchanged(run) } else { Output::Ran(run) })
     }
 
-    /// Keeps the end of the output. The command is ended if this is dropped.
+    /// Runs the command and keeps the end of its output. Dropping the future ends the command.
     async fn execute(&self, server: ServerId, command: Vec<String>, output: &mut Vec<u8>) -> Result<u8, Problem> {
         let exec = Exec { command, env: VARIABLES.map(str::to_owned).into(), ..Exec::default() };
         let mut session = self.open_session_at(self.local_host_id(), SessionRequest::Exec(server, exec)).await?;
@@ -166,7 +167,8 @@ impl EngineHost {
             let waited = self.host.clocks.now().monotonic.saturating_sub(began);
             if let Some(verdict) = wait.see(reply, asked_at, &self.summary_of(&update), waited) {
                 verdict.map_err(failed)?;
-                // Its phones have vouched for it, and a new firewall in the guest would only drop the call.
+                // If the server drops unknown sources, its phones have shown that it works, and the
+                // guest's new firewall would only drop the test call.
                 if !drops_unknown_sources {
                     self.call_for_update(task, TestCallOccasion::Update).await;
                 }

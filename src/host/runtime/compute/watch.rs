@@ -18,9 +18,9 @@ use super::host::EngineHost;
 use crate::runtime::locks::lock;
 use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
-/// What the cluster's key is sealed for.
+/// The purpose under which the cluster's fence key is encrypted.
 const FENCE_KEY: &str = "fence key";
-/// How often the pings are looked at, and the agent is asked while it watches a server.
+/// How often the pings are checked, and how often the agent is asked while it watches a server.
 const BUSY_INTERVAL: Duration = Duration::from_millis(200);
 /// How often the agent is asked otherwise.
 const QUIET_INTERVAL: Duration = Duration::from_secs(2);
@@ -80,12 +80,13 @@ impl WatchTask {
         let Some(key) = self.key().await? else { return Ok(()) };
         let found = match self.engines.query(EngineRequest::Watch(Orders { key, ..orders.clone() })).await {
             Ok(EngineResponse::Findings(found)) => Ok(found),
-            // Another alert tells of an engine service that is down.
+            // Another alert reports an engine service that is down.
             Err(problem) if problem.code != ProblemCode::EnginesUnreachable => Err(problem.detail),
             Ok(_) | Err(_) => Ok(Default::default()),
         };
         let reports = {
-            let (compute, none) = (&self.engines.host.views().compute, Default::default());
+            let compute = &self.engines.host.views().compute;
+            let none = Default::default();
             self.watch.reports(compute, &orders, found.as_ref().unwrap_or(&none), since_boot())
         };
         lock(&self.engines.probe_verdicts).clone_from(self.watch.verdicts());
@@ -96,7 +97,8 @@ impl WatchTask {
         found.map(drop)
     }
 
-    /// `None`: the cluster has no key yet. The first host that proposes one gives it.
+    /// The cluster's fence key; `None` if it has none yet. The first key that a host proposes is
+    /// used.
     async fn key(&mut self) -> Result<Option<FenceKey>, String> {
         let (sealed, secrets) =
             (self.engines.host.views().compute.fence_key().cloned(), &self.engines.secrets);

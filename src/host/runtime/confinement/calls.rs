@@ -11,7 +11,7 @@ use seccompiler::{
     BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCondition, SeccompFilter, SeccompRule,
 };
 
-/// What a process does.
+/// The role of a process, which determines its system calls.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Calls {
     /// Reads packets from what it has open, and writes to this channel alone. It opens nothing.
@@ -45,7 +45,7 @@ const ORDINARY: &[c_long] = &[
     SYS_mmap, SYS_mprotect, SYS_prctl, SYS_prlimit64, SYS_getrusage, SYS_sysinfo, SYS_uname,
     SYS_getuid, SYS_geteuid, SYS_getgid, SYS_getegid, SYS_getppid, SYS_capget,
 ];
-/// Sockets and the waiting for them; which sockets can be made is a rule of its own.
+/// Using and polling sockets. A separate rule limits which sockets can be created.
 #[rustfmt::skip]
 const NETWORK: &[c_long] = &[
     SYS_socketpair, SYS_bind, SYS_connect, SYS_setsockopt, SYS_getpeername, SYS_shutdown,
@@ -69,10 +69,10 @@ const LAUNCHER: &[c_long] = &[
     SYS_landlock_create_ruleset, SYS_landlock_add_rule, SYS_landlock_restrict_self,
 ];
 
-/// Calls that newer architectures lack or number otherwise, for the lists above.
+/// Calls that newer architectures lack or number differently. They extend the lists above.
 #[cfg(target_arch = "x86_64")]
 #[rustfmt::skip]
-mod own {
+mod arch {
     use libc::*;
 
     pub(super) const BASIC: &[c_long] = &[SYS_poll, SYS_time];
@@ -87,7 +87,7 @@ mod own {
 }
 
 #[cfg(not(target_arch = "x86_64"))]
-mod own {
+mod arch {
     use libc::c_long;
 
     pub(super) const BASIC: &[c_long] = &[];
@@ -140,13 +140,13 @@ pub(super) fn restrict(calls: Calls) -> anyhow::Result<SandboxState> {
 
 fn allowed(calls: Calls) -> anyhow::Result<Allowed> {
     let mut allowed = Allowed::default();
-    allowed.always(&[BASIC, own::BASIC]);
+    allowed.always(&[BASIC, arch::BASIC]);
     // Threads, but no processes; and signals to itself, for an abort.
     allowed.when(SYS_clone, [Argument(0, MaskedEq(CLONE_THREAD as u64), CLONE_THREAD.into())])?;
     allowed.when(SYS_tgkill, [Argument(0, Eq, std::process::id().into())])?;
     if !matches!(calls, Calls::Reader { .. }) {
-        allowed.always(&[ORDINARY, own::ORDINARY]);
-        // These two type into a terminal.
+        allowed.always(&[ORDINARY, arch::ORDINARY]);
+        // These two ioctls could inject input into a terminal.
         allowed.when(SYS_ioctl, [Argument(1, Ne, TIOCSTI as i64), Argument(1, Ne, TIOCLINUX as i64)])?;
     }
     match calls {
@@ -160,9 +160,9 @@ fn allowed(calls: Calls) -> anyhow::Result<Allowed> {
             allowed.when(SYS_socket, [Argument(0, Eq, AF_UNIX.into()), is_datagram])?;
         }
         Calls::Host => {
-            allowed.always(&[NETWORK, HOST, own::HOST]);
+            allowed.always(&[NETWORK, HOST, arch::HOST]);
             allowed.with(SYS_socket, 0, &[AF_INET, AF_INET6, AF_UNIX])?;
-            // The second one tells how long the connection of a transfer was busy.
+            // `NETLINK_SOCK_DIAG` reports how long the connection of a transfer was busy.
             for protocol in [NETLINK_ROUTE, NETLINK_SOCK_DIAG] {
                 let netlink = [Argument(0, Eq, AF_NETLINK.into()), Argument(2, Eq, protocol.into())];
                 allowed.when(SYS_socket, netlink)?;

@@ -30,7 +30,7 @@ const FACTS: [&str; 9] = [
 pub(crate) enum Files {
     /// Nothing.
     None,
-    /// Run the system's programs, and read what the kernel says.
+    /// Run the system's programs, and read the kernel's information files.
     Programs,
     /// Read what its user may, write only at and below these paths, and run nothing.
     WriteOnlyIn(Vec<PathBuf>),
@@ -83,16 +83,16 @@ mod tests {
     #[test]
     fn each_set_of_rules_allows_its_files_and_no_others() {
         let root = std::env::temp_dir().join(format!("palisade-files-{}", std::process::id()));
-        let own = root.join("own");
+        let writable = root.join("own");
         let other = root.join("other");
-        fs::create_dir_all(&own).unwrap();
+        fs::create_dir_all(&writable).unwrap();
         fs::write(&other, "a key").unwrap();
         let check = |files: Files, expected: [bool; 4]| {
             let tried = || {
                 let guard = restrict(&files).unwrap();
                 let read = fs::read(&other);
                 let runs = Command::new("/bin/true").status();
-                let [inside, outside] = [own.join("new"), other.clone()].map(|path| fs::write(path, "a"));
+                let [inside, outside] = [writable.join("new"), other.clone()].map(|path| fs::write(path, "a"));
                 (guard, [read.is_ok(), inside.is_ok(), outside.is_ok(), runs.is_ok()])
             };
             let (guard, works) = std::thread::scope(|threads| threads.spawn(tried).join().unwrap());
@@ -100,7 +100,7 @@ mod tests {
         };
         check(Files::None, [false; 4]);
         check(Files::Programs, [false, false, false, true]);
-        check(Files::WriteOnlyIn(vec![own.clone()]), [true, true, false, false]);
+        check(Files::WriteOnlyIn(vec![writable.clone()]), [true, true, false, false]);
         fs::remove_dir_all(root).unwrap();
     }
 }

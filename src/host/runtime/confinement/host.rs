@@ -1,4 +1,4 @@
-//! What the main process of a host keeps. It has the log, the keys and the API, and neither reads
+//! The privileges of a host's main process. It has the log, the keys and the API, and neither reads
 //! packets nor changes the firewall.
 
 use std::fs;
@@ -12,12 +12,13 @@ use super::{Calls, Files, Rights};
 
 /// Ports below this one need a capability.
 const FIRST_FREE_PORT: u16 = 1_024;
-/// Entries of the data directory that are looked at; it has about twenty.
+/// The maximum number of entries of the data directory that are examined. It has about twenty.
 const MAX_ENTRIES: usize = 256;
 
 /// The rights of a host with this configuration and this log file.
 pub(crate) fn rights(config: &Config, log_file: Option<&Path>) -> Rights {
-    // A rule needs its folder. If that cannot be made, opening the log says why.
+    // A Landlock rule needs its folder to exist. If it cannot be created, opening the log reports
+    // the error.
     drop(fs::create_dir_all(&config.data));
     let written = written(config, log_file);
     let mut capabilities = CapabilitySet::empty();
@@ -43,7 +44,7 @@ fn written(config: &Config, log_file: Option<&Path>) -> Vec<PathBuf> {
         .extend([&cluster.ca, &cluster.certificate, &cluster.key, &cluster.ca_key].map(|file| folder(file)));
     if let Some(file) = log_file {
         places.push(file.to_owned());
-        places.extend(file.is_file().then(|| folder(file)));
+        if file.is_file() { places.push(folder(file)); }
     }
     places
 }
@@ -73,8 +74,8 @@ fn read(config: &Config) -> Vec<PathBuf> {
 /// Whether a file, or a folder on the way to it, belongs neither to this user nor to root. Root
 /// then needs its capabilities for files.
 fn has_other_owner(path: &Path) -> bool {
-    let own = rustix::process::geteuid().as_raw();
-    let is_other = |path: &Path| path.metadata().is_ok_and(|found| ![0, own].contains(&found.uid()));
+    let user_id = rustix::process::geteuid().as_raw();
+    let is_other = |path: &Path| path.metadata().is_ok_and(|found| ![0, user_id].contains(&found.uid()));
     let ways = [std::path::absolute(path), path.canonicalize()];
     ways.iter().flatten().any(|way| way.ancestors().any(is_other))
 }

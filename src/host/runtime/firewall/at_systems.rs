@@ -23,8 +23,8 @@ pub(super) struct BlocksAtSystems {
 }
 
 impl BlocksAtSystems {
-    /// Blocks a source at a system until the log has decided, and returns what that changes in the
-    /// kernel. Without room for all its phones, nothing is blocked.
+    /// Blocks a source at a system until the log has decided, and returns the changes for the
+    /// kernel. If the limit leaves no space to spare all its phones, nothing is blocked.
     pub(super) fn block(&mut self, at: AtSystem, sparing: Sparing, now: Timestamp) -> Vec<Change> {
         self.provisional.retain(|_, held| now < held.until);
         let spared: usize = self.provisional.values().map(|held| held.phones.len()).sum();

@@ -9,7 +9,8 @@ use log_format::time::Timestamp;
 use projections::plan::firewall::AtSystem;
 use sensors::{BlockChange, Reach};
 
-/// What has no end in the kernel is checked for so long. Each convergence tells of it again.
+/// How long the sensors check a block that has no end in the kernel. Each convergence sends it
+/// again.
 const UNTIL_RESENT: Duration = Duration::from_secs(600);
 /// The only length of a blocked IPv6 network that sensors check.
 const CHECKED_PREFIX_LENGTH: u8 = 64;
@@ -54,7 +55,7 @@ pub(super) fn of_changes(changes: &[Change]) -> Vec<BlockChange> {
     block_changes
 }
 
-/// All that the kernel holds after a convergence. If the sensors have no room for all, denied
+/// All blocks in the kernel after a convergence. If they exceed the sensors' capacity, denied
 /// addresses are left out first.
 pub(super) fn of_all(desired: &Desired, now: Timestamp) -> Vec<BlockChange> {
     let timed = |source, reach, until: &Timestamp| BlockChange::Began(source, reach, until.since(now));

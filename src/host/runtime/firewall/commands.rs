@@ -15,8 +15,8 @@ use projections::feeds::Dropped;
 use projections::plan::firewall::{AtSystem, FirewallChange, FirewallPlan, Sparing};
 use sensors::Networks;
 
-/// Commands in the queue at most. When it is full, single blocks are dropped, and the thread asks
-/// for the whole plan instead.
+/// The capacity of the queue. When it is full, single blocks are dropped, and the thread asks for
+/// the whole plan instead.
 const MAX_COMMANDS: usize = 16_384;
 
 pub(crate) enum FirewallCommand {
@@ -33,7 +33,7 @@ pub(crate) enum FirewallCommand {
         pair: Pair,
         lasts: Duration,
     },
-    /// Boxed for the same reason.
+    /// Boxed to keep the queue small.
     ProvisionalAtSystem(Box<ProvisionalAtSystem>),
     Lift {
         source: IpAddr,
@@ -55,7 +55,7 @@ pub(crate) enum FirewallCommand {
         plan: Box<FirewallPlan>,
         upto: LogIndex,
     },
-    /// Ration new sources at a flooded telephone system.
+    /// Rate-limit new sources at a flooded telephone system.
     RateLimit {
         system: IpAddr,
         lasts: Duration,
@@ -93,13 +93,14 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 /// Why a test cannot drop anything.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum ProbeRefusal {
-    /// By this host's configuration.
+    /// This host's configuration switches the firewall off.
     #[error("the firewall is switched off in this host's configuration (firewall.enabled)")]
     SwitchedOff,
-    /// By `palisade panic-open`; the text says who did it.
+    /// `palisade panic-open` has opened the firewall; the text says who did it.
     #[error("{0}")]
     PanicOpen(String),
-    /// By the cluster's setting, an administrator's order, or for lack of rights.
+    /// The host only watches, because of the cluster's setting, an administrator's command, or
+    /// missing privileges.
     #[error("this host only watches: {0}")]
     Watching(String),
     /// The firewall cannot be opened or changed.
@@ -159,7 +160,7 @@ impl FirewallHandle {
         self.offer(FirewallCommand::Provisional { warning, triggered_at });
     }
 
-    /// Blocks a virtual server at the one that it attacks, until the log has decided.
+    /// Blocks a server at the server that it attacks, until the log has decided.
     pub(crate) fn provisional_pair(&self, pair: Pair, lasts: Duration) {
         self.offer(FirewallCommand::ProvisionalPair { pair, lasts });
     }
@@ -197,7 +198,7 @@ impl FirewallHandle {
         let _ = self.sender.send(FirewallCommand::Countries { networks: Box::new(networks) }); // The process is stopping.
     }
 
-    /// Replaces the networks of the countries that partitions name. Waits while the queue is full.
+    /// Replaces the networks of the countries in customers' rules. Waits while the queue is full.
     pub(crate) fn customer_countries(&self, networks: actuators::firewall::CountryNetworks) {
         let _ = self.sender.send(FirewallCommand::CustomerCountries(networks)); // The process is stopping.
     }
@@ -207,7 +208,7 @@ impl FirewallHandle {
         self.offer(FirewallCommand::Plan { plan: Box::new(plan), upto });
     }
 
-    /// Rations new sources at a flooded telephone system. Another call extends the ration.
+    /// Rate-limits new sources at a flooded telephone system. Another call extends the limit.
     pub(crate) fn rate_limit(&self, system: IpAddr, lasts: Duration) {
         self.offer(FirewallCommand::RateLimit { system, lasts });
     }
@@ -239,7 +240,7 @@ impl FirewallHandle {
         answer.recv_timeout(TIMEOUT).unwrap_or(Err(ProbeRefusal::Silent))
     }
 
-    /// Has the table checked. If the queue is full, the whole plan is compared instead.
+    /// Requests a check of the table. If the queue is full, the whole plan is compared instead.
     pub(super) fn noticed(&self) {
         self.offer(FirewallCommand::Noticed);
     }

@@ -16,7 +16,7 @@ use crate::runtime::workers::role::WorkerRole;
 use crate::runtime::workers::worker::{Link, Starting};
 use crate::runtime::workers::{Worker, Workers};
 
-/// Sources in the queue at most; the connections of further ones time out.
+/// The maximum number of queued sources. The connections of further ones are left to time out.
 const MAX_WAITING: usize = 4_096;
 /// Sources blocked within this time are handled together.
 const BATCH_WINDOW: Duration = Duration::from_millis(100);
@@ -25,7 +25,7 @@ const PAUSE_FACTOR: u32 = 20;
 /// How long the process waits for further blocks.
 const IDLE: Duration = Duration::from_secs(30);
 
-/// A source, and the ports to which its connections end; none: all.
+/// A source, and the ports to which its connections are ended. An empty list means all ports.
 pub(crate) type Blocked = (IpAddr, Arc<[PortRange]>);
 
 /// Starts the thread that feeds the process; it ends with the last sender.
@@ -68,7 +68,7 @@ fn end(worker: &mut Worker, sources: &BTreeSet<IpAddr>, ports: &[PortRange]) -> 
     worker.reports.receive::<Result<usize, String>>()?.map_err(|why| anyhow!(why))
 }
 
-/// The process's side.
+/// The main loop of the worker process.
 pub(crate) fn serve() -> anyhow::Result<()> {
     let Link { mut commands, mut reports } = Starting::begin::<()>(&WorkerRole::Flows)?.0.confine()?;
     while let Ok((sources, ports)) = commands.receive::<(BTreeSet<IpAddr>, Vec<PortRange>)>() {

@@ -17,7 +17,7 @@ use log_format::time::Timestamp;
 use sensors::{BlockChange, Engine};
 use serde::{Deserialize, Serialize};
 
-/// Updates in the queue of one sensor.
+/// The capacity of one sensor's queue.
 const MAX_UPDATES: usize = 1_024;
 
 /// A source and its new state.
@@ -43,7 +43,7 @@ pub(crate) enum BlockUpdate {
     All(Arc<BTreeMap<IpAddr, Timestamp>>),
     /// These blocks of any kind have changed, whose effect the sensors check.
     Checked(Arc<[BlockChange]>),
-    /// The sensors check exactly these.
+    /// The complete list of blocks whose effect the sensors check.
     AllChecked(Arc<[BlockChange]>),
     /// The kernel drops nothing, or its state is unknown.
     Nothing,
@@ -142,7 +142,7 @@ impl BlockUpdate {
             Self::All(blocked) => {
                 engine.set_enforcing(true);
                 engine.retain_blocked(|source| blocked.contains_key(&source));
-                blocked.iter().for_each(|(source, until)| engine.mark_blocked(*source, now, *until));
+                for (source, until) in blocked.iter() { engine.mark_blocked(*source, now, *until); }
             }
             Self::Checked(changes) => engine.follow_blocks(changes, now),
             Self::AllChecked(all) => engine.replace_blocks(all, now),
@@ -166,7 +166,7 @@ mod tests {
     }
 
     fn apply(subscriber: &mut Subscriber, engine: &mut Engine, now: Timestamp) {
-        std::iter::from_fn(|| subscriber.next(Duration::ZERO)).for_each(|update| update.apply(engine, now));
+        while let Some(update) = subscriber.next(Duration::ZERO) { update.apply(engine, now); }
     }
 
     /// How many of ten sources the engine skips.

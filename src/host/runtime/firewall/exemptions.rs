@@ -58,7 +58,8 @@ impl Exemptions {
         Self { shared: Arc::new(Mutex::new(shared)), clocks }
     }
 
-    /// Has the names resolved now. Returns the task for that, if there are names and no task yet.
+    /// Makes the names due for resolution. Returns the task for that, if there are names and no
+    /// task yet.
     pub(crate) fn resolve(&self, data: &Path) -> Option<ResolveNames> {
         let mut shared = self.lock();
         let is_new = shared.due.is_none() && !shared.names.is_empty();
@@ -68,7 +69,7 @@ impl Exemptions {
         is_new.then(|| ResolveNames { exemptions, data, failing: BTreeSet::new(), problem: None })
     }
 
-    /// Takes another configuration, reads gateways and resolvers again, and goes on as
+    /// Applies another configuration, reads gateways and resolvers again, and continues like
     /// [`Self::resolve`].
     pub(crate) fn reload(&self, config: &FirewallConfig, data: &Path) -> Option<ResolveNames> {
         let permanent = exemptions::exempt_networks(&config.never_block);
@@ -121,14 +122,14 @@ impl BackgroundTask for ResolveNames {
         if let Some(names) = names {
             self.problem = self.round(&names).await;
         }
-        // A reload wakes the tasks as the log does.
+        // A reload wakes the background tasks, just as a new log entry does.
         let next = Next::OnLogOrAfter(due - now);
         self.problem.clone().map_or(BackgroundTaskOutcome::ok(next), |problem| BackgroundTaskOutcome::failed(next, problem))
     }
 }
 
 impl ResolveNames {
-    /// Returns what went wrong.
+    /// Resolves all names once, and returns what went wrong.
     async fn round(&mut self, names: &BTreeSet<String>) -> Option<String> {
         let answers = join_all(names.iter().map(|name| resolve(name))).await;
         let now = self.exemptions.clocks.now().wall;

@@ -47,7 +47,8 @@ pub(crate) fn kernel_changes(change: &FirewallChange, now: Timestamp) -> Vec<Cha
         change.spared.as_ref().is_some_and(|spared| spared.range(addresses).next().is_some())
     };
     changes.extend(change.denied.iter().filter_map(|(&network, membership)| match membership {
-        // It comes with the whole plan, which has the spared sources: they are never dropped.
+        // Such a denial comes with the whole plan, which lists the spared sources. Those are never
+        // dropped.
         Membership::Listed if holds_spared(network) => None,
         Membership::Listed => Some(Change::Deny(network)),
         Membership::Absent => Some(Change::Undeny(network)),
@@ -89,8 +90,8 @@ fn without(ranges: Vec<PortRange>, port: u16) -> Vec<PortRange> {
     parts.filter(|range| range.first <= range.last).collect()
 }
 
-/// The changes without those that the kernel refused: allowed addresses, and addresses for which
-/// there was no room, are not dropped.
+/// The changes without those that the kernel refused. Allowed addresses, and addresses that did not
+/// fit into a set, are not dropped.
 pub(crate) fn without_refused(changes: &[Change], refused: &[Refused]) -> Vec<Change> {
     let refused: BTreeSet<IpAddr> = refused.iter().map(|refused| refused.address).collect();
     let is_taken = |change: &Change| match change {

@@ -50,12 +50,12 @@ impl LocalSwitch {
         self.switch.as_ref().is_none_or(|switch| switch.mode == EnforcementMode::Block)
     }
 
-    /// When the last order was given.
+    /// When the switch was last set.
     pub(crate) fn ordered_at(&self) -> Option<Timestamp> {
         self.switch.as_ref()?.at
     }
 
-    /// The last order and those before it.
+    /// The switch's current setting and its history.
     pub(crate) fn switch(&self) -> Option<&Switch> {
         self.switch.as_ref()
     }

@@ -1,4 +1,4 @@
-//! The blocks of virtual servers at other servers: those of the log, and the provisional ones of
+//! The blocks of servers at other servers: those of the log, and the provisional ones of
 //! this host's sensors.
 
 use std::collections::BTreeMap;
@@ -20,8 +20,8 @@ pub(super) struct PairBlocks {
 }
 
 impl PairBlocks {
-    /// Blocks a pair until the log has decided. Returns `None` if it is blocked already, or if
-    /// there is no room.
+    /// Blocks a pair until the log has decided. Returns `None` if it is blocked already, or if the
+    /// limit of blocks is reached.
     pub(super) fn block(&mut self, pair: Pair, lasts: Duration, now: Timestamp) -> Option<Change> {
         self.provisional.retain(|_, until| now < *until);
         let is_known =

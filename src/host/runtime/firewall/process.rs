@@ -1,6 +1,6 @@
 //! The firewall's process, which alone may change nftables and XDP, and the host's handle for it.
-//! It takes typed orders about one table, and answers each before it reads the next. On a
-//! second socket it writes a byte whenever the table may have changed.
+//! The process takes typed requests about one table, and answers each before it reads the next. On
+//! a second socket it writes a byte whenever the table may have changed.
 
 use std::borrow::Cow;
 use std::io::{Read, Write};
@@ -28,7 +28,7 @@ use crate::runtime::workers::role::WorkerRole;
 use crate::runtime::workers::worker::{Link, Starting};
 use crate::runtime::workers::{Worker, Workers};
 
-/// How long an order may take: `nft` gets a minute, and up to four tries.
+/// How long a request may take: `nft` gets a minute, and up to four tries.
 const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// A method of [`Firewall`] with its arguments.
@@ -159,7 +159,8 @@ impl FirewallProcess {
     }
 
     fn ask<T: DeserializeOwned>(&mut self, request: &FirewallRequest<'_>) -> anyhow::Result<T> {
-        // If the process has ended, the answer says so more plainly.
+        // The error of sending is secondary: if the process has ended, reading the answer gives a
+        // clearer one.
         let sent = self.worker.commands.send(request);
         let answer = self.worker.reports.receive().and_then(|answer: Answer<T>| sent.map(|()| answer));
         let Answer { outcome, mode } = answer.context("ask the firewall's process")?;
@@ -170,15 +171,15 @@ impl FirewallProcess {
     }
 }
 
-/// The process's side.
+/// The state inside the firewall's process.
 struct FirewallService {
     firewall: Firewall,
     host: Sender,
-    /// As the host knows it.
+    /// The mode that was last reported to the host.
     mode: Enforcement,
 }
 
-/// Carries out orders about this table until the host ends.
+/// Carries out requests about this table until the host ends.
 pub(crate) fn serve(table: &str) -> anyhow::Result<()> {
     let (mut starting, layout) = Starting::begin::<Layout>(&WorkerRole::Firewall(table.to_owned()))?;
     let check = |layout: &Layout| {
@@ -254,8 +255,8 @@ impl Watch {
         let _ = (&self.notice_socket).write_all(&[0]); // The host has ended.
     }
 
-    /// Loads a piece of a long list without notices. The last piece returns `last`; then the host
-    /// checks the table, since a notice may have been missed.
+    /// Loads one chunk of a long list with notices switched off. The last chunk returns `last`;
+    /// then the host checks the table, since a notice may have been missed.
     fn load<T: PartialEq>(
         &self,
         piece: impl FnOnce() -> Result<T, FirewallError>,

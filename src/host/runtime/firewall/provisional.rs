@@ -18,8 +18,8 @@ use projections::plan::firewall::{AddressPlan, FirewallPlan};
 pub(super) const RENEWED_FOR: Duration = Duration::from_secs(60);
 /// Longest provisional block: the first block of the default policy lasts an hour, too.
 pub(crate) const LONGEST_VERDICT: Duration = Duration::from_secs(3_600);
-/// Provisional blocks at once, as many as the kernel's set holds. A flood of spoofed sources must
-/// not fill the kernel before the log can decide.
+/// The maximum number of provisional blocks, which is the size of the kernel's set. A flood of
+/// spoofed sources must not fill the kernel before the log can decide.
 const MAX_BLOCKS: usize = PROVISIONAL_SIZE as usize;
 
 struct Provisional {
@@ -38,8 +38,8 @@ pub(crate) struct ProvisionalBlocks {
 }
 
 impl ProvisionalBlocks {
-    /// Blocks a source. Returns `None` if it is blocked at least as much already, or if there is no
-    /// room.
+    /// Blocks a source. Returns `None` if it is blocked at least as much already, or if the limit
+    /// of blocks is reached.
     pub(crate) fn block(&mut self, warning: &Warning, now: Timestamp) -> Option<Change> {
         let Warning { source: (address, port), sanction, lasts } = *warning;
         let until = now.after(lasts.min(LONGEST_VERDICT));
@@ -117,7 +117,7 @@ impl ProvisionalBlocks {
         self.addresses.remove(&address).is_some()
     }
 
-    /// Ends the provisional blocks of its ports. Returns whether there were any.
+    /// Ends the provisional blocks of an address's ports. Returns whether there were any.
     pub(crate) fn lift_ports(&mut self, address: IpAddr) -> bool {
         let before = self.ports.len();
         self.ports.retain(|(held, _), _| *held != address);
@@ -196,7 +196,7 @@ mod tests {
             (Some(over), None, Sanction::SoftBlock, soft),
         ] {
             let mut blocks = ProvisionalBlocks::default();
-            decided.into_iter().for_each(|plan| blocks.decide(ADDRESS, plan));
+            if let Some(plan) = decided { blocks.decide(ADDRESS, plan); }
             if let Some(sanction) = before {
                 blocks.block(&warning(sanction, None, 600), NOW);
             }

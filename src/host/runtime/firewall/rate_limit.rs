@@ -1,4 +1,4 @@
-//! Rations of new sources at flooded telephone systems.
+//! Rate limits for new sources at flooded telephone systems.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -9,15 +9,16 @@ use log_format::time::Timestamp;
 
 use super::provisional::LONGEST_VERDICT;
 
-/// Rationed systems at once, as many as the kernel's set holds.
+/// The most telephone systems that can be rate-limited at once, which is the size of the kernel's
+/// set.
 const MAX_FLOODED: usize = 1_024;
 
-/// The flooded systems, each with the end of its ration.
+/// The flooded systems, each with the end of its rate limit.
 #[derive(Default)]
 pub(crate) struct RateLimits(BTreeMap<IpAddr, Timestamp>);
 
 impl RateLimits {
-    /// Starts or extends a ration. Returns `None` if there is no room.
+    /// Starts or extends a rate limit. Returns `None` if [`MAX_FLOODED`] systems have one already.
     pub(crate) fn start(&mut self, address: IpAddr, lasts: Duration, now: Timestamp) -> Option<Change> {
         self.0.retain(|_, until| now < *until);
         let has_room = self.0.len() < MAX_FLOODED || self.0.contains_key(&address);
@@ -28,7 +29,7 @@ impl RateLimits {
         })
     }
 
-    /// The current rations.
+    /// The rate limits that have not expired.
     pub(crate) fn current(&mut self, now: Timestamp) -> BTreeMap<IpAddr, Timestamp> {
         self.0.retain(|_, until| now < *until);
         self.0.clone()

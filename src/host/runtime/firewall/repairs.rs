@@ -11,7 +11,7 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(5);
 /// After this time without a repair the pause is the shortest again.
 const CALM: Duration = Duration::from_secs(30);
 
-/// All times are by the monotonic clock.
+/// The schedule of checks and repairs. All times are by the monotonic clock.
 #[derive(Default)]
 pub(super) struct Repairs {
     is_noticed: bool,
@@ -21,7 +21,7 @@ pub(super) struct Repairs {
 }
 
 impl Repairs {
-    /// The table may have changed.
+    /// Records that the table may have changed.
     pub(super) const fn notice(&mut self) {
         self.is_noticed = true;
     }
@@ -41,7 +41,8 @@ impl Repairs {
         is_due
     }
 
-    /// The check found damage, and a repair begins. Returns whether it is the first of a series.
+    /// Records that a check found damage and a repair begins. Returns whether it is the first of a
+    /// series.
     pub(super) fn repair(&mut self, now: Duration) -> bool {
         let recent = self.last.filter(|(at, _)| now < *at + CALM);
         let pause = recent.map_or(SHORTEST_PAUSE, |(_, pause)| LONGEST_PAUSE.min(pause * 2));

@@ -51,7 +51,7 @@ impl FirewallStatus {
     }
 
     /// Waits until the kernel holds the plan up to an entry. Returns false if the firewall fails or
-    /// takes longer than `patience`. A firewall that is switched off returns at once.
+    /// takes longer than `timeout`. A firewall that is switched off returns at once.
     pub(crate) fn wait_for(&self, decided: LogIndex, timeout: Duration) -> bool {
         let report = self.report.lock().unwrap_or_else(PoisonError::into_inner);
         let is_open =
@@ -62,7 +62,7 @@ impl FirewallStatus {
     }
 }
 
-/// Why a host drops nothing, according to the log; `None`: it does.
+/// Why a host only watches, according to the log; `None` if it blocks.
 pub(crate) fn why_watching(settings: &KernelSettings, host: HostId) -> Option<String> {
     if let Some(Exclusion { since: _, by, note }) = &settings.exclusion {
         let by = match by {
@@ -77,7 +77,7 @@ pub(crate) fn why_watching(settings: &KernelSettings, host: HostId) -> Option<St
     (settings.mode == EnforcementMode::Watch).then(setting)
 }
 
-/// A person's reason, to be put behind a statement; nothing if there is none.
+/// A user's note in brackets, to be appended to a sentence; empty if there is no note.
 pub(crate) fn in_brackets(note: &Text) -> String {
     if note.is_empty() { String::new() } else { format!(" ({})", note.visible()) }
 }
@@ -93,7 +93,7 @@ pub(crate) fn state_of(
         (_, Some(reason)) => (FirewallMode::WatchOnly, reason.to_owned()),
         (Enforcement::Enforcing { devices }, None) => {
             let mode = mode.to_string();
-            let places = mode.strip_prefix("enforcing ").filter(|_| !devices.is_empty());
+            let places = if devices.is_empty() { None } else { mode.strip_prefix("enforcing ") };
             let details = places.into_iter().chain(Some(fast_path).filter(|detail| !detail.is_empty()));
             (FirewallMode::Enforcing, details.collect::<Vec<_>>().join("; "))
         }

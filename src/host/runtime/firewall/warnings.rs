@@ -17,13 +17,13 @@ use tokio::time::{Instant, sleep_until};
 
 use super::commands::FirewallHandle;
 
-/// Warnings in the queue at most. Sources of further ones are blocked when the log decides.
+/// The maximum number of queued warnings. Sources of further ones are blocked when the log decides.
 const MAX_WAITING: usize = 1_024;
-/// When a warning is sent, after the verdict. With a fifth of the datagrams lost, one of 600
-/// warnings does not arrive.
+/// The delays after the verdict at which a warning is sent. Even if a fifth of the datagrams are
+/// lost, only one of 600 warnings does not arrive.
 const SENT_AFTER: [Duration; 4] =
     [Duration::ZERO, Duration::from_millis(4), Duration::from_millis(12), Duration::from_millis(30)];
-/// Warnings in one datagram: thirty bytes each at most.
+/// The maximum number of warnings in one datagram. Each takes at most 30 bytes.
 const MAX_PER_DATAGRAM: usize = 32;
 /// Longest block by a warning. The log decides earlier; without a quorum a host relies on its own
 /// sensors.
@@ -131,7 +131,7 @@ mod tests {
             assert_eq!(waiting.due(start + after), []);
         }
         assert_eq!(waiting.next(), None);
-        (0..2 * MAX_WAITING).for_each(|_| waiting.add(warning, start));
+        for _ in 0..2 * MAX_WAITING { waiting.add(warning, start); }
         assert_eq!(waiting.due(start).len(), MAX_WAITING);
     }
 }

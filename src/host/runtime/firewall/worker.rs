@@ -43,9 +43,9 @@ use crate::runtime::workers::Workers;
 
 /// How often the kernel is compared with the plan.
 const CONVERGE_INTERVAL: Duration = Duration::from_secs(30);
-/// The same after a failure.
+/// How soon the kernel is compared again after a failure.
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
-/// Commands brought to the kernel in one transaction.
+/// The maximum number of commands in one transaction of the kernel.
 const BATCH: usize = 4_096;
 
 /// Whether the kernel accepted changes.
@@ -57,7 +57,7 @@ enum Taken {
 
 struct FirewallWorker {
     commands: CommandReceiver,
-    /// For the notices of the firewall's process.
+    /// This thread's own queue, to which the notices of the firewall's process go.
     own_handle: FirewallHandle,
     repairs: Repairs,
     host: Arc<HostHandle>,
@@ -68,7 +68,7 @@ struct FirewallWorker {
     layout: Layout,
     /// What the configuration says about the fast path.
     fast_path: UseFastPath,
-    /// Until when that is off all the same, by the monotonic clock.
+    /// Until when the fast path is paused, by the monotonic clock.
     fast_path_paused_until: Duration,
     /// `None` if it is switched off or could not be opened.
     firewall: Option<FirewallProcess>,
@@ -82,12 +82,12 @@ struct FirewallWorker {
     never_block: BTreeSet<IpNet>,
     /// Addresses that feeds block; `None` before they are read.
     feeds: Option<Arc<Dropped>>,
-    /// Whether some of them are missing in the kernel.
+    /// Whether some addresses of the feeds are still missing in the kernel.
     is_loading: bool,
     failure: Option<String>,
     /// Why the log lets this host only watch; `None`: it blocks.
     watching: Option<String>,
-    /// This host's ports of SIP over connections.
+    /// This host's ports for SIP over TCP, TLS and WebSocket.
     connection_ports: Vec<PortRange>,
     provisional: ProvisionalBlocks,
     pairs: PairBlocks,
@@ -95,11 +95,11 @@ struct FirewallWorker {
     rate_limits: RateLimits,
     /// Networks that country blocks drop.
     countries: Box<Networks>,
-    /// Networks of the countries that partitions name.
+    /// Networks of the countries in the customers' rules.
     customer_countries: actuators::firewall::CountryNetworks,
-    /// Whether the rules of partitions, or a denial that spares sources, wait for the next plan.
+    /// Whether the customers' rules, or a denial that spares sources, wait for the next plan.
     awaits_plan: bool,
-    /// Since when they are being loaded into the kernel; `None`: all are there.
+    /// Since when the countries are being loaded into the kernel; `None` once all are loaded.
     loads_countries_since: Option<Duration>,
     /// Addresses that the log has released: sensors must treat them as new sources.
     released: Vec<IpAddr>,
@@ -115,7 +115,7 @@ struct FirewallWorker {
 pub(crate) struct Setup {
     pub(crate) workers: Arc<Workers>,
     pub(crate) layout: Layout,
-    /// This host's ports of SIP over connections.
+    /// This host's ports for SIP over TCP, TLS and WebSocket.
     pub(crate) connection_ports: Vec<PortRange>,
     /// Networks that this host never drops, whatever the log says.
     pub(crate) never_block: BTreeSet<IpNet>,
@@ -219,8 +219,8 @@ impl FirewallWorker {
     }
 
     fn stop(&mut self) {
-        let firewall = self.firewall.take().filter(|_| self.on_stop == OnStop::Open);
-        if let Some(Err(error)) = firewall.map(FirewallProcess::remove) {
+        let firewall = self.firewall.take();
+        if self.on_stop == OnStop::Open && let Some(Err(error)) = firewall.map(FirewallProcess::remove) {
             self.fail(&error);
         }
     }
@@ -241,7 +241,8 @@ impl FirewallWorker {
         let ordered_at = self.switch.ordered_at();
         self.switch.poll(self.host.clocks.now().monotonic);
         if before == self.may_drop() {
-            // Opened and ended between two looks: the command has taken the table out by itself.
+            // Panic-open began and ended between two polls, and its command has removed the table
+            // by itself.
             if ordered_at != self.switch.ordered_at() {
                 self.ask_for_plan();
             }
@@ -295,12 +296,13 @@ impl FirewallWorker {
                     self.upto = upto;
                 }
                 FirewallCommand::Provisional { warning, triggered_at } => {
-                    let change = self.is_blocking().then(|| self.provisional.block(&warning, now)).flatten();
-                    triggered.extend(triggered_at.filter(|_| change.is_some()));
-                    changes.extend(change);
+                    if self.is_blocking() && let Some(change) = self.provisional.block(&warning, now) {
+                        triggered.extend(triggered_at);
+                        changes.push(change);
+                    }
                 }
                 FirewallCommand::ProvisionalPair { pair, lasts } => {
-                    changes.extend(self.is_blocking().then(|| self.pairs.block(pair, lasts, now)).flatten());
+                    if self.is_blocking() { changes.extend(self.pairs.block(pair, lasts, now)); }
                 }
                 FirewallCommand::ProvisionalAtSystem(block) => {
                     changes.extend(self.block_at_system(*block, &mut triggered, now));
@@ -353,7 +355,7 @@ impl FirewallWorker {
         self.notify_released();
         if taken == Taken::Yes {
             let now = self.host.clocks.now().monotonic;
-            triggered.into_iter().for_each(|at| self.host.state.monitoring_counters.note_delay(now.saturating_sub(at)));
+            for at in triggered { self.host.state.monitoring_counters.note_delay(now.saturating_sub(at)); }
         }
         is_over
     }
@@ -392,7 +394,7 @@ impl FirewallWorker {
     ) -> Vec<Change> {
         let ProvisionalAtSystem { at, sparing, triggered_at } = block;
         let changes = if self.is_blocking() { self.at_systems.block(at, sparing, now) } else { Vec::new() };
-        triggered.extend(triggered_at.filter(|_| !changes.is_empty()));
+        if !changes.is_empty() { triggered.extend(triggered_at); }
         changes
     }
 
@@ -404,7 +406,7 @@ impl FirewallWorker {
         changes
     }
 
-    /// The same for only those that hold at all systems.
+    /// Like [`Self::lift`], but only for the blocks that apply at all systems.
     fn lift_everywhere(&mut self, source: IpAddr) -> Option<Change> {
         if self.provisional.lift_ports(source) {
             self.ask_for_plan(); // The plan has the other blocked ports of this address.
@@ -412,12 +414,13 @@ impl FirewallWorker {
         self.provisional.lift(source).then_some(Change::Unblock { address: source })
     }
 
-    /// The kernel's changes for what a change of the plan says about virtual servers.
+    /// The kernel's changes for what a change of the plan says about servers.
     fn pair_changes(&mut self, change: &FirewallChange, now: Timestamp) -> Vec<Change> {
         let mut changes: Vec<Change> =
             change.addresses.keys().flat_map(|source| self.pairs.lift(*source)).collect();
         if let Some(pairs) = &change.pairs {
-            // A sensor that did not know a new address yet has blocked it as a stranger's.
+            // A sensor that did not know a server's new address yet has blocked it as an unknown
+            // source.
             let mistaken = pairs.keys().filter(|pair| self.provisional.lift(pair.source));
             changes.extend(mistaken.map(|pair| Change::Unblock { address: pair.source }));
             changes.extend(self.pairs.decide(pairs, now));
@@ -466,7 +469,7 @@ impl FirewallWorker {
         self.released.extend(&change.customers.forgotten);
         let needs_plan = change.customers.is_outdated || change.spared.is_some();
         self.awaits_plan |= needs_plan;
-        // These are rare and affect everything: the whole plan is simpler.
+        // These changes are rare and affect everything, so requesting the whole plan is simpler.
         if change.never_block.is_some() || change.settings.is_some() || needs_plan {
             self.ask_for_plan();
         }
@@ -545,11 +548,12 @@ impl FirewallWorker {
 
     /// Loads feeds in steps: a million addresses take a second, and other commands must not wait.
     fn load_feeds(&mut self) {
-        let Some(firewall) = self.firewall.as_mut().filter(|_| self.is_loading) else { return };
+        if !self.is_loading { return; }
+        let Some(firewall) = self.firewall.as_mut() else { return };
         match firewall.load_feeds() {
             Ok(has_more) => {
                 self.is_loading = has_more;
-                if let Some(feeds) = self.feeds.as_ref().filter(|_| !has_more) {
+                if !has_more && let Some(feeds) = self.feeds.as_ref() {
                     let v4 = feeds.v4.len();
                     let v6 = feeds.v6.len();
                     tracing::debug!(v4, v6, "feed addresses loaded into nftables");
@@ -604,7 +608,7 @@ impl FirewallWorker {
     /// Notifies the sensors of released addresses, in watch mode, too.
     fn notify_released(&mut self) {
         let released: Arc<[SourceChange]> =
-            self.released.drain(..).map(|it| (it, SourceState::Released)).collect();
+            self.released.drain(..).map(|address| (address, SourceState::Released)).collect();
         if !released.is_empty() {
             self.block_feed.send(&BlockUpdate::Changed(released));
         }
@@ -645,8 +649,8 @@ impl FirewallWorker {
         let Networks { v4, v6 } = &*self.countries;
         let v4 = v4.iter().map(|range| ((*range.start()).into(), (*range.end()).into()));
         let v6 = v6.iter().map(|range| ((*range.start()).into(), (*range.end()).into()));
-        let is_watching = self.watching.is_some();
-        match firewall.set_countries(v4.chain(v6).filter(|_| !is_watching).collect()) {
+        let ranges = if self.watching.is_some() { Vec::new() } else { v4.chain(v6).collect() };
+        match firewall.set_countries(ranges) {
             Ok(()) => self.loads_countries_since = Some(self.host.clocks.now().monotonic),
             Err(error) => self.fail(&error),
         }
@@ -713,12 +717,14 @@ impl FirewallWorker {
         self.next_converge = self.host.clocks.now().monotonic + RETRY_INTERVAL;
     }
 
-    /// Checks the table after a notice. Our own changes leave it intact. The repair goes through
-    /// the plan, before which `palisade panic-open` is read: it removes the table on purpose.
+    /// Checks the table after a notice. This thread's own changes leave it intact. A repair goes
+    /// through the plan, so that the switch of `palisade panic-open` is read first: that command
+    /// removes the table on purpose.
     fn check_table(&mut self) {
         let now = self.host.clocks.now().monotonic;
         let is_due = self.repairs.take_due(now);
-        let Some(firewall) = self.firewall.as_mut().filter(|_| is_due) else { return };
+        if !is_due { return; }
+        let Some(firewall) = self.firewall.as_mut() else { return };
         // An error is no failure yet: the table may change while it is read.
         if !firewall.is_intact().unwrap_or(false) {
             if self.repairs.repair(now) {
@@ -732,7 +738,8 @@ impl FirewallWorker {
     /// Runs before the counters are read, since that sets the next time.
     fn follow_devices(&mut self) {
         let is_due = self.counters.are_due(&self.host);
-        let Some(firewall) = self.firewall.as_mut().filter(|_| is_due) else { return };
+        if !is_due { return; }
+        let Some(firewall) = self.firewall.as_mut() else { return };
         match firewall.follow_devices() {
             Ok(false) => {}
             Ok(true) => {

@@ -1,4 +1,5 @@
-//! The leader's task `alert_list`: records the troubles that every host can see as alerts.
+//! The leader's background task `alert_list`, which records as alerts the problems that every host
+//! can see.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +17,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 pub(crate) struct AlertListTask {
     host: Arc<HostHandle>,
     delay: Duration,
-    /// With the term in which it was made, since what was seen before says nothing of the gap.
+    /// The tracker and the term in which it was created. Each term starts a new one, since this
+    /// host observed nothing while it did not lead.
     tracker: (log_format::ids::Term, Tracker),
 }
 
@@ -50,8 +52,8 @@ impl BackgroundTask for AlertListTask {
     }
 }
 
-/// Asks the leader to begin and end alerts. What does not reach the log comes again with the next
-/// look.
+/// Asks the leader to raise and end alerts. Changes that do not reach the log are repeated by the
+/// next poll.
 pub(super) async fn record(host: &HostHandle, Changes { raised, ended }: Changes) {
     let ended =
         (!ended.is_empty()).then(|| CommandBody::mail(AlertsEnded { alerts: ended, is_silenced: false }));

@@ -18,7 +18,7 @@ pub(super) fn answer(
     let now = host.clocks.system();
     let mut answer = CallAnswer::default();
     for (system, customer) in systems {
-        // The two hosts may differ for a moment on whose server it is.
+        // The two hosts may briefly disagree on which customer owns the server.
         let settings = RecordingSettings::of_owner(&host.views(), *system, customer);
         let Some((search, open)) = settings.and_then(|settings| sensors.calls.search(*system, &settings, now)) else {
             continue;

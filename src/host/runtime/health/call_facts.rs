@@ -1,4 +1,4 @@
-//! What a look at the servers takes from the records of calls: figures, and faults that last.
+//! Extracts statistics and persistent faults from the call records for the health monitor.
 
 use api_types::compute::{PeerSide, QualitySeries, RecentCalls, Service};
 use calls::Streak;
@@ -9,8 +9,8 @@ use projections::decide::RecordedSystem;
 use super::phones::Blocks;
 use crate::runtime::sensing::calls::{CallRecords, RecordingSettings};
 
-/// Adds a system's failing accounts and recent calls to its service. Returns how its calls sound,
-/// and the last hour of its offices and trunks.
+/// Adds a system's failing accounts and recent calls to its service. Returns the audio quality of
+/// its calls, and the last hour's quality for its offices and trunks.
 pub(super) fn of_system(
     blocks: Blocks<'_>,
     records: &CallRecords,
@@ -20,9 +20,9 @@ pub(super) fn of_system(
 ) -> (AudioOutcomes, Vec<QualitySeries>) {
     let mut recordings = records.recordings();
     let now = blocks.host.clocks.system();
-    let Some(own) = recordings.systems.get_mut(&system) else { return Default::default() };
+    let Some(recording) = recordings.systems.get_mut(&system) else { return Default::default() };
     service.failing_accounts =
-        own.ledger.accounts.failing(now).iter().map(|account| u32::from(!account.stranger)).sum();
+        recording.ledger.accounts.failing(now).iter().map(|account| u32::from(!account.stranger)).sum();
     if !RecordingSettings::of(blocks.views, system).is_some_and(|settings| settings.keeps_calls()) {
         return Default::default();
     }
@@ -31,14 +31,14 @@ pub(super) fn of_system(
         (AlertKind::AudioOffice, Some(PeerSide::Phone)),
         (AlertKind::AudioCarrier, Some(PeerSide::Carrier)),
     ] {
-        dismiss(blocks, about, kind, own.trend.streaks(side));
+        dismiss(blocks, about, kind, recording.trend.streaks(side));
     }
     let (whole, peers): (Vec<_>, _) =
-        own.trend.last_hour(now).into_iter().partition(|series| series.side.is_none());
+        recording.trend.last_hour(now).into_iter().partition(|series| series.side.is_none());
     let total = whole.into_iter().flat_map(|series| series.points).next().unwrap_or_default();
     service.recent_calls =
         Some(RecentCalls { calls: total.calls, failed: total.failed, bad: total.bad, mos: total.mos });
-    (own.trend.outcomes(), peers)
+    (recording.trend.outcomes(), peers)
 }
 
 pub(super) fn of_uplink(blocks: Blocks<'_>, records: &CallRecords) -> Outcome<u32> {
@@ -62,6 +62,6 @@ fn dismiss<'a>(
     if log.has_dismissals()
         && let Some(at) = log.dismissed_at(&about.id(kind), blocks.now)
     {
-        streaks.for_each(|streak| streak.dismiss(at));
+        for streak in streaks { streak.dismiss(at); }
     }
 }

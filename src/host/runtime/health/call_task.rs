@@ -1,5 +1,5 @@
-//! The background task `calls`: brings messages and counted audio to the ledgers, looks for toll
-//! fraud in them, and keeps the store within its times and its size.
+//! The background task `calls`. It feeds SIP messages and audio counters into the ledgers, checks
+//! them for toll fraud, and keeps the store within its limits of retention and size.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -28,14 +28,16 @@ use crate::runtime::sensing::sensor::SensorState;
 
 const STEP: Duration = Duration::from_secs(1);
 const ENGINE_TIMEOUT: Duration = Duration::from_secs(3);
-/// So many streams put the next reading of audio off by a second, up to the longest pause.
+/// Each time this many streams are counted, the next reading of audio is delayed by a second, up to
+/// the longest pause.
 const STREAMS_OF_A_SECOND: u32 = 1_000;
 const LONGEST_PAUSE: Duration = Duration::from_secs(4);
 /// How often old records are removed, and a ledger learns the phones that the host knows.
 const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(60);
-/// How long a host must have had a leader before it takes a server that it lacks for deleted.
+/// How long a host must have had a leader before it treats an unknown server as deleted.
 const CATCHING_UP: Duration = Duration::from_secs(5);
-/// The store takes at most one part in so many of the room on its disk, which the log needs too.
+/// The store takes at most the space on its disk divided by this, since the log needs that disk
+/// too.
 const PARTS_OF_THE_DISK: u64 = 4;
 
 pub(crate) struct CallTask {
@@ -49,7 +51,7 @@ pub(crate) struct CallTask {
     led_since: Option<Duration>,
     /// The revision of the servers' state for which the store was last tidied.
     tidied: Option<u64>,
-    /// The addresses whose ledgers have learnt their phones since the last upkeep.
+    /// The addresses whose ledgers have learnt their phones since the last maintenance.
     informed: BTreeSet<IpAddr>,
     audio_problem: Option<String>,
     store_problem: Option<String>,
@@ -77,7 +79,7 @@ impl BackgroundTask for CallTask {
         }
         // Packets have the times of the system's clock, also just after it was set.
         step.now = self.host.clocks.system();
-        // A host that is still fetching the log does not know all servers and choices yet.
+        // A host that is still fetching the log does not know all servers and settings yet.
         let cluster = self.host.cluster();
         self.led_since = cluster.leader.map(|_| self.led_since.unwrap_or(now));
         let knows_all = self.led_since.is_some_and(|since| since + CATCHING_UP <= now)
@@ -137,17 +139,18 @@ impl CallTask {
         }
     }
 
-    /// Gives the waiting messages their systems. Those of another host's server are that host's.
+    /// Assigns the waiting messages to their systems. Messages of another host's server are left to
+    /// that host.
     fn gather(&mut self) -> Step {
         let waiting = self.sensors.calls.take_waiting();
         let mut step = Step::default();
         let known = BTreeSet::from_iter(self.sensors.calls.recordings().systems.keys().copied());
         let views = self.host.views();
         let now = self.host.clocks.now().wall;
-        let own = views.compute.servers().filter(|server| server.place.host == self.host.identity.host);
+        let local_servers = views.compute.servers().filter(|server| server.place.host == self.host.identity.host);
         let named = views.endpoints.iter().map(|(network, _)| RecordedSystem::Named(network));
         let followed =
-            own.map(|server| RecordedSystem::Server(server.id)).chain(named.filter(|named| known.contains(named)));
+            local_servers.map(|server| RecordedSystem::Server(server.id)).chain(named.filter(|named| known.contains(named)));
         step.systems = followed.filter_map(|system| Some((system, RecordingSettings::of(&views, system)?))).collect();
         let is_cut = |system: &RecordedSystem| {
             !step.systems.contains_key(system)
@@ -173,7 +176,8 @@ impl CallTask {
         step
     }
 
-    /// Nothing if the engine service does not answer, or is too old to know the request.
+    /// Reads the audio counters. Returns nothing if the engine service does not answer, or is too
+    /// old to know the request.
     async fn audio(&mut self, step: &Step) -> Vec<ServerAudio> {
         let servers = Vec::from_iter(step.systems.iter().filter_map(|(system, settings)| match system {
             RecordedSystem::Server(id) => settings.keeps_calls().then_some(*id),
@@ -209,7 +213,7 @@ fn named_system(views: &ReadModels, address: IpAddr) -> Option<RecordedSystem> {
         .then_some(RecordedSystem::Named(narrowest))
 }
 
-/// Nothing for a system that is gone for good.
+/// How long a folder's calls are kept. Nothing is kept of a system that is gone for good.
 fn retention_of(views: &ReadModels, folder: &Folder) -> CallRetention {
     if let Some(id) = ServerId::parse(&folder.system) {
         return views.compute.retention_in_folder(id, &folder.customer).unwrap_or_default();
@@ -226,11 +230,9 @@ fn tidy(host: &HostHandle, sensors: &SensorState, expires: bool) -> io::Result<(
     let Some(store) = store.as_mut() else { return Ok(()) };
     let (size, folders) = {
         let views = host.views();
-        let due = store.folders().filter(|_| expires);
-        (
-            views.compute.call_store_bytes(),
-            Vec::from_iter(due.map(|folder| (folder.clone(), retention_of(&views, folder)))),
-        )
+        let mut due = Vec::new();
+        if expires { due.extend(store.folders().map(|folder| (folder.clone(), retention_of(&views, folder)))); }
+        (views.compute.call_store_bytes(), due)
     };
     let failed = folders
         .iter()

@@ -1,5 +1,5 @@
-//! The task `address_conflicts`: asks now and then whether another machine has the address of one
-//! of this host's servers.
+//! The background task `address_conflicts`, which periodically probes whether another machine has
+//! the address of one of this host's servers.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -15,7 +15,7 @@ use crate::runtime::locks::lock;
 use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
 const INTERVAL: Duration = Duration::from_secs(10);
-/// The addresses take turns, so that a host sends about one frame a second at most.
+/// How many addresses one round probes. The limit keeps a host at about one frame a second.
 const ADDRESSES_PER_ROUND: usize = 4;
 
 pub(crate) struct ConflictTask {
@@ -55,7 +55,8 @@ impl BackgroundTask for ConflictTask {
     }
 }
 
-/// The addresses that a host's running servers have among other machines, with their networks.
+/// The addresses of a host's running servers on networks that other machines share, each with its
+/// network.
 fn watched_addresses(compute: &Compute, host: HostId) -> BTreeMap<IpAddr, String> {
     let running =
         compute.servers().filter(|server| server.place.host == host && compute.state_of(server) == ServerPhase::Running);
@@ -68,7 +69,7 @@ fn watched_addresses(compute: &Compute, host: HostId) -> BTreeMap<IpAddr, String
         .collect()
 }
 
-/// The addresses after the one that was asked last, and then those from the beginning.
+/// The next addresses to probe, in rotation after `last_asked`.
 fn next_batch(watched: BTreeMap<IpAddr, String>, last_asked: Option<IpAddr>) -> Vec<(IpAddr, String)> {
     let mut batch = Vec::from_iter(watched);
     let done = batch.partition_point(|(address, _)| Some(*address) <= last_asked);

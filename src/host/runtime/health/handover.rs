@@ -1,8 +1,10 @@
-//! What hosts keep of a server beside the log follows that server: its phones, its graphs and the
-//! summaries of its calls. One task asks for them with one request.
+//! Moves the data that hosts keep of a server outside the log along with that server: its phones,
+//! its metrics and the summaries of its calls. One background task fetches all three with one
+//! request.
 //!
-//! A host that could get a server asks its present host every few seconds, so a failover has them
-//! too. A host that has got a server asks each other host until that has nothing new.
+//! A host that could receive a server polls the server's current host every few seconds, so the
+//! data also survives a failover. A host that has received a server polls each other host until
+//! that host has nothing new.
 
 mod exchange;
 mod files;

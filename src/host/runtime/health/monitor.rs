@@ -1,5 +1,5 @@
-//! The background task `service`: looks at this host's servers, pools and telephone systems, asks
-//! the servers whether they answer, and records what is wrong as alerts.
+//! The background task `service`. It polls this host's servers, pools and telephone systems, runs
+//! the servers' health checks, and records problems as alerts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -45,17 +45,17 @@ use crate::runtime::locks::lock;
 use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 use crate::runtime::sensing::sensor::SensorState;
 
-/// The time between two looks, while nothing starts and the servers' state in the log is the same.
+/// The time between two polls, while nothing starts and the servers' state in the log is the same.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
-/// The same while a server's first answer is awaited.
+/// The time between two polls while a server's first answer is awaited.
 const POLL_INTERVAL_WHILE_STARTING: Duration = Duration::from_millis(500);
-/// How long the engine service may take for its vitals, and for the replies of the servers.
+/// How long the engine service may take to report liveness, or to run the health checks.
 const ENGINE_TIMEOUT: Duration = Duration::from_secs(8);
 /// How long a named system counts as answering after it has served.
 const SYSTEM_ANSWER_LASTS: Duration = Duration::from_secs(300);
 /// How long after its start a server's phones are woken and counted for a task.
 const YOUNG_RUN: Duration = Duration::from_secs(600);
-/// A server without a check is taken to serve after so long.
+/// A server without a health check is assumed to serve after this time.
 const UNCHECKED_BOOT: Duration = Duration::from_secs(10);
 
 /// A server's watch, with the check that its replies were for.
@@ -65,19 +65,21 @@ struct Watched {
     check: Option<HealthCheckSetting>,
     /// The port of an OPTIONS request whose answer the log does not know yet.
     new_port: Option<u16>,
-    /// Whether a run has ended on this host, so that the present one has not come by a live move.
+    /// Whether a run has ended on this host, which shows that the present one did not arrive by a
+    /// live move.
     has_restarted: bool,
     waking: Waking,
     uptime: Uptime,
-    /// Whether a run of it has been seen on this host, or it was switched off here.
+    /// Whether a run of the server has been seen on this host, or the server was switched off here.
     is_known: bool,
-    /// Whether this site has just taken it over, and has yet to learn whether it speaks SIP.
+    /// Whether this site has just taken the server over, and has yet to learn whether it speaks
+    /// SIP.
     is_awaited: bool,
 }
 
 impl Watched {
-    /// Counts the traffic that the server has served as an answer, if it fits its check. Returns
-    /// the port of that traffic if the check is left to the host.
+    /// Counts the traffic that the server has served as an answer, if it matches the server's
+    /// check. Returns the port of that traffic if the host may choose the check.
     fn note_traffic(&mut self, server: &Server, summary: &Summary, now: Now) -> Option<u16> {
         let chosen = ServerOption::check(&server.profile.options);
         let (at, port) = summary.served?;
@@ -87,29 +89,29 @@ impl Watched {
         chosen.is_none().then_some(port)
     }
 
-    /// The check that is to be made now. A server that is required to pass none is asked only once
-    /// it has been heard to speak SIP.
+    /// The health check that is due now. A server without a required check is checked only once it
+    /// has been seen to speak SIP.
     fn due_check(&mut self, heard_on: Option<u16>, now: Duration) -> Option<HealthCheckSetting> {
         let port = heard_on.or(self.is_awaited.then_some(DEFAULT_SIP_PORT));
         let check = self.check.clone().or(port.map(HealthCheckSetting::Sip))?;
         self.watch.ask_if_due(self.check.is_some() || self.is_awaited, now).then(|| {
-            self.new_port = port.filter(|_| self.check.is_none());
+            self.new_port = if self.check.is_none() { port } else { None };
             check
         })
     }
 }
 
-/// A server at one look.
+/// A server at one poll.
 #[derive(Clone, Copy)]
 struct HealthSample<'a> {
     server: &'a Server,
-    /// Since when the log had its state before the vitals were read.
+    /// Since when the log had the server's state, as read before its liveness.
     log_since: Timestamp,
     liveness: Option<&'a Liveness>,
     now: Now,
 }
 
-/// What one look has found, and what follows from it.
+/// What one poll has found, and what follows from it.
 #[derive(Default)]
 struct PollOutcome {
     health: HostHealth,
@@ -125,10 +127,11 @@ pub(crate) struct ServiceMonitor {
     engines: Client,
     servers: BTreeMap<ServerId, Watched>,
     asking: Option<JoinHandle<Vec<(ServerId, HealthCheckResult)>>>,
-    /// The commands of an earlier look that are on their way. Looks go on without a leader.
+    /// The commands of an earlier poll that are still being submitted. Polls continue without a
+    /// leader.
     recording: Option<JoinHandle<()>>,
     tracker: Tracker,
-    /// The revision of the servers' state at the last look, and when the next one is due.
+    /// The revision of the servers' state at the last poll, and when the next one is due.
     last_poll: (u64, Duration),
 }
 
@@ -142,8 +145,8 @@ impl BackgroundTask for ServiceMonitor {
         let began = host.clocks.now().monotonic;
         let (revision, has_engines, log_since) = {
             let compute = &host.views().compute;
-            let own = compute.servers().filter(|server| server.place.host == this);
-            let log_since = BTreeMap::from_iter(own.map(|server| (server.id, server.condition.1)));
+            let local_servers = compute.servers().filter(|server| server.place.host == this);
+            let log_since = BTreeMap::from_iter(local_servers.map(|server| (server.id, server.condition.1)));
             (compute.revision(), compute.host(this).is_some(), log_since)
         };
         if revision == self.last_poll.0 && began < self.last_poll.1 {
@@ -184,7 +187,7 @@ impl ServiceMonitor {
         if let Ok(Ok(EngineResponse::Liveness(liveness))) = answer { Some(liveness) } else { None }
     }
 
-    /// Takes over what is known of servers that have come.
+    /// Imports the handed-over state of servers that have arrived.
     fn follow_servers(&self) {
         let host = &self.shared.host;
         let arrived = {
@@ -227,11 +230,13 @@ impl ServiceMonitor {
     /// What a telephone system serves, without the failures that a person has dismissed.
     fn summary(&self, blocks: Blocks<'_>, about: &AlertTarget, addresses: &[IpAddr]) -> Summary {
         let log = &blocks.views.mail.alerts;
-        for kind in AlertKind::ALL.iter().filter(|_| log.has_dismissals()) {
-            if let Some(part) = kind.part()
-                && let Some(at) = log.dismissed_at(&about.id(*kind), blocks.now)
-            {
-                self.sensors.dismiss(addresses, part, at);
+        if log.has_dismissals() {
+            for kind in AlertKind::ALL {
+                if let Some(part) = kind.part()
+                    && let Some(at) = log.dismissed_at(&about.id(*kind), blocks.now)
+                {
+                    self.sensors.dismiss(addresses, part, at);
+                }
             }
         }
         self.sensors.summary(addresses, blocks.now)
@@ -242,8 +247,8 @@ impl ServiceMonitor {
         for (id, reply) in finished.and_then(|asking| asking.now_or_never()?.ok()).unwrap_or_default() {
             let Some(watched) = self.servers.get_mut(&id) else { continue };
             watched.watch.replied(reply);
-            let port = watched.new_port.take().filter(|_| reply.is_alive());
-            poll.reports.extend(port.map(|port| Report::SipAnswered { server: id, port }));
+            let port = watched.new_port.take();
+            if reply.is_alive() && let Some(port) = port { poll.reports.push(Report::SipAnswered { server: id, port }); }
         }
     }
 
@@ -252,9 +257,9 @@ impl ServiceMonitor {
         let compute = &blocks.views.compute;
         let addresses = addresses_of(server);
         let about = AlertTarget::server(server);
-        let own = liveness.and_then(|liveness| liveness.servers.iter().find(|server_liveness| server_liveness.server == server.id));
-        let run = own.and_then(|server_liveness| server_liveness.run_millis).map(Duration::from_millis);
-        let is_young = liveness.is_some() && self.follow_run(blocks.views, sample, own);
+        let server_liveness = liveness.and_then(|liveness| liveness.servers.iter().find(|server_liveness| server_liveness.server == server.id));
+        let run = server_liveness.and_then(|server_liveness| server_liveness.run_millis).map(Duration::from_millis);
+        let is_young = liveness.is_some() && self.follow_run(blocks.views, sample, server_liveness);
         let summary = self.summary(blocks, &about, &addresses);
         let watched = self.servers.entry(server.id).or_default();
         if !server.is_on {
@@ -268,14 +273,14 @@ impl ServiceMonitor {
             watched.check.clone_from(&check);
         }
         watched.is_awaited = check.is_none() && is_new_at_site(compute, server, run);
-        watched.watch.note_phones(phones_of(compute, server, own, &summary));
+        watched.watch.note_phones(phones_of(compute, server, server_liveness, &summary));
         let heard_on = watched.note_traffic(server, &summary, now);
         if is_in_service && self.asking.is_none() {
             let due = watched.due_check(heard_on, now.monotonic);
             poll.health_checks.extend(due.and_then(|check| health_check(blocks, server, check)));
         }
         let condition =
-            liveness.map(|_| watched.watch.condition(own, check.as_ref().map(|_| server.boot_limit())));
+            liveness.map(|_| watched.watch.condition(server_liveness, check.as_ref().map(|_| server.boot_limit())));
         let is_out = matches!(condition, Some(ServerCondition::Silent | ServerCondition::Paused))
             || (condition == Some(ServerCondition::KeepsEnding) && run.is_none());
         let state = match is_out {
@@ -285,37 +290,38 @@ impl ServiceMonitor {
         };
         let back = summary.back.clone();
         let (mut service, mut phones) = blocks.service(&about, &addresses, state, summary);
-        service.pbx = own.and_then(|liveness| liveness.pbx.clone());
-        service.reach = watched.watch.reach(now.monotonic).filter(|_| is_in_service);
+        service.pbx = server_liveness.and_then(|liveness| liveness.pbx.clone());
+        service.reach = if is_in_service { watched.watch.reach(now.monotonic) } else { None };
         let system = RecordedSystem::Server(server.id);
         let (audio, peers) = call_facts::of_system(blocks, &self.sensors.calls, system, &about, &mut service);
-        phones.back =
-            PhoneFacts::judge_return(back.as_ref(), run.filter(|_| !self.shared.phone_states().awaits(server.id)));
-        let endings = own.and_then(|liveness| endings(liveness, now.wall));
-        let gauges = own.map(|liveness| liveness.gauges).unwrap_or_default();
+        let has_phone_state = run.is_some() && !self.shared.phone_states().awaits(server.id);
+        phones.back = PhoneFacts::judge_return(back.as_ref(), if has_phone_state { run } else { None });
+        let endings = server_liveness.and_then(|liveness| endings(liveness, now.wall));
+        let gauges = server_liveness.map(|liveness| liveness.gauges).unwrap_or_default();
         let is_stuck = condition == Some(ServerCondition::Silent) && watched.watch.is_restart_due();
         let restarts = is_stuck && compute.may_restart_when_silent(server, now.wall);
-        poll.reports.extend(restarts.then_some(Report::Silent { server: server.id, since: log_since }));
+        if restarts { poll.reports.push(Report::Silent { server: server.id, since: log_since }); }
         poll.facts.servers.push(ServerFacts {
             id: server.id,
             condition,
-            pause: own.and_then(|liveness| liveness.pause),
+            pause: server_liveness.and_then(|liveness| liveness.pause),
             last_ending: endings.as_ref().map(|endings| endings.cause.clone()).unwrap_or_default(),
             is_proven: is_in_service && watched.watch.is_proven(now.monotonic),
             gauges,
-            memory_kills: own.and_then(|liveness| liveness.memory_kills.clone()),
+            memory_kills: server_liveness.and_then(|liveness| liveness.memory_kills.clone()),
             audio,
             phones,
         });
         let health =
             ServerHealth { log_since, condition, service, endings, connection: gauges.connection, peers };
         poll.health.servers.insert(server.id.to_string(), health);
-        let Some(run) = run.filter(|_| is_in_service && log_since == server.condition.1) else { return };
+        if !is_in_service || log_since != server.condition.1 { return; }
+        let Some(run) = run else { return };
         poll.reports.extend(self.follow_service(blocks, sample, run, condition));
         let back = back.unwrap_or_default();
         let recounted = compute.task_with_older_count(server, &back, now.wall);
         poll.reports.extend(recounted.map(|task| Report::PhonesBack { task: task.id, phones: back.clone() }));
-        poll.reports.extend(is_young.then(|| self.bring_phones_back(compute, sample, run, back)).flatten());
+        if is_young { poll.reports.extend(self.bring_phones_back(compute, sample, run, back)); }
     }
 
     /// Follows whether a running server serves. Returns the report that ends its outage.
@@ -340,7 +346,8 @@ impl ServiceMonitor {
             _ if is_off && watched.uptime.has_served() => ServiceSample::Down(log_now, OutageCause::Network),
             _ if is_off => ServiceSample::Unclear,
             (_, Some(at)) => ServiceSample::Serves(in_log(at)),
-            // Nothing more can be known of a server without a check, or that the host cannot ask.
+            // Nothing more can be known of a server without a check, or of one that the host cannot
+            // check.
             (ServerCondition::Running, None)
                 if (watched.check.is_none() && !watched.is_awaited) || watched.watch.is_beyond_reach() =>
             {
@@ -353,21 +360,23 @@ impl ServiceMonitor {
         let is_open = outages.open_of(server.id).is_some();
         let last_end = outages.last_end(server.id);
         let is_due = condition == Some(ServerCondition::Running);
-        let report = watched.uptime.report(is_open, last_end, log_now.before(run)).filter(|_| is_due)?;
+        let report = watched.uptime.report(is_open, last_end, log_now.before(run))?;
+        if !is_due { return None; }
         Some(Report::Serves { server: server.id, report: ServiceReport { calls_cut: self.sensors.calls_cut(&addresses_of(server)), ..report } })
     }
 
-    /// Tells the tracker of the end and the beginning of a server's runs. Returns whether the present
-    /// run has begun lately, on this host.
-    fn follow_run(&mut self, views: &ReadModels, sample: HealthSample<'_>, own: Option<&ServerLiveness>) -> bool {
+    /// Notifies the tracker of the end and the beginning of a server's runs. Returns whether the
+    /// present run began recently, on this host.
+    fn follow_run(&mut self, views: &ReadModels, sample: HealthSample<'_>, server_liveness: Option<&ServerLiveness>) -> bool {
         let HealthSample { server, now, .. } = sample;
         let compute = &views.compute;
-        let run = own.and_then(|liveness| liveness.run_millis).map(Duration::from_millis);
+        let run = server_liveness.and_then(|liveness| liveness.run_millis).map(Duration::from_millis);
         let addresses = addresses_of(server);
         let began = now.wall.before(run.unwrap_or_default());
         let watched = self.servers.entry(server.id).or_default();
         let log_now = views.log_time(now.wall);
-        // A power cut may have been over before the other hosts missed this one, or they had it too.
+        // A power cut may have ended before the other hosts missed this one, or may have hit them
+        // too.
         if run.is_some()
             && !std::mem::replace(&mut watched.is_known, true)
             && let Some(seen) =
@@ -383,7 +392,7 @@ impl ServiceMonitor {
             watched.waking = Waking::default();
             watched.uptime.end_run();
             // The engine service lists only the endings that it has not caused.
-            let ending = own
+            let ending = server_liveness
                 .and_then(|liveness| liveness.endings.last())
                 .map(|other_ending| (Duration::from_millis(other_ending.ago_millis), other_ending.cause));
             if let Some((ago, cause)) =
@@ -495,7 +504,7 @@ impl ServiceMonitor {
                     {
                         continue;
                     }
-                    // A report that is lost comes again with a later look or question.
+                    // A lost report is repeated by a later poll or health check.
                     let body = CommandBody::compute(ComputeCommand::Report(report));
                     drop(host.submit(HOUSEKEEPING, Caller::SYSTEM, body).await);
                 }
@@ -529,7 +538,7 @@ fn is_new_at_site(compute: &Compute, server: &Server, run: Option<Duration>) -> 
         && run.is_some_and(|run| run < server.boot_limit())
 }
 
-/// Whether a server has lately moved to its host while it ran.
+/// Whether a server has recently moved to its host while it ran.
 pub(super) fn has_come_live(compute: &Compute, id: ServerId, now: Timestamp) -> bool {
     compute
         .server(id)
@@ -561,7 +570,7 @@ fn health_check(blocks: Blocks<'_>, server: &Server, check: HealthCheckSetting) 
     Some(HealthCheck { server: server.id, probe: health_probe_of(&blocks.views.compute, server, check)? })
 }
 
-/// An engine service that fails says nothing about the servers.
+/// Runs the health checks. A failure of the engine service says nothing about the servers.
 async fn check_health(engines: Client, health_checks: Vec<HealthCheck>) -> Vec<(ServerId, HealthCheckResult)> {
     let unknown = health_checks.iter().map(|health_check| (health_check.server, HealthCheckResult::Unknown)).collect();
     let answer = timeout(ENGINE_TIMEOUT, engines.execute(EngineRequest::CheckHealth(health_checks))).await;

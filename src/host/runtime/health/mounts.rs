@@ -29,8 +29,9 @@ const REMOTE: [&str; 15] = [
 pub(super) fn changes(compute: &Compute, this: HostId) -> Vec<Report> {
     let folders = compute.repositories().filter_map(|(name, state)| Some((name, state, state.folder()?)));
     let folders = Vec::from_iter(folders);
-    // Asking the folder itself would hang with its server.
-    let table = (!folders.is_empty()).then(|| proc::mounts().ok()).flatten();
+    // The mount table is read, because a call on the folder itself would hang if its file server
+    // does.
+    let table = if folders.is_empty() { None } else { proc::mounts().ok() };
     let changes = folders.into_iter().filter_map(|(name, state, folder)| {
         let is_remote = is_remote(table.as_deref()?, Path::new(folder));
         (state.mounted_at.contains(&this) != is_remote).then(|| Report::Mounted { dataset: name.clone(), is_mounted: is_remote })
@@ -38,7 +39,8 @@ pub(super) fn changes(compute: &Compute, this: HostId) -> Vec<Report> {
     changes.collect()
 }
 
-/// A later mount hides the earlier ones at and below its place.
+/// Whether a folder is on a remote file system. A later mount hides the earlier ones at and below
+/// its mount point.
 fn is_remote(table: &[Mount], folder: &Path) -> bool {
     let is_share = |mount: &Mount| REMOTE.contains(&mount.kind.as_str());
     let holds = |mount: &&Mount| {

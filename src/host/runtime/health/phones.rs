@@ -35,7 +35,7 @@ pub(super) struct Blocks<'a> {
 }
 
 impl<'a> Blocks<'a> {
-    /// The protection of the partition that has the system with these addresses.
+    /// The protection of the customer who owns the system with these addresses.
     fn protection(self, system: &[IpAddr]) -> CustomerView<'a> {
         let owner = system.first().and_then(|address| self.views.owners().of(*address));
         CustomerView::new(self.views, owner.unwrap_or(SYSTEM), self.now)
@@ -72,7 +72,7 @@ impl<'a> Blocks<'a> {
         summary: Summary,
     ) -> (Service, PhoneFacts) {
         let blocked = self.blocked(system, summary.sources.iter().copied());
-        // No alert advises to unblock a thief.
+        // Sources of toll fraud are left out, so that no alert advises to unblock one.
         let is_honest = |source: &SocketAddr| !is_fraud_source(self.views, source.ip(), system, self.now);
         let offices = if blocked == 0 {
             0
@@ -104,10 +104,10 @@ impl<'a> Blocks<'a> {
         (service, facts)
     }
 
-    /// This host may have forgotten the office of an open alert, or never have known it. So the
-    /// addresses that had standing in the log at that time count too.
+    /// Judges whether a system's phones are blocked. This host may have forgotten the office of an
+    /// open alert, or never have known it. So the log's known sources of that time count too.
     fn passage(self, about: &AlertTarget, system: &[IpAddr], blocked: usize, summary: &Summary) -> Outcome<()> {
-        let open = self.views.mail.alerts.get(&about.id(AlertKind::PhonesBlocked)).filter(|_| blocked == 0);
+        let open = if blocked == 0 { self.views.mail.alerts.get(&about.id(AlertKind::PhonesBlocked)) } else { None };
         let pairs = open.into_iter().flat_map(|open| {
             self.views.known_sources.pairs(self.now).filter(|pair| {
                 0 < pair.accounts
@@ -147,7 +147,7 @@ pub(super) fn addresses_of(server: &Server) -> Vec<IpAddr> {
     server.profile.addresses().map(|address| address.address).collect()
 }
 
-/// The addresses of a named telephone system that are no virtual server's. In a named network they
+/// The addresses of a named telephone system that are no server's. In a named network they
 /// are those that serve SIP.
 pub(super) fn addresses_in(
     network: IpNet,
@@ -173,11 +173,11 @@ pub(super) fn list(host: &HostHandle, geo: &Geo, sensors: &SensorState, query: &
     let address = text.parse::<IpAddr>().ok();
     let systems = {
         let views = host.views();
-        let own = query.servers.iter().filter_map(|id| views.compute.server(*id));
-        let own = own.filter(|server| server.place.host == host.identity.host);
+        let local_servers = query.servers.iter().filter_map(|id| views.compute.server(*id));
+        let local_servers = local_servers.filter(|server| server.place.host == host.identity.host);
         let servers = views.compute.servers_with_address().map(|(address, _)| address).collect();
         let named = query.systems.iter().map(|network| (None, addresses_in(*network, &serving, &servers)));
-        Vec::from_iter(own.map(|server| (Some(server.subject()), addresses_of(server))).chain(named))
+        Vec::from_iter(local_servers.map(|server| (Some(server.subject()), addresses_of(server))).chain(named))
     };
     for (server, addresses) in systems {
         let Some(system) = addresses.first() else { continue };

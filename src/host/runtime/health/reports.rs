@@ -31,7 +31,7 @@ const PEER_REQUEST_PREFIX: &[u8] = b"health:";
 const REPORT_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// How long a list of phones waits for another host.
 const PHONES_TIMEOUT: Duration = Duration::from_secs(5);
-/// The same for calls, which a host may have to read from its disk.
+/// How long a list of calls waits for another host, which may have to read them from its disk.
 const CALLS_TIMEOUT: Duration = Duration::from_secs(8);
 /// How long another host's report is used before that host is asked again.
 const REPORT_IS_FRESH: Duration = Duration::from_millis(500);
@@ -43,7 +43,7 @@ enum PeerRequest {
     Report,
     Phones(PhoneQuery),
     Calls(CallQuery),
-    /// What is known of the phones and trunks of some servers, and the files of some.
+    /// Requests the phone states of some servers, and the files of some.
     Handover(Vec<ServerId>, Vec<FilesRequest>),
 }
 
@@ -69,7 +69,9 @@ impl HealthReports {
         self.stores.get_or_init(|| stores);
     }
 
-    /// What other hosts have told of the phones of servers. Who takes the views too takes those first.
+    /// The phone states that other hosts have sent.
+    ///
+    /// Lock order: the read models first, then this mutex.
     pub(super) fn phone_states(&self) -> MutexGuard<'_, PhoneStateCache> {
         lock(&self.phone_states)
     }
@@ -121,7 +123,7 @@ impl HealthReports {
         Some(json.map(Bytes::from).map_err(|error| error.to_string()))
     }
 
-    /// What another host has of the first of these servers, as many as fit into an answer.
+    /// Fetches another host's data for as many of these servers as fit into an answer.
     pub(super) async fn handover(
         &self,
         host: HostId,

@@ -1,4 +1,5 @@
-//! Carries out what the judgement of toll fraud asks for: notes, reports and orders.
+//! Carries out the actions that the detection of toll fraud asks for: observations, reports to the
+//! log, and requests to the engine service.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,12 +24,12 @@ use tokio::time::timeout;
 
 use crate::runtime::handle::HostHandle;
 
-/// A hook may take half a minute.
+/// The timeout for a request to the engine service. A hook alone may take half a minute.
 const ENGINE_TIMEOUT: Duration = Duration::from_secs(70);
-/// How long a failed order stays the task's problem.
+/// How long a failed request is shown as the background task's problem.
 const PROBLEM_LASTS: Duration = Duration::from_secs(120);
 
-/// It ends with what has failed.
+/// A request in flight. It returns the description of its failure, if any.
 type Request = JoinHandle<Option<String>>;
 
 /// `None` for a server that the log does not have.
@@ -68,7 +69,7 @@ pub(super) fn policy(views: &ReadModels, system: RecordedSystem, now: Timestamp)
     Some(TollPolicy { dismissed_at, cluster_home: compute.home_of(None), ..policy })
 }
 
-/// What is on its way. Each server has one request to the engine service at a time.
+/// The work in flight. Each server has one request to the engine service at a time.
 #[derive(Default)]
 pub(super) struct TollWork {
     orders: BTreeMap<ServerId, (TollOrders, Option<Request>)>,
@@ -94,11 +95,11 @@ impl TollWork {
             }
             let RecordedSystem::Server(id) = system else { continue };
             reports.extend(baseline.map(|baseline| Report::CallBaseline { server: id, baseline: Box::new(baseline) }));
-            let dialling = dialling.filter(|_| views.compute.keeps_toll_stops());
-            reports.extend(dialling.map(|dialling| Report::Dialling { server: id, dialling: Box::new(dialling) }));
+            if let Some(dialling) = dialling && views.compute.keeps_toll_stops() {
+                reports.push(Report::Dialling { server: id, dialling: Box::new(dialling) });
+            }
             let is_due = |server| views.compute.restriction(server, views.settings.current()).is_some();
-            reports
-                .extend((is_fraud && views.compute.server(id).is_some_and(is_due)).then_some(Report::Fraud(id)));
+            if is_fraud && views.compute.server(id).is_some_and(is_due) { reports.push(Report::Fraud(id)); }
             reports.extend(stop.map(|stop| Report::TollStop { server: id, stop: Box::new(stop) }));
             if orders != TollOrders::default() {
                 self.orders.entry(id).or_default().0.add(orders);
@@ -134,7 +135,7 @@ impl TollWork {
     }
 }
 
-/// Returns what has failed.
+/// Sends a request to the engine service. Returns the description of its failure, if any.
 async fn order(engines: Client, name: String, request: EngineRequest) -> Option<String> {
     let problem = match timeout(ENGINE_TIMEOUT, engines.execute(request)).await {
         Ok(answer) => answer.err()?.to_string(),

@@ -7,38 +7,39 @@ use log_format::event::OutageCause;
 use log_format::time::Timestamp;
 use projections::decide::ServiceReport;
 
-/// A shorter time off the network is a change of its addresses or routes.
+/// The shortest time off the network that counts as an outage. A shorter one is a change of
+/// addresses or routes.
 const SHORTEST_ABSENCE: Duration = Duration::from_secs(5);
 
-/// What a look has shown of a server that should run.
+/// What a poll has shown of a server that should run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ServiceSample {
-    /// It has answered at this time, and phones can reach it.
+    /// The server answered at this time, and phones can reach it.
     Serves(Timestamp),
-    /// It has not served since this time.
+    /// The server has not served since this time.
     Down(Timestamp, OutageCause),
-    /// Nothing proves either.
+    /// There is no evidence either way.
     Unclear,
 }
 
 /// What a host has seen of a server since its last outage.
 #[derive(Debug, Default)]
 pub(super) struct Uptime {
-    /// Since when it has served without a break.
+    /// Since when the server has served without a break.
     since: Option<Timestamp>,
     /// The beginning of an outage that the log may lack.
     down: Option<(Timestamp, OutageCause)>,
-    /// When it was last seen to be down.
+    /// When the server was last seen to be down.
     last_down: Timestamp,
 }
 
 impl Uptime {
-    /// Its run has ended, so it has to prove its service again.
+    /// Records that the server's run has ended, so that it must prove its service again.
     pub(super) const fn end_run(&mut self) {
         self.since = None;
     }
 
-    /// Whether it has served in this run, or is known to be down.
+    /// Whether the server has served in this run, or is known to be down.
     pub(super) const fn has_served(&self) -> bool {
         self.since.is_some() || self.down.is_some()
     }
@@ -60,8 +61,8 @@ impl Uptime {
         }
     }
 
-    /// What the log has yet to learn. `is_open`: it has an outage that lasts; `last_end` is the end
-    /// of the one before.
+    /// The report that the log still lacks. `is_open`: the log has an open outage. `last_end` is
+    /// the end of the outage before.
     pub(super) fn report(
         &mut self,
         is_open: bool,

@@ -25,7 +25,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 #[derive(Default)]
 pub(super) struct Waking {
     rounds: usize,
-    /// When the next one is due, by the monotonic clock.
+    /// When the next round is due, by the monotonic clock.
     next: Duration,
     sending: Option<JoinHandle<()>>,
 }

@@ -1,5 +1,5 @@
-//! Judges one running server from its vitals, its traffic and its replies. It reads no clock: times
-//! are those of the monotonic one.
+//! Judges one running server from its liveness, its traffic and its health checks. This module
+//! reads no clock; the times that it gets are monotonic.
 
 use std::time::Duration;
 
@@ -8,36 +8,39 @@ use api_types::compute::Reach;
 use engine_protocol::{HealthCheckResult, ServerLiveness};
 use sensors::service::{Summary, TrunkState};
 
-/// How long after its last answer, or the last question, a server is asked again.
+/// How long after its last answer, or the last health check, a server is checked again.
 const ASK_INTERVAL: Duration = Duration::from_millis(3_900);
-/// The same while the first answer of a run is awaited.
+/// The interval of checks while the first answer of a run is awaited.
 const ASK_INTERVAL_WHILE_STARTING: Duration = Duration::from_millis(900);
-/// The same for a server that is not required to answer, and has ignored a question.
+/// The interval for a server that is not required to answer, and has ignored a check.
 const ASK_INTERVAL_WHILE_IGNORED: Duration = Duration::from_secs(60);
-/// The same for one that its traffic spares, whose answer names its PBX.
+/// The interval for a server whose traffic already shows that it works. It is still checked,
+/// because the answer names its PBX.
 const ASK_INTERVAL_WHILE_BUSY: Duration = Duration::from_secs(300);
-/// A server is silent once its unanswered questions span this time. A program that is restarted
-/// inside the server is mostly back sooner.
+/// A server is silent once its unanswered checks span this time. A program that is restarted inside
+/// the server is mostly back sooner.
 const SILENT_AFTER: Duration = Duration::from_secs(10);
 /// How much longer a silent server gets before it may be restarted.
 const RESTART_AFTER: Duration = Duration::from_secs(15);
-/// How long an answer says that a server answers.
+/// How long after an answer a server counts as answering.
 const ANSWER_LASTS: Duration = Duration::from_secs(60);
 /// Two measurements of the start of one run differ by less than this.
 const SAME_RUN: Duration = Duration::from_secs(5);
-/// A server keeps ending once it has ended this often within this time.
+/// A server is in a crash loop once it has ended this often within this time.
 const REPEATED_ENDINGS: (usize, Duration) = (2, Duration::from_secs(600));
-/// It has recovered once it has run this long, and twice as long as before its last ending.
+/// A server has left a crash loop once it has run this long, and twice as long as before its last
+/// ending.
 const STABLE_RUN: Duration = Duration::from_secs(45);
 
-/// What is known of a server's phones. It decides about a PBX that answers no stranger.
+/// What is known of a server's phones. This decides the state of a PBX that ignores unknown
+/// sources.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Phones {
     #[default]
     Unknown,
     /// Phones or trunks are registered, and the server ignores none of them.
     Registered,
-    /// It leaves their requests unanswered.
+    /// The server leaves its phones' requests unanswered.
     Ignored,
     /// The server is known to be off the network, which is not the fault of its PBX.
     CutOff,
@@ -59,26 +62,26 @@ impl Phones {
 /// What a host remembers of a server's present run.
 #[derive(Debug, Default)]
 pub(super) struct Watch {
-    /// The length of the run at the last look, and the time of that look.
+    /// The length of the run at the last poll, and the time of that look.
     run: Option<(Duration, Duration)>,
     answered_at: Option<Duration>,
     asked_at: Option<Duration>,
-    /// When the first and the last question without an answer were asked, since the last answer.
+    /// The times of the first and the last unanswered check since the last answer.
     misses: Option<(Duration, Duration)>,
-    /// Whether the last question could not be asked.
+    /// Whether the last check could not be sent.
     is_unreachable: bool,
-    /// Whether it has answered a question from outside in this run.
+    /// Whether the server has answered a check from outside in this run.
     has_answered_unknown_sources: bool,
-    /// Since when it has answered its questions only from nearby.
+    /// Since when the server has answered checks only from nearby.
     nearby_since: Option<Duration>,
     lacks_gateway: bool,
-    /// When it last answered a phone or a trunk.
+    /// When the server last answered a phone or a trunk.
     served_at: Option<Duration>,
     phones: Phones,
 }
 
 impl Watch {
-    /// Takes the length of the server's run. Returns whether the run of the last look has ended.
+    /// Takes the length of the server's run. Returns whether the run of the last poll has ended.
     pub(super) fn follow_run(&mut self, length: Option<Duration>, now: Duration) -> bool {
         let has_ended = self.run.is_some_and(|(before, at)| {
             length.is_none_or(|length| length < before || length + SAME_RUN < before + now.saturating_sub(at))
@@ -86,7 +89,7 @@ impl Watch {
         if has_ended {
             *self = Self::default();
         }
-        // What its former host has handed over is no answer of this run.
+        // Answers that the former host has handed over do not count for this run.
         for answer in [&mut self.answered_at, &mut self.served_at] {
             answer.take_if(|at| self.run.is_none() && length.is_some_and(|length| *at + length < now));
         }
@@ -96,7 +99,7 @@ impl Watch {
 
     /// The server has answered a phone or a trunk this long ago.
     pub(super) fn served(&mut self, ago: Duration, now: Duration) {
-        if let Some(at) = now.checked_sub(ago).filter(|_| self.run.is_none_or(|(length, _)| ago <= length)) {
+        if let Some(at) = now.checked_sub(ago) && self.run.is_none_or(|(length, _)| ago <= length) {
             self.served_at = Some(at);
             self.answered(at);
         }
@@ -111,8 +114,8 @@ impl Watch {
         self.misses = self.misses.filter(|(first, _)| at < *first);
     }
 
-    /// Notes that a question goes out now, if one is due. Traffic spares a server that is required
-    /// to answer; another one is asked until it has answered a question too.
+    /// Records that a check is sent now, if one is due. Traffic replaces the checks of a server
+    /// that is required to answer. Any other server is checked until it has also answered a check.
     pub(super) fn ask_if_due(&mut self, is_required: bool, now: Duration) -> bool {
         let (last, interval) = match (is_required, self.answered_at) {
             (false, _) => (self.asked_at, ASK_INTERVAL_WHILE_IGNORED),
@@ -127,7 +130,7 @@ impl Watch {
         is_due
     }
 
-    /// Takes the reply to the last question, unless that was put to an earlier run.
+    /// Takes the reply to the last check, unless that was sent to an earlier run.
     pub(super) fn replied(&mut self, reply: HealthCheckResult) {
         let Some(asked) = self.asked_at else { return };
         self.is_unreachable = reply == HealthCheckResult::Unknown;
@@ -148,7 +151,7 @@ impl Watch {
     }
 
     /// Whether an answer from nearby is enough. It is not for a server that ignores its phones, nor
-    /// for one that has stopped answering strangers and has no phone to show.
+    /// for one that has stopped answering unknown sources and has no working phone.
     fn may_drop_unknown_sources(&self, now: Duration) -> bool {
         match self.phones {
             Phones::Registered | Phones::CutOff => true,
@@ -161,15 +164,15 @@ impl Watch {
         self.served_at.is_some_and(|at| now < at + ANSWER_LASTS)
     }
 
-    /// Whether there is evidence that phones get answers. An answer from nearby is none, except on a
-    /// network that has no gateway, and so no way from outside.
+    /// Whether there is evidence that phones get answers. An answer from nearby is no evidence,
+    /// except on a network without a gateway, which cannot be reached from outside.
     pub(super) fn is_answering(&self, now: Duration) -> bool {
         let has_no_outside = self.lacks_gateway && !self.has_answered_unknown_sources;
         let has_witness = self.phones == Phones::Registered || self.has_served_lately(now);
         self.has_answered_lately(now) && (self.nearby_since.is_none() || has_witness || has_no_outside)
     }
 
-    /// From where it has answered lately.
+    /// From where the server has recently been reachable.
     pub(super) fn reach(&self, now: Duration) -> Option<Reach> {
         if self.lacks_gateway {
             Some(Reach::NoGateway)
@@ -182,7 +185,7 @@ impl Watch {
         }
     }
 
-    /// Forgets the replies, since they were to another check.
+    /// Forgets the replies, since they belong to another check.
     pub(super) fn check_changed(&mut self) {
         self.asked_at = None;
         self.misses = None;
@@ -191,7 +194,7 @@ impl Watch {
         self.nearby_since = None;
     }
 
-    /// Whether the server has answered lately, and has missed no question since.
+    /// Whether the server has answered recently, and has missed no check since.
     pub(super) fn is_proven(&self, now: Duration) -> bool {
         self.misses.is_none() && self.has_answered_lately(now)
     }
@@ -200,22 +203,22 @@ impl Watch {
         self.answered_at.is_some_and(|at| now < at + ANSWER_LASTS)
     }
 
-    /// When it last answered, unless it has missed a question since.
+    /// When the server last answered, unless it has missed a check since.
     pub(super) fn proven_at(&self, now: Duration) -> Option<Duration> {
-        self.answered_at.filter(|_| self.is_proven(now))
+        if self.is_proven(now) { self.answered_at } else { None }
     }
 
-    /// Whether the last question could not be asked.
+    /// Whether the last check could not be sent.
     pub(super) const fn is_beyond_reach(&self) -> bool {
         self.is_unreachable
     }
 
-    /// The time of the last look at its run.
+    /// The time of the last poll that saw the server running.
     pub(super) fn seen_running_at(&self) -> Duration {
         self.run.map(|(_, at)| at).unwrap_or_default()
     }
 
-    /// When the first question without an answer was asked.
+    /// When the first unanswered check was sent.
     pub(super) fn silent_since(&self) -> Option<Duration> {
         self.misses.map(|(first, _)| first)
     }
@@ -290,7 +293,7 @@ mod tests {
         }
     }
 
-    /// The condition at each look, two seconds apart, of a server that answers at these times.
+    /// The condition at each poll, two seconds apart, of a server that answers at these times.
     fn conditions(until: u64, answers: impl Fn(u64) -> bool, serves: bool) -> Vec<(u64, ServerCondition)> {
         let mut watch = Watch::default();
         let poll = |at| {
@@ -323,8 +326,8 @@ mod tests {
         assert_eq!(conditions(200, |_| false, true), running);
     }
 
-    /// A server that answers strangers until the given second, and then only from nearby. Returns its
-    /// watch and condition after ten minutes.
+    /// A server that answers unknown sources until the given second, and then only from nearby.
+    /// Returns its watch and condition after ten minutes.
     fn behind_firewall(open_until: u64, phones: Phones, serves_at: Option<u64>) -> (Watch, ServerCondition) {
         let mut watch = Watch::default();
         for at in (0..=600).step_by(2) {

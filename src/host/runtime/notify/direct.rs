@@ -77,7 +77,8 @@ impl DirectAlertTask {
         self.notifier.deliver_directly(first, &alerts).await
     }
 
-    /// A disk that fails does not stop the messages: it may be why the cluster has no leader.
+    /// Saves the state. A failing disk does not stop the messages, since it may be why the cluster
+    /// has no leader.
     async fn save(&mut self) {
         if self.saved == *self.alerts.outbox() {
             return;
@@ -109,8 +110,8 @@ fn findings(views: &ReadModels, cluster: &ClusterView) -> DirectFindings {
     };
     let sender = cluster.hosts.iter().filter(can_send).map(|host| host.id).min();
     let found = Vec::from_iter(cluster.no_leader_alert());
-    let recipients = views.mail.alert_addresses(&views.accounts, &views.compute);
-    let recipients = recipients.into_iter().filter(|_| views.mail.server.is_some()).map(Some);
+    let addresses = if views.mail.server.is_some() { views.mail.alert_addresses(&views.accounts, &views.compute) } else { Vec::new() };
+    let recipients = addresses.into_iter().map(Some);
     let webhook = (!views.settings.current().webhook.is_empty()).then_some(None);
     let is_sender = sender == Some(cluster.this) && !cluster.is_removed;
     DirectFindings { found, is_sender, addressees: recipients.chain(webhook).collect() }

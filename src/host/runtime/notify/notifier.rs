@@ -149,7 +149,7 @@ impl Notifier {
         .await
     }
 
-    /// Makes one attempt to deliver the message of a direct alert. A mail tells of all `alerts`.
+    /// Makes one attempt to deliver the message of a direct alert. A mail lists all `alerts`.
     pub(super) async fn deliver_directly(
         &self,
         message: &DirectMessage,
@@ -177,7 +177,7 @@ impl Notifier {
         self.post_again(incident, 1).await
     }
 
-    /// The same as the attempt with this number.
+    /// Posts an incident as the attempt with this number.
     async fn post_again(&self, incident: &incidents::Incident, attempt: u32) -> Result<(), Undelivered> {
         let settings = self.host.views().settings.current().clone();
         let form = self.host.views().mail.notifications.webhook_form;

@@ -18,7 +18,8 @@ use serde_json::json;
 /// The pause after a webhook has said that it is gone. Discord bans clients that keep asking.
 const GONE_PAUSE: Duration = Duration::from_secs(3_600);
 
-/// Discord reports a message that it has not stored only if it is asked to wait.
+/// The URL to post to. Discord reports that it has not stored a message only if the URL asks it to
+/// wait.
 pub(super) fn url(url: String, form: WebhookForm) -> String {
     if form != WebhookForm::Discord || url.contains("wait=") {
         return url;

@@ -33,7 +33,7 @@ pub(crate) const WANTS_CA_KEY: &[u8] = b"ca-key";
 /// Request to the leader for a new authority; the name of the person follows. The answer is the
 /// key's hash.
 const WANTS_AUTHORITY: &[u8] = b"new-authority:";
-/// The same with the caller's credential.
+/// A request for a new authority that carries the caller's credential.
 const WANTS_AUTHORITY_AS: &[u8] = b"new-authority-as:";
 
 pub(crate) struct Source {

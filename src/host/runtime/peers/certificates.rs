@@ -1,6 +1,6 @@
-//! Background task that renews this host's certificate, with a new key, 30 days into its 90, once
-//! another authority signs, or for a new address. New connections of peers and browsers use it at
-//! once. It also keeps the file of trusted authorities as the log says.
+//! Background task that renews this host's certificate with a new key: after 30 of its 90 days,
+//! when another authority begins to sign, or for a new address. New connections of peers and
+//! browsers use it at once. The task also updates the file of trusted authorities from the log.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -29,14 +29,14 @@ use crate::runtime::state::Certificates;
 const RENEW_AFTER: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 /// How often to check the certificate.
 const POLL_INTERVAL: Duration = Duration::from_secs(60 * 60);
-/// The same after a failure.
+/// How soon to check again after a failure.
 const POLL_INTERVAL_SHORT: Duration = Duration::from_secs(10);
-/// The same after a start, and while a new authority takes over: there must be a leader, and it
-/// renews first.
+/// How often to check after a start, and while a new authority takes over. Renewal needs a leader,
+/// and the leader renews first.
 pub(crate) const POLL_INTERVAL_URGENT: Duration = Duration::from_secs(2);
-/// So long after its start, a host may be missing in the log without a warning.
+/// For this long after its start, a host may be missing from the log without a warning.
 const STARTING: Duration = Duration::from_secs(60);
-/// Hosts to ask, one after the other, until one signs.
+/// The maximum number of hosts that are asked, one after the other, until one signs.
 const MAX_ASKED: usize = 8;
 
 pub(crate) struct CertificateTask {
@@ -114,9 +114,9 @@ impl CertificateTask {
     fn show(&self, tls: &PeerTls) -> anyhow::Result<()> {
         let at = valid_from(&tls.cert_pem).context("read the certificate's age")?;
         let at = UnixTime::since_unix_epoch(Duration::from_nanos(at.nanos()));
-        let own = authority_of(&tls.cert_pem, &tls.ca_pem, at)?;
+        let signer = authority_of(&tls.cert_pem, &tls.ca_pem, at)?;
         let certificates =
-            Certificates { own, trusted: authority::hashes(&tls.ca_pem)?, ends: last_end(&tls.ca_pem) };
+            Certificates { signer, trusted: authority::hashes(&tls.ca_pem)?, ends: last_end(&tls.ca_pem) };
         self.host.state.certificates.send_replace(certificates);
         Ok(())
     }
@@ -124,11 +124,11 @@ impl CertificateTask {
     async fn poll(&self) -> anyhow::Result<Duration> {
         let tls = self.host.certificate.tls()?;
         let made = valid_from(&tls.cert_pem).context("read the certificate's age")?;
-        // One that is not valid yet was signed while the clock was ahead.
+        // A certificate that is not valid yet was signed while the clock was ahead.
         let now = self.host.clocks.system();
         let is_due = RENEW_AFTER <= now.since(made) || now < made || self.lacks_address(&tls);
         let newest = authority::newest(&self.host.state.trust.borrow());
-        let is_of_another = newest.is_some() && self.host.state.certificates.borrow().own != newest;
+        let is_of_another = newest.is_some() && self.host.state.certificates.borrow().signer != newest;
         if !is_due && is_of_another && !self.does_the_leader_sign_with(newest) {
             return Ok(POLL_INTERVAL_URGENT);
         }
@@ -169,9 +169,9 @@ impl CertificateTask {
 
     /// The address of this host's start-up configuration, once the log has it as the host's own.
     fn address_in_log(&self) -> Option<IpAddr> {
-        let own = self.host.identity.host;
-        let address = self.host.addresses.configured.get(&own)?.ip();
-        self.host.views().hosts.get(own)?.addresses.contains(&address).then_some(address)
+        let this_host = self.host.identity.host;
+        let address = self.host.addresses.configured.get(&this_host)?.ip();
+        self.host.views().hosts.get(this_host)?.addresses.contains(&address).then_some(address)
     }
 
     fn lacks_address(&self, tls: &PeerTls) -> bool {
@@ -181,7 +181,7 @@ impl CertificateTask {
     /// Whether a trusted authority signed this host's certificate, and only its dates are wrong.
     fn is_out_of_date(&self) -> bool {
         let Ok(tls) = self.host.certificate.tls() else { return false };
-        self.host.state.certificates.borrow().own.is_some()
+        self.host.state.certificates.borrow().signer.is_some()
             && matches!(authority_of(&tls.cert_pem, &tls.ca_pem, UnixTime::now()), Ok(None))
     }
 
@@ -199,10 +199,10 @@ impl CertificateTask {
 
     /// Asks the leader, which may be this host, or any host if the leader is unknown.
     async fn next_certificate(&self, tls: &PeerTls, key: &HostKey) -> anyhow::Result<(Vec<u8>, Vec<u8>)> {
-        let own = self.host.identity.host;
+        let this_host = self.host.identity.host;
         let leader = self.host.leader();
-        if leader == Some(own) {
-            return issued(self.enrolment.renew(own, key.public_key()).await)?.context("nobody leads now");
+        if leader == Some(this_host) {
+            return issued(self.enrolment.renew(this_host, key.public_key()).await)?.context("nobody leads now");
         }
         let members = self.host.peers();
         let asked = leader.and_then(|leader| members.get_key_value(&leader)).into_iter().chain(&members);
@@ -210,9 +210,9 @@ impl CertificateTask {
         let mut last = None;
         for (member, address) in asked.take(MAX_ASKED) {
             let address = self.host.paths.route(*member, *address);
-            match join::renew(tls, self.host.identity.cluster, own, address, key).await {
+            match join::renew(tls, self.host.identity.cluster, this_host, address, key).await {
                 Ok(Certified::Elsewhere { .. }) => {}
-                // Without a leader, the next host may have the key for a stopgap.
+                // Without a leader, the next host may have the key for a temporary certificate.
                 Ok(Certified::Refused { reason }) if leader.is_none() => refusal = refusal.or(Some(reason)),
                 Ok(answer) => return issued(answer)?.context("nobody leads now"),
                 Err(error) => last = Some(error),
@@ -252,12 +252,12 @@ fn last_end(pem: &[u8]) -> Option<Timestamp> {
     CertificateDer::pem_slice_iter(pem).filter_map(|certificate| Some(validity(&certificate.ok()?)?.1)).max()
 }
 
-/// The begin and the end of a certificate's validity. Reads only as much DER as needed: it is this
-/// cluster's own.
+/// The beginning and the end of a certificate's validity. A minimal DER reader is enough, since the
+/// certificate is this cluster's own.
 fn validity(certificate: &[u8]) -> Option<(Timestamp, Timestamp)> {
     let (_, certificate, _) = element(certificate)?;
     let (_, mut signed, _) = element(certificate)?;
-    // Version, if there is one; serial number; algorithm; issuer.
+    // Skips the optional version, the serial number, the algorithm and the issuer.
     if signed.first() == Some(&0xa0) {
         signed = element(signed)?.2;
     }
@@ -280,7 +280,7 @@ fn time_in(der: &[u8]) -> Option<Timestamp> {
     u64::try_from(parsed.and_utc().timestamp()).ok().map(Timestamp::from_seconds)
 }
 
-/// The first element: its tag, its contents, and what comes behind it.
+/// Splits off the first DER element: its tag, its contents, and the remaining bytes.
 fn element(der: &[u8]) -> Option<(u8, &[u8], &[u8])> {
     let (tag, rest) = der.split_first()?;
     let (first, rest) = rest.split_first()?;
@@ -328,7 +328,7 @@ mod tests {
         let subject =
             Subject { cluster: CLUSTER, host: HostId::new(2), name: "two".to_owned(), addresses: Vec::new() };
         let key = HostKey::generate().unwrap();
-        let certificate = authority.sign(&subject, &key.public_key(), (earliest, latest)).unwrap();
+        let certificate = authority.sign(&subject, &key.public_key(), earliest, latest).unwrap();
         let is_good = |at: Timestamp| {
             let at = UnixTime::since_unix_epoch(Duration::from_nanos(at.nanos()));
             authority_of(certificate.as_bytes(), ca.as_bytes(), at).unwrap().is_some()

@@ -1,5 +1,5 @@
-//! The desk on the peers' port: lets hosts in that show a join token, and gives members their next
-//! certificate. Only the leader signs; any other host names the leader.
+//! The join handler on the cluster port. It admits hosts that show a join token, and renews the
+//! certificates of members. Only the leader signs; any other host refers to the leader.
 
 #![expect(clippy::disallowed_methods, reason = "this shell waits for the authority's key")]
 use std::collections::VecDeque;
@@ -36,16 +36,16 @@ pub(crate) struct EnrolmentService {
     sources: Mutex<VecDeque<([u8; 16], IpAddr)>>,
 }
 
-/// How often, and after which pause, a join request looks whether a new leader has fetched the
-/// authority's key from the others. A client waits longer than all of them together.
+/// How often, and after which pause, a join request checks whether a new leader has fetched the
+/// authority's key from the others. A client's timeout is longer than all these pauses together.
 const KEY_POLLS: u32 = 40;
 const KEY_PAUSE: Duration = Duration::from_millis(250);
-/// Addresses that are remembered: all those of a few hosts that join at once.
+/// The maximum number of remembered source addresses: all those of a few hosts that join at once.
 const MAX_SOURCES: usize = 4 * MAX_ADDRESSES_OF_HOST;
 /// The refusal for a first host of a cluster that asks before its announcement is in the log.
 pub(super) const NOT_RECORDED: &str = "the host is not in the log yet";
 
-/// No, and why; or: ask somebody else.
+/// A refusal with its reason, or a referral to another host.
 type Declined = Certified;
 
 impl JoinHandler for EnrolmentService {
@@ -63,8 +63,9 @@ impl JoinHandler for EnrolmentService {
         self.row(|row| row.host == host && row.state == HostState::Removed).is_some()
     }
 
-    /// Ids rise and are never used again, and only the leader signs certificates, of hosts that the
-    /// log has: an id above all that this host has heard of is one of a later entry.
+    /// An id above all that this host knows belongs to an entry that it has not applied yet. That
+    /// holds because ids rise and are never reused, and the leader signs certificates only for
+    /// hosts in the log.
     fn may_be_new(&self, host: HostId) -> bool {
         let views = self.host.views();
         self.host.identity.host < host
@@ -104,8 +105,8 @@ impl EnrolmentService {
                 "this version of palisade cannot read the cluster's log; upgrade it and join again",
             ));
         }
-        // Before anything is written down: an admitted host without a certificate would be of no
-        // use.
+        // The authority is loaded before anything is written to the log, since an admitted host
+        // without a certificate would be useless.
         let authority = self.authority().await?;
         let token = JoinTokenId::new(request.token);
         self.check_address(&details, token)?;
@@ -138,8 +139,8 @@ impl EnrolmentService {
             && (!source.is_loopback() || address == details.address.ip())
     }
 
-    /// Refuses an address at which nobody could reach the host. That of a founder is in no entry of
-    /// the log.
+    /// Refuses an address at which the host could not be reached. This is checked here, because a
+    /// founder's address is in no entry of the log.
     fn check_address(&self, details: &JoinDetails, token: JoinTokenId) -> Result<(), Declined> {
         let address = details.address;
         if !provision::is_reachable(address) {
@@ -147,9 +148,9 @@ impl EnrolmentService {
                 "address: {address} cannot be reached; give the host's own and a port"
             )));
         }
-        // Who asks again has it himself.
-        let own = self.row(|row| row.token == Some(token)).map(|row| row.host);
-        let taken = self.members().into_iter().find(|(host, _, held)| *held == address && Some(*host) != own);
+        // A joiner that repeats its request has the address itself.
+        let joiner = self.row(|row| row.token == Some(token)).map(|row| row.host);
+        let taken = self.members().into_iter().find(|(host, _, held)| *held == address && Some(*host) != joiner);
         // The rule decides whether a machine may take the place of the host with its name.
         taken.filter(|(_, name, _)| *name != details.name).map_or(Ok(()), |(host, name, _)| {
             let advice = format!(
@@ -169,10 +170,9 @@ impl EnrolmentService {
         self.issue(&authority, &row, public_key, Vec::new())
     }
 
-    /// Makes the authority that follows the one there is. Only the leader does; gives the new key's
-    /// hash.
+    /// Creates the next authority, and returns the hash of its key. Only the leader does this.
     pub(crate) async fn rotate(&self, by: Caller) -> Result<[u8; 32], String> {
-        // What one of two looks at is changed by the other.
+        // Two rotations at once would each change the state that the other has checked.
         let Ok(_alone) = self.rotating.try_lock() else {
             return Err(
                 "an authority is being made just now; look at `palisade cluster authority list`".to_owned()
@@ -224,18 +224,15 @@ impl EnrolmentService {
         unproven: Vec<IpAddr>,
     ) -> Result<Certified, Declined> {
         // A founder's address is from an administrator. A joiner's counts only if it was proven.
-        let address = self
-            .host
-            .addresses
-            .of(row.host, row.peer)
-            .filter(|_| row.token.is_none())
-            .map(|address| address.ip());
+        let address = if row.token.is_none() { self.host.addresses.of(row.host, row.peer) } else { None };
+        let address = address.map(|address| address.ip());
         let addresses: Vec<IpAddr> = row.addresses.iter().copied().chain(address).collect();
         let cluster = self.host.identity.cluster;
         let host = row.host;
         let name = row.name.visible();
         let subject = Subject { cluster, host, name, addresses };
-        let certificate = authority.sign(&subject, public_key, self.host.clocks.between());
+        let (earliest, latest) = self.host.clocks.between();
+        let certificate = authority.sign(&subject, public_key, earliest, latest);
         let mut certificate = certificate.map_err(|error| failed("sign the certificate", &error))?;
         let trust = self.host.state.trust.borrow().clone();
         if let Some(link) = self.ca_key.hash().and_then(|signer| authority::link(&trust, signer)) {
@@ -255,7 +252,7 @@ impl EnrolmentService {
         })
     }
 
-    /// Whether this host leads; if not, who does.
+    /// Succeeds if this host leads, and otherwise refers to the leader.
     fn lead(&self) -> Result<(), Declined> {
         let leader =
             self.host.leader().ok_or_else(|| refused("the cluster has no leader just now; try again"))?;
@@ -296,7 +293,8 @@ impl EnrolmentService {
         load.map_err(|error| failed("use the authority's key", &error))
     }
 
-    /// A witness has no key, and hands the leadership on within moments.
+    /// Waits for the next leader and refers to it. A witness has no key, and hands the leadership
+    /// on within moments.
     async fn refer_to_next_leader(&self) -> Declined {
         for _ in 0..KEY_POLLS {
             if let Err(elsewhere @ Certified::Elsewhere { .. }) = self.lead() {
@@ -319,8 +317,8 @@ impl EnrolmentService {
         views.hosts.rows().find(|row| wanted(row)).cloned()
     }
 
-    /// Every host of the cluster that can be reached: as the log says, or as it is configured where
-    /// the log says nothing yet.
+    /// All hosts of the cluster that have an address: the one in the log, or else the configured
+    /// one.
     fn members(&self) -> Vec<(HostId, String, SocketAddr)> {
         let views = self.host.views();
         let known = views.hosts.rows().filter(|row| row.state != HostState::Removed);
@@ -331,7 +329,8 @@ impl EnrolmentService {
     }
 }
 
-/// The same request by the same key is the same command.
+/// Derives the command's id from the request and its key, so that a repeated request is the same
+/// command.
 fn command_id(request: &JoinRequest) -> CommandId {
     let digest = Sha256::new()
         .chain_update(b"join")
@@ -339,7 +338,7 @@ fn command_id(request: &JoinRequest) -> CommandId {
         .chain_update(&request.public_key)
         .finalize();
     let mut id = [0; 16];
-    id.iter_mut().zip(digest).for_each(|(to, from)| *to = from);
+    for (to, from) in id.iter_mut().zip(digest) { *to = from; }
     CommandId::new(id)
 }
 

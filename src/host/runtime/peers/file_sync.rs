@@ -34,7 +34,8 @@ impl BackgroundTask for FileSyncTask {
     const NAME: &'static str = "file_sync";
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
-        let (named, now) = (self.host.views().named_files(), self.host.clocks.now().monotonic);
+        let named = self.host.views().named_files();
+        let now = self.host.clocks.now().monotonic;
         if named == self.known && now < self.next {
             return BackgroundTaskOutcome::ok(Next::OnLogOrAfter(self.next - now));
         }

@@ -31,21 +31,21 @@ pub(crate) struct PathTracker {
 impl PathTracker {
     /// Gives the transport what it needs for its first connections.
     pub(crate) fn start(cluster: &ClusterConfig, host: Arc<HostHandle>) -> Self {
-        // The peers say it again, so a file that cannot be read is no reason to stop.
+        // The peers announce their addresses again, so an unreadable file is no reason to stop.
         let saved = from_text(&DataDirectory::open(&host.data).text(FILE).unwrap_or_default());
-        saved.iter().for_each(|(peer, addresses)| host.paths.learn(*peer, addresses.clone()));
+        for (peer, addresses) in saved.iter() { host.paths.learn(*peer, addresses.clone()); }
         host.paths.set_named(host.addresses.configured.clone());
         let allowed = cluster.further_addresses;
         let listen = cluster.listen;
         let tracker = Self { host, allowed, listen, saved, next: Duration::ZERO };
-        tracker.host.paths.offer(tracker.own().unwrap_or_default());
+        tracker.host.paths.offer(tracker.further_addresses().unwrap_or_default());
         tracker
     }
 
     pub(crate) fn poll(&mut self) -> anyhow::Result<()> {
         let now = self.host.clocks.now().monotonic;
         if self.next <= now {
-            self.host.paths.offer(self.own().context("list this machine's addresses")?);
+            self.host.paths.offer(self.further_addresses().context("list this machine's addresses")?);
             self.next = now + POLL_INTERVAL;
         }
         let further = self.host.paths.further();
@@ -56,7 +56,7 @@ impl PathTracker {
         Ok(())
     }
 
-    fn own(&self) -> std::io::Result<Vec<SocketAddr>> {
+    fn further_addresses(&self) -> std::io::Result<Vec<SocketAddr>> {
         if self.allowed == FurtherAddresses::Off {
             return Ok(Vec::new());
         }
@@ -65,7 +65,7 @@ impl PathTracker {
         let mut devices = devices()?;
         let tunnelled = tunnelled_bridges()?;
         devices.retain(|device| !tunnelled.contains(&device.name));
-        let mut excluded: Vec<IpAddr> = self.host.views().compute.networks().map(|it| it.gateway).collect();
+        let mut excluded: Vec<IpAddr> = self.host.views().compute.networks().map(|network| network.gateway).collect();
         excluded.push(self.listen.ip());
         excluded.extend(self.host.address_of(self.host.identity.host).map(|address| address.ip()));
         let chosen = choose(&devices, self.allowed, &excluded).into_iter();

@@ -1,8 +1,9 @@
-//! Certificates while nobody leads. The leader signs them as a rule, but hosts with expired
-//! certificates cannot elect one. So a host with the authority's key signs a stopgap: for itself at
-//! any time, since that key proves more than a certificate, and for a member within the grace.
+//! Signs temporary certificates while no host leads. Normally the leader signs, but hosts with
+//! expired certificates cannot elect one. So a host with the authority's key signs for itself at
+//! any time, since that key proves more than a certificate, and for a member within the grace
+//! period.
 //!
-//! A stopgap is due for renewal at once, so the next leader replaces it.
+//! A temporary certificate is due for renewal at once, so the next leader replaces it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +19,8 @@ use super::authority::{self, KeyFile};
 use super::enrolment::EnrolmentService;
 use crate::runtime::handle::HostHandle;
 
-/// A stopgap is valid as far back as ahead, since a wrong clock may be why it is needed.
+/// A temporary certificate is valid as far back as ahead, since a wrong clock may be why it is
+/// needed.
 const DATED_BACK: Duration = Duration::from_secs(90 * 24 * 60 * 60);
 
 pub(crate) struct TemporarySigner {
@@ -27,7 +29,7 @@ pub(crate) struct TemporarySigner {
 }
 
 impl TemporarySigner {
-    /// Whether nobody leads, and this host has the key of an authority that it trusts.
+    /// Whether no host leads, and this host has the key of an authority that it trusts.
     pub(crate) fn may_sign(&self) -> bool {
         let is_trusted = |hash| self.host.state.certificates.borrow().trusted.contains(&hash);
         self.host.leader().is_none() && self.ca_key.hash().is_some_and(is_trusted)
@@ -41,7 +43,7 @@ impl TemporarySigner {
         let link = authority::link(&self.host.state.trust.borrow(), provision::key_hash(&key)?);
         let authority = Authority::load(subject.cluster, String::from_utf8(ca_pem.clone())?, key)?;
         let (earliest, latest) = self.host.clocks.between();
-        let mut certificate = authority.sign(&subject, public_key, (earliest.before(DATED_BACK), latest))?;
+        let mut certificate = authority.sign(&subject, public_key, earliest.before(DATED_BACK), latest)?;
         certificate.extend(link);
         tracing::warn!(host = %member, "signed a stopgap: the certificate is out of date, and nobody leads");
         Ok((certificate.into_bytes(), ca_pem))
@@ -58,13 +60,13 @@ impl TemporarySigner {
         };
         ensure!(row.state != HostState::Removed, "the host does not belong to the cluster any more");
         // A joiner's address counts only if it was proven, and is then among those of its row.
-        let founder = known.of(host, row.peer).filter(|_| row.token.is_none());
+        let founder = if row.token.is_none() { known.of(host, row.peer) } else { None };
         let addresses = row.addresses.iter().copied().chain(founder.map(|address| address.ip())).collect();
         Ok(Subject { cluster, host, name: row.name.visible(), addresses })
     }
 }
 
-/// The desk on the peers' port, with stopgaps for members that have no key of the authority.
+/// The join handler, extended by temporary certificates for members that lack the authority's key.
 pub(crate) struct EnrolmentHandler {
     pub(crate) enrolment: Arc<EnrolmentService>,
     pub(crate) temporary_signer: TemporarySigner,

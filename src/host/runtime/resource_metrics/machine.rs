@@ -3,10 +3,10 @@
 use api_types::compute::HostLoad;
 use plumbing::proc;
 
-/// What the kernel tells at one time.
+/// One reading of the kernel's counters.
 #[derive(Default)]
 pub(super) struct Machine {
-    /// The clock ticks of all processors since the boot: those at work, and all.
+    /// The busy and the total clock ticks of all processors since the boot.
     ticks: Option<(u64, u64)>,
     load: HostLoad,
 }

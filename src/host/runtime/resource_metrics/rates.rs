@@ -34,7 +34,7 @@ impl Rates {
         };
         self.0 = first.filter(|first| first.minute == reading.minute).or(Some(reading));
         let first = first.filter(|first| SHORTEST_SPAN <= span(first));
-        // How much a counter has grown in so many microseconds.
+        // How much a counter grows in `micros` microseconds.
         let growth = |counter: fn(&Counters) -> Option<u64>, micros: u128| {
             let first = first.as_ref()?;
             let grown = counter(&reading.counters)?.checked_sub(counter(&first.counters)?)?;
@@ -64,7 +64,8 @@ fn has_restarted(first: &Reading, later: &Reading) -> bool {
 mod tests {
     use super::*;
 
-    /// The minute, processor and received bits after each reading of second and counter.
+    /// Feeds readings of (second, counter), and returns the minute, processor use and received bits
+    /// after each.
     fn rates(readings: &[(u64, u64)]) -> Vec<(u32, Option<u64>, Option<u64>)> {
         let mut rates = Rates::default();
         let points = readings.iter().map(|(second, count)| {

@@ -34,7 +34,7 @@ const PEER_REQUEST_PREFIX: &[u8] = b"figures:";
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(4);
 /// How long the list of hosts waits for a load that needs no sample.
 const RECENT_LOAD_TIMEOUT: Duration = Duration::from_millis(1_500);
-/// How long the figures of a minute are shown when no newer ones come.
+/// How long the metrics of a minute are shown when no newer ones come.
 const LATEST_LASTS: Duration = Duration::from_secs(180);
 /// How long a host's load is shown, as stale, when no newer one comes.
 const LOAD_LASTS: Duration = Duration::from_secs(3_600);
@@ -53,9 +53,9 @@ pub(crate) struct MetricsReports {
     pub(super) host: Arc<HostHandle>,
     pub(super) engines: Client,
     store: Arc<Mutex<Store>>,
-    /// The machine at the start, for the use of its processors until a minute has turned.
+    /// The reading at the start, from which processor use is computed until the first minute ends.
     at_start: Machine,
-    /// With its time by the monotonic clock.
+    /// The latest metrics, with their time by the monotonic clock.
     latest: Mutex<(Duration, Arc<LatestMetrics>)>,
     /// The last load of each member that was asked, this host too.
     loads: Mutex<BTreeMap<HostId, (Now, HostLoad)>>,
@@ -84,7 +84,7 @@ impl MetricsReports {
         *lock(&self.usage) = usage;
     }
 
-    /// Its holder may wait for a disk.
+    /// Locks the store. Its holder may wait for a disk, so do not call this on an async thread.
     pub(crate) fn store(&self) -> MutexGuard<'_, Store> {
         lock(&self.store)
     }
@@ -138,7 +138,7 @@ impl MetricsReports {
         serde_json::from_slice(&timeout(within, asking).await.ok()??).ok()
     }
 
-    /// Keeps a host's load, or makes up for a missing one with the last.
+    /// Caches a host's load, or returns the cached one if `load` is `None`.
     fn or_last(&self, host: HostId, load: Option<HostLoad>) -> HostLoad {
         let now = self.host.clocks.now();
         let mut loads = lock(&self.loads);

@@ -204,8 +204,8 @@ impl Ring {
         }))
     }
 
-    /// What it has for another ring's gaps, and whether that is anything. Its last minutes come in
-    /// any case, since both hosts measure a part of the minute of a move.
+    /// The points for another ring's gaps, and whether there are any. The last minutes are always
+    /// included, since both hosts measure a part of the minute of a move.
     pub(crate) fn history(&self, Gaps([of_minutes, of_hours]): &Gaps, now: Timestamp) -> (History, bool) {
         let fills = |(first, words): &(u32, Vec<u32>), point: &Point| {
             let bit = |index: u32| Some(words.get((index / u32::BITS) as usize)? >> (index % u32::BITS) & 1);
@@ -224,11 +224,12 @@ impl Ring {
     pub(super) fn merge(&mut self, other: &History, now: Timestamp) {
         for (step, points) in [(HistoryStep::Minute, &other.minutes), (HistoryStep::Hour, &other.hours)] {
             for point in points.iter().filter(|point| window(now, step).contains(&point.number)) {
-                let own = self.get(step, point.number).map(|recovery_point| recovery_point.values).unwrap_or_default();
-                self.put(step, Point { values: own.or(point.values), ..*point });
+                let stored = self.get(step, point.number).map(|stored| stored.values).unwrap_or_default();
+                self.put(step, Point { values: stored.or(point.values), ..*point });
             }
         }
-        // The hour of the move has minutes of both hosts. The oldest hour has lost some of its own.
+        // The hour of the move has minutes of both hosts. The oldest hour has lost some of its
+        // minutes.
         let day = window(now, HistoryStep::Minute);
         let minutes = other.minutes.iter().filter(|point| day.contains(&point.number));
         let hours = BTreeSet::from_iter(minutes.map(|point| point.number / MINUTES_OF_AN_HOUR));
@@ -257,7 +258,7 @@ mod tests {
 
     fn ring_of(samples: impl IntoIterator<Item = Point>) -> Ring {
         let mut ring = Ring::empty();
-        samples.into_iter().for_each(|sample| ring.record(sample));
+        for sample in samples { ring.record(sample); }
         ring
     }
 

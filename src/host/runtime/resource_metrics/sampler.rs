@@ -1,6 +1,7 @@
-//! The background task `figures`: samples this host and its servers at the turn of each minute.
+//! The background task `figures`, which samples this host and its servers at the start of each
+//! minute.
 //!
-//! A server whose state has changed is also sampled at once and a little later, so that its figures
+//! A server whose state has changed is also sampled at once and a little later, so that its metrics
 //! do not wait for the minute's end.
 
 use std::collections::BTreeMap;
@@ -120,7 +121,7 @@ impl SamplerTask {
                 sample.values.calls = seen.service.calls.map(u64::from);
             }
             self.latest.servers.insert(id, sample.shown(HistoryStep::Minute));
-            samples.extend((sample.values != Values::default()).then_some((id, sample)));
+            if sample.values != Values::default() { samples.push((id, sample)); }
         }
         samples
     }
@@ -140,7 +141,8 @@ impl SamplerTask {
             failed.map(|error| format!("write a history into the data directory's `figures`: {error}"));
     }
 
-    /// Processor and memory are the machine's; the other figures are the sums over its servers.
+    /// Stores the host's sample. Processor and memory are the machine's; the other metrics are the
+    /// sums over its servers.
     async fn store_host(&self, number: u32) {
         let LatestMetrics { host, servers } = &self.latest;
         let sum = |value: fn(&ServerFigures) -> Option<u64>| {

@@ -33,8 +33,8 @@ const FILE: &str = "usage";
 const READ_CHANGING_INTERVAL: Duration = Duration::from_millis(250);
 /// The time between readings, and between saves, while no server of the cluster runs.
 const IDLE_INTERVAL: Duration = Duration::from_secs(60);
-/// A host that has heard no leader for so long reads nothing: its servers may have been taken over.
-/// If they are still its own afterwards, their counters cover that time.
+/// A host without a leader for this long reads no counters, since its servers may have been taken
+/// over. If they are still its own afterwards, their counters cover that time.
 const CUT_OFF_AFTER: Duration = Duration::from_secs(5);
 /// How long after a day's end another host records it for one that does not answer.
 const STAND_IN_AFTER: Duration = Duration::from_secs(10 * 60);
@@ -112,8 +112,8 @@ impl UsageTask {
         let views = self.shared.host.views();
         let compute = &views.compute;
         let is_settled = |state| matches!(state, ServerPhase::Running | ServerPhase::Stopped | ServerPhase::Failed);
-        let mut own = compute.servers().filter(|server| server.place.host == this);
-        if own.any(|server| !is_settled(compute.state_of(server))) {
+        let mut local_servers = compute.servers().filter(|server| server.place.host == this);
+        if local_servers.any(|server| !is_settled(compute.state_of(server))) {
             (READ_CHANGING_INTERVAL, READ_EVERY)
         } else if compute.servers().any(|server| server.is_on) || self.meter.open.until == Timestamp::ZERO {
             (READ_EVERY, READ_EVERY)
@@ -123,11 +123,12 @@ impl UsageTask {
     }
 
     fn open_days(&self) -> Vec<(HostId, OpenDays)> {
-        let own = (self.shared.host.identity.host, self.meter.open.clone());
-        self.copies.clone().into_iter().chain([own]).collect()
+        let local_days = (self.shared.host.identity.host, self.meter.open.clone());
+        self.copies.clone().into_iter().chain([local_days]).collect()
     }
 
-    /// Leaves the meter alone if the counters cannot be had: the next reading covers this one.
+    /// Reads the counters. A failure leaves the meter unchanged, since the next reading covers this
+    /// one.
     async fn read(&mut self) {
         let host = Arc::clone(&self.shared.host);
         let this = self.shared.host.identity.host;
@@ -138,10 +139,10 @@ impl UsageTask {
         if !is_current || host.views().compute.host(this).is_none() {
             return;
         }
-        let own = Vec::from_iter(
+        let local_servers = Vec::from_iter(
             host.views().compute.servers().filter(|server| server.place.host == this).map(|server| server.id),
         );
-        let Some(counters) = self.counters(own).await else { return };
+        let Some(counters) = self.counters(local_servers).await else { return };
         self.report_volumes(&counters).await;
         let health = self.health.own_report();
         let views = host.views();
@@ -157,7 +158,8 @@ impl UsageTask {
         self.meter.advance(&readings, clocks, book.calendar(), book.next_day(this));
     }
 
-    /// Tells the log of one volume that is larger than its customer's quota has counted, or is no longer.
+    /// Reports one volume that has grown beyond what its customer's quota has counted, or has
+    /// shrunk back.
     async fn report_volumes(&self, counters: &BTreeMap<ServerId, Counters>) {
         let changes = {
             let compute = &self.shared.host.views().compute;
@@ -169,7 +171,7 @@ impl UsageTask {
         };
         if let Some(report) = changes {
             let command = CommandBody::compute(ComputeCommand::Report(report));
-            // The next reading finds it again.
+            // If the report is lost, the next reading repeats it.
             drop(self.shared.host.submit(HOUSEKEEPING, Caller::SYSTEM, command).await);
         }
     }
@@ -184,8 +186,8 @@ impl UsageTask {
         }
     }
 
-    /// Fetches the copies, saves, and then records: a day that the log has must not come back from
-    /// an older file.
+    /// Fetches the copies, saves the file, and then records finished days. In this order, a day
+    /// that the log has cannot come back from an older file.
     async fn keep(&mut self) -> Result<(), String> {
         self.fetch_copies().await;
         if self.meter.open.is_empty() && self.copies.is_empty() {
@@ -237,8 +239,8 @@ impl UsageTask {
         let book = views.compute.usage();
         let now = self.meter.proven_time();
         let calendar = book.calendar();
-        // A day is whole only after a reading behind its end.
-        let own = self.meter.open.report(host.identity.host, book, calendar.day_of(now));
+        // A day is complete only after a reading past its end.
+        let local_report = self.meter.open.report(host.identity.host, book, calendar.day_of(now));
         // A host without servers reads nothing.
         let now = if now == Timestamp::ZERO { host.clocks.now().wall } else { now };
         let of_others = self.copies.iter().filter_map(|(of, days)| match views.hosts.get(*of)?.state {
@@ -246,7 +248,7 @@ impl UsageTask {
             HostState::Inactive { .. } => days.report(*of, book, calendar.day_of(now.before(STAND_IN_AFTER))),
             HostState::Removed => days.report(*of, book, calendar.day_of(now).next()),
         });
-        own.into_iter().chain(of_others).collect()
+        local_report.into_iter().chain(of_others).collect()
     }
 }
 

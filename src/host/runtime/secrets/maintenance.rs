@@ -18,7 +18,7 @@ use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
 /// How often the files are checked while the keys in use stay the same.
 const CHECK_INTERVAL: Duration = Duration::from_secs(60);
-/// The same while something could not be done.
+/// How soon a failed check is repeated.
 const RETRY_INTERVAL: Duration = Duration::from_secs(3);
 /// How long a key waits for its event: far longer than a command waits for a leader.
 const PENDING_FOR: Duration = Duration::from_secs(600);
@@ -27,7 +27,7 @@ pub(crate) struct SecretKeyTask {
     vault: Vault,
     /// The keys in use at the last check.
     used: BTreeSet<SecretId>,
-    /// The keys of sent mails at the last check: they were in use too briefly to be seen so.
+    /// The keys of sent mails at the last check. They are in use too briefly to appear in `used`.
     spent: BTreeSet<SecretId>,
     waiting: Waiting,
     /// When the next check is due, by the monotonic clock.
@@ -48,7 +48,7 @@ impl BackgroundTask for SecretKeyTask {
             let checked = self.check().await.map_err(|error| format!("{error:#}"));
             self.next = self.now() + checked.clone().unwrap_or(RETRY_INTERVAL);
             let before = std::mem::replace(&mut self.problem, checked.err());
-            if let Some(problem) = self.problem.as_ref().filter(|_| before != self.problem) {
+            if before != self.problem && let Some(problem) = &self.problem {
                 tracing::warn!("{problem}");
             }
         }
@@ -149,12 +149,13 @@ impl KeyDiff {
     }
 }
 
-/// Since when this process knows each pending key. A file's time would follow a wrong clock.
+/// Since when this process knows each pending key. A file's modification time is not used, since it
+/// would depend on a clock that may be wrong.
 #[derive(Default)]
 struct Waiting(BTreeMap<SecretId, Duration>);
 
 impl Waiting {
-    /// Those of the pending keys whose event will not come any more.
+    /// The pending keys whose event will not come any more.
     fn overdue(&mut self, pending: &BTreeSet<SecretId>, now: Duration) -> BTreeSet<SecretId> {
         self.0.retain(|id, _| pending.contains(id));
         pending.iter().copied().filter(|id| *self.0.entry(*id).or_insert(now) + PENDING_FOR <= now).collect()

@@ -15,15 +15,20 @@ use log_format::ids::SecretId;
 
 use super::cipher::{KEY_BYTES, Key};
 
-/// Keys that wait for their event; more are refused.
+/// The maximum number of keys that wait for their event. More are refused.
 const MAX_PENDING: usize = 4_096;
 
-/// What this host knows about the event of a key.
+/// What this host knows about the event that uses a key.
+///
+/// ```text
+/// Pending ──the log uses the key──> Committed ──the log no longer does──> (deleted)
+///    └───────────────────unused for ten minutes──────────────────────────────^
+/// ```
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stage {
-    /// It may be on its way, or may never come.
+    /// The event may be on its way, or may never come.
     Pending,
-    /// It was committed. Once the key is out of use, it is so for good.
+    /// The event was committed. Once the key is out of use, it is never used again.
     Committed,
 }
 
@@ -66,7 +71,8 @@ impl KeyStore {
         let wrapped = self.wrapping()?.encrypt(key.0.to_vec(), &id.get())?;
         StdDisk.create_dir(&self.folder)?;
         let path = self.path(id, stage);
-        // In place: a torn file counts as missing, and erasure has no other copy to find.
+        // The file is written in place: a torn file counts as missing, and erasure need not find a
+        // temporary copy.
         write(&path, &wrapped).with_context(|| format!("write {}", path.display()))?;
         Ok(StdDisk.sync_dir(&self.folder)?)
     }

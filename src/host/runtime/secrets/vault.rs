@@ -24,9 +24,10 @@ use super::exchange::Request;
 use super::store::{KeyStore, Stage};
 use crate::runtime::handle::HostHandle;
 
-/// How long a caller waits for other hosts, the wait for a turn included.
+/// How long a caller waits for other hosts, including the wait for a permit.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// Callers that talk to other hosts at once: a host serves few bulk connections.
+/// The maximum number of callers that talk to other hosts at once. A host serves few bulk
+/// connections.
 const MAX_PERMITS: usize = 2;
 /// Attempts to hand a new key to a host, which may be busy.
 const ATTEMPTS: usize = 4;
@@ -34,7 +35,7 @@ const RETRY_AFTER: Duration = Duration::from_millis(200);
 
 const NOT_HERE: &str = "only hosts that may vote keep passwords, and this one may not; use another host";
 
-/// This host's keys, and its way to those of the others.
+/// This host's keys, and its access to those of the other hosts.
 #[derive(Clone)]
 pub(crate) struct Vault {
     pub(super) host: Arc<HostHandle>,
@@ -97,7 +98,7 @@ impl Vault {
         })
     }
 
-    /// Those of the keys that any host has, for a backup of the cluster's state.
+    /// Collects the given keys from this host and the others, for a backup of the cluster's state.
     pub(crate) async fn keys(
         &self,
         mut wanted: BTreeSet<SecretId>,
@@ -112,7 +113,7 @@ impl Vault {
         Ok(keys.into_iter().map(|(id, key)| (id, key.0)).collect())
     }
 
-    /// The whole URL of a feed, or of the webhook, from what the state has of it.
+    /// Decrypts the whole URL of a feed, or of the webhook, from its stored form.
     pub(crate) async fn whole_url(
         &self,
         feed: Option<&Text>,
@@ -141,7 +142,8 @@ impl Vault {
         tokio::task::spawn_blocking(move || work(&mut vault.store())).await?
     }
 
-    /// Those of the keys that other hosts have. All are asked at once, since one may be silent.
+    /// Fetches the wanted keys from other hosts. All hosts are asked at once, since one may be
+    /// silent.
     pub(super) async fn fetch(&self, wanted: &BTreeSet<SecretId>) -> BTreeMap<SecretId, Key> {
         let mut answers = FuturesUnordered::new();
         for host in self.other_key_holders() {
@@ -182,8 +184,8 @@ impl Vault {
         done.await.map_err(|error| SecretError(format!("{error:#}")))
     }
 
-    /// Sends a new key to all keepers, and returns when a majority of the voters has it: then it
-    /// survives whatever its event survives.
+    /// Sends a new key to all key holders, and returns when a majority of the voters has it. The
+    /// key then survives any failure that its event survives.
     async fn share(&self, id: SecretId, key: Key) -> anyhow::Result<()> {
         let _permit = self.permits.acquire().await?;
         let mut answers = FuturesUnordered::new();

@@ -13,12 +13,12 @@ use super::options_sender::may_ask;
 /// The default SIP port.
 const SIP: u16 = 5060;
 
-/// Sources of systems.
+/// The sources from which the systems to test are chosen.
 pub(super) struct Known<'a> {
     /// The start-up configuration.
     pub(super) config: &'a SelfTestConfig,
     /// This host's own addresses.
-    pub(super) own: Vec<IpAddr>,
+    pub(super) own_addresses: Vec<IpAddr>,
     /// Networks that it reaches without a gateway.
     pub(super) connected: BTreeSet<IpNet>,
     /// Systems that this host's sensors have seen.
@@ -46,11 +46,11 @@ impl Known<'_> {
         let named = named.map(|system| Candidate { system: system.into(), is_expected: true });
         let others = self.passed.iter().chain(&self.seen).filter(|system| self.belongs_here(system.ip()));
         let others = others.map(|system| Candidate { system: *system, is_expected: true });
-        let own =
-            self.own.iter().flat_map(|address| ports().map(move |port| SocketAddr::new(*address, port)));
-        let own = own.map(|system| Candidate { system, is_expected: self.passed.contains(&system) });
+        let on_host =
+            self.own_addresses.iter().flat_map(|address| ports().map(move |port| SocketAddr::new(*address, port)));
+        let on_host = on_host.map(|system| Candidate { system, is_expected: self.passed.contains(&system) });
         // Configured systems stay: the tester reports what is wrong with them.
-        let others = others.chain(own).filter(|candidate| may_ask(candidate.system, self.sip_ports).is_ok());
+        let others = others.chain(on_host).filter(|candidate| may_ask(candidate.system, self.sip_ports).is_ok());
         let mut known = BTreeSet::new();
         named.chain(others).filter(|candidate| known.insert(candidate.system)).take(MAX_REPORTED).collect()
     }
@@ -79,7 +79,7 @@ mod tests {
     fn tested(config: &SelfTestConfig) -> Vec<(String, bool)> {
         let known = Known {
             config,
-            own: vec!["192.0.2.1".parse().unwrap(), "127.0.0.1".parse().unwrap()],
+            own_addresses: vec!["192.0.2.1".parse().unwrap(), "127.0.0.1".parse().unwrap()],
             connected: BTreeSet::from(["198.51.100.0/31".parse().unwrap()]),
             seen: addresses(&["203.0.113.9:5060", "198.51.100.1:5060", "198.51.100.2:9999"]),
             passed: addresses(&["203.0.113.8:5061", "192.0.2.1:5080", "198.51.100.3:5060"]),
@@ -96,17 +96,17 @@ mod tests {
             expected.iter().map(|(system, is_expected)| ((*system).to_owned(), *is_expected)).collect()
         };
         // An address of the host itself must answer only if it passed recently.
-        let own = [("192.0.2.1:5060", false), ("192.0.2.1:5080", true)];
-        assert_eq!(tested(&config), text(&[&[("198.51.100.1:5060", true)][..], &own].concat()));
+        let on_host = [("192.0.2.1:5060", false), ("192.0.2.1:5080", true)];
+        assert_eq!(tested(&config), text(&[&[("198.51.100.1:5060", true)][..], &on_host].concat()));
 
         config.networks = ["203.0.113.0/24".parse().unwrap()].into();
         let seen = [("203.0.113.8:5061", true), ("203.0.113.9:5060", true)];
-        assert_eq!(tested(&config), text(&[&seen[..], &own].concat()));
+        assert_eq!(tested(&config), text(&[&seen[..], &on_host].concat()));
 
         // Configured systems stay even if the tester will refuse them.
         config.systems =
             [("192.0.2.1".parse().unwrap(), None), ("127.0.0.1".parse().unwrap(), Some(22))].into();
         let named = [("127.0.0.1:22", true), ("192.0.2.1:5060", true)];
-        assert_eq!(tested(&config), text(&[&named[..], &seen, &own[1..]].concat()));
+        assert_eq!(tested(&config), text(&[&named[..], &seen, &on_host[1..]].concat()));
     }
 }

@@ -22,13 +22,13 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 
 /// Requests for each system and round: one may be lost.
 const SENDS: u32 = 3;
-/// How long to wait for answers after each.
+/// How long to wait for answers after each request.
 const TIMEOUT: Duration = Duration::from_millis(500);
 /// How long a test's sockets stay open; its three rounds take a few seconds.
 const KEPT_FOR: Duration = Duration::from_secs(30);
-/// Requests at once for each host: the largest test.
+/// The burst of each host's rate limit, which is enough for the largest test.
 const MOST_AT_ONCE: u32 = 1_024;
-/// Further requests for each second that passes.
+/// The requests by which the rate limit refills each second.
 const MORE_EACH_SECOND: u32 = 8;
 /// Bytes of an answer to read.
 const MAX_ANSWER: usize = 4_096;
@@ -74,7 +74,7 @@ impl OptionsSender {
             heard.push(SystemAnswer { number, has_answered: false, source, refusal });
         }
         let answered = sockets.converse(question.round, open).await;
-        heard.iter_mut().for_each(|heard| heard.has_answered = answered.contains(&heard.number));
+        for heard in heard.iter_mut() { heard.has_answered = answered.contains(&heard.number); }
         Ok(heard)
     }
 

@@ -16,7 +16,7 @@ use projections::host_status::TestedSystem;
 
 /// The input and output of a test.
 pub(super) trait TestActions {
-    /// Has the tester send requests to these systems.
+    /// Makes the tester send requests to these systems.
     async fn ask(&mut self, round: u32, systems: &[(u32, SocketAddr)]) -> anyhow::Result<Vec<SystemAnswer>>;
 
     /// The source addresses of the first round's requests as they passed this host, by system; none
@@ -59,7 +59,7 @@ pub(super) async fn test(
         None if !left.is_empty() => actions.ask(2, &left).await,
         None | Some(_) => Ok(Vec::new()),
     };
-    // Ends the drops before anything can fail: this host needs the tester.
+    // The drops are ended before anything can fail, since this host needs to reach the tester.
     let lifted = lift_all(actions, &sources).await;
     if let Some(reason) = refusal {
         for (number, _) in &left {
@@ -88,7 +88,7 @@ pub(super) async fn test(
     Ok(tested.collect())
 }
 
-/// Returns the first error.
+/// Drops all sources, and returns the first error.
 async fn drop_all(actions: &mut impl TestActions, sources: &BTreeSet<SocketAddr>) -> Option<String> {
     for source in sources {
         if let Err(reason) = actions.drop(*source).await {

@@ -16,11 +16,12 @@ use crate::runtime::workers::role::WorkerRole;
 use crate::runtime::workers::worker::{Link, Starting};
 use crate::runtime::workers::{Worker, Workers};
 
-/// Devices at most.
+/// The maximum number of captured devices.
 const MAX_DEVICES: usize = 32;
-/// Source addresses for each system; on a host that does NAT a packet has two.
+/// The maximum number of source addresses for each system. On a host that does NAT, a packet is
+/// seen with two.
 const MAX_SOURCES: usize = 4;
-/// Systems of one test.
+/// The maximum number of systems in one test.
 const MAX_SYSTEMS: usize = node::wire::MAX_REPORTED;
 /// Length of the header that Linux's `any` device gives, by version.
 const COOKED: [usize; 2] = [16, 20];
@@ -85,7 +86,7 @@ impl Watch {
     }
 }
 
-/// The worker's side: reports the requests on this device until the host closes the channel.
+/// The worker process. It reports the requests on this device until the host closes the channel.
 pub(crate) fn report_requests(device: &str) -> anyhow::Result<()> {
     let (starting, Wanted { ports, token }) = Starting::begin(&WorkerRole::Selftest(device.to_owned()))?;
     let mut capture = match LiveCapture::open(device, &ports) {
@@ -170,7 +171,7 @@ mod tests {
     #[test]
     fn sources_are_bounded() {
         let mut seen = Seen::new();
-        (0..100).for_each(|port| note(&mut seen, 1, SocketAddr::from(([192, 0, 2, 9], port))));
+        for port in 0..100 { note(&mut seen, 1, SocketAddr::from(([192, 0, 2, 9], port))); }
         assert_eq!(seen[&1].len(), MAX_SOURCES);
     }
 }

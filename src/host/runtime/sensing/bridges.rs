@@ -27,12 +27,13 @@ pub(super) struct BridgeSensor {
     pub(super) is_over: Arc<AtomicBool>,
 }
 
-/// The bridges to watch. Those with forwards come first, since no other sensor judges these.
+/// The bridges to watch. Those with port forwards come first, since no other sensor sees that
+/// traffic.
 fn wanted(compute: &Compute, host: HostId) -> Vec<String> {
-    let own =
+    let local_servers =
         compute.forwards().map(|(server, _)| server).chain(compute.servers()).filter(|server| server.place.host == host);
     let networks =
-        own.flat_map(|server| compute.networks_of(&server.profile)).filter(|network| compute.has_tunnel(network));
+        local_servers.flat_map(|server| compute.networks_of(&server.profile)).filter(|network| compute.has_tunnel(network));
     let mut seen = BTreeSet::new();
     networks
         .map(|network| &network.bridge)
@@ -56,9 +57,7 @@ pub(super) fn follow(
         let now = Some(host.views().compute.revision());
         if std::mem::replace(&mut revision, now) != now {
             bridges = wanted(&host.views().compute, host.identity.host);
-            running
-                .values()
-                .for_each(|(sensor, _)| sensor.is_over.store(!bridges.contains(&sensor.bridge), Ordering::Relaxed));
+            for (sensor, _) in running.values() { sensor.is_over.store(!bridges.contains(&sensor.bridge), Ordering::Relaxed); }
         }
         running.retain(|_, (_, thread)| !thread.is_finished());
         if bridges.iter().all(|bridge| running.contains_key(bridge)) {
@@ -68,7 +67,8 @@ pub(super) fn follow(
         {
             let free =
                 (0..WorkerRole::MAX_BRIDGES).find(|number| running.values().all(|(sensor, _)| sensor.number != *number));
-            let Some(number) = free.filter(|_| !running.contains_key(&bridge)) else { continue };
+            if running.contains_key(&bridge) { continue; }
+            let Some(number) = free else { continue };
             let sensor = BridgeSensor { bridge: bridge.clone(), number, is_over: Arc::default() };
             match start(sensor.clone()) {
                 Ok(thread) => drop(running.insert(bridge, (sensor, thread))),

@@ -1,5 +1,7 @@
 //! The host's records of calls: the messages that sensors hand over, the ledger of each telephone
-//! system, and the store. Who takes both locks takes that of the store first.
+//! system, and the store.
+//!
+//! Lock order: the store first, then the recordings.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -30,7 +32,7 @@ const MAX_BYTES: usize = 128 << 20;
 pub(crate) struct RecordingSettings {
     pub(crate) folder: Folder,
     pub(crate) retention: CallRetention,
-    /// Those of a server.
+    /// The addresses of the system, if it is a server.
     pub(crate) addresses: Vec<IpAddr>,
 }
 
@@ -43,8 +45,8 @@ impl RecordingSettings {
         Some(Self { addresses, ..Self::of_owner(views, system, &profile.customer)? })
     }
 
-    /// Those of the calls that a partition has of a system, which may be another's now. They have no
-    /// addresses.
+    /// The settings for the calls that a customer has of a system, which may belong to another
+    /// customer now. They have no addresses.
     pub(crate) fn of_owner(views: &ReadModels, system: RecordedSystem, customer: &str) -> Option<Self> {
         let folder = match system {
             RecordedSystem::Server(id) => Folder {
@@ -96,7 +98,7 @@ pub(crate) struct Step {
     pub(crate) now: Timestamp,
     /// The systems that this host follows.
     pub(crate) systems: BTreeMap<RecordedSystem, RecordingSettings>,
-    /// The servers that have left this host, and have not taken their calls along.
+    /// The servers that have left this host without taking their calls along.
     pub(crate) cut: BTreeSet<RecordedSystem>,
     pub(crate) messages: Vec<(RecordedSystem, Waiting)>,
     /// Phones that may have registered unseen, such as at a former host.
@@ -106,7 +108,7 @@ pub(crate) struct Step {
 
 #[derive(Default)]
 pub(crate) struct CallRecords {
-    /// With the bytes of all.
+    /// The waiting messages by address, and their total size in bytes.
     waiting: Mutex<(BTreeMap<IpAddr, Waiting>, usize)>,
     store: Mutex<Option<Store>>,
     recordings: Mutex<Recordings>,
@@ -125,24 +127,22 @@ impl CallRecords {
         }
     }
 
-    /// Never waits for a disk, since verdicts come the same way.
+    /// Queues messages. This never waits for a disk, since verdicts arrive on the same channel.
     pub(super) fn offer(&self, Signals { signals, skipped }: Signals) {
         let (waiting, bytes) = &mut *lock(&self.waiting);
         for signal in signals {
-            let Some(own) = entry(waiting, signal.hop.system.ip()) else { continue };
-            if own.bytes < MAX_BYTES_OF_ONE && *bytes < MAX_BYTES {
+            let Some(queue) = entry(waiting, signal.hop.system.ip()) else { continue };
+            if queue.bytes < MAX_BYTES_OF_ONE && *bytes < MAX_BYTES {
                 let size = size_of::<Signal>() + signal.text.len();
-                own.bytes = own.bytes + size;
+                queue.bytes = queue.bytes + size;
                 *bytes = *bytes + size;
-                own.signals.push(signal);
+                queue.signals.push(signal);
             } else {
-                own.skipped = own.skipped.saturating_add(1);
+                queue.skipped = queue.skipped.saturating_add(1);
             }
         }
         for (address, count) in skipped {
-            entry(waiting, address)
-                .into_iter()
-                .for_each(|waiting| waiting.skipped = waiting.skipped.saturating_add(count));
+            if let Some(queue) = entry(waiting, address) { queue.skipped = queue.skipped.saturating_add(count); }
         }
     }
 
@@ -150,7 +150,7 @@ impl CallRecords {
         std::mem::take(&mut *lock(&self.waiting)).0
     }
 
-    /// Its holder may wait for a disk.
+    /// Locks the store. Its holder may wait for a disk, so do not call this on an async thread.
     pub(crate) fn store(&self) -> MutexGuard<'_, Option<Store>> {
         lock(&self.store)
     }
@@ -170,8 +170,8 @@ impl CallRecords {
     ) -> Vec<(RecordedSystem, TollActions)> {
         let recordings = &mut *self.recordings();
         let judge = |(system, settings)| {
-            let own = recordings.systems.get_mut(&system)?;
-            Some((system, own.toll_fraud.step(&mut own.ledger, &settings, recordings.now)))
+            let recording = recordings.systems.get_mut(&system)?;
+            Some((system, recording.toll_fraud.step(&mut recording.ledger, &settings, recordings.now)))
         };
         settings.into_iter().filter_map(judge).collect()
     }
@@ -185,15 +185,15 @@ impl CallRecords {
     ) -> Option<(Search, Vec<CallRecord>)> {
         let store = self.store();
         let recordings = self.recordings();
-        let own = recordings
+        let recording = recordings
             .systems
             .get(&system)
             .filter(|recording| recording.settings.folder == settings.folder && settings.keeps_calls());
-        let open = own.into_iter().flat_map(|recording| recording.ledger.open_calls(now)).collect();
+        let open = recording.into_iter().flat_map(|recording| recording.ledger.open_calls(now)).collect();
         Some((Search::new(store.as_ref()?, &settings.folder, settings.retention, now), open))
     }
 
-    /// Follows what has happened, and writes what is complete. Returns whether there was any.
+    /// Processes a step, and writes the calls that are complete. Returns whether there were any.
     pub(crate) fn step(&self, step: Step) -> io::Result<bool> {
         let mut store = self.store();
         let now = step.now;
@@ -208,7 +208,7 @@ impl CallRecords {
             let noted = if skipped == 0 { Ok(()) } else { store.note_skipped(&folder, skipped, now) };
             outcome = written.and(noted).and(outcome).map(|has_written| has_written || 0 < records);
         }
-        left.iter().for_each(|folder| store.seal(folder));
+        for folder in left.iter() { store.seal(folder); }
         for (system, settings) in behind {
             let stored = Trend::stored(&Search::new(store, &settings.folder, settings.retention, now), now);
             if let Some(recording) = self.recordings().systems.get_mut(&system) {
@@ -269,8 +269,8 @@ impl Recordings {
             });
         }
         for (system, phones) in phones {
-            let Some(own) = self.systems.get_mut(&system) else { continue };
-            own.ledger
+            let Some(recording) = self.systems.get_mut(&system) else { continue };
+            recording.ledger
                 .accounts
                 .know(phones.into_iter().map(|phone| (phone.address, phone.account.visible())));
         }

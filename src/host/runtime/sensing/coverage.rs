@@ -1,4 +1,5 @@
-//! What this host does not protect: collects the sensors' clues, and words the warnings.
+//! Collects the sensors' hints about traffic that this host does not protect, and words the
+//! warnings.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
@@ -9,7 +10,7 @@ use log_format::time::Timestamp;
 use projections::host_status::ReportsStatus;
 use sensors::{BlockChange, Coverage, Policy};
 
-/// Maximum number of clues held. A new one replaces the oldest.
+/// Maximum number of hints held. A new one replaces the oldest.
 const MAX_COVERAGE_HINTS: usize = 2_048;
 /// Maximum number of systems that a warning names.
 const MAX_NAMED: usize = 5;
@@ -23,18 +24,18 @@ const REPORT_TAKES: Duration = Duration::from_secs(10);
 /// How long after its start a host waits for the first report before it warns.
 const FIRST_REPORT_TAKES: Duration = Duration::from_secs(300);
 
-/// When a clue came first and last.
+/// When a hint came first and last.
 #[derive(Clone, Copy)]
 struct Held {
     first: Timestamp,
     last: Timestamp,
 }
 
-/// The recent clues of all sensors of this host.
+/// The recent hints of all sensors of this host.
 #[derive(Default)]
 pub(crate) struct CoverageHints {
     held: BTreeMap<Coverage, Held>,
-    /// The addresses of virtual servers that report to this host, and when that was last known.
+    /// The addresses of servers that report to this host, and when that was last known.
     reporting_servers: BTreeMap<IpAddr, Timestamp>,
     /// Why the kernel has refused its filter, for each running sensor that has none.
     unfiltered: BTreeMap<usize, String>,
@@ -66,7 +67,8 @@ impl CoverageHints {
         self.reporting_servers.get(&address).is_some_and(|last| now.since(*last) < LASTS)
     }
 
-    /// Notes whether the kernel has taken the filter of this sensor; returns whether that is news.
+    /// Records whether the kernel has accepted the filter of this sensor. Returns whether that has
+    /// changed.
     pub(super) fn note_filter(&mut self, sensor: usize, set: Result<(), String>) -> bool {
         match set {
             Ok(()) => self.unfiltered.remove(&sensor).is_some(),
@@ -107,7 +109,7 @@ impl CoverageHints {
         // that the wire shows. Such a report may be about any system.
         let is_on_wire = |address: IpAddr| ports.iter().any(|(port, _)| port.ip() == address);
         let has_alias =
-            reported.iter().any(|it| it.is_unspecified() || (is_private(*it) && !is_on_wire(*it)));
+            reported.iter().any(|address| address.is_unspecified() || (is_private(*address) && !is_on_wire(*address)));
         let is_reported = |system: IpAddr| {
             reported.contains(&system)
                 || self.is_reporting_server(system, now)
@@ -141,15 +143,15 @@ impl CoverageHints {
 
     /// The warning about SIP on ports that this policy does not watch.
     pub(crate) fn ports_warning(&self, policy: &Policy, now: Timestamp) -> Option<String> {
-        let has = |ranges: &[PortRange], port| ranges.iter().any(|it| (it.first..=it.last).contains(&port));
+        let has = |ranges: &[PortRange], port| ranges.iter().any(|range| (range.first..=range.last).contains(&port));
         let tcp = [&policy.sip_tcp_ports[..], &policy.websocket_ports, &policy.tls_ports].concat();
         let unwatched = self.recent(now).filter_map(|(coverage_hint, _)| match coverage_hint {
             Coverage::UnwatchedUdp(system) => Some(system),
-            Coverage::UnwatchedTcp(system) => Some(system).filter(|_| !has(&tcp, system.port())),
+            Coverage::UnwatchedTcp(system) => if has(&tcp, system.port()) { None } else { Some(system) },
             Coverage::Encrypted(_) | Coverage::Reported(_) | Coverage::AnswersBlocked(_) => None,
         });
         let systems: BTreeSet<SocketAddr> =
-            unwatched.filter(|it| !has(&policy.sip_ports, it.port())).collect();
+            unwatched.filter(|system| !has(&policy.sip_ports, system.port())).collect();
         let names = named(systems.iter().map(SocketAddr::to_string).collect())?;
         let new: BTreeSet<u16> = systems.iter().take(MAX_NAMED).map(SocketAddr::port).collect();
         let watched = policy.sip_ports.iter().map(PortRange::to_string);
@@ -166,7 +168,7 @@ impl CoverageHints {
     }
 }
 
-/// The warning about reports that never came or have stopped, at a host that has run for so long.
+/// The warning about reports that never came or have stopped. `running` is the host's uptime.
 pub(crate) fn silence_warning(reports: &ReportsStatus, running: Duration, now: Timestamp) -> Option<String> {
     let is_silent = reports.last_at.map_or(FIRST_REPORT_TAKES <= running, |last| LASTS <= now.since(last));
     is_silent.then(|| no_report(reports.listen, reports.last_at))
@@ -219,7 +221,7 @@ mod tests {
 
     fn reports_about(systems: &[&str]) -> ReportsStatus {
         let mut coverage_hints = CoverageHints::default();
-        let systems: Vec<_> = systems.iter().map(|it| Coverage::Reported(it.parse().unwrap())).collect();
+        let systems: Vec<_> = systems.iter().map(|system| Coverage::Reported(system.parse().unwrap())).collect();
         coverage_hints.note(&systems, at(0));
         coverage_hints.reports(socket("10.0.0.2:9060"), at(0))
     }

@@ -1,4 +1,4 @@
-//! Whether a server is between calls. The count of its dialogs alone does not tell: it may be
+//! Decides whether a server is between calls. The count of its dialogs is not enough: it may be
 //! unknown, and a PBX that has died ends none of them.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,14 +14,16 @@ use tokio::time::{sleep, timeout};
 
 use crate::runtime::locks::lock;
 
-/// A stream that has announced no silence is over after so long without a packet.
+/// A stream that has announced no silence is over after this long without a packet.
 const STREAM_ENDS_MICROS: u64 = 1_000_000;
-/// The same for one that has, since its sender may have died during the silence.
+/// A stream that has announced silence is over after this long, since its sender may have died
+/// during the silence.
 const SILENCE_ENDS_MICROS: u64 = 60_000_000;
-/// A call with the thinnest codec sends more than so many bytes within this time.
+/// Even a call with the lowest bit rate sends more than this many bytes within the time of the next
+/// constant.
 const QUIET_BYTES: u64 = 600;
 const QUIET_TIME: Duration = Duration::from_millis(400);
-/// So many such times in a row are more than a pause between two words.
+/// This many quiet polls in a row are more than a pause between two words.
 const QUIET_POLLS: u32 = 5;
 const ENGINE_TIMEOUT: Duration = Duration::from_secs(8);
 
@@ -30,7 +32,7 @@ const ENGINE_TIMEOUT: Duration = Duration::from_secs(8);
 pub(crate) enum Calls {
     None,
     Some,
-    /// As for an hour after a gap in the watch, and always with TLS.
+    /// The count is unknown for an hour after a gap in the capture, and always with TLS.
     Unknown,
 }
 
@@ -74,8 +76,8 @@ impl Gaps {
         true
     }
 
-    /// Where streams are not counted, a server must send less for a moment than the audio of a
-    /// single call, which one with many phones seldom does.
+    /// Whether a server sends no audio. Where streams are not counted, the server must briefly send
+    /// less than the audio of a single call, which a server with many phones seldom does.
     async fn sends_no_audio(&self, engines: &Client, server: ServerId) -> bool {
         let counted = lock(&self.sends_rtp).get(&server).copied();
         if let Some(sends) = counted {
@@ -87,15 +89,16 @@ impl Gaps {
     }
 }
 
-/// `None` if the engine service does not answer. A server without a network card has sent nothing.
+/// The bytes that a server has sent; `None` if the engine service does not answer. A server without
+/// a NIC has sent nothing.
 async fn sent_bytes(engines: &Client, server: ServerId) -> Option<u64> {
     let answer = timeout(ENGINE_TIMEOUT, engines.execute(EngineRequest::Counters(vec![server]))).await;
     let Ok(Ok(EngineResponse::Counters(all))) = answer else { return None };
     all.first().map(|(_, counters)| counters.sent_bytes.unwrap_or_default())
 }
 
-/// `None` if its stream could be among those that are missing. What a server receives says nothing,
-/// since phones go on sending to one that is dead.
+/// Whether a server sends RTP; `None` if its stream could be among the uncounted ones. Received
+/// packets are ignored, since phones keep sending to a dead server.
 fn sends_rtp(audio: &ServerAudio, addresses: &[IpAddr]) -> Option<bool> {
     let lasts = |counts: &StreamCounts| {
         let pause = if counts.is_in_silence { SILENCE_ENDS_MICROS } else { STREAM_ENDS_MICROS };

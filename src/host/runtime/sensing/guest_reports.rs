@@ -1,4 +1,4 @@
-//! Carries the HEP reports of virtual servers to the sensors that watch network devices. Only those
+//! Carries the HEP reports of servers to the sensors that watch network devices. Only those
 //! sensors can check a report against the connections on the wire. The host does not parse reports.
 
 use std::collections::{BTreeMap, VecDeque};
@@ -18,7 +18,7 @@ const MAX_WAITING: usize = 512;
 /// buffer holds far less work than that.
 const MAX_DELAY: Duration = Duration::from_millis(100);
 
-/// A datagram from a virtual server, which may hold anything.
+/// A datagram from a server, which may hold anything.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct GuestReport {
     /// The server's addresses according to the log.
@@ -31,7 +31,7 @@ pub(crate) struct GuestReport {
 pub(crate) struct GuestReportQueues(Mutex<BTreeMap<usize, SyncSender<GuestReport>>>);
 
 impl GuestReportQueues {
-    /// Gives the report to each sensor whose queue has room.
+    /// Gives the report to each sensor whose queue is not full.
     pub(crate) fn offer(&self, report: &GuestReport) {
         let queues = lock(&self.0);
         for queue in queues.values() {

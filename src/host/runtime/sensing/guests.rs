@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-/// Guests that the sensors know at most.
+/// The maximum number of guests that the sensors know.
 const MAX_GUESTS: usize = 4_096;
 /// How Proxmox, libvirt, LXC, Docker and Xen name the ports of their guests.
 const GUEST_PORTS: [&str; 5] = ["tap", "veth", "vnet", "vif", "fwpr"];

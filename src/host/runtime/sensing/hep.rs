@@ -12,7 +12,7 @@ use socket2::{Domain, SockRef, Socket, Type};
 
 /// How long [`Listener::next`] waits, so that its caller can do other work.
 const WAIT: Duration = Duration::from_millis(50);
-/// The socket's buffer while the engine is busy: some thousand reports.
+/// The socket's receive buffer, which holds some thousand reports while the engine is busy.
 const BUFFER: usize = 4 << 20;
 /// Longest UDP datagram.
 const MAX_DATAGRAM: usize = 65_535;
@@ -26,7 +26,7 @@ pub(crate) struct Listener {
     datagram: Box<[u8]>,
 }
 
-/// What a sender claims to be a report.
+/// A received datagram, which is not yet parsed or authenticated.
 pub(crate) struct Datagram<'a> {
     bytes: &'a [u8],
     sender: SocketAddr,
@@ -36,18 +36,17 @@ pub(crate) struct Datagram<'a> {
 /// Why a report is refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Refused {
-    /// It cannot be read.
+    /// The datagram cannot be parsed.
     #[error("read report of {sender}")]
     Unreadable {
-        /// Its source address, which may be spoofed.
+        /// The source address, which may be spoofed.
         sender: SocketAddr,
-        /// Why.
         source: ParseError,
     },
-    /// It carries another key than `sensor.hep_key`, or none.
+    /// The report carries another key than `sensor.hep_key`, or none.
     #[error("report of {sender} does not carry sensor.hep_key")]
     Key {
-        /// Who sent it, by his own account.
+        /// The source address, which may be spoofed.
         sender: SocketAddr,
     },
 }
@@ -68,7 +67,7 @@ pub(crate) fn bind(address: SocketAddr) -> std::io::Result<UdpSocket> {
         bound => bound?,
     };
     socket.set_read_timeout(Some(WAIT))?;
-    // The system may allow less.
+    // The error is ignored, since the system may allow only a smaller buffer.
     let _ = SockRef::from(&socket).set_recv_buffer_size(BUFFER);
     Ok(socket)
 }

@@ -1,6 +1,6 @@
-//! Keeps the sensors of this host informed of the phones and trunks that work: from the log and
-//! the tracker, which outlast a restart and know what other hosts have seen, and at once from each
-//! other.
+//! Keeps the sensors of this host informed of the phones and trunks that work. The log and the
+//! tracker provide what outlasts a restart and what other hosts have seen. Sensors also get each
+//! other's findings at once.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -13,17 +13,19 @@ use sensors::Engine;
 use sensors::service::{Activity, Registered, Tracker};
 use serde::{Deserialize, Serialize};
 
-/// Standings that wait for one sensor at most. It gets further ones through the log.
+/// The maximum number of known sources that are queued for one sensor. It gets further ones through
+/// the log.
 const MAX_WAITING: usize = 4_096;
-/// The same for phones. It gets further ones when they register again.
+/// The maximum number of phones that are queued for one sensor. It gets further ones when they
+/// register again.
 const MAX_WAITING_PHONES: usize = 32_768;
 
-/// What a sensor has not heard yet.
+/// The changes that a sensor has not received yet.
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct SensorUpdate {
-    /// Sources whose standing an administrator has removed. It comes before the rest.
+    /// Known sources that an administrator has removed. They are applied before the other fields.
     pub(super) removed: Vec<IpAddr>,
-    /// Each with its end.
+    /// New known sources, each with its expiry.
     #[serde(rename = "standings")]
     pub(super) known_sources: Vec<(KnownSource, Timestamp)>,
     pub(super) phones: Vec<Registered>,
@@ -35,17 +37,17 @@ impl SensorUpdate {
     }
 
     pub(super) fn apply(&self, engine: &mut Engine, now: Timestamp) {
-        self.removed.iter().for_each(|source| engine.withdraw_known_sources(*source));
-        self.known_sources.iter().for_each(|(known_sources, until)| engine.restore_known_sources(known_sources, now, *until));
+        for source in self.removed.iter() { engine.withdraw_known_sources(*source); }
+        for (known_sources, until) in self.known_sources.iter() { engine.restore_known_sources(known_sources, now, *until); }
         engine.restore_phones(&self.phones, now);
     }
 }
 
-/// How far a sensor has read the log's standings and the tracker's phones.
+/// How far a sensor has read the log's known sources and the tracker's phones.
 #[derive(Default)]
 pub(super) struct Reader {
     revision: Option<LogIndex>,
-    /// The end of the newest standing, and the time of the newest removal.
+    /// The expiry of the newest known source, and the time of the newest removal.
     newest: (Timestamp, Timestamp),
     imports: Option<u64>,
 }
@@ -82,8 +84,8 @@ impl Reader {
     }
 }
 
-/// What each sensor of this host, by its number, is to hear from the others. This also works
-/// without a majority.
+/// The updates that each sensor of this host, by its number, has yet to receive from the others.
+/// This also works without quorum.
 #[derive(Default)]
 pub(super) struct Exchange(BTreeMap<usize, SensorUpdate>);
 

@@ -1,4 +1,4 @@
-//! What the host and a sensor's process tell each other.
+//! The messages between the host and a sensor's process.
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
@@ -25,13 +25,13 @@ pub(super) struct Settings {
     /// The phones and trunks that are known to work.
     #[serde(rename = "standing")]
     pub(super) known_sources: SensorUpdate,
-    /// What reports of telephone systems must carry.
+    /// The key that HEP reports of telephone systems must carry.
     pub(super) key: Option<Vec<u8>>,
     /// The name of a capture file, for errors, or of the bridge to watch.
     pub(super) file: String,
 }
 
-/// From the host.
+/// A message from the host to a sensor.
 #[derive(Serialize, Deserialize)]
 pub(super) enum SensorCommand {
     Policy(Box<Policy>),
@@ -41,10 +41,10 @@ pub(super) enum SensorCommand {
     GuestReport(GuestReport),
 }
 
-/// From a sensor.
+/// A message from a sensor to the host.
 #[derive(Serialize, Deserialize)]
 pub(super) enum Report {
-    /// The capture is open, with a buffer of so many MiB.
+    /// The capture is open, with a buffer of this many MiB.
     Capturing(i32),
     Found(Box<Finding>),
     #[serde(rename = "Strikes")]
@@ -60,15 +60,15 @@ pub(super) enum Report {
         active: Vec<SocketAddr>,
         flooded: Vec<IpAddr>,
     },
-    /// A system answers a blocked source, so the sensor wants to see such sources for so long.
+    /// A system answers a blocked source, so the sensor needs to see blocked sources for this long.
     PauseFastPath(Duration),
-    /// So many packets made a reader panic since the last such report; the last one with this
-    /// message.
+    /// The number of packets that made a reader panic since the last such report, and the last
+    /// panic's message.
     Panicked {
         count: u64,
         message: String,
     },
-    /// So many reports of telephone systems were refused; the last one for this reason.
+    /// The number of HEP reports that were refused, and the last reason.
     Refused {
         count: u64,
         reason: String,
@@ -85,12 +85,12 @@ pub(super) struct Counts {
     pub(super) packets: u64,
     pub(super) sip_messages: u64,
     pub(super) malformed: u64,
-    /// Packets for which the capture's buffer had no room.
+    /// Packets that were lost because the capture's buffer was full.
     pub(super) lost: u64,
     pub(super) panics: u64,
     pub(super) evicted: u64,
     /// Name, entries and capacity of each table.
     pub(super) tables: Vec<(String, usize, usize)>,
-    /// The clues since the last counts.
+    /// The hints of coverage since the last counts.
     pub(super) coverage: Vec<Coverage>,
 }

@@ -12,7 +12,7 @@ use projections::read::ReadModels;
 use crate::runtime::firewall::commands::FirewallHandle;
 use crate::runtime::recent_registrations::RecentRegistrations;
 
-/// How often the log's standings are read again.
+/// How often the log's known sources are read again.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// How often the firewall is reminded of all partners: it forgets them after a day.
 const REMIND_INTERVAL: Duration = Duration::from_secs(3_600);
@@ -22,7 +22,7 @@ pub(crate) struct Partners {
     /// Each system with each of its partners.
     known: BTreeSet<(IpAddr, IpAddr)>,
     removed: Vec<IpAddr>,
-    /// The time of the newest report that the firewall has heard of.
+    /// The time of the newest report that was passed to the firewall.
     exempted_upto: Timestamp,
     next_poll: Duration,
     next_reminder: Duration,
@@ -42,8 +42,9 @@ impl Partners {
         }
     }
 
-    /// Reads the log's standings if that is due, and exempts their sources from feeds and country
-    /// blocks. That includes the phones of other hosts' servers, which may come here at any time.
+    /// Reads the log's known sources if that is due, and exempts them from feeds and country
+    /// blocks. That includes the phones of other hosts' servers, since those servers may move here
+    /// at any time.
     pub(crate) fn poll(&mut self, views: &ReadModels, firewall_handle: &FirewallHandle, now: Now) {
         self.removed = views.known_sources.removals(now.wall).map(|removal| removal.source).collect();
         if now.monotonic < self.next_poll {

@@ -12,7 +12,7 @@ use sensors::{GuestNic, ForwardedPorts, Mode, Policy, SystemRules, VirtualServer
 /// The policy of a host with these exemptions, in a cluster of hosts with these addresses.
 pub(crate) fn policy_of(
     settings: &Settings,
-    own: &[IpAddr],
+    host_addresses: &[IpAddr],
     never_block: &BTreeSet<IpNet>,
     network_hints: &NetworkHints,
 ) -> Policy {
@@ -25,7 +25,7 @@ pub(crate) fn policy_of(
         bad_registrations_per_minute: settings.bad_registrations_per_minute,
         blocked_user_agents: settings.blocked_user_agents.clone(),
         block_seconds: settings.seconds_of_block(1),
-        never: own.to_vec(),
+        never: host_addresses.to_vec(),
         allowed: never_block.iter().copied().collect(),
         decoys: network_hints.decoys.iter().copied().collect(),
         canary_users: network_hints.canary_users.iter().map(|user| Text::new(user.as_bytes())).collect(),
@@ -46,10 +46,10 @@ pub(crate) fn policy_of(
     policy
 }
 
-/// What the sensors know of the virtual servers of all hosts, since a server can change its host.
+/// What the sensors know of the servers of all hosts, since a server can change its host.
 #[derive(Default)]
 pub(crate) struct SensorServers {
-    /// Of the state from which this was made.
+    /// The revision of the state from which this was built.
     pub(crate) revision: u64,
     all: Vec<VirtualServer>,
     decoys: Vec<IpNet>,
@@ -61,7 +61,7 @@ impl SensorServers {
     pub(crate) fn of(compute: &Compute, hosts: &[IpAddr]) -> Self {
         let with_own_rules =
             compute.servers_with_address().filter(|(_, server)| server.profile.rules != OwnRules::default());
-        let own = with_own_rules.map(|(address, server)| {
+        let server_rules = with_own_rules.map(|(address, server)| {
             let OwnRules { modes, bad_registrations_per_minute } = server.profile.rules.clone();
             let modes = modes.into_iter().map(|(rule, mode)| (rule, mode_of(mode))).collect();
             (address, SystemRules { modes, bad_registrations_per_minute })
@@ -71,12 +71,12 @@ impl SensorServers {
             all: compute.servers().map(|server| virtual_server(compute, server)).collect(),
             decoys: compute.decoys(hosts),
             forwarded: forwarded_ports(compute),
-            rules: own.collect(),
+            rules: server_rules.collect(),
         }
     }
 
-    /// They are not blamed as strangers are, the gaps between them may be decoys, and each may have
-    /// its own rules.
+    /// Adds the servers to a policy. Sensors judge them differently from unknown sources, the
+    /// unused addresses between them may be decoys, and each server may have its own rules.
     pub(crate) fn added_to(&self, mut policy: Policy) -> Policy {
         policy.never.extend(self.all.iter().flat_map(|server| &server.addresses));
         policy.decoys.extend(&self.decoys);
@@ -112,8 +112,8 @@ fn virtual_server(compute: &Compute, server: &Server) -> VirtualServer {
     let nic = |nic: &Nic| {
         let networks = || nic.addresses.iter().filter_map(|address| compute.network(&address.network));
         let is_chosen = customer != SYSTEM && networks().any(|network| network.customer == *customer);
-        let own = networks().filter(|network| network.customer == *customer).map(|network| network.range);
-        GuestNic { mac: nic.mac.0, only_to: is_chosen.then(|| own.collect()) }
+        let customer_ranges = networks().filter(|network| network.customer == *customer).map(|network| network.range);
+        GuestNic { mac: nic.mac.0, only_to: is_chosen.then(|| customer_ranges.collect()) }
     };
     let allowed = ServerOption::allowed_addresses(&server.profile.options).into_iter().flat_map(|all| &all.0);
     let ranges = allowed.filter_map(|allowed| match allowed {
@@ -165,7 +165,7 @@ mod tests {
 
     #[test]
     fn modes_addresses_and_networks_are_taken_over() {
-        let own = [IpAddr::from([192, 0, 2, 1])];
+        let host_addresses = [IpAddr::from([192, 0, 2, 1])];
         let gateway: IpNet = "192.0.2.254/32".parse().unwrap();
         let set = |rule, mode| SettingChange::RuleMode { rule, mode };
         let settings =
@@ -176,10 +176,10 @@ mod tests {
             tls_ports: Some(ports.clone()),
             ..NetworkHints::default()
         };
-        let policy = policy_of(&settings, &own, &BTreeSet::from([gateway]), &network_hints);
+        let policy = policy_of(&settings, &host_addresses, &BTreeSet::from([gateway]), &network_hints);
         assert_eq!((policy.canary_users, policy.tls_ports), (vec![Text::new(b"9999")], ports));
         assert_eq!(policy.websocket_ports, Policy::default().websocket_ports);
-        assert_eq!((policy.never, policy.allowed), (own.to_vec(), vec![gateway]));
+        assert_eq!((policy.never, policy.allowed), (host_addresses.to_vec(), vec![gateway]));
         assert_eq!(policy.modes.of(Rule::Sweep), Mode::Observe);
         assert_eq!(policy.modes.of(Rule::NotSip), Mode::Enforce);
     }

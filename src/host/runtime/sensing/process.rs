@@ -1,9 +1,9 @@
-//! A sensor's process: it reads what strangers send, and so it has no capability, no file and no
+//! A sensor's process. It parses untrusted packets, so it has no capability, no file and no
 //! network. All that it can do is report to the host.
 //!
-//! A panic while a packet is read costs that packet: the engine keeps its counts, so a packet that
-//! is sent again and again blinds nothing. Any other panic ends the process, and the host starts
-//! another.
+//! A panic while a packet is read costs only that packet. The engine keeps its counts, so an
+//! attacker cannot blind the sensor by repeating such a packet. Any other panic ends the process,
+//! and the host starts another.
 
 use std::io;
 use std::path::Path;
@@ -28,7 +28,7 @@ use crate::runtime::workers::channel::{Receiver, Sender};
 use crate::runtime::workers::role::WorkerRole;
 use crate::runtime::workers::worker::{Link, Starting};
 
-/// How often strikes below the threshold are reported.
+/// How often failed authentications below the threshold are reported.
 const AUTH_FAILURES_INTERVAL: Duration = Duration::from_millis(500);
 /// How often active and flooded telephone systems are listed.
 const SYSTEMS_INTERVAL: Duration = Duration::from_secs(5);
@@ -36,9 +36,9 @@ const SYSTEMS_INTERVAL: Duration = Duration::from_secs(5);
 const FILTER_INTERVAL: Duration = Duration::from_secs(10);
 /// Frames between two checks of the clock under load.
 const FRAMES_AT_ONCE: u32 = 64;
-/// Orders that wait for the next packet at most; further ones wait in the host.
+/// The maximum number of commands that wait for the next packet. Further ones wait in the host.
 const MAX_COMMANDS: usize = 256;
-/// SIP messages that go to the host at once. More would hold up the next packet.
+/// The number of SIP messages that go to the host at once. More would delay the next packet.
 const SIGNALS_AT_ONCE: usize = 32;
 
 /// Whether regular work was due.
@@ -52,7 +52,7 @@ enum Due {
 #[derive(Clone, PartialEq, Eq)]
 struct Watched {
     ports: Vec<PortRange>,
-    /// Whether marks count. Without virtual servers, only other programs set them.
+    /// Whether packet marks count. On a host without servers, only other programs set them.
     has_marks: bool,
 }
 
@@ -66,11 +66,11 @@ struct Sensor {
     engine: Engine,
     host: Sender,
     commands: mpsc::Receiver<SensorCommand>,
-    /// Cheap enough to read for each packet.
+    /// Whether commands are waiting. This flag is cheap enough to read for each packet.
     has_commands: Arc<AtomicBool>,
     clocks: Clocks,
     watched: Watched,
-    /// No block changes what a capture file holds.
+    /// Whether the packets come from a capture file, on which blocks have no effect.
     is_playback: bool,
     findings: Vec<Finding>,
     guest_reports: HeldReports,
@@ -117,8 +117,8 @@ impl Sensor {
         self.analyse(packet)
     }
 
-    /// Gives the engine the reports of virtual servers whose connections the engine has seen by
-    /// now. `is_capture_empty`: the capture has had no frame since the last orders were followed.
+    /// Gives the engine the reports of servers whose connections the engine has seen by now.
+    /// `is_capture_empty`: the capture has had no frame since the last commands were handled.
     fn read_guest_reports(&mut self, is_capture_empty: bool) -> io::Result<()> {
         if self.guest_reports.is_empty() {
             return Ok(());
@@ -167,7 +167,8 @@ impl Sensor {
         self.findings.drain(..).try_for_each(|finding| self.host.send(&Report::Found(Box::new(finding))))
     }
 
-    /// Work between packets: orders, and every half second strikes and counters.
+    /// Does the work between packets: handles commands, and every half second reports failed
+    /// authentications and counters.
     fn housekeeping(&mut self) -> io::Result<Due> {
         self.follow_commands();
         let now = self.clocks.now();
@@ -226,15 +227,15 @@ impl Sensor {
         }))
     }
 
-    /// Reports the strikes of the last half second, and the end.
+    /// Reports the failed authentications of the last half second, and the end.
     fn end(mut self, ended: anyhow::Result<()>) -> anyhow::Result<()> {
         self.report_counts(self.clocks.now().wall)?;
         Ok(self.host.send(&Report::Ended(ended.map_err(|error| format!("{error:#}"))))?)
     }
 }
 
-/// Queues the host's orders, and ends the process when the host closes the channel: the main thread
-/// may be waiting for a FIFO.
+/// Queues the host's commands. It also ends the process when the host closes the channel, since the
+/// main thread may be blocked on a FIFO.
 fn take(mut host: Receiver, queue: &mpsc::SyncSender<SensorCommand>, has_commands: &AtomicBool) {
     while host.receive().is_ok_and(|command| queue.send(command).is_ok()) {
         has_commands.store(true, Ordering::Release);

@@ -1,6 +1,6 @@
-//! The host's side of a sensor: starts its process, again if it ends, and acts on its reports. A
-//! verdict goes to the firewall at once, as a provisional block, and to the node, as an
-//! observation.
+//! The host's side of a sensor. A relay starts the sensor's process, restarts it if it ends, and
+//! acts on its reports. A verdict goes to the firewall at once, as a provisional block, and to the
+//! node, as an observation.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -37,16 +37,16 @@ use crate::runtime::workers::channel::Sender;
 use crate::runtime::workers::role::WorkerRole;
 use crate::runtime::workers::{Worker, Workers};
 
-/// How long new sources are rationed after the last sign of a flood.
+/// How long new sources are rate-limited after the last sign of a flood.
 const RATE_LIMIT_LASTS: Duration = Duration::from_secs(30);
-/// How often a sensor is started at most, such as while its device is missing. One that has run for
-/// this long is replaced at once.
+/// The minimum time between two starts of a sensor, for example while its device is missing. A
+/// sensor that has run for this long is replaced at once.
 const START_INTERVAL: Duration = Duration::from_secs(5);
 /// How often a new policy is looked for.
 const POLICY_INTERVAL: Duration = Duration::from_millis(250);
-/// Tables of a sensor that are shown; it has 39.
+/// The maximum number of a sensor's tables that are shown. It has 39.
 const MAX_TABLES: usize = 64;
-/// A device's counters of frames that it had no room for.
+/// A device's counters of frames that it lost for lack of buffers.
 const MISSED: [&str; 2] = ["rx_missed_errors", "rx_fifo_errors"];
 
 /// What a relay needs.
@@ -121,7 +121,7 @@ pub(crate) fn start(
     Ok(())
 }
 
-/// What makes the sensors of this host count as one.
+/// The state that the sensors of this host share, so that they act as one.
 struct SharedBySensors {
     duplicates: Mutex<Duplicates>,
     exchange: Mutex<Exchange>,
@@ -129,7 +129,7 @@ struct SharedBySensors {
 
 struct Relay {
     role: WorkerRole,
-    /// Tells this sensor from the others of the host.
+    /// Distinguishes this sensor from the others of the host.
     number: usize,
     tools: SensorTools,
     shared_by_sensors: Arc<SharedBySensors>,
@@ -140,7 +140,7 @@ struct Relay {
     is_over: Arc<AtomicBool>,
     /// The last counts of the running process.
     counts: Counts,
-    /// What the device had missed then.
+    /// The device's count of missed frames at the last counts.
     missed: u64,
 }
 
@@ -236,10 +236,10 @@ impl Relay {
             sensor_update
         };
         let is_outside = matches!(self.role, WorkerRole::Sensor(_));
-        let own =
+        let adapt_policy =
             |policy: Policy| if is_outside { policy } else { Policy { forwarded: Vec::new(), ..policy } };
         let settings = Settings {
-            policy: own(policy),
+            policy: adapt_policy(policy),
             secret,
             now,
             known_sources: sensor_update(),
@@ -255,7 +255,7 @@ impl Relay {
             let policy = || {
                 let (newer, policy) = shared.policy_after(number)?;
                 number = newer;
-                Some(own(policy))
+                Some(adapt_policy(policy))
             };
             let inform = || inform(commands, subscriber, sensor_update, policy, has_ended);
             std::thread::Builder::new().name("sensor orders".to_owned()).spawn_scoped(threads, inform)?;
@@ -316,7 +316,7 @@ impl Relay {
             }
             Report::Systems { active, flooded } => {
                 shared.set_systems(&self.name(), active);
-                flooded.into_iter().for_each(|system| actuator.rate_limit(system, RATE_LIMIT_LASTS));
+                for system in flooded { actuator.rate_limit(system, RATE_LIMIT_LASTS); }
             }
             Report::PauseFastPath(lasts) if device.is_some() => actuator.pause_fast_path(lasts),
             Report::Counts(counts) => self.count(counts),
@@ -359,7 +359,8 @@ impl Relay {
         // The time until a block counts only for live packets.
         let triggered_at = self.device().map(|_| clocks.monotonic_of(verdict.at));
         if Sanction::SoftBlock <= sanction && verdict.is_between_servers {
-            // A warning would block the whole address. The victim's host sees the attack itself.
+            // No warning is sent, since it would block the whole address. The victim's host sees
+            // the attack itself.
             let pair = Pair { source, victim, closed: Closed::of(scope, sanction) };
             self.tools.actuator.provisional_pair(pair, Duration::from_secs(verdict.seconds));
         } else if let Some(at) = AtSystem::of(source, victim, scope) {
@@ -376,13 +377,12 @@ impl Relay {
         self.observe(Observation { observed_at: verdict.at, fact });
     }
 
-    /// Blocks a source from which phones work, at the victim only, and gives the log its phones. No
-    /// host is warned: it would block the source at all systems. Leaves in the verdict what the log
-    /// can hold of it.
+    /// Blocks a source from which phones work, at the victim only, and reports its phones to the
+    /// log. No other host is warned, since a warning would block the source at all systems. The
+    /// verdict is reduced to what the log can record.
     fn block_at_system(&self, at: AtSystem, verdict: &mut Verdict, triggered_at: Option<Duration>) {
         let attack = &mut verdict.observed;
-        let list = PhonesSpared::new(at.source, at.system, &verdict.spared)
-            .filter(|_| Sanction::SoftBlock <= attack.sanction);
+        let list = if Sanction::SoftBlock <= attack.sanction { PhonesSpared::new(at.source, at.system, &verdict.spared) } else { None };
         if let Some(list) = &list {
             let until = self.tools.host.clocks.now().wall.after(Duration::from_secs(verdict.seconds));
             let sparing = Sparing { until, phones: list.addresses().collect() };
@@ -392,7 +392,8 @@ impl Relay {
             let is_listed = list.is_some_and(|list| {
                 self.observe(Observation { observed_at: verdict.at, fact: AttackEvent::PhonesSpared(list) })
             });
-            // The leader could take an earlier list, which may lack phones.
+            // Without its own list, the attack is only observed: the leader could use an earlier
+            // list, which may lack phones.
             attack.sanction = if is_listed { attack.sanction } else { Sanction::Observe };
         }
     }
@@ -431,7 +432,7 @@ impl Relay {
     }
 }
 
-/// Sends a sensor the blocks, the standings and the policies that are new, until it has ended.
+/// Sends a sensor new blocks, known sources and policies, until it has ended.
 fn inform(
     commands: &Mutex<&mut Sender>,
     subscriber: &mut Subscriber,
@@ -453,7 +454,7 @@ fn inform(
     Ok(())
 }
 
-/// Sends a sensor the reports of virtual servers as they arrive, until the sensor has ended.
+/// Sends a sensor the reports of servers as they arrive, until the sensor has ended.
 fn forward_guest_reports(
     commands: &Mutex<&mut Sender>,
     waiting: &Receiver<GuestReport>,
@@ -467,7 +468,8 @@ fn forward_guest_reports(
     Ok(())
 }
 
-/// Frames that a device had no room for. The sensor's process can open no file to ask.
+/// The frames that a device lost for lack of buffers. The host reads this, because the sensor's
+/// process cannot open files.
 fn missed(device: &str) -> u64 {
     let read = |name: &&str| fs::read_to_string(format!("/sys/class/net/{device}/statistics/{name}")).ok();
     MISSED.iter().filter_map(read).filter_map(|text| text.trim().parse::<u64>().ok()).sum()

@@ -33,7 +33,7 @@ pub(crate) struct SensorState {
     /// Active telephone systems, by sensor.
     systems: Mutex<BTreeMap<String, Vec<SocketAddr>>>,
     coverage_hints: Mutex<CoverageHints>,
-    /// The reports of virtual servers that are on their way to the sensors.
+    /// The reports of servers that are on their way to the sensors.
     pub(crate) guest_reports: GuestReportQueues,
     /// The phones, calls and trunks of telephone systems.
     pub(crate) service: Arc<ServiceState>,
@@ -122,7 +122,7 @@ impl SensorState {
 }
 
 impl SensorState {
-    /// Restores what the telephone systems served before this start, and has the first sensors
+    /// Restores what the telephone systems served before this start, and makes the first sensors
     /// follow them.
     pub(super) fn start_service(&self, host: &HostHandle) -> std::io::Result<()> {
         self.service.start(&host.data, host.clocks.now().wall)?;
@@ -137,17 +137,17 @@ impl SensorState {
         self.service.tracker().summary(addresses, now)
     }
 
-    /// Its registered and lapsed phones.
+    /// The registered and lapsed phones of a system.
     pub(crate) fn phones(&self, addresses: &[IpAddr], now: Timestamp) -> Vec<Phone> {
         self.service.tracker().phones(addresses, now)
     }
 
-    /// What is known of it, for the host that gets it next.
+    /// Exports a system's state for the host that gets it next.
     pub(crate) fn export(&self, addresses: &[IpAddr]) -> Option<Vec<u8>> {
         self.service.tracker().export(addresses)
     }
 
-    /// Takes over what its former host knew of a server that has come here.
+    /// Imports the former host's state of a server that has moved here.
     pub(crate) fn import(&self, host: &HostHandle, server: ServerId, arrival: Arrival, bytes: &[u8]) {
         self.service.follow(host);
         self.service.tracker().import(server, arrival, bytes, host.clocks.now().wall);
@@ -158,32 +158,33 @@ impl SensorState {
         self.service.tracker().dismiss(addresses, part, at);
     }
 
-    /// Its run had ended by this time, so its calls are over.
+    /// Records that a system's run had ended by this time, so its calls are over.
     pub(crate) fn system_ended(&self, addresses: &[IpAddr], at: Timestamp) {
         self.service.tracker().restarted(addresses, at);
     }
 
-    /// Its present run began at this time, perhaps with the data of an earlier one.
+    /// Records that a system's present run began at this time, perhaps with the data of an earlier
+    /// one.
     pub(crate) fn system_started(&self, addresses: &[IpAddr], at: Timestamp, data_at: Option<Timestamp>) {
         self.service.tracker().started_from(addresses, at, data_at);
     }
 
-    /// The calls that the end of its last run has cut, if they were known.
+    /// The number of calls that the end of a system's last run has cut, if known.
     pub(crate) fn calls_cut(&self, addresses: &[IpAddr]) -> Option<u32> {
         self.service.tracker().calls_cut(addresses)
     }
 
-    /// When the sensors last watched it before a break.
+    /// When the sensors last watched a system before a break.
     pub(crate) fn unwatched_from(&self, addresses: &[IpAddr]) -> Option<Timestamp> {
         self.service.tracker().unwatched_from(addresses)
     }
 
-    /// Its ports with TCP connections, the busiest first.
+    /// A system's ports with TCP connections, the busiest first.
     pub(crate) fn connected_ports(&self, addresses: &[IpAddr]) -> Vec<u16> {
         self.service.tracker().connected_ports(addresses)
     }
 
-    /// The connections of its earlier runs whose peers have not noticed that yet.
+    /// The connections of a system's earlier runs whose peers have not noticed their end yet.
     pub(crate) fn dead_connections(&self, addresses: &[IpAddr]) -> Vec<Connection> {
         self.service.tracker().dead_connections(addresses)
     }

@@ -20,9 +20,11 @@ use crate::runtime::storage::data_dir::DataDirectory;
 const FILE: &str = "phones";
 /// The shortest time between two writes.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
-/// The longest one, in looks. Even an unchanged file must say until when the host has watched.
+/// The longest time between two writes, in polls. Even an unchanged file must record until when the
+/// host has watched.
 const MAX_POLLS: usize = 12;
-/// A larger file waits for further looks, to spare the disk.
+/// The write waits one more poll for each time that the file has this many bytes, to spare the
+/// disk.
 const BYTES_PER_POLL: usize = 50_000;
 
 /// What the sensors have seen of the service of telephone systems.
@@ -61,13 +63,14 @@ impl ServiceState {
         Ok(())
     }
 
-    /// Has the tracker follow this host's servers and the named systems. Returns their addresses.
+    /// Makes the tracker follow this host's servers and the named systems. Returns their addresses.
     pub(crate) fn follow(&self, host: &HostHandle) -> Vec<IpNet> {
-        // Held until the tracker has the list: an older list would make it forget a server that has
-        // just come.
+        // Lock order: the read models first, then the tracker. The read models stay locked until
+        // the tracker has the list, since an older list would make it forget a server that has just
+        // arrived.
         let views = host.views();
-        let own = views.compute.servers().filter(|server| server.place.host == host.identity.host);
-        let servers = Vec::from_iter(own.map(|server| TrackedServer {
+        let local_servers = views.compute.servers().filter(|server| server.place.host == host.identity.host);
+        let servers = Vec::from_iter(local_servers.map(|server| TrackedServer {
             id: server.id,
             customer: server.profile.customer.clone(),
             addresses: server.profile.addresses().map(|address| address.address).collect(),

@@ -2,7 +2,7 @@
 //! lacks. It works in small steps, so that a busy host is not slowed down.
 //!
 //! ```text
-//!  driver ──Seal, Count, Erase, Fetch, Chore──> thread ──their answers──> inbox
+//!  driver ──Seal, Count, Erase, Fetch, Housekeeping──> thread ──their answers──> inbox
 //! ```
 
 pub mod fetch;
@@ -37,22 +37,19 @@ const STEP: u32 = 256;
 /// Length of such a pause.
 const PAUSE: Duration = Duration::from_millis(2);
 
-/// A job for the thread.
+/// A request to the thread.
 pub(crate) enum ChapterRequest {
-    /// Seal a chapter.
     Seal(Box<SealOrder>),
-    /// Count a chapter's attacks.
     Count(CountOrder),
-    /// Erase attack data.
     Erase(EraseOrder),
-    /// Fetch what a snapshot stands for.
+    /// Fetch the chapters of a snapshot.
     Fetch(FetchOrder),
     /// Work on saved states or old chapters.
-    Chore(Housekeeping),
+    Housekeeping(Housekeeping),
 }
 
-/// Sends jobs to the thread. Few wait at once: one of each kind, and an erasure for each retention
-/// cut.
+/// Sends requests to the thread. Few wait at once: one of each kind, and an erasure for each
+/// retention cut.
 #[derive(Clone)]
 pub(crate) struct ChapterHandle(Sender<ChapterRequest>);
 
@@ -86,8 +83,8 @@ pub(crate) fn start(
     Ok(ChapterHandle(orders))
 }
 
-/// Carries out jobs until all senders are gone. A failed job is repeated later, behind waiting
-/// ones: on a full disk an erasure must come before a seal that needs the space.
+/// Carries out requests until all senders are gone. A failed request is repeated after the waiting
+/// ones, because on a full disk an erasure must come before a seal that needs the space.
 fn process_queue<T, E>(orders: &Receiver<T>, again: Duration, mut execute: impl FnMut(&T) -> Result<(), E>) {
     let mut failed = VecDeque::new();
     loop {
@@ -124,7 +121,7 @@ impl ChapterWorker {
             }
             ChapterRequest::Count(order) => {
                 let counts = seal::count(&self.history, *order, &mut throttle());
-                // The leader asks again, so a failed count must not delay other jobs.
+                // The leader asks again, so a failed count must not delay other requests.
                 let counts = counts.inspect_err(|error| {
                     let chapter = order.chapter;
                     tracing::error!(%chapter, error = %error, "cannot count a chapter's attacks");
@@ -151,12 +148,12 @@ impl ChapterWorker {
                 }
                 self.host.inbox.answer(fetched.unwrap_or(Input::FetchFailed { index: at.index }));
             }
-            ChapterRequest::Chore(housekeeping) => self.do_housekeeping(housekeeping),
+            ChapterRequest::Housekeeping(housekeeping) => self.do_housekeeping(housekeeping),
         }
         Ok(())
     }
 
-    /// The node orders a chore again if it fails.
+    /// Does one piece of housekeeping. If it fails, the node requests it again.
     fn do_housekeeping(&self, housekeeping: &Housekeeping) {
         if matches!(housekeeping, Housekeeping::Mend(None)) {
             self.count_awaited();
@@ -184,7 +181,7 @@ impl ChapterWorker {
             Housekeeping::Mend(_) => "mend",
         };
         self.host.state.note_log_trouble(kind, trouble);
-        answer.into_iter().for_each(|answer| self.host.inbox.answer(answer));
+        if let Some(answer) = answer { self.host.inbox.answer(answer); }
     }
 
     /// Notes how much history this host has yet to fetch.
@@ -217,8 +214,8 @@ impl ChapterWorker {
 /// The other hosts that can be reached.
 struct Others<'a> {
     worker: &'a ChapterWorker,
-    /// This one is asked first. It may have joined while this host was offline; then its address is
-    /// unknown.
+    /// The host that is asked first. Its address is unknown if it joined while this host was
+    /// offline.
     first: Option<HostId>,
 }
 
@@ -255,7 +252,7 @@ mod tests {
     #[test]
     fn failed_requests_wait_behind_later_ones() {
         let (sender, orders) = channel();
-        ["seal", "erase", "erase more"].iter().for_each(|order| sender.send(*order).unwrap());
+        for order in ["seal", "erase", "erase more"].iter() { sender.send(*order).unwrap(); }
         let mut sender = Some(sender);
         let mut tried = Vec::new();
         process_queue(&orders, Duration::ZERO, |order| {

@@ -28,7 +28,7 @@ use crate::runtime::state::{CheckpointStatus, EndedRebuild, SharedState};
 
 /// How often to check whether a checkpoint is due.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
-/// The same while checkpoints contain erased data.
+/// How often to check while checkpoints contain erased data.
 const POLL_INTERVAL_SHORT: Duration = Duration::from_secs(1);
 /// Entries after which a checkpoint is due; a start folds as many in a tenth of a second.
 const ENTRIES: u64 = 50_000;
@@ -158,7 +158,7 @@ impl CheckpointWorker {
         if self.saved < *self.host.state.erased.borrow() { POLL_INTERVAL_SHORT } else { POLL_INTERVAL }
     }
 
-    /// The parts of the read models in use: checkpoints share most of their attacks with them.
+    /// The parts of the live read models. Checkpoints share most of their attacks with these parts.
     fn served(&self) -> Vec<Part> {
         self.host.views().attacks.parts()
     }
@@ -166,7 +166,7 @@ impl CheckpointWorker {
     fn write(&mut self, upto: LogIndex) {
         let served = self.served();
         let last = self.checkpoints.read(&served);
-        // A host that has caught up by a snapshot may lack the entries behind its checkpoint.
+        // A host that has caught up by a snapshot may lack the entries after its checkpoint.
         let mut folded = state::ahead_of(&self.history, &last, upto, &served).unwrap_or(last);
         if let Err(error) = self.fold(&mut folded, upto, |_| {}) {
             tracing::warn!(error = format!("{error:#}"), "cannot fold the log for a checkpoint");

@@ -31,7 +31,6 @@ pub enum FileError {
     /// A file does not contain a number.
     #[error("{} does not hold a number; restore it or remove it with the whole data directory", path.display())]
     Damaged {
-        /// The file.
         path: PathBuf,
     },
     /// The directory cannot be made.
@@ -40,11 +39,8 @@ pub enum FileError {
     /// A file cannot be read or written.
     #[error("{operation} {}", path.display())]
     Io {
-        /// What was being done.
         operation: &'static str,
-        /// To which file.
         path: PathBuf,
-        /// Why.
         #[source]
         source: io::Error,
     },
@@ -128,7 +124,7 @@ impl DataDirectory {
         self.replace_bytes(name, text.as_bytes())
     }
 
-    /// The same for binary data.
+    /// Like [`Self::replace`], for binary data.
     pub fn replace_bytes(&self, name: &str, bytes: &[u8]) -> Result<(), FileError> {
         let path = self.path.join(name);
         let write = || {

@@ -12,7 +12,7 @@ use projections::host_status::DiskState;
 
 /// How often to check: even a busy writer needs longer to fill the space above the limit.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// Checks between two attempts to restore a spent reserve.
+/// The number of polls between two attempts to restore a spent reserve.
 const POLLS_BEFORE_KEEPING: u32 = 60;
 
 /// The last state of the disk.
@@ -28,7 +28,7 @@ impl Space {
         if self.is_low.load(Ordering::Relaxed) { DiskState::Low } else { DiskState::Ample }
     }
 
-    /// Whether less than twice the room is left at which the disk is nearly full.
+    /// Whether the free space is less than twice the limit at which the disk is nearly full.
     pub(crate) fn is_filling(&self) -> bool {
         self.is_filling.load(Ordering::Relaxed)
     }

@@ -33,7 +33,7 @@ type Block = Vec<(LogIndex, Envelope)>;
 /// What the folded entries contained.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct FoldSummary {
-    /// Bytes of the entries behind the last chapter cut, or of all.
+    /// Bytes of the entries after the last chapter cut, or of all entries if there was no cut.
     pub(crate) open_bytes: u64,
     /// The chapter at whose end the fold has stopped early, and its last entry.
     pub(crate) stopped_at: Option<(ChapterNumber, LogIndex)>,
@@ -63,7 +63,7 @@ pub(crate) fn at_start<D: Disk>(
         let viewing = thread::Builder::new().name("fold-views".to_owned()).spawn_scoped(scope, viewing)?;
         for block in &for_model {
             fold_block(model, &block);
-            block.last().into_iter().for_each(|(index, _)| report(*index));
+            if let Some((index, _)) = block.last() { report(*index); }
         }
         viewing.join().map_err(|_| anyhow!("the thread that folds the read models panicked"))?;
         reading.join().map_err(|_| anyhow!("the thread that reads the log panicked"))?
@@ -84,7 +84,7 @@ pub(crate) fn beside<D: Disk>(
     })
 }
 
-/// The same with the read models alone.
+/// Like [`beside`], for the read models alone.
 pub(crate) fn views<D: Disk>(
     history: &History<D>,
     views: &mut ReadModels,
@@ -114,7 +114,7 @@ fn fold_block<P: Projection>(projection: &mut P, block: &Block) {
     }
 }
 
-/// Reads and decodes the entries behind `from`, up to `upto`.
+/// Reads and decodes the entries after `from`, up to `upto`.
 fn read<D: Disk>(
     history: &History<D>,
     from: LogIndex,

@@ -32,12 +32,13 @@ use tokio::sync::watch;
 use super::fold;
 use crate::runtime::handle::HostHandle;
 
-/// Cached states: each may need as much memory as the current read models without their attacks.
+/// The maximum number of cached states. Each may need as much memory as the current read models
+/// without their attacks.
 const KEPT: usize = 2;
 /// How long a state stays cached, also while it is in use: data that the cluster erases must
 /// disappear here, too.
 const KEPT_FOR: Duration = Duration::from_secs(600);
-/// Requested moments at most, including the one in work.
+/// The maximum number of requested moments, including the one in progress.
 const WANTED: usize = 4;
 /// A request that is not repeated within this time is dropped; clients ask at least every
 /// [`LONGEST_PAUSE`].
@@ -62,9 +63,9 @@ struct Inner {
 
 #[derive(Default)]
 struct Cache {
-    /// The oldest first.
+    /// The cached states, the oldest first.
     kept: VecDeque<CachedModels>,
-    /// The one in work first, each with the time of its last request.
+    /// The requested moments, each with the time of its last request. The first is in progress.
     wanted: VecDeque<(IndexOrTime, Instant)>,
     progress: Option<Progress>,
     /// The last failure, until a request has got it.
@@ -94,18 +95,18 @@ pub(crate) fn start(host: Arc<HostHandle>) -> std::io::Result<HistoryCache> {
     let cache = Mutex::default();
     let wanted = Condvar::new();
     let done = watch::Sender::new(());
-    let library = HistoryCache(Arc::new(Inner { cache, wanted, done, host }));
-    let own = library.clone();
+    let history_cache = HistoryCache(Arc::new(Inner { cache, wanted, done, host }));
+    let for_thread = history_cache.clone();
     let run = move || {
         system::lower_priority();
-        own.run(&history);
+        for_thread.run(&history);
     };
     std::thread::Builder::new().name("past".to_owned()).spawn(run)?;
-    Ok(library)
+    Ok(history_cache)
 }
 
 impl HistoryCache {
-    /// The read models at a moment, if they can be had within [`PATIENCE`].
+    /// The read models at a moment, if they are ready within [`TIMEOUT`].
     pub(crate) async fn find(&self, at: IndexOrTime) -> Result<Past, PastError> {
         let last = *self.0.host.state.applied.borrow();
         let now = self.0.host.clocks.now().wall;
@@ -291,7 +292,7 @@ pub(crate) fn accepted_by<D: Disk>(
     accepted_after(history, time, LogIndex::default(), last)
 }
 
-/// The same, if the entry `known` was accepted by that time.
+/// Like [`accepted_by`], given that the entry `known` was accepted by that time.
 fn accepted_after<D: Disk>(
     history: &History<D>,
     time: Timestamp,

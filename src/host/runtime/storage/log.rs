@@ -24,10 +24,11 @@ use log_format::wal::{ConfState, LogEntry, Recovered, TailEnd, Wal, WalIdentity,
 
 use super::data_dir::DataDirectory;
 
-/// Repairs at one start: a disk that needs more must be replaced.
+/// The maximum number of repairs at one start. A disk that needs more must be replaced.
 const MAX_REPAIRS: usize = 10_000;
 
-/// Unreadable places are not rewritten: such a disk cannot be trusted with a log.
+/// The error for unreadable sectors. They are not rewritten, since such a disk cannot be trusted
+/// with a log.
 const UNREADABLE: &str = "the disk cannot read the log: if that stays so, replace the disk. If there are other hosts, remove this one \
                           from the cluster and let it join as a new host, into an empty folder; if it is alone, restore a copy of its data directory";
 
@@ -132,9 +133,9 @@ fn repair_records(
     repair_sources: &mut dyn RecordSources,
 ) -> anyhow::Result<()> {
     // A batch that holds only members can be restored without other hosts.
-    let own = Fetched { entries: Vec::new(), members: Vec::new() };
-    let own = need.entries.is_none().then_some(own);
-    for Fetched { entries, members } in own.into_iter().chain(repair_sources.ask(need)) {
+    let empty = Fetched { entries: Vec::new(), members: Vec::new() };
+    let empty = need.entries.is_none().then_some(empty);
+    for Fetched { entries, members } in empty.into_iter().chain(repair_sources.ask(need)) {
         match repair::apply(&StdDisk, data, identity, order, &entries, &members) {
             Err(RepairError::NotReproduced { .. } | RepairError::Entries { .. }) => {}
             repaired => return repaired.context("repair the log"),

@@ -21,15 +21,16 @@ use super::history::{accepted_by, check_reached};
 use crate::audit::StoredLog;
 use crate::runtime::handle::HostHandle;
 
-/// Entries read at once: as many as a chapter has.
+/// The number of entries that are read at once, which is as many as a chapter has.
 const PART: u64 = 16_384;
-/// Entries decoded at once: about a page, so that a page costs what it shows.
+/// The number of entries that are decoded at once. That is about a page, so a page costs only what
+/// it shows.
 const CHUNK: u64 = 256;
-/// Entries read for one answer at most, which takes some tenths of a second.
+/// The maximum number of entries that are read for one answer, which takes some tenths of a second.
 const MOST_READ: u64 = 8 * PART;
-/// Entries folded by a back-test at most, which takes one or two seconds.
+/// The maximum number of entries that a back-test folds, which takes one or two seconds.
 const MOST_JUDGED: u64 = 500_000;
-/// Searches at once; each uses one core.
+/// The maximum number of concurrent searches. Each uses one core.
 const SEARCHES: usize = 2;
 
 pub(crate) struct LogSearch {
@@ -102,7 +103,7 @@ fn search<D: Disk + Clone>(
     Ok(EntriesFound { entries, next, as_of })
 }
 
-/// The first entry at or after a place.
+/// The first entry at or after an index or a time.
 fn first_since<D: Disk>(history: &History<D>, since: IndexOrTime, last: LogIndex) -> anyhow::Result<LogIndex> {
     match since {
         IndexOrTime::Index(index) => Ok(index.max(LogIndex::new(1))),
@@ -126,7 +127,7 @@ fn judge<D: Disk>(
     let mut until = now;
     for entry in decoded(history, begin, last) {
         let (index, envelope) = entry?;
-        tests.iter_mut().for_each(|test| test.fold(index, &envelope));
+        for test in tests.iter_mut() { test.fold(index, &envelope); }
         until = envelope.accepted_at;
         first.get_or_insert(until);
     }
@@ -150,7 +151,7 @@ fn oldest<D: Disk>(
         }
     }
     let is_full = found.len() == query.most;
-    let seen = found.last().filter(|_| is_full).map_or(upto, |(index, _)| *index);
+    let seen = match found.last() { Some((index, _)) if is_full => *index, _ => upto };
     Ok((found, Some(seen.next()).filter(|next| *next <= end)))
 }
 
@@ -168,7 +169,8 @@ fn newest<D: Disk>(
         let chapter = seals.partition_point(|seal| seal.last.index < upto);
         let first = seals.get(chapter).map(|seal| seal.first.index).filter(|first| *first <= upto);
         let part = LogIndex::new(upto.get().saturating_sub(PART - 1));
-        // Behind the last chapter a part may overlap it, which costs little and repeats nothing.
+        // After the last chapter, a part may overlap that chapter, which costs little and repeats
+        // nothing.
         let from = first.unwrap_or(part).max(begin).max(LogIndex::new(1));
         let room = query.most - found.len();
         let mut last = VecDeque::new();
@@ -180,7 +182,7 @@ fn newest<D: Disk>(
         }
         let is_full = last.len() == room;
         found.extend(last.into_iter().rev());
-        let seen = found.last().filter(|_| is_full).map_or(from, |(index, _)| *index);
+        let seen = match found.last() { Some((index, _)) if is_full => *index, _ => from };
         upto = LogIndex::new(seen.get().saturating_sub(1));
     }
     Ok((found, Some(upto).filter(|upto| begin <= *upto && LogIndex::default() < *upto)))

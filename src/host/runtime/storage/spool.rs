@@ -21,9 +21,9 @@ use crate::runtime::inbox::{Inbox, InboxError};
 
 /// After this time without commands the next file is prepared.
 const IDLE: Duration = Duration::from_millis(50);
-/// With all files prepared, the room on the disk is looked at this often.
+/// How often the free space is checked once all files are prepared.
 const RESTING: Duration = Duration::from_secs(1);
-/// Records of one group: one write, one sync.
+/// The maximum number of records in one group, which takes one write and one sync.
 const GROUP: usize = 4_096;
 /// How long to wait for room in the driver's inbox before trying again.
 const INBOX_PAUSE: Duration = Duration::from_millis(5);
@@ -94,7 +94,7 @@ fn notify(inbox: &Inbox, spooled: &Spooled) {
     }
 }
 
-/// After a failed write the disk's content is unknown until the next start.
+/// Ends the process, since after a failed write the disk's content is unknown until the next start.
 fn give_up(error: &SpoolError) -> ! {
     tracing::error!(error = error as &dyn std::error::Error, "cannot write the spool; stopping the process");
     std::process::abort();

@@ -17,8 +17,8 @@ use rustix::net::{
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// Bytes of a message of a worker. The longest names every address for which the firewall had no
-/// room.
+/// The maximum size of a worker's message. The longest one lists every address that did not fit
+/// into the firewall's sets.
 const MAX_REPORT: usize = 64 << 20;
 
 /// Sends messages. Dropping it closes the socket for both directions.
@@ -35,7 +35,7 @@ impl Sender {
         Self(socket)
     }
 
-    /// Waits while the other end does not read.
+    /// Sends a message. Blocks while the other end does not read.
     pub(crate) fn send(&mut self, message: &impl Serialize) -> io::Result<()> {
         let bytes = encode_state(message).map_err(io::Error::other)?;
         let length = u32::try_from(bytes.len()).map_err(io::Error::other)?;
@@ -55,12 +55,12 @@ impl Drop for Sender {
 }
 
 impl Receiver {
-    /// For what a worker sends.
+    /// A receiver for the messages of a worker.
     pub(super) fn of_worker(socket: UnixStream) -> Self {
         Self { socket: BufReader::new(socket), max_bytes: MAX_REPORT }
     }
 
-    /// For what the host sends.
+    /// A receiver for the messages of the host.
     pub(super) fn of_host(socket: UnixStream) -> Self {
         Self { socket: BufReader::new(socket), max_bytes: MAX_STATE }
     }

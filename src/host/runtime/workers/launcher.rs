@@ -1,5 +1,5 @@
-//! The launcher: the one process that keeps the capabilities of all jobs, so that a worker can be
-//! started again. All that it reads is the number of a job.
+//! The launcher: the one process that keeps the capabilities of all roles, so that a worker can be
+//! started again. All that it reads is the number of a role.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -14,12 +14,12 @@ use super::role::WorkerRole;
 use super::worker::{self, Hello};
 use crate::runtime::confinement::{self, Calls, Files, Rights};
 
-/// Its name on the command line.
+/// The launcher's name on the command line.
 pub(crate) const NAME: &str = "launcher";
-/// How often it collects workers that have ended.
+/// How often the launcher reaps workers that have ended.
 const COLLECT_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Starts workers for these jobs until the host closes the socket, and then ends them.
+/// Starts workers for these roles until the host closes the socket, and then ends them.
 pub(crate) fn run(roles: &[WorkerRole]) -> anyhow::Result<()> {
     let requests = worker::begin(NAME)?;
     let capabilities = roles.iter().fold(CapabilitySet::empty(), |all, role| all | role.starts_with());
@@ -28,7 +28,7 @@ pub(crate) fn run(roles: &[WorkerRole]) -> anyhow::Result<()> {
     let mut host = Sender::new(requests.try_clone()?);
     host.send(&hello)?;
     requests.set_read_timeout(Some(COLLECT_INTERVAL))?;
-    // One at most for each job.
+    // There is at most one worker for each role.
     let mut running: BTreeMap<u16, Child> = BTreeMap::new();
     while hello.is_ok() {
         running.retain(|_, child| matches!(child.try_wait(), Ok(None)));
@@ -38,14 +38,14 @@ pub(crate) fn run(roles: &[WorkerRole]) -> anyhow::Result<()> {
             Err(_) => break,
         };
         let (Some(role), Some(socket)) = (WorkerRole::numbered(roles, number.into()), socket) else { continue };
-        running.remove(&number).into_iter().for_each(end);
+        if let Some(earlier) = running.remove(&number) { end(earlier); }
         running.extend(start(role, socket.into()).map(|child| (number, child)));
     }
-    running.into_values().for_each(end);
+    for child in running.into_values() { end(child); }
     Ok(())
 }
 
-/// Tells the host through the socket if the worker cannot be started.
+/// Starts a worker. If that fails, the error goes to the host through the socket.
 fn start(role: &WorkerRole, socket: UnixStream) -> Option<Child> {
     let started =
         socket.try_clone().and_then(|socket| worker::command(socket.into()).arg(role.argument()).spawn());

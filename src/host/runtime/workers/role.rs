@@ -1,4 +1,4 @@
-//! The jobs of workers, and the capabilities that each needs.
+//! The roles of workers, and the capabilities that each needs.
 
 use std::fmt;
 
@@ -10,8 +10,8 @@ use rustix::thread::CapabilitySet as Set;
 pub(crate) enum WorkerRole {
     /// Finds attacks in the packets of this device.
     Sensor(String),
-    /// The same on a bridge with a tunnel, which the host names later. The number tells these
-    /// workers apart.
+    /// Finds attacks on a bridge with a tunnel, which the host names later. The number
+    /// distinguishes these workers.
     Bridge(usize),
     /// Finds attacks in a capture that the host has opened.
     Playback,
@@ -31,21 +31,21 @@ impl WorkerRole {
     /// The most bridges with a tunnel that one host watches.
     pub(crate) const MAX_BRIDGES: usize = 256;
 
-    /// The number by which the launcher with these jobs knows this one.
+    /// The number by which the launcher with these roles knows this one.
     pub(super) fn number_among(&self, roles: &[Self]) -> Option<usize> {
         let (listed, more) =
             if let Self::Bridge(more) = self { (&Self::Bridge(0), *more) } else { (self, 0) };
         Some(roles.iter().position(|known| known == listed)? + more)
     }
 
-    /// The job with this number.
+    /// The role with this number.
     pub(super) fn numbered(roles: &[Self], number: usize) -> Option<&Self> {
         roles.get(number).or(roles
             .last()
             .filter(|last| **last == Self::Bridge(0) && number < roles.len() + Self::MAX_BRIDGES))
     }
 
-    /// The jobs that a host with this configuration may need.
+    /// The roles that a host with this configuration may need.
     pub(super) fn all_of(config: &Config) -> Vec<Self> {
         let mut roles = vec![Self::Survey];
         match &config.sensor {
@@ -58,8 +58,8 @@ impl WorkerRole {
             roles.extend([Self::Firewall(config.firewall.table.clone()), Self::Flows]);
         }
         roles.extend(tested_devices(config).iter().cloned().map(Self::Selftest));
-        // It comes last, and stands for all higher numbers.
-        roles.extend(matches!(config.sensor, SensorConfig::Devices(_)).then_some(Self::Bridge(0)));
+        // This role comes last, and stands for all higher numbers.
+        if matches!(config.sensor, SensorConfig::Devices(_)) { roles.push(Self::Bridge(0)); }
         roles
     }
 
@@ -82,12 +82,12 @@ impl WorkerRole {
             }
             Self::Firewall(_) => Set::NET_ADMIN | Set::BPF | Set::PERFMON,
             Self::Flows => Set::NET_ADMIN,
-            // For root: the open files of other users' programs.
+            // Root needs these to see the open files of other users' programs.
             Self::Survey => Set::SYS_PTRACE | Set::DAC_READ_SEARCH,
         }
     }
 
-    /// The job as one argument, such as `sensor=eth0`.
+    /// The role as one argument, such as `sensor=eth0`.
     pub(super) fn argument(&self) -> String {
         self.to_string().replacen(' ', "=", 1)
     }

@@ -67,8 +67,8 @@ pub(super) fn begin(name: &str) -> anyhow::Result<UnixStream> {
     Ok(socket.into())
 }
 
-/// A service manager or `pkill` signals all processes, and only the host decides when a worker
-/// ends. The handlers outlive the runtime.
+/// Ignores the signals that end a process. A service manager or `pkill` signals all processes, but
+/// only the host may decide when a worker ends. The handlers outlive the runtime.
 fn ignore_signals() -> std::io::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
     let _inside = runtime.enter();
@@ -88,7 +88,7 @@ impl Starting {
         Ok((Self { role: role.clone(), channel, host, file }, settings))
     }
 
-    /// Gives up what the job does not need any more.
+    /// Gives up what the role does not need any more.
     pub(crate) fn confine(self) -> anyhow::Result<Link> {
         let (calls, files) = match self.role {
             WorkerRole::Sensor(_) | WorkerRole::Bridge(_) | WorkerRole::Playback | WorkerRole::Reports | WorkerRole::Selftest(_) => {
@@ -108,7 +108,7 @@ impl Starting {
         Ok(host)
     }
 
-    /// Tells the host why the job cannot be done.
+    /// Reports to the host why the worker cannot start.
     pub(crate) fn give_up(mut self, error: impl Into<anyhow::Error>) -> anyhow::Result<()> {
         Ok(self.host.reports.send(&Hello::Err(format!("{:#}", error.into())))?)
     }

@@ -21,17 +21,17 @@ use crate::seal::repair::first_needed;
 pub struct FetchOrder {
     /// The leader that sent it.
     pub from: HostId,
-    /// What it stands for.
+    /// The last entry that the snapshot covers.
     pub at: LogPosition,
     /// The hashes of all seals, from the first chapter on.
     pub seals: Vec<Hash>,
     /// The last entry that this host has folded.
     pub applied: LogIndex,
-    /// The last entry of its log.
+    /// The last entry of this host's log.
     pub last: LogIndex,
 }
 
-/// What has come so far.
+/// The progress of one fetch.
 #[derive(Default)]
 pub struct Fetcher {
     /// The hosts that were asked for a state.
@@ -96,7 +96,7 @@ fn newest_state<D: Disk>(
     })
 }
 
-/// Whether a chapter lacks an event behind this entry on which the state depends.
+/// Whether a chapter lacks an event after `folded` on which the state depends.
 fn lacks_events<D: Disk>(history: &History<D>, seal: &Seal, folded: LogIndex) -> anyhow::Result<bool> {
     let (disk, data) = history.place();
     if !chapter::is_noted_erased(disk, data, seal.chapter) {

@@ -77,10 +77,11 @@ pub(crate) fn state_of_a_voter<D: Disk>(
 /// Fetches the older states that this host lacks. Without them it only shows less of the past.
 pub(crate) fn past_states<D: Disk>(history: &History<D>, repair_source: &mut dyn RepairSource) {
     let (disk, data) = history.place();
-    let own = state::list(disk, data).unwrap_or_default();
-    let Some(newest) = own.last().filter(|_| voters(history).contains(&repair_source.host())) else { return };
+    let local_states = state::list(disk, data).unwrap_or_default();
+    let Some(newest) = local_states.last() else { return };
+    if !voters(history).contains(&repair_source.host()) { return; }
     let is_lacking =
-        |name: &Name| name.chapter < newest.chapter && own.iter().all(|other_name| other_name.chapter != name.chapter);
+        |name: &Name| name.chapter < newest.chapter && local_states.iter().all(|other_name| other_name.chapter != name.chapter);
     for name in offered(repair_source).into_iter().rev().filter(is_lacking) {
         if state(history, repair_source, name, &|_| true).is_err() {
             return;

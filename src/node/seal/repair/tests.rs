@@ -52,44 +52,44 @@ impl RepairSource for Folder {
 
 #[test]
 fn every_damaged_file_of_every_chapter_comes_back_from_a_host_that_has_it() {
-    let own = Host::new("back-own");
+    let local = Host::new("back-own");
     let peer = Host::new("back-peer");
     for (chapter, name) in (1..=3).flat_map(|chapter| chapter::file_names().map(move |name| (chapter, name)))
     {
-        let path = directory(&own, chapter).join(name);
+        let path = directory(&local, chapter).join(name);
         let whole = fs::read(&path).unwrap();
         for damage in [Some(flipped(&whole)), None] {
             match &damage {
                 Some(bytes) => fs::write(&path, bytes).unwrap(),
                 None => fs::remove_file(&path).unwrap(),
             }
-            own.repair(&mut Others(vec![PathBuf::from("/nowhere"), peer.data.clone()])).unwrap();
+            local.repair(&mut Others(vec![PathBuf::from("/nowhere"), peer.data.clone()])).unwrap();
             assert_eq!(fs::read(&path).unwrap(), whole, "{name} of chapter {chapter}");
-            own.check();
+            local.check();
         }
     }
 }
 
 #[test]
 fn chapters_that_are_gone_come_back_by_what_the_log_names() {
-    let own = Host::new("gone-own");
+    let local = Host::new("gone-own");
     let peer = Host::new("gone-peer");
     for gone in [vec![2], vec![1, 2], vec![1, 2, 3]] {
-        gone.iter().for_each(|chapter| fs::remove_dir_all(directory(&own, *chapter)).unwrap());
-        own.repair(&mut Others(vec![peer.data.clone()])).unwrap();
-        own.check();
+        for chapter in &gone { fs::remove_dir_all(directory(&local, *chapter)).unwrap(); }
+        local.repair(&mut Others(vec![peer.data.clone()])).unwrap();
+        local.check();
     }
 }
 
 #[test]
 fn a_chapter_that_no_host_has_stops_the_start_and_stays_as_it_is() {
-    let own = Host::new("refused-own");
+    let local = Host::new("refused-own");
     let liar = Host::new("refused-liar");
-    let path = directory(&own, 2).join("control.zst");
+    let path = directory(&local, 2).join("control.zst");
     let damaged = flipped(&fs::read(&path).unwrap());
     fs::write(&path, &damaged).unwrap();
     fs::write(directory(&liar, 2).join("control.zst"), &damaged).unwrap();
-    let text = own.repair(&mut Others(vec![liar.data.clone()])).unwrap_err().to_string();
+    let text = local.repair(&mut Others(vec![liar.data.clone()])).unwrap_err().to_string();
     assert!(text.contains("control.zst of chapter 2 is damaged"), "{text}");
     assert!(text.contains("start again when the others can be reached"), "{text}");
     assert_eq!(fs::read(&path).unwrap(), damaged);
@@ -97,49 +97,49 @@ fn a_chapter_that_no_host_has_stops_the_start_and_stays_as_it_is() {
 
 #[test]
 fn a_file_counts_as_erased_only_if_the_other_host_noted_that() {
-    let own = Host::new("erased-own");
+    let local = Host::new("erased-own");
     let peer = Host::new("erased-peer");
-    let here = directory(&own, 1).join("attack.zst");
+    let here = directory(&local, 1).join("attack.zst");
     let there = directory(&peer, 1).join("attack.zst");
     fs::remove_file(&here).unwrap();
     let kept = fs::read(&there).unwrap();
     fs::remove_file(&there).unwrap();
-    let lost = own.repair(&mut Others(vec![peer.data.clone()])).unwrap_err().to_string();
+    let lost = local.repair(&mut Others(vec![peer.data.clone()])).unwrap_err().to_string();
     assert!(lost.contains("attack.zst of chapter 1 is missing"), "{lost}");
     fs::write(&there, kept).unwrap();
     chapter::erase(&StdDisk, &peer.data, ChapterNumber::new(1)).unwrap();
-    own.repair(&mut Others(vec![peer.data.clone()])).unwrap();
+    local.repair(&mut Others(vec![peer.data.clone()])).unwrap();
     assert!(!here.exists());
-    own.check();
+    local.check();
 }
 
 #[test]
 fn what_is_erased_here_does_not_come_back() {
-    let own = Host::new("kept-own");
+    let local = Host::new("kept-own");
     let peer = Host::new("kept-peer");
-    chapter::erase(&StdDisk, &own.data, ChapterNumber::new(1)).unwrap();
-    let path = directory(&own, 1).join("control.zst");
+    chapter::erase(&StdDisk, &local.data, ChapterNumber::new(1)).unwrap();
+    let path = directory(&local, 1).join("control.zst");
     fs::write(&path, flipped(&fs::read(&path).unwrap())).unwrap();
-    own.repair(&mut Others(vec![peer.data.clone()])).unwrap();
-    own.check();
+    local.repair(&mut Others(vec![peer.data.clone()])).unwrap();
+    local.check();
     let names: Vec<_> =
-        fs::read_dir(directory(&own, 1)).unwrap().map(|entry| entry.unwrap().file_name()).collect();
+        fs::read_dir(directory(&local, 1)).unwrap().map(|entry| entry.unwrap().file_name()).collect();
     assert!(names.iter().all(|name| !name.to_str().unwrap().contains("attack")), "{names:?}");
 }
 
 #[test]
 fn a_chapter_whose_entries_are_in_the_log_is_sealed_again() {
-    let mut own = Host::new("held");
-    own.seal(4);
-    let path = directory(&own, 4).join("entries.zst");
+    let mut local = Host::new("held");
+    local.seal(4);
+    let path = directory(&local, 4).join("entries.zst");
     fs::write(&path, flipped(&fs::read(&path).unwrap())).unwrap();
-    own.repair(&mut Others(Vec::new())).unwrap();
-    assert_eq!(chapter::seals(&StdDisk, &own.data).unwrap().len(), 3);
-    let again = own.seal(4);
-    assert!(chapter::damage(&StdDisk, &own.data, &again).unwrap().is_none());
+    local.repair(&mut Others(Vec::new())).unwrap();
+    assert_eq!(chapter::seals(&StdDisk, &local.data).unwrap().len(), 3);
+    let again = local.seal(4);
+    assert!(chapter::damage(&StdDisk, &local.data, &again).unwrap().is_none());
 }
 
-/// A host with three chapters, whose log begins behind them.
+/// A host with three chapters, whose log begins after them.
 struct Host {
     data: PathBuf,
     wal: Wal<StdDisk>,

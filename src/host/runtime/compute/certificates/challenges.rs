@@ -1,4 +1,4 @@
-//! Proves the names of one order: in DNS if a hook can, and else on port 80.
+//! Answers the ACME challenges of one order: in DNS if a hook can, and otherwise on port 80.
 
 use actuators::fetch::acme::Challenge;
 use anyhow::{Context, bail};
@@ -11,16 +11,18 @@ use projections::decide::{Compute, AddressFailover, Server};
 use super::one_line;
 use crate::runtime::compute::host::EngineHost;
 
-/// Where the names of a certificate may lead.
+/// The machines that the names of a certificate may resolve to.
 pub(super) struct ChallengeTargets {
     server: Option<(HostId, ServerId)>,
-    /// The hosts that get the authority's requests before that server's does, or in its place.
+    /// The hosts that receive the authority's requests before the server's host does, or instead of
+    /// it.
     hosts: Vec<HostId>,
 }
 
 impl ChallengeTargets {
     pub(super) fn of(compute: &Compute, server: Option<&Server>) -> Self {
-        // The provider sends a route that nothing moves to a host that the cluster does not know.
+        // If nothing moves the route, the provider sends the traffic to a host that the cluster
+        // does not know.
         let has_unknown_way = |server: &Server| {
             let mut all = server
                 .profile
@@ -49,7 +51,8 @@ impl ChallengeTargets {
     }
 }
 
-/// A proof lasts as long as its session, so a leader that dies leaves no rule and no record.
+/// The presented challenges. Each lasts as long as its session, so a leader that dies leaves no
+/// firewall rule and no DNS record behind.
 pub(super) struct Challenges<'a> {
     engines: &'a EngineHost,
     targets: &'a ChallengeTargets,
@@ -62,7 +65,7 @@ impl<'a> Challenges<'a> {
         Self { engines, targets, sessions: Vec::new(), hook_problem: None }
     }
 
-    /// Returns the names that are proven in DNS.
+    /// Presents the challenges, and returns the names that are validated in DNS.
     pub(super) async fn present(
         &mut self,
         challenges: &[Challenge],
@@ -77,7 +80,7 @@ impl<'a> Challenges<'a> {
                     Err(error) => self.hook_problem = Some(one_line(&format!("{error:#}"))),
                 }
             }
-            answers.extend(http.clone().filter(|_| !in_dns.contains(name)));
+            if !in_dns.contains(name) { answers.extend(http.clone()); }
         }
         if !answers.is_empty() {
             self.serve(answers).await?;
@@ -95,7 +98,8 @@ impl<'a> Challenges<'a> {
         Ok(())
     }
 
-    /// One place is enough, since the name may lead just there.
+    /// Serves the HTTP challenges. Success at one target is enough, since the name may resolve to
+    /// that one.
     async fn serve(&mut self, answers: Vec<String>) -> anyhow::Result<()> {
         let of_server = self.targets.server.map(|(host, server)| (host, Some(server)));
         let listeners = self.targets.hosts.iter().map(|host| (*host, None)).chain(of_server);
@@ -113,7 +117,7 @@ impl<'a> Challenges<'a> {
         Ok(())
     }
 
-    /// Takes all proofs down, and returns why the hook has failed.
+    /// Removes all challenges. Returns the hook's error, if it has failed.
     pub(super) fn end(self) -> Option<String> {
         self.hook_problem
     }

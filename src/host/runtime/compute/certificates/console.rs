@@ -56,12 +56,10 @@ impl ConsoleCertificateTask {
     fn new_certificates(&mut self) -> Vec<CertificateIssued> {
         let has_keys = !self.engines.is_sensor_only(self.engines.local_host_id());
         let views = self.engines.host.views();
-        let own = views.compute.certificates().take_while(|certificate| has_keys && certificate.server.is_none());
+        let of_consoles = views.compute.certificates().take_while(|certificate| has_keys && certificate.server.is_none());
         let wanted =
-            BTreeMap::from_iter(own.filter_map(|certificate| certificate.names.first().zip(certificate.record.issued.as_ref())));
-        self.shown
-            .extract_if(.., |name, _| !wanted.contains_key(name))
-            .for_each(|(name, _)| self.console.remove(&name));
+            BTreeMap::from_iter(of_consoles.filter_map(|certificate| certificate.names.first().zip(certificate.record.issued.as_ref())));
+        for (name, _) in self.shown.extract_if(.., |name, _| !wanted.contains_key(name)) { self.console.remove(&name); }
         let changes = wanted.into_iter().filter(|(name, issued)| self.shown.get(*name) != Some(&issued.pem.key));
         changes.map(|(_, issued)| issued.clone()).collect()
     }

@@ -15,18 +15,21 @@ use super::{one_line, script};
 use crate::runtime::compute::host::EngineHost;
 use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
-/// The exit code of `install.sh` for a server that has the files, but cannot be asked.
+/// The exit code of `install.sh` for a server that has the files, but whose use of them cannot be
+/// checked.
 const UNCHECKED: u8 = 90;
-/// While a certificate is not seen in use, the first pause doubles up to the second one.
+/// The first and the longest pause between checks. The pause doubles until the certificate is seen
+/// in use.
 const PAUSES: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(600));
 const CHECK_INTERVAL: Duration = Duration::from_secs(3_600);
-/// So many failures in a row are not recorded: the server may still boot.
+/// This many failures in a row are not recorded, since the server may still be booting.
 const QUIET_FAILURES: u32 = 4;
 const MAX_AT_ONCE: usize = 8;
 
 pub(crate) struct GuestCertificateTask {
     engines: Arc<EngineHost>,
-    /// By certificate and run: the monotonic time of the next look, and the looks without success.
+    /// For each certificate and start of its server: the monotonic time of the next poll, and the
+    /// number of failed polls.
     next_polls: BTreeMap<(SecretId, Timestamp), (Duration, u32)>,
 }
 
@@ -76,7 +79,7 @@ impl GuestCertificateTask {
         Self { engines, next_polls: BTreeMap::new() }
     }
 
-    /// Those that have waited longest.
+    /// The due installations that have waited longest.
     fn due(&mut self) -> Vec<Due> {
         let host = &self.engines.host;
         let before = std::mem::take(&mut self.next_polls);
@@ -88,7 +91,7 @@ impl GuestCertificateTask {
             if server.place.host == host.identity.host {
                 let key = (issued.pem.key, server.condition.1);
                 let (at, _) = *self.next_polls.entry(key).or_insert(before.get(&key).copied().unwrap_or_default());
-                due.extend((at <= now).then_some((at, server, issued)));
+                if at <= now { due.push((at, server, issued)); }
             }
         }
         due.sort_by_key(|(at, ..)| *at);

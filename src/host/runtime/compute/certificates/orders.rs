@@ -17,10 +17,11 @@ use super::{CERTIFICATE, one_line};
 use crate::runtime::compute::host::EngineHost;
 use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
-/// The purpose for which the account's key is sealed.
+/// The purpose under which the account's key is encrypted.
 pub(super) const ACCOUNT_KEY: &str = "key of the account for certificates";
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
-/// An order that the log has not taken must not be repeated at once: the authority counts it.
+/// The pause after an order that the log has not recorded. The authority counts each order against
+/// its rate limit.
 const PAUSE_WITHOUT_LOG: Duration = Duration::from_secs(300);
 const MAX_ORDER_TIME: Duration = Duration::from_secs(1_800);
 
@@ -30,7 +31,7 @@ struct Due {
     account: AcmeSet,
     server: Option<Subject>,
     names: Vec<String>,
-    /// One of them that belongs to another customer.
+    /// One of the names that belongs to another customer, if there is one.
     foreign_name: Option<String>,
     former: Option<CertificateIssued>,
     targets: ChallengeTargets,
@@ -58,17 +59,17 @@ impl CertificateOrderTask {
     fn due(&self) -> Option<Due> {
         let now = self.0.host.clocks.now().wall;
         let compute = &self.0.host.views().compute;
-        let own = compute.certificate_to_order(now)?;
+        let certificate = compute.certificate_to_order(now)?;
         let is_foreign = |name: &&String| {
-            own.server.is_some_and(|server| compute.is_name_of_another(name, &server.profile.customer))
+            certificate.server.is_some_and(|server| compute.is_name_of_another(name, &server.profile.customer))
         };
         Some(Due {
             account: compute.acme()?.clone(),
-            server: own.server.map(Server::subject),
-            names: own.names.to_vec(),
-            foreign_name: own.names.iter().find(is_foreign).cloned(),
-            former: own.record.issued.clone(),
-            targets: ChallengeTargets::of(compute, own.server),
+            server: certificate.server.map(Server::subject),
+            names: certificate.names.to_vec(),
+            foreign_name: certificate.names.iter().find(is_foreign).cloned(),
+            former: certificate.record.issued.clone(),
+            targets: ChallengeTargets::of(compute, certificate.server),
         })
     }
 

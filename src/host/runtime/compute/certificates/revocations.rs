@@ -97,7 +97,7 @@ impl RevocationTask {
         Some((views.compute.acme()?.clone(), due.into_iter().find(is_ready)?.clone()))
     }
 
-    /// Returns the reason if the certificate stays valid for good.
+    /// Revokes a certificate. Returns the reason if it cannot ever be revoked.
     async fn revoke(&self, account: AcmeSet, noted: CertificateNoted) -> anyhow::Result<Option<String>> {
         let problem = if noted.directory == account.settings.directory {
             let key = self.engines.secrets.open(account.key, ACCOUNT_KEY.to_owned()).await?;

@@ -14,9 +14,9 @@ use projections::decide::{CertificateCommand, ComputeCommand};
 use crate::runtime::compute::host::EngineHost;
 use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
-/// The wait that an authority asks for counts within these bounds.
+/// The bounds to which an authority's `Retry-After` is clamped.
 const WAITS: (Duration, Duration) = (Duration::from_secs(60), Duration::from_secs(86_400));
-/// The wait if it asks for none, or does not answer.
+/// The wait if the authority requests none, or does not answer.
 const USUAL_WAIT: Duration = Duration::from_secs(6 * 3_600);
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -39,7 +39,7 @@ impl BackgroundTask for RenewalWindowTask {
             async { authority.renewal_window(&self.engines.open_certificate(&issued).await?).await }.await;
         let wait = authority.not_before(now).map_or(USUAL_WAIT, |at| at.since(now).clamp(WAITS.0, WAITS.1));
         self.next_polls.insert(issued.pem.key, now.after(wait));
-        // Without an answer, the time that the certificate's life gives stays.
+        // Without an answer, the renewal time still follows from the certificate's lifetime.
         let window =
             window.inspect_err(|error| tracing::warn!("no renewal information: {error:#}")).ok().flatten();
         let Some(renew_at) = window.and_then(|window| issued.renewal_in(&window)) else {

@@ -1,22 +1,23 @@
-//! Judges whether a server is reached after its move as it was before. It reads no clock.
+//! Judges whether a server is as reachable after its move as it was before. This module reads no
+//! clock.
 
 use std::time::Duration;
 
-/// How long a server that is not booting may stay out of reach. It gets a lost route back sooner.
+/// How long a server that is not booting may stay unreachable. A lost route is restored sooner.
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// What one round of questions has found.
+/// The result of one round of health checks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Reach {
-    /// It passes its check on the phones' way.
+    /// The server passes its check on the route that phones take.
     Outside,
-    /// It has its gateway, and answers SIP, but no stranger.
+    /// The server reaches its gateway and answers SIP, but not to unknown sources.
     Nearby,
-    /// It fails its check, as it does while it boots.
+    /// The server fails its check, as it does while it boots.
     Silent,
     NoGateway,
     Ended,
-    /// The host cannot ask it.
+    /// The host cannot run the check.
     Unknown,
 }
 
@@ -35,7 +36,8 @@ impl Arrival {
         Self { answered_unknown_sources, boot_limit, timeout, finding: None }
     }
 
-    /// Returns the verdict once there is one. `has_served`: it has answered a phone on this host.
+    /// Returns the verdict once there is one. `has_served`: the server has answered a phone on this
+    /// host.
     pub(super) fn see(
         &mut self,
         reach: Reach,
@@ -49,7 +51,7 @@ impl Arrival {
             Reach::Outside => return Some(Ok(())),
             Reach::Nearby | Reach::Silent if has_served => return Some(Ok(())),
             Reach::Nearby if !self.answered_unknown_sources => return Some(Ok(())),
-            // No guess turns a move back.
+            // A move is never rolled back on a guess.
             Reach::Unknown => return has_lasted.then_some(Ok(())),
             Reach::Nearby => ("it answers no SIP from outside its subnet", has_lasted),
             Reach::NoGateway => ("its gateway does not answer it", has_lasted),
@@ -103,7 +105,7 @@ mod tests {
         assert_eq!(ended, fails("140 s after its arrival, its gateway does not answer it"));
     }
 
-    /// The second at which the move is done, or why it turns back.
+    /// The second at which the move is done, or why it is rolled back.
     fn verdict(mut arrival: Arrival, seen: impl Fn(u64) -> (Reach, bool)) -> Result<u64, String> {
         let poll = |second| {
             let (reach, has_served) = seen(second);

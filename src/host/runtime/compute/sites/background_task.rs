@@ -1,4 +1,5 @@
-//! The leader of a source keeps in touch with its sites.
+//! Background task with which the leader of a source polls its sites, and sends them lists and the
+//! states of servers.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -15,14 +16,14 @@ use super::wire::SiteRequest;
 use crate::runtime::compute::host::EngineHost;
 use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 
-/// How often a site is asked which servers it runs. So long a server may run on both sides once
-/// they can reach each other again.
+/// How often a site is asked which servers it runs. A server may run on both sides for this long
+/// after they can reach each other again.
 const STATUS_INTERVAL: Duration = Duration::from_secs(5);
-/// The shortest time between two sendings of the lists, since each is an entry in the site's log.
+/// The minimum interval for sending the lists, since each time adds an entry to the site's log.
 pub(super) const LISTS_INTERVAL: Duration = Duration::from_secs(30);
 /// The time after which unchanged lists are sent again.
 const LISTS_REPEAT_INTERVAL: Duration = Duration::from_secs(6 * 3_600);
-/// The time after which unchanged states of servers are told again.
+/// The time after which unchanged states of servers are sent again.
 const STATES_REPEAT_INTERVAL: Duration = Duration::from_secs(30);
 /// The most blocked networks that a site gets.
 const MAX_BLOCKS: usize = 300_000;
@@ -30,7 +31,7 @@ const MAX_BLOCKS: usize = 300_000;
 /// The lists that a site has last been offered.
 #[derive(Clone, Copy)]
 struct Sent {
-    /// The monotonic time.
+    /// The monotonic time of the offer.
     at: Duration,
     /// The hash of the lists, and when the site accepted them.
     accepted: Option<([u8; 32], Duration)>,
@@ -59,8 +60,8 @@ impl SiteTask {
         SiteRequest::Lists { blocked, allowed: allowed.collect() }
     }
 
-    /// Tells a site the states of its servers if one has changed, and else now and then: another leader
-    /// may have told it something else meanwhile.
+    /// Sends a site the states of its servers if one has changed, and otherwise periodically, since
+    /// another leader may have sent other states meanwhile.
     async fn send_states(&self, name: &str, now: Duration) {
         let servers = {
             let views = self.engines.host.views();
@@ -77,11 +78,12 @@ impl SiteTask {
         }
     }
 
-    /// Asks a site, and sends it the lists if they are due. A site that does not answer has an
+    /// Polls a site, and sends it the lists if they are due. A site that does not answer has an
     /// alert of its own, so only refused lists are a problem here.
     async fn sync_site(&self, name: &str, before: Option<Sent>) -> (Option<Sent>, Option<Problem>) {
         let now = self.engines.host.clocks.now().monotonic;
-        // First, or the site would start a deleted server again whose failback is no longer open.
+        // The states go first, or the site would restart a deleted server whose failback is no
+        // longer open.
         self.send_states(name, now).await;
         let answers = self.engines.follow_site(name).await.is_ok();
         if !answers || before.is_some_and(|sent| now < sent.at + LISTS_INTERVAL) {

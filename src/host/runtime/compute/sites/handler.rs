@@ -1,5 +1,5 @@
-//! The site's end of a pairing. The source may have been broken into, so the site's own log
-//! decides everything, and every id that the source names is turned into one of its own.
+//! The site's end of a pairing. The source may be compromised, so the site's own log decides
+//! everything, and every id that the source names is mapped to a local one.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -30,26 +30,28 @@ use super::wire::{self, MAX_MESSAGE_BYTES, SiteRequest, lost};
 use crate::runtime::compute::host::EngineHost;
 use crate::shared_files::SharedFiles;
 
-/// The most connections of one source at once: its transfers, and a few questions.
+/// The most connections of one source at once: its transfers, and a few other requests.
 const MAX_CONNECTIONS: usize = MAX_OFFERS + 4;
-/// The most bytes of a request, and its time, from a cluster that is not paired.
+/// The maximum size of a request from a cluster that is not paired. The next constant limits its
+/// time.
 const MAX_UNPAIRED_BYTES: usize = 1 << 10;
 const UNPAIRED_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a paired cluster may take for its request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
 /// How long a server may take to stop and to get its snapshot.
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(MAX_GRACE as u64 + 300);
-/// How often the log is read while a snapshot is awaited, and how often the source hears of it.
+/// How often the log is read while a snapshot is awaited. The next constant says how often the
+/// source gets a keepalive.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(1);
 /// The most failbacks that one request names.
 const MAX_FAILBACKS: usize = 3_000;
 
-/// Serves the clusters that send their copies here.
+/// Serves the clusters that keep replicas here.
 pub(crate) struct SiteHandler {
     engines: Arc<EngineHost>,
     files: Arc<SharedFiles>,
-    /// The places for the connections of each source.
+    /// The permits for the connections of each source.
     permits: Mutex<BTreeMap<PairingId, Arc<Semaphore>>>,
 }
 
@@ -99,7 +101,7 @@ impl PairingHandler for SiteHandler {
     }
 }
 
-/// What follows the answer on a connection. It holds the connection's place.
+/// What follows the answer on a connection. It holds the connection's permit.
 enum FollowUp {
     Nothing,
     Receive(Box<Offer>, Permit),
@@ -135,8 +137,8 @@ impl SiteHandler {
     fn take_permit(&self, site: &Site) -> Result<Permit, Problem> {
         let mut permits = self.permits.lock().unwrap_or_else(PoisonError::into_inner);
         permits.retain(|_, semaphore| 1 < Arc::strong_count(semaphore));
-        let own = permits.entry(site.id).or_insert_with(|| Arc::new(Semaphore::new(MAX_CONNECTIONS)));
-        Arc::clone(own).try_acquire_owned().map_err(|_| lost("it has too many connections of this cluster"))
+        let semaphore = permits.entry(site.id).or_insert_with(|| Arc::new(Semaphore::new(MAX_CONNECTIONS)));
+        Arc::clone(semaphore).try_acquire_owned().map_err(|_| lost("it has too many connections of this cluster"))
     }
 
     async fn serve_unpaired(
@@ -222,7 +224,8 @@ impl SiteHandler {
             let mut stopped = compute.taken_from(&site.name).filter(|server| !open.contains(&server.id));
             stopped.any(|server| compute.source_server(server.id).is_some_and(|server| server.returning.is_some()))
         };
-        for _ in (0..=done.len()).take_while(|_| has_work()) {
+        for _ in 0..=done.len() {
+            if !has_work() { break; }
             let open = open.clone();
             let done = done.clone();
             self.engines
@@ -232,7 +235,7 @@ impl SiteHandler {
         Ok(host.views().compute.taken_from(&site.name).map(|server| site.other_id(server.id)).collect())
     }
 
-    /// Records what the source tells of its servers, and lists those that it has taken over.
+    /// Records the states of the source's servers, and lists those that this site has taken over.
     async fn receive_server_states(
         &self,
         site: &Site,
@@ -248,7 +251,8 @@ impl SiteHandler {
     }
 
     fn inventory(&self, site: &Site) -> Option<SiteInventory> {
-        let (compute, policy) = (&self.engines.host.views().compute, site.policy()?);
+        let compute = &self.engines.host.views().compute;
+        let policy = site.policy()?;
         let held = compute.servers_of_source(&site.name).flat_map(|(id, _)| compute.held_points(id, policy));
         let points = held.map(|(point, held_until)| PointAtSite {
             server: site.other_id(point.server),
@@ -298,7 +302,7 @@ impl SiteHandler {
         self.engines.report_remote(lists).await.map(|()| true)
     }
 
-    /// Refuses a transfer at another host than the one that holds the source's copies.
+    /// Refuses a transfer unless this host holds the source's replicas.
     fn require_own_host(&self, site: &Site) -> Result<(), Problem> {
         let holder =
             site.policy().map(|policy| policy.host).filter(|host| *host != self.engines.local_host_id());
@@ -322,7 +326,7 @@ impl SiteHandler {
         let invalid = |detail: &str| Problem::new(ProblemCode::Invalid, detail);
         let is_usable = manifest.format <= Manifest::FORMAT
             && serde_json::to_vec(manifest).is_ok_and(|json| json.len() <= Manifest::MAX_BYTES);
-        let copy = found_copy(manifest, None).filter(|_| is_usable);
+        let copy = if is_usable { found_copy(manifest, None) } else { None };
         let copy =
             copy.ok_or_else(|| invalid("it cannot read the manifest; upgrade Palisade at the site"))?;
         let copy = FoundRecoveryPoint { server: site.other_id(copy.server), ..copy };
@@ -331,18 +335,18 @@ impl SiteHandler {
             RemoteReport::Offered { site: site.name.clone(), copy: Box::new(copy.clone()), store, keep };
         self.engines.report_remote(offered).await?;
         let compute = &self.engines.host.views().compute;
-        let own = compute.source_server(copy.server).ok_or_else(|| invalid("it has not recorded the offer"))?;
+        let source_server = compute.source_server(copy.server).ok_or_else(|| invalid("it has not recorded the offer"))?;
         let kept =
             compute.points_from_site(copy.server).find(|point| point.id == copy.point).map(|point| &point.place);
         let expected =
-            own.expected.as_ref().filter(|(point, _)| *point == copy.point).map(|(_, permit)| permit);
+            source_server.expected.as_ref().filter(|(point, _)| *point == copy.point).map(|(_, permit)| permit);
         let permit =
             kept.or(expected).ok_or_else(|| lost("another copy of this server has begun meanwhile"))?;
         let quota = site.policy().and_then(|policy| policy.quota_bytes);
         let limit = compute.room_of_source(&site.name).zip(quota).map(|(room, quota)| {
             (room, Problem::new(ProblemCode::NoSpace, quota_text(&site.name, quota)))
         });
-        let request = transfer_of(EpochToken { server: copy.server, epoch: own.epoch }, copy.point, permit);
+        let request = transfer_of(EpochToken { server: copy.server, epoch: source_server.epoch }, copy.point, permit);
         let admission = Admission { request, limit, priority: Priority::Background };
         Ok(Offer { admission, copy, answers_sip: manifest.answers_sip, keep })
     }
@@ -353,7 +357,7 @@ impl SiteHandler {
         let pool = offer.admission.request.to_pool.clone();
         let is_kept = self.engines.host.views().compute.points_from_site(server).any(|recovery_point| recovery_point.id == point);
         let mut bytes = arrival.bytes;
-        // An earlier attempt has left the snapshot in the pool, and it must count all the same.
+        // An earlier attempt has left the snapshot in the pool, and its size must still be counted.
         if bytes == 0
             && !is_kept
             && let EngineResponse::Bytes(whole) =
@@ -372,7 +376,7 @@ impl SiteHandler {
         self.engines.report_remote(RemoteReport::Received { site, copy, answers_sip, keep }).await
     }
 
-    /// Has the cluster take a snapshot of a server that it runs, and returns the transfer of it.
+    /// Requests a snapshot of a server that this cluster runs, and returns the transfer for it.
     async fn take_snapshot(
         &self,
         site: &Site,
@@ -391,8 +395,8 @@ impl SiteHandler {
             }
             {
                 let compute = &self.engines.host.views().compute;
-                let own = compute.server(server).filter(|other_server| compute.point(server, point, &other_server.place).is_some());
-                if let Some(other_server) = own {
+                let with_point = compute.server(server).filter(|other_server| compute.point(server, point, &other_server.place).is_some());
+                if let Some(other_server) = with_point {
                     return Ok(transfer_of(EpochToken { server, epoch: other_server.epoch }, point, &other_server.place));
                 }
             }

@@ -17,7 +17,7 @@ use super::wire::SiteRequest;
 use crate::runtime::compute::host::EngineHost;
 
 const VERSION: &str = "S1";
-/// The purpose for which a cluster's key for a pairing is sealed.
+/// The purpose under which a cluster's key for a pairing is encrypted.
 const PAIRING_KEY: &str = "key of a pairing with a site";
 
 /// What a site's administrator hands to that of a source.
@@ -31,7 +31,8 @@ struct Invitation {
 }
 
 impl Invitation {
-    /// Finds a typing mistake before it can be taken for another site or another secret.
+    /// A checksum that catches a typing mistake before it can be taken for another site or another
+    /// secret.
     fn check_digits(&self) -> String {
         let hash = Sha256::new().chain_update(self.id.get()).chain_update(self.pin).chain_update(self.secret);
         hex(&hash.finalize()).chars().take(8).collect()
@@ -77,7 +78,7 @@ fn failed(error: impl fmt::Display) -> Problem {
 }
 
 impl EngineHost {
-    /// Makes a key, and has a majority of the hosts keep it.
+    /// Generates a key, and stores it on a majority of the hosts.
     async fn new_pairing_key(&self) -> Result<(PairingKey, Sealed), Problem> {
         let pair = rcgen::KeyPair::generate().map_err(failed)?;
         let certificate = rcgen::CertificateParams::default().self_signed(&pair).map_err(failed)?;
@@ -110,9 +111,9 @@ impl EngineHost {
             return Err(Problem::new(ProblemCode::Invalid, detail));
         }
         let id = id.map_or_else(|| system::random().map(PairingId::new), Ok).map_err(failed)?;
-        let (own, key) = self.new_pairing_key().await?;
+        let (own_key, key) = self.new_pairing_key().await?;
         let secret = system::random().map_err(failed)?;
-        let pin = own.pin().ok_or_else(|| failed("its certificate cannot be read"))?;
+        let pin = own_key.pin().ok_or_else(|| failed("its certificate cannot be read"))?;
         let text = Invitation { id, pin, secret, address }.to_string();
         Ok(DraftInvitation { text, id, key, secret_hash: Sha256::digest(secret).into() })
     }
@@ -141,7 +142,7 @@ impl EngineHost {
             .sites()
             .find(|state| state.site.id == id)
             .map(|state| state.site.clone());
-        if let Some(known) = known.filter(|_| wanted.is_none()) {
+        if wanted.is_none() && let Some(known) = known {
             return refuse(&match known.pin == Some(pin) {
                 true => format!("this invitation was used already, for the site {}", known.name),
                 false => {
@@ -149,8 +150,8 @@ impl EngineHost {
                 }
             });
         }
-        let (own, key) = self.new_pairing_key().await?;
-        let target = Target { name: format!("at {address}"), address: address.clone(), id, own, pin };
+        let (own_key, key) = self.new_pairing_key().await?;
+        let target = Target { name: format!("at {address}"), address: address.clone(), id, own_key, pin };
         target.ask::<()>(&SiteRequest::Pair(secret)).await?;
         Ok(Pairing { id, key, pin, address })
     }

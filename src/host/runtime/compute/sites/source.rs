@@ -26,12 +26,16 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 /// The longest name that DNS allows.
 const MAX_HOST_BYTES: usize = 253;
 
-/// Splits `HOST:PORT`; an IPv6 address stands in brackets.
+/// Splits `HOST:PORT`, where an IPv6 address is in brackets.
 pub(super) fn split_address(address: &str) -> Option<(&str, u16)> {
     let (host, port) = address.rsplit_once(':')?;
     let is_name = host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-".contains(&byte));
     let inside = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
-    let host = inside.filter(|_| address.parse::<SocketAddr>().is_ok()).or(is_name.then_some(host))?;
+    let host = match inside {
+        Some(inside) if address.parse::<SocketAddr>().is_ok() => inside,
+        _ if is_name => host,
+        _ => return None,
+    };
     (1..=MAX_HOST_BYTES - 8)
         .contains(&host.len())
         .then_some((host, port.parse().ok().filter(|port| *port != 0)?))
@@ -42,7 +46,7 @@ pub(super) struct Target {
     pub(super) name: String,
     pub(super) address: String,
     pub(super) id: PairingId,
-    pub(super) own: PairingKey,
+    pub(super) own_key: PairingKey,
     pub(super) pin: [u8; 32],
 }
 
@@ -53,7 +57,7 @@ impl Target {
         let addresses = resolving.map_err(|_| lost("its name does not resolve"))?.map_err(lost)?;
         let mut result = Err(lost("its name has no address"));
         for address in addresses.into_iter().take(MAX_ADDRESSES) {
-            let connecting = pairing::connect((address, port).into(), self.id, &self.own, self.pin);
+            let connecting = pairing::connect((address, port).into(), self.id, &self.own_key, self.pin);
             result = match timeout(CONNECT_TIMEOUT, connecting).await {
                 Ok(Ok(stream)) => return Ok(stream),
                 Ok(Err(error)) if is_refused_handshake(&error) => Err(lost(
@@ -109,7 +113,7 @@ impl EngineHost {
         let unknown =
             || Problem::new(ProblemCode::Missing, format!("no site {name} keeps replicas of this cluster"));
         let (address, id, key, pin) = known.ok_or_else(unknown)?;
-        Ok(Target { name: name.to_owned(), address, id, own: self.open_pairing_key(key).await?, pin })
+        Ok(Target { name: name.to_owned(), address, id, own_key: self.open_pairing_key(key).await?, pin })
     }
 
     pub(in crate::runtime::compute) async fn send_to_site(
@@ -120,17 +124,18 @@ impl EngineHost {
     ) -> Result<Transfer, Problem> {
         let target = self.target(site).await?;
         if !self.host.views().compute.returned_from(site).is_empty() {
-            // The site takes no copy of a server until it has heard of its failback.
+            // The site accepts no replica of a server until it has learned of the server's
+            // failback.
             self.follow_site(site).await?;
         }
-        // So no recovery point arrives before its server's state.
+        // The state is sent first, so that no recovery point arrives before it.
         let reported = {
             let views = self.host.views();
             views.compute.report_for_sites(&views.accounts, transfer.epoch_token.server)
         };
         self.notify_site(site, vec![reported]).await?;
         let connect = || async { target.open::<()>(&offer).await.map(|(stream, ())| stream) };
-        let report = |progress| _ = self.progress().insert(transfer.task, progress);
+        let report = |progress| { self.progress().insert(transfer.task, progress); };
         let sent = streams::ship(&self.client_for(transfer.task), connect, transfer, report).await;
         sent.map_err(|problem| target.named("the target", problem))
     }
@@ -150,12 +155,13 @@ impl EngineHost {
         let arrival = arrival.map_err(|problem| target.named("the source", problem))?;
         let millis = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
         self.follow_power_at_site(site).await;
-        // Only a sender can tell what has held a transfer back.
+        // Only a sender can measure what has limited a transfer's speed.
         let rate = Rate { bytes: arrival.bytes, millis, busy_millis: 0, limiter: Limiter::TooLittleData };
         Ok(Transfer { base: arrival.base, fallback: None, resumed_from: 0, rate })
     }
 
-    /// Tells a site of the failbacks, and records which servers it runs, or that it does not answer.
+    /// Notifies a site of the failbacks, and records which servers it runs, or that it does not
+    /// answer.
     pub(in crate::runtime::compute) async fn follow_site(&self, site: &str) -> Result<(), Problem> {
         let (open, done) = {
             let compute = &self.host.views().compute;
@@ -167,12 +173,12 @@ impl EngineHost {
         let (taken_over, has_changed) = {
             let compute = &self.host.views().compute;
             let is_own = |id: &ServerId| compute.server(*id).is_some() || compute.returns_as_itself(*id);
-            let own = taken_over.map(|all| Vec::from_iter(all.into_iter().filter(is_own)));
-            let is_quiet = own == Ok(Vec::new())
+            let known_servers = taken_over.map(|all| Vec::from_iter(all.into_iter().filter(is_own)));
+            let is_quiet = known_servers == Ok(Vec::new())
                 && done.is_empty()
                 && compute.site(site).is_some_and(|state| state.problem.is_none())
                 && compute.servers().all(|server| compute.taken_over_by(server.id).is_none());
-            (own, !is_quiet)
+            (known_servers, !is_quiet)
         };
         if has_changed {
             self.report_remote(RemoteReport::SiteAnswered { site: site.to_owned(), reported: done, taken_over })
@@ -184,8 +190,8 @@ impl EngineHost {
         problem.map_or(Ok(()), Err)
     }
 
-    /// Tells a site the states of these servers. Returns the servers that it has taken over, each with
-    /// whether it is switched on.
+    /// Sends a site the states of these servers. Returns the servers that it has taken over, each
+    /// with whether it is switched on.
     pub(in crate::runtime::compute) async fn notify_site(
         &self,
         site: &str,

@@ -7,11 +7,13 @@ use log_format::event::{CommandRun, ServiceBeforeUpdate};
 use log_format::time::Timestamp;
 use sensors::service::{Summary, Trunk, TrunkState};
 
-/// How long all must be well. A PBX that crashes at its start mostly does so by then.
+/// How long all checks must pass without interruption. A PBX that crashes at its start mostly does
+/// so by then.
 const STEADY_FOR: Duration = Duration::from_secs(10);
-/// A server gets this share of its boot's limit for its check, since it need not boot.
+/// The time limit for the health check is the boot limit divided by this, since the server need not
+/// boot.
 const BOOT_LIMIT_DIVISOR: u32 = 2;
-/// How long trunks and phones get beyond that. Asterisk repeats a failed REGISTER after a minute.
+/// The extra time for trunks and phones. Asterisk repeats a failed REGISTER after a minute.
 const PEERS_LIMIT: Duration = Duration::from_secs(60);
 
 pub(super) fn serving(answers: bool, summary: &Summary) -> ServiceBeforeUpdate {
@@ -38,7 +40,7 @@ pub(super) struct Wait {
     check_limit: Duration,
     /// When the PBX was first seen to be away. A registration from before that proves nothing.
     silent_at: Option<Timestamp>,
-    /// How long the wait had lasted when something was last amiss.
+    /// How long the wait had lasted when a check last failed.
     failed_at: Duration,
 }
 
@@ -48,7 +50,7 @@ impl Wait {
         Self { before: run.before, check_limit, silent_at: run.silent_at, failed_at: Duration::ZERO }
     }
 
-    /// Takes a reply with the time of its question. Returns the verdict once there is one.
+    /// Takes a reply with the time of its health check. Returns the verdict once there is one.
     pub(super) fn see(
         &mut self,
         reply: HealthCheckResult,
@@ -94,7 +96,7 @@ mod tests {
         Summary { trunks: vec![trunk], known_phones: phones, ..Summary::default() }
     }
 
-    /// The second of the verdict, and what has stayed away.
+    /// The second of the verdict, and what has not come back.
     fn verdict(seen: impl Fn(u64) -> (bool, Summary)) -> (u64, Option<String>) {
         let before = serving(true, &office(Timestamp::ZERO, 10));
         let run = CommandRun { exit_code: Some(0), output: None, before, silent_at: None };

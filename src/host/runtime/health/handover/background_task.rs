@@ -1,5 +1,5 @@
-//! The background task `histories`: asks other hosts what they have of servers, and removes the
-//! graphs of a server that is gone. The task `calls` does that for its calls.
+//! The background task `histories`. It fetches other hosts' data about servers, and removes the
+//! metrics of deleted servers. The task `calls` removes their calls.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -19,19 +19,19 @@ use crate::runtime::locks::lock;
 use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
 use crate::runtime::sensing::sensor::SensorState;
 
-/// The time between two looks, and the same while a server changes its host.
+/// The time between two polls. The next constant applies while a server changes its host.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 const POLL_INTERVAL_DURING_MOVE: Duration = Duration::from_millis(500);
-/// A host that is still fetching the log does not know all servers. So it removes the graphs of one
-/// that it has never known only after this time, and looks for such again as often.
+/// The interval for removing the metrics of servers that this host has never known. The first
+/// removal waits as long, since a host that is still fetching the log does not know all servers.
 const TIDY_INTERVAL: Duration = Duration::from_secs(600);
 
 pub(crate) struct HandoverTask {
     shared: Arc<HealthReports>,
     stores: Arc<Stores>,
-    /// The revision of the servers' state at the last look, and when the next one is due.
+    /// The revision of the servers' state at the last poll, and when the next one is due.
     last_poll: (u64, Duration),
-    /// The servers that the log had at the last look.
+    /// The servers that the log had at the last poll.
     known: BTreeSet<ServerId>,
     next_tidying: Duration,
     problem: Option<String>,
@@ -80,7 +80,7 @@ impl HandoverTask {
         spawn_blocking(move || work(&stores)).await.unwrap_or_default()
     }
 
-    /// Returns the time until the next look.
+    /// Returns the time until the next poll.
     async fn poll(&mut self, now: Duration) -> Duration {
         let host = Arc::clone(&self.stores.host);
         let this = self.stores.host.identity.host;
@@ -127,7 +127,8 @@ impl HandoverTask {
         }
     }
 
-    /// Returns whether that host may have more, and how each answer was stored.
+    /// Exchanges one request with a host. Returns whether that host may have more, and how each
+    /// answer was stored.
     async fn exchange(
         &self,
         other: HostId,
@@ -143,7 +144,7 @@ impl HandoverTask {
             let mut outcomes = Vec::new();
             let mut has_more = false;
             let Some(response) = response else {
-                file_selections.into_iter().for_each(|file_selection| _ = lock(&stores.copies).note(this, file_selection, None, now));
+                for file_selection in file_selections { lock(&stores.copies).note(this, file_selection, None, now); }
                 return (false, outcomes);
             };
             has_more |= !response.is_empty() && response.len() < file_selections.len();

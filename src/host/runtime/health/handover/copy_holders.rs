@@ -1,4 +1,4 @@
-//! Which hosts keep what of a server, and how often they ask for it.
+//! Decides which hosts keep copies of a server's files, and how often they poll for them.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
@@ -6,20 +6,20 @@ use std::time::Duration;
 use log_format::ids::HostId;
 use projections::decide::{Compute, Server};
 
-/// The time between two questions about a server that is replicated to this host.
+/// The time between two requests about a server that is replicated to this host.
 const ASK_INTERVAL: Duration = Duration::from_millis(3_900);
-/// The same about a server that is on its way here.
+/// The time between two requests about a server that is moving to this host.
 const ASK_INTERVAL_DURING_MOVE: Duration = Duration::from_secs(1);
-/// So many of the hosts that share a server's pool keep its files.
+/// How many of the hosts that share a server's pool keep copies of its files.
 const SHARING_COPY_HOLDERS: usize = 2;
 
-/// The other host that has a server or has had it last, unless that is away.
+/// The other host that runs a server or ran it last, unless that host is away.
 pub(super) fn source(compute: &Compute, this: HostId, server: &Server) -> Option<HostId> {
     let place = if server.place.host == this { server.former_place.as_ref()? } else { &server.place };
     Some(place.host).filter(|host| *host != this && !compute.is_away(*host))
 }
 
-/// How often this host asks about another's server; `None`: that server cannot come here.
+/// How often this host polls for another host's server; `None` if that server cannot come here.
 pub(super) fn interval(compute: &Compute, this: HostId, server: &Server) -> Option<Duration> {
     let mut moves = compute.open_tasks().filter(|task| task.server() == Some(server.id) && task.changes_host());
     if server.place.host == this {
@@ -31,7 +31,7 @@ pub(super) fn interval(compute: &Compute, this: HostId, server: &Server) -> Opti
     }
 }
 
-/// Whether a host keeps copies of the files of another's server.
+/// Whether a host keeps copies of the files of another host's server.
 pub(super) fn is_copy_holder(compute: &Compute, host: HostId, server: &Server) -> bool {
     // Each server has its own order of the hosts, so that all share the copies.
     let rank = |host: HostId| {

@@ -1,7 +1,7 @@
-//! Reads and writes the files for questions and answers. All of it blocks.
+//! Reads and writes the files for requests and responses. All functions block.
 //!
-//! A disk may hang. A thread that waits for it or for a store holds neither the views nor the
-//! copies, since the tasks that speak to the other hosts need those.
+//! Lock order: a disk may hang, so a thread that waits for it or for a store's lock must hold
+//! neither the read models nor `copies`. The tasks that talk to other hosts need both.
 
 use std::io;
 use std::sync::{Arc, Mutex};
@@ -22,10 +22,10 @@ use crate::runtime::locks::lock;
 use crate::runtime::sensing::calls::RecordingSettings;
 use crate::runtime::sensing::sensor::SensorState;
 
-/// The most bytes of calls, and the most histories with news, that fit into one answer.
+/// The most bytes of calls in one response. The next constant limits its changed histories.
 const MAX_CALL_BYTES: usize = 2 << 20;
 const MAX_HISTORIES: usize = 4;
-/// The most bytes of the questions of one request.
+/// The most bytes of all [`FilesRequest`]s in one request.
 const MAX_ASKED_BYTES: usize = 600_000;
 
 /// The stores of a host.
@@ -50,22 +50,23 @@ impl Stores {
         compute.is_away(host) || compute.is_removed(host)
     }
 
-    /// Whether a server is the asker's, and this host need not keep its history.
+    /// Whether a server belongs to the requester, and this host need not keep its history.
     fn is_needless(&self, server: ServerId, requester: HostId) -> bool {
         let compute = &self.host.views().compute;
         let is_kept = |server| is_copy_holder(compute, self.host.identity.host, server);
         compute.server(server).is_some_and(|server| server.place.host == requester && !is_kept(server))
     }
 
-    /// The questions for the first of these wishes.
+    /// Builds the requests for as many of these selections as fit, in order.
     pub(super) fn ask(&self, file_selections: &[FileSelection]) -> Vec<FilesRequest> {
         let now = self.host.clocks.now().wall;
         let mut bytes = 0;
         let ask = |file_selection: &FileSelection| FilesRequest {
             server: file_selection.server,
-            calls: self.settings(file_selection.server).filter(|_| file_selection.calls).and_then(|settings| {
-                Some(self.sensors.calls.store().as_ref()?.held(&settings.folder, settings.retention, now))
-            }),
+            calls: match self.settings(file_selection.server) {
+                Some(settings) if file_selection.calls => self.sensors.calls.store().as_ref().map(|store| store.held(&settings.folder, settings.retention, now)),
+                _ => None,
+            },
             metrics: file_selection.metrics.then(|| self.metrics.store().read(file_selection.server).gaps(now)),
         };
         let fits = |asked: &FilesRequest| {
@@ -75,7 +76,7 @@ impl Stores {
         file_selections.iter().map(ask).take_while(fits).collect()
     }
 
-    /// The answers to the first of these questions.
+    /// Responds to as many of these requests as fit, in order.
     pub(crate) fn respond(&self, requester: HostId, questions: &[FilesRequest]) -> Vec<FilesResponse> {
         let mut room = MAX_CALL_BYTES;
         let mut histories = 0;
@@ -112,11 +113,11 @@ impl Stores {
         let store = store.as_ref()?;
         let recordings = self.sensors.calls.recordings();
         let recording = recordings.systems.get(&RecordedSystem::Server(*server));
-        let has_let_go = !is_own && recording.is_none();
+        let has_stopped = !is_own && recording.is_none();
         let open_since = recording.and_then(|recording| recording.ledger.oldest_announced()).map_or(0, micros);
         drop(recordings);
         let parts = calls.as_ref().map_or(Ok(Vec::new()), |held| store.parts(&folder, held, room)).ok()?;
-        let own = Copied { host: this, until: micros(self.host.clocks.system()), open_since };
+        let up_to_now = Copied { host: this, until: micros(self.host.clocks.system()), open_since };
         Some(FilesResponse {
             server: *server,
             revision: store.revision(&folder),
@@ -126,15 +127,15 @@ impl Stores {
                 .iter()
                 .map(|part| Part { place: part.place, bytes: BASE64.encode(&part.bytes) })
                 .collect(),
-            has_stopped_recording: has_let_go,
-            copied: if is_own { Some(own) } else { remembered },
+            has_stopped_recording: has_stopped,
+            copied: if is_own { Some(up_to_now) } else { remembered },
             lacks: store.gaps(&folder).to_vec(),
             customer: folder.customer,
             metrics: History::default(),
         })
     }
 
-    /// Stores what a host has told.
+    /// Stores another host's response.
     pub(super) fn take(&self, from: HostId, response: &FilesResponse) -> io::Result<()> {
         let this = self.host.identity.host;
         let now = self.host.clocks.now().wall;
@@ -146,11 +147,8 @@ impl Stores {
         let lost =
             Vec::from_iter(response.lacks.iter().filter(|missing_calls| missing_calls.host != this && self.is_lost(missing_calls.host)));
         let mut store = self.sensors.calls.store();
-        let Some(store) =
-            store.as_mut().filter(|_| settings.keeps_calls() && settings.folder.customer == response.customer)
-        else {
-            return Ok(());
-        };
+        if !settings.keeps_calls() || settings.folder.customer != response.customer { return Ok(()); }
+        let Some(store) = store.as_mut() else { return Ok(()) };
         let decoded = |part: &Part<String>| {
             Some(Part { place: part.place, bytes: BASE64.decode(part.bytes.as_bytes()).ok()? })
         };
@@ -162,7 +160,7 @@ impl Stores {
                 lacks.retain(|missing_calls| missing_calls.host != from || !response.has_stopped_recording);
                 for missing_calls in lost {
                     let is_known = lacks.iter().any(|lack| (lack.host, lack.until) == (missing_calls.host, missing_calls.until));
-                    lacks.extend((!is_known).then_some(MissingCalls { open_since: 0, ..*missing_calls }));
+                    if !is_known { lacks.push(MissingCalls { open_since: 0, ..*missing_calls }); }
                 }
                 if let Some(copied) = response.copied
                     && let Some(missing_calls) = lacks.iter_mut().rfind(|missing_calls| missing_calls.host == copied.host)
@@ -175,7 +173,7 @@ impl Stores {
         })
     }
 
-    /// Notes that a server has come, whose last calls only its former host has.
+    /// Records that a server has arrived, and that only its former host has its last calls.
     pub(super) fn note_arrival(&self, server: ServerId, former: HostId) -> io::Result<()> {
         let copied = lock(&self.copies).copied(server).filter(|copied| copied.host == former);
         let (since, open_since) = copied.map(|copied| (copied.until, copied.open_since)).unwrap_or_default();
@@ -186,7 +184,7 @@ impl Stores {
         }
     }
 
-    /// Records the calls that a server of this host had on a lost one as cut.
+    /// Marks as cut the calls that a server of this host had open on a lost host.
     pub(super) fn cut_calls(&self, server: ServerId) -> io::Result<()> {
         let settings = self.settings(server);
         let mut store = self.sensors.calls.store();

@@ -11,9 +11,10 @@ use super::messages::{Copied, FilesResponse};
 
 /// The time between two copies of a history. Each one writes to the disk.
 const METRICS_INTERVAL: Duration = Duration::from_secs(600);
-/// The time between two questions about a server that is switched off.
+/// The time between two requests about a server that is switched off.
 const STOPPED_INTERVAL: Duration = Duration::from_secs(60);
-/// The first and the longest pause of a server's host, while another one has not handed all over.
+/// The first and the longest pause between requests by a server's host, while another host has not
+/// handed everything over.
 const RETRIES: [Duration; 2] = [Duration::from_millis(500), Duration::from_secs(60)];
 /// The most servers of one request whose files are compared.
 const MAX_COMPARED: usize = 64;
@@ -30,20 +31,24 @@ pub(super) struct FileSelection {
 /// What this host has of one other host's files of one server.
 #[derive(Default)]
 struct SyncState {
-    /// When it was last asked, and how often without an end, by the monotonic clock.
+    /// When the other host was last asked, by the monotonic clock.
+    /// `tries` counts the requests that have not finished the handover.
     asked_at: Option<Duration>,
     tries: u32,
     metrics_at: Option<Duration>,
-    /// The revision of its calls that this host has whole, while they do not change.
+    /// The revision of the other host's calls that this host has completely, while they do not
+    /// change.
     revision: Option<u64>,
-    /// Whether it has more right now, and whether it will never have more.
+    /// Whether the other host has more right now. The next field says whether it will never have
+    /// more.
     has_more: bool,
     is_settled: bool,
 }
 
 #[derive(Default)]
 pub(super) struct Copies {
-    /// The host of each server at the last look, and what was fetched since it is there.
+    /// The host of each server at the last poll, and what was fetched since the server arrived
+    /// there.
     servers: BTreeMap<ServerId, (HostId, BTreeMap<HostId, SyncState>)>,
     copied: BTreeMap<ServerId, Copied>,
 }
@@ -53,7 +58,7 @@ impl Copies {
         self.copied.get(&server).copied()
     }
 
-    /// Returns the servers that have come to this host, each with its former one.
+    /// Returns the servers that have arrived at this host, each with its former host.
     pub(super) fn poll(&mut self, compute: &Compute, this: HostId) -> Vec<(ServerId, HostId)> {
         self.servers.retain(|id, _| compute.server(*id).is_some());
         self.copied.retain(|id, _| compute.server(*id).is_some());
@@ -62,7 +67,7 @@ impl Copies {
             let known = self.servers.entry(server.id).or_insert_with(|| (server.place.host, BTreeMap::new()));
             if known.0 != server.place.host {
                 let (former, _) = std::mem::replace(known, (server.place.host, BTreeMap::new()));
-                arrived.extend((server.place.host == this).then_some((server.id, former)));
+                if server.place.host == this { arrived.push((server.id, former)); }
             }
         }
         arrived
@@ -97,7 +102,7 @@ impl Copies {
                     metrics: is_own || is_over(link.metrics_at, METRICS_INTERVAL),
                 };
                 let is_due = link.has_more || is_over(link.asked_at, pause(compute, this, server, link.tries));
-                due.extend((is_due && !link.is_settled).then_some((link.asked_at, file_selection)));
+                if is_due && !link.is_settled { due.push((link.asked_at, file_selection)); }
             }
         }
         due.sort_by_key(|(asked_at, ..)| *asked_at);
@@ -105,13 +110,13 @@ impl Copies {
         for (_, file_selection) in due {
             let (file_selections, compared) = by_host.entry(file_selection.host).or_default();
             *compared += usize::from(file_selection.calls || file_selection.metrics);
-            file_selections.extend((*compared <= MAX_COMPARED).then_some(file_selection));
+            if *compared <= MAX_COMPARED { file_selections.push(file_selection); }
         }
         by_host.into_iter().map(|(host, (file_selections, _))| (host, file_selections)).collect()
     }
 
-    /// Notes the answer to a wish of this time; `None`: there was none, or it could not be stored.
-    /// Returns whether that host has more right now.
+    /// Records the response to a request that was sent at this time. `None`: there was no response,
+    /// or it could not be stored. Returns whether that host has more right now.
     pub(super) fn note(&mut self, this: HostId, file_selection: FileSelection, response: Option<&FilesResponse>, now: Duration) -> bool {
         let Some((owner, links)) = self.servers.get_mut(&file_selection.server) else { return false };
         let from = file_selection.host;
@@ -121,7 +126,7 @@ impl Copies {
         link.has_more = false;
         let Some(response) = response else { return false };
         let is_current = if file_selection.calls { response.is_whole } else { link.revision == Some(response.revision) };
-        // Calls that have just changed will have changed again at the next question.
+        // Calls that have just changed are likely to have changed again by the next request.
         link.revision = (is_current && !response.has_changes).then_some(response.revision);
         link.metrics_at = if file_selection.metrics { Some(now) } else { link.metrics_at };
         if *owner == this {
@@ -136,7 +141,7 @@ impl Copies {
     }
 }
 
-/// The time from one question about a server to the next.
+/// The time from one request about a server to the next.
 fn pause(compute: &Compute, this: HostId, server: &Server, tries: u32) -> Duration {
     match interval(compute, this, server) {
         Some(interval) if server.is_on => interval,

@@ -1,4 +1,4 @@
-//! The question about a server's files, and its answer.
+//! The request for a server's files, and its response.
 
 use calls::{Held, MissingCalls, Part};
 use log_format::ids::{HostId, ServerId};
@@ -6,39 +6,40 @@ use serde::{Deserialize, Serialize};
 
 use crate::runtime::resource_metrics::ring::{Gaps, History};
 
-/// What a host has of a server's files.
+/// Lists what the requester has of a server's files, and so asks for the rest.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct FilesRequest {
     #[serde(rename = "vps")]
     pub(super) server: ServerId,
-    /// `None` if it only wants to know whether they have changed.
+    /// `None` if the requester only wants to know whether the calls have changed.
     pub(super) calls: Option<Held>,
-    /// `None` if it wants none now.
+    /// `None` if the requester wants no metrics now.
     #[serde(rename = "figures")]
     pub(super) metrics: Option<Gaps>,
 }
 
-/// What another host has beyond that.
+/// What the responder has beyond the requester's files.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct FilesResponse {
     #[serde(rename = "vps")]
     pub(super) server: ServerId,
-    /// Whose the calls are. The two hosts may differ on that for a moment.
+    /// The customer who owns the calls. The two hosts may briefly disagree on that.
     #[serde(rename = "partition")]
     pub(super) customer: String,
     pub(super) revision: u64,
     pub(super) parts: Vec<Part<String>>,
     #[serde(rename = "figures")]
     pub(super) metrics: History,
-    /// Whether it has anything that the question lacked, and whether all of that is here.
+    /// Whether the responder has anything that the requester lacked. The next field says whether
+    /// all of it is in this response.
     #[serde(rename = "has_news")]
     pub(super) has_changes: bool,
     pub(super) is_whole: bool,
-    /// Whether it has stopped recording the server.
+    /// Whether the responder has stopped recording the server.
     #[serde(rename = "has_let_go")]
     pub(super) has_stopped_recording: bool,
-    /// How far its calls are those of the server's host.
+    /// Up to when the responder's calls are a copy of those on the server's host.
     pub(super) copied: Option<Copied>,
     pub(super) lacks: Vec<MissingCalls>,
 }
@@ -48,6 +49,6 @@ pub(crate) struct FilesResponse {
 pub(super) struct Copied {
     pub(super) host: HostId,
     pub(super) until: u64,
-    /// When the oldest call began that went on then; 0 if none did.
+    /// When the oldest call began that was still open then; 0 if none was.
     pub(super) open_since: u64,
 }

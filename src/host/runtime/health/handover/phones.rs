@@ -1,8 +1,10 @@
-//! What a host knows of a server's phones, calls and trunks. It lies in memory, and every host that
-//! could get the server asks for it. Once the server has come, that host asks a last time.
+//! Hands over a host's knowledge of a server's phones, calls and trunks. That state is kept in
+//! memory, and every host that could receive the server polls for it. Once the server has arrived,
+//! its new host asks a last time.
 //!
-//! It outlasts a server's removal for a while. A server that is restored at its address has another
-//! id, and its host asks all others, so that it can wake the phones of a host that has died.
+//! The state outlasts a server's removal for a while. A server that is restored at the same address
+//! has another id, and its host asks all others, so that it can wake the phones of a host that has
+//! died.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -19,21 +21,23 @@ use crate::runtime::health::phones::addresses_of;
 use crate::runtime::locks::lock;
 use crate::runtime::sensing::sensor::SensorState;
 
-/// How long a server that has come waits for the last answer of its former host.
+/// How long a server that has arrived waits for the last answer of its former host.
 const LAST_ANSWER_TAKES: Duration = Duration::from_secs(2);
-/// The same for hosts that are alive but may be busy: the time limits of two questions.
+/// The wait for a former host that is alive but may be busy. It covers the timeouts of two
+/// requests.
 const ANSWER_OF_A_BUSY_HOST_TAKES: Duration = Duration::from_secs(12);
 /// How long what is known of a removed server is kept. By then its phones have registered again.
 const REMOVED_LASTS: Duration = Duration::from_secs(3_600);
-/// The most bytes of knowledge in one answer. With its encoding, it fits into a message.
+/// The most bytes of state in one answer. With its encoding, that fits into a message.
 const MAX_ANSWER_BYTES: usize = 700_000;
 /// The most bytes that a host keeps for the servers of others.
 const MAX_KEPT_BYTES: usize = 64 << 20;
 
-/// A server, and what is known of it in Base64; empty if that is nothing, or too much.
+/// A server and its state in Base64. The state is empty if nothing is known, or if it is too large.
 pub(crate) type Exported = (ServerId, String);
 
-/// What this host knows of the first of these servers. One that its log lacks yet gets no answer.
+/// Exports the states of as many of these servers as fit. A server that this host's log lacks yet
+/// gets no answer.
 pub(crate) fn export(
     host: &HostHandle,
     phone_states: &Mutex<PhoneStateCache>,
@@ -47,7 +51,8 @@ pub(crate) fn export(
             let compute = &host.views().compute;
             let Some(server) = compute.server(*id) else { continue };
             let may_inherit = server.place.host != host.identity.host && server.former_place.is_none();
-            (addresses_of(server), may_inherit.then(|| lock(phone_states).left_to(compute, server)).flatten())
+            let inherited = if may_inherit { lock(phone_states).left_to(compute, server) } else { None };
+            (addresses_of(server), inherited)
         };
         let bytes =
             left.or_else(|| sensors.export(&addresses)).filter(|bytes| bytes.len() <= MAX_ANSWER_BYTES);
@@ -60,31 +65,31 @@ pub(crate) fn export(
 
 #[derive(Default)]
 struct CachedState {
-    /// When the question was asked that its host last answered, by the monotonic clock.
+    /// When the last answered request for this server was sent, by the monotonic clock.
     asked_at: Option<Duration>,
-    /// When it came to this host.
+    /// When the server arrived at this host.
     arrived_at: Option<Duration>,
-    /// When it was first missed in the log, and the addresses that it had.
+    /// When the server was first missing from the log.
     removed_at: Option<Duration>,
     addresses: Vec<IpAddr>,
-    /// For a restored server that has come: the hosts that have answered, and had nothing.
+    /// For a restored server that has arrived: the hosts that have answered without any state.
     tried: Option<BTreeSet<HostId>>,
     bytes: Vec<u8>,
 }
 
-/// What other hosts have told of the servers that could come here.
+/// The states that other hosts have sent for the servers that could move here.
 #[derive(Default)]
 pub(crate) struct PhoneStateCache {
     kept: BTreeMap<ServerId, CachedState>,
-    /// This host's servers at the last look; `None` before the first.
-    own: Option<BTreeSet<ServerId>>,
+    /// This host's servers at the last poll; `None` before the first.
+    local_servers: Option<BTreeSet<ServerId>>,
 }
 
 impl PhoneStateCache {
-    /// Notes the servers that have come, and forgets those that cannot come any more.
+    /// Records the servers that have arrived, and forgets those that cannot arrive any more.
     pub(super) fn poll(&mut self, compute: &Compute, this: HostId, now: Duration) {
         let here = || compute.servers().filter(|server| server.place.host == this);
-        let is_new = |server: &&Server| self.own.as_ref().is_some_and(|servers| !servers.contains(&server.id));
+        let is_new = |server: &&Server| self.local_servers.as_ref().is_some_and(|servers| !servers.contains(&server.id));
         for server in Vec::from_iter(here().filter(is_new)) {
             let arrived_at = Some(now);
             if server.former_place.is_some() {
@@ -97,7 +102,7 @@ impl PhoneStateCache {
                 self.kept.insert(server.id, CachedState { arrived_at, ..kept });
             }
         }
-        self.own = Some(here().map(|server| server.id).collect());
+        self.local_servers = Some(here().map(|server| server.id).collect());
         self.kept.retain(|id, kept| {
             let Some(server) = compute.server(*id) else {
                 kept.arrived_at = None;
@@ -128,7 +133,7 @@ impl PhoneStateCache {
             .map(|(_, kept)| kept.bytes.clone())
     }
 
-    /// What is known of the servers that have come.
+    /// Takes the states of the servers that have arrived.
     pub(crate) fn take_arrived(
         &mut self,
         compute: &Compute,
@@ -143,7 +148,7 @@ impl PhoneStateCache {
         self.kept.extract_if(.., is_complete).map(|(id, kept)| (id, kept.bytes)).collect()
     }
 
-    /// Whether a server has come, and what is known of it has not.
+    /// Whether a server has arrived and its state has not.
     pub(crate) fn awaits(&self, id: ServerId) -> bool {
         self.kept.get(&id).is_some_and(|kept| kept.arrived_at.is_some())
     }
@@ -162,7 +167,7 @@ impl PhoneStateCache {
             let Some(tried) = &kept.tried else { continue };
             let mut untried = others.iter().filter(|host| !tried.contains(host)).peekable();
             kept.asked_at = untried.peek().is_none().then_some(now);
-            untried.for_each(|host| by_host.entry(*host).or_default().push(*id));
+            for host in untried { by_host.entry(*host).or_default().push(*id); }
         }
         let asked_at = |server: &Server| self.kept.get(&server.id).and_then(|kept| kept.asked_at);
         let is_due = |server: &&Server| {
@@ -177,14 +182,14 @@ impl PhoneStateCache {
         by_host
     }
 
-    /// Keeps the answer to a question of this time. An empty one replaces nothing: its host may just
-    /// have restarted.
+    /// Stores the answer to a request that was sent at `asked_at`. An empty answer replaces
+    /// nothing, since its host may just have restarted.
     pub(super) fn keep(&mut self, from: HostId, answer: Vec<Exported>, asked_at: Duration) {
         let mut held: usize = self.kept.values().map(|kept| kept.bytes.len()).sum();
         for (id, text) in answer {
             let kept = self.kept.entry(id).or_default();
             let bytes = BASE64.decode(text.as_bytes()).unwrap_or_default();
-            if let Some(tried) = kept.tried.as_mut().filter(|_| bytes.is_empty()) {
+            if bytes.is_empty() && let Some(tried) = kept.tried.as_mut() {
                 tried.insert(from);
                 continue;
             }
@@ -200,7 +205,7 @@ impl PhoneStateCache {
     }
 }
 
-/// How long a server that has come waits for the last answer.
+/// How long a server that has arrived waits for the last answer.
 fn timeout(compute: &Compute, this: HostId, id: ServerId) -> Duration {
     let arrival = compute.last_move_of(id);
     let Some(server) = compute.server(id) else { return Duration::ZERO };
