@@ -1,7 +1,13 @@
-//! Tells foreign and premium numbers from those at home, by the plans of libphonenumber.
+//! Distinguishes foreign and premium numbers from domestic ones, by the numbering plans of
+//! libphonenumber.
 //!
-//! A [`Plan`] reads numbers for a host, and gives the same knowledge to a packet filter as
-//! [`Prefix`]es. Both spare whatever ends in an emergency number, since any prefix may precede one.
+//! A [`Plan`] classifies dialled numbers for a host, and gives the same knowledge to a packet
+//! filter as [`Prefix`]es. Both let any number pass that ends in an emergency number, since any
+//! prefix may precede one.
+//!
+//! The *home* is the country of a telephone system. An *exit code* begins an international call,
+//! such as 00 or 011. A *lead* is what stands before a number and is no known prefix, such as
+//! `*67`. A *toll* is a destination that costs money.
 
 mod pattern;
 mod prefixes;
@@ -22,7 +28,8 @@ use self::spelling::{Number, Spelling, plain};
 
 /// A shorter number is an extension or a service at home.
 pub const MIN_DIGITS: usize = 7;
-/// A foreign number that no plan lists has at least so many digits, with its calling code.
+/// The minimum number of digits, including the calling code, of a foreign number that no plan
+/// lists.
 const UNASSIGNED_DIGITS: usize = 9;
 /// Countries whose ordinary numbers cost so little that no carrier shares revenue with a thief.
 /// The list is model-labelled.
@@ -32,7 +39,7 @@ const CHEAP: &str = "AT AU BE BR CA CH CN CZ DE DK ES FI FR GB GR HK HU IE IL IN
 #[derive(Clone)]
 pub struct Plan {
     home: Option<&'static Region>,
-    /// Its home, and the countries that count as that.
+    /// The home, and the countries that are treated like it.
     free: Vec<&'static Region>,
     format: TrunkFormat,
     emergency: BTreeSet<&'static str>,
@@ -45,14 +52,14 @@ pub struct TrunkFormat {
     pub prefixes: Vec<String>,
     /// Whether a calling code may come without a plus or an exit code.
     pub is_e164: bool,
-    /// Whether domestic calls have confirmed this.
+    /// Whether domestic calls have confirmed this format.
     pub is_confirmed: bool,
 }
 
 /// How one domestic number was written.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Written {
-    /// What stood before it.
+    /// The prefix before the number.
     pub prefix: String,
     /// Whether it had its calling code without a plus or an exit code.
     pub is_e164: bool,
@@ -61,26 +68,26 @@ pub struct Written {
 /// What a dialled number is.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Reading {
-    /// An ordinary or a short number at home, or one of a country that counts as that.
+    /// An ordinary or a short number at home, or one of a country that is treated like the home.
     AtHome,
     /// A foreign or premium number.
     Costly(Costly),
-    /// It may be either.
+    /// The number may be domestic or costly.
     Unreadable,
 }
 
 /// A foreign or premium number.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Costly {
-    /// Where it leads.
+    /// The number's destination.
     pub toll: Toll,
-    /// So many of its last digits do not matter for that.
+    /// How many of the number's last digits do not affect the destination.
     pub rest: usize,
-    /// What stands before it and is no known prefix, such as `*67`.
+    /// The characters before the number that are no known prefix, such as `*67`.
     pub lead: Option<String>,
-    /// Whether no prefix at all would make a domestic number of it.
+    /// Whether the number cannot be domestic under any prefix.
     pub is_certain: bool,
-    /// Whether no plan lists it, and some prefix would make a domestic number of it.
+    /// Whether no plan lists the number, and it would be domestic under some prefix.
     pub is_doubtful: bool,
     /// Whether it ends in an emergency number.
     pub may_be_emergency: bool,
@@ -94,14 +101,15 @@ impl Plan {
         Self { home, free, format, emergency: region::emergency_numbers(home) }
     }
 
-    /// What ends in one of these may be an emergency call.
+    /// A number that ends in one of these may be an emergency call.
     pub fn emergency_numbers(&self) -> impl Iterator<Item = &'static str> {
         self.emergency.iter().copied()
     }
 }
 
-/// The home of a system that shows this number as its own in a call to `dialled`. A plus must say
-/// it: that of the own number, or that of a dialled one whose calling code the own number has.
+/// The home of a system that shows `own_number` as its caller id in a call to `dialled`. The
+/// evidence must be a plus: either before the own number, or before a dialled number with the same
+/// calling code.
 pub fn home_of(own_number: &str, dialled: &str) -> Option<Country> {
     let assigned = |digits: &str| Number::with_code(digits, Spelling::E164).filter(Number::is_assigned);
     let own_number = plain(own_number);
@@ -109,12 +117,8 @@ pub fn home_of(own_number: &str, dialled: &str) -> Option<Country> {
         return assigned(digits)?.region.country;
     }
     let country = assigned(&own_number)?.region.country;
-    country.filter(|_| {
-        plain(dialled)
-            .strip_prefix('+')
-            .and_then(assigned)
-            .is_some_and(|called| called.region.country == country)
-    })
+    let called = plain(dialled).strip_prefix('+').and_then(assigned)?;
+    if called.region.country == country { country } else { None }
 }
 
 /// Whether a system with this own number may be at home in that country.
@@ -139,9 +143,9 @@ pub fn is_cheap(toll: Toll) -> bool {
 /// Which destinations are closed to a server.
 #[derive(Debug, Clone, Copy)]
 pub struct Closed<'a> {
-    /// Whether all are.
+    /// Whether all foreign and premium destinations are closed.
     pub is_home_only: bool,
-    /// What a burst has closed.
+    /// The destinations that a burst of calls has closed.
     pub stop: Option<&'a TollStop>,
 }
 
@@ -153,7 +157,7 @@ impl Closed<'_> {
         self.is_home_only || self.stop.is_some_and(stops)
     }
 
-    /// Whether any are.
+    /// Whether any destination is closed.
     pub const fn has_any(self) -> bool {
         self.is_home_only || self.stop.is_some()
     }

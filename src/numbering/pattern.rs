@@ -10,7 +10,7 @@ use regex_automata::hybrid::LazyStateID;
 use regex_automata::hybrid::dfa::{Cache, DFA};
 use regex_automata::util::{start, syntax};
 
-/// `None` matches nothing.
+/// A compiled pattern. `None` matches nothing.
 pub(crate) struct Pattern(Option<(DFA, Mutex<Cache>)>);
 
 impl Pattern {
@@ -19,7 +19,7 @@ impl Pattern {
         let sources = Vec::from_iter(sources);
         let syntax = syntax::Config::new().unicode(false).ignore_whitespace(true);
         let whole = format!("(?:{})$", sources.join("|"));
-        let automaton = DFA::builder().syntax(syntax).build(&whole).ok().filter(|_| !sources.is_empty());
+        let automaton = if sources.is_empty() { None } else { DFA::builder().syntax(syntax).build(&whole).ok() };
         Self(automaton.map(|automaton| {
             let cache = Mutex::new(automaton.create_cache());
             (automaton, cache)

@@ -12,7 +12,7 @@ use crate::{Closed, MIN_DIGITS, Plan, UNASSIGNED_DIGITS};
 const PLUSES: [&str; 3] = ["+", "%2B", "%2b"];
 /// The most exit codes. Some countries have one for each of a hundred carriers.
 const MAX_EXITS: usize = 12;
-/// Beyond so many prefixes, those for further leads are left out.
+/// Beyond this many prefixes, those for further leads are left out.
 const MAX_PREFIXES: usize = 2_048;
 /// The digits of a North American number.
 const NANP_DIGITS: usize = 10;
@@ -20,9 +20,8 @@ const NANP_DIGITS: usize = 10;
 /// The beginning of a dialled number. In a list, the first one that fits decides.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Prefix {
-    /// Its characters.
     pub text: String,
-    /// It fits only if at least so many digits follow it.
+    /// The prefix matches only if at least this many digits follow it.
     pub digits: usize,
     /// Whether such a number is stopped.
     pub is_toll: bool,
@@ -32,7 +31,8 @@ pub struct Prefix {
 type Verdicts = BTreeMap<String, bool>;
 
 impl Plan {
-    /// Empty without a home. A number that none of them fits passes.
+    /// The prefixes for the filter; empty without a home. A number that matches none of them
+    /// passes.
     pub fn prefixes(&self, closed: Closed<'_>) -> Vec<Prefix> {
         let Some(home) = self.home else { return Vec::new() };
         let plain = self.without_lead(home, closed);
@@ -71,7 +71,8 @@ impl Plan {
                     add(text, digits.saturating_sub(start.len()));
                 }
             }
-            let Some(national) = start.strip_prefix(&code).filter(|_| is_toll) else { continue };
+            if !is_toll { continue; }
+            let Some(national) = start.strip_prefix(&code) else { continue };
             let digits = if home.code() == NANP { NANP_DIGITS } else { MIN_DIGITS.max(home.usual_length()) };
             let digits = digits.saturating_sub(national.len());
             add(format!("{}{national}", home.data.national_prefix().unwrap_or_default()), digits);
@@ -87,7 +88,7 @@ impl Plan {
         let is_closed = |code: u16, national: &str| {
             Region::of_number(code, national).is_some_and(|region| {
                 let spared =
-                    closed.stop.filter(|_| !closed.is_home_only).and_then(|stop| stop.spared.as_ref());
+                    if closed.is_home_only { None } else { closed.stop.and_then(|stop| stop.spared.as_ref()) };
                 let is_premium_usual = spared.is_some_and(|spared| spared.contains(&region.toll(true)));
                 let is_domestic = code == home.code() && self.may_begin_national(national);
                 closed.has(region.toll(false)) && !(self.is_free(region) || is_premium_usual || is_domestic)
@@ -104,7 +105,8 @@ impl Plan {
             all.extend(each.into_iter().filter(|(_, is_toll)| *is_toll != of_most));
             all.insert(first.to_string(), of_most);
         }
-        // This one must also outrank the prefixes of another exit code that it begins.
+        // The home's calling code must also outrank the prefixes of another exit code that it
+        // begins.
         all.entry(home.code().to_string()).or_insert(false);
         if closed.has(home.toll(true)) {
             let starts = (100..1_000).map(|start: u16| start.to_string());
@@ -129,7 +131,7 @@ impl Plan {
         }
         all.truncate(MAX_EXITS);
         all.extend(PLUSES.map(str::to_owned));
-        all.extend(self.format.is_e164.then(String::new));
+        if self.format.is_e164 { all.push(String::new()); }
         all
     }
 

@@ -1,4 +1,4 @@
-//! Decides what a dialled number is. Whatever can be a valid number at home is one.
+//! Classifies a dialled number. Any number that can be a valid domestic one counts as domestic.
 
 use log_format::event::TrunkPrefixes;
 
@@ -6,20 +6,20 @@ use crate::region::{Region, SPLIT_CODES};
 use crate::spelling::{E164_DIGITS, Number, Spelling, is_digits, plain};
 use crate::{Costly, MIN_DIGITS, Plan, Reading, UNASSIGNED_DIGITS, Written};
 
-/// So many digits after the calling code show a premium rate, or a country of [`SPLIT_CODES`].
+/// How many digits after the calling code decide a premium rate, or a country of [`SPLIT_CODES`].
 const DECIDING_DIGITS: usize = 4;
 
 /// A number, and how many characters stand before it.
 type Placed = (usize, Number);
 
 impl Plan {
-    /// What a number is.
+    /// Classifies a dialled number.
     pub fn read(&self, dialled: &str) -> Reading {
         self.examine(dialled).0
     }
 
-    /// The same, and how the number is written if it is a valid one at home. A prefix that the
-    /// plan does not have yet is only a guess.
+    /// Classifies a number, and also returns how it is written if it is a valid domestic one. A
+    /// prefix that the plan does not have yet is only a guess.
     pub fn examine(&self, dialled: &str) -> (Reading, Option<Written>) {
         let text = plain(dialled);
         let starts = self.starts_in(&text);
@@ -39,7 +39,8 @@ impl Plan {
         let may_be_prefixed = |found: &&Placed| self.may_be_prefixed(&text, found, foreign);
         let guesses = Vec::from_iter(later.iter().filter(may_be_prefixed));
         let guess = guesses.iter().find(|guess| foreign.is_none_or(|foreign| self.outweighs(guess, foreign)));
-        match foreign.filter(|_| guess.is_none()) {
+        let foreign = if guess.is_none() { foreign } else { None };
+        match foreign {
             Some(found) => (self.judge(&text, found, guesses.is_empty()), None),
             None => {
                 let is_local = self.home.is_some() && is_local(rest, &first);
@@ -49,7 +50,7 @@ impl Plan {
         }
     }
 
-    /// Where the number may begin: behind each known prefix, the longest first, and at the start.
+    /// Where the number may begin: after each known prefix, the longest first, and at the start.
     fn starts_in(&self, text: &str) -> Vec<usize> {
         let fitting = self.format.prefixes.iter().filter(|prefix| text.starts_with(prefix.as_str()));
         let mut starts = Vec::from_iter(fitting.map(String::len).chain([0]));
@@ -70,8 +71,8 @@ impl Plan {
         })
     }
 
-    /// The number that a text is if it is no domestic one. `first` are the numbers at its start,
-    /// and `later` those behind a service code, an outside line or the choice of a carrier.
+    /// The likeliest reading of a text that is no domestic number. `first` are the numbers at its
+    /// start, and `later` those after a service code, an outside line or the choice of a carrier.
     fn likeliest<'a>(&self, text: &str, first: &'a [Placed], later: &'a [Placed]) -> Option<&'a Placed> {
         let has_sign_before = |at: usize| text.get(..at).is_some_and(|lead| !is_digits(lead));
         // Any digits have some number at their end, so something must show where this one begins.
@@ -178,7 +179,7 @@ impl Plan {
 }
 
 fn has_rates_of(one: &Region, other: &Region) -> bool {
-    /// These call one another at domestic rates.
+    /// These countries call one another at domestic rates.
     const NORTH_AMERICA: [&str; 3] = ["US", "CA", "PR"];
     let is_american = |region: &Region| NORTH_AMERICA.contains(&region.data.id());
     let is_alike = one.country == other.country || (is_american(one) && is_american(other));

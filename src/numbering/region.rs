@@ -17,7 +17,7 @@ pub(crate) const SPLIT_CODES: [u16; 2] = [NANP, 7];
 pub(crate) const MAX_EXIT: usize = 8;
 /// A line for each region: its code, and its emergency numbers.
 const EMERGENCY_NUMBERS: &str = include_str!("emergency.txt");
-/// An emergency number of three digits that so many regions have is spared in all of them.
+/// A three-digit emergency number that this many regions have is never stopped in any region.
 const WIDESPREAD: usize = 10;
 
 /// The regions of each calling code, its main one first.
@@ -107,7 +107,7 @@ impl Region {
         areas.matches(national)
     }
 
-    /// Whether any of its numbers has so many digits.
+    /// Whether any of its numbers has this many digits.
     pub(crate) fn has_length(&self, digits: usize) -> bool {
         let kinds = self.ordinary_kinds().chain(self.data.descriptors().premium_rate());
         kinds.flat_map(Descriptor::possible_length).any(|length| usize::from(*length) == digits)
@@ -119,7 +119,8 @@ impl Region {
         [kinds.fixed_line(), kinds.mobile()].into_iter().flatten().filter_map(Descriptor::example)
     }
 
-    /// Some plans have valid numbers of almost any length, but few of them are shorter than this.
+    /// The usual minimum length. Some plans have valid numbers of almost any length, but few of
+    /// them are shorter than this.
     pub(crate) fn usual_length(&self) -> usize {
         self.examples().map(str::len).min().unwrap_or_default()
     }
@@ -154,14 +155,12 @@ pub(crate) fn emergency_numbers_of(id: &str) -> impl Iterator<Item = &'static st
     line.into_iter().flat_map(|line| line.split(' ').skip(1))
 }
 
-/// Those of a home, and the widespread ones, which hold also if the home is wrong.
+/// The emergency numbers of a home, and the widespread ones, which apply even if the home is wrong.
 pub(crate) fn emergency_numbers(home: Option<&Region>) -> BTreeSet<&'static str> {
     static EVERYWHERE: LazyLock<Vec<&str>> = LazyLock::new(|| {
         let lines = EMERGENCY_NUMBERS.lines().filter(|line| !line.starts_with('#'));
         let mut regions = BTreeMap::<&str, usize>::new();
-        lines
-            .flat_map(|line| line.split(' ').skip(1))
-            .for_each(|number| *regions.entry(number).or_default() += 1);
+        for number in lines.flat_map(|line| line.split(' ').skip(1)) { *regions.entry(number).or_default() += 1; }
         regions.retain(|number, count| number.len() == 3 && WIDESPREAD <= *count);
         regions.into_keys().collect()
     });

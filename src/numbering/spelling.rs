@@ -5,20 +5,20 @@ use crate::{MIN_DIGITS, Plan};
 
 /// SIP carriers take this exit code in all countries.
 pub(crate) const COMMON_EXIT: &str = "00";
-/// That of North America. Elsewhere it also begins area codes.
+/// The exit code of North America. Elsewhere these digits also begin area codes.
 pub(crate) const AMERICAN_EXIT: &str = "011";
-/// A number without an exit code may be one of E.164 from so many digits.
+/// A number without an exit code may be in E.164 format if it has at least this many digits.
 pub(crate) const E164_DIGITS: usize = 10;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Spelling {
-    /// A plus or an exit code of so many characters, and the calling code.
+    /// A plus or an exit code of this many characters, and the calling code.
     International(usize),
     /// Only the calling code.
     E164,
     /// The national prefix, such as 0.
     National,
-    /// Nothing.
+    /// No prefix.
     Bare,
 }
 
@@ -48,7 +48,8 @@ impl Number {
         Region::with_code(self.region.code()).iter()
     }
 
-    /// A number of both kinds is an ordinary one.
+    /// Whether the number has a premium rate. One that also matches an ordinary kind counts as
+    /// ordinary.
     pub(crate) fn is_premium(&self) -> bool {
         let premium = self.region.premium();
         premium.matches(&self.national) && !self.region.ordinary().matches(&self.national)
@@ -82,15 +83,16 @@ impl Plan {
         let national = without_national_prefix(home, text);
         all.extend(national.iter().filter_map(|digits| at_home(digits, Spelling::National)));
         let is_own_code = text.starts_with(&home.code().to_string());
-        let e164 =
-            Number::with_code(text, Spelling::E164).filter(|_| is_own_code || E164_DIGITS <= text.len());
-        let bare = at_home(text, Spelling::Bare).filter(|_| self.takes_bare_numbers());
+        let may_be_e164 = is_own_code || E164_DIGITS <= text.len();
+        let e164 = if may_be_e164 { Number::with_code(text, Spelling::E164) } else { None };
+        let bare = if self.takes_bare_numbers() { at_home(text, Spelling::Bare) } else { None };
         let both = if home.is_bare_usual() { [bare, e164] } else { [e164, bare] };
         all.extend(both.into_iter().flatten());
         all
     }
 
-    /// Nobody leaves out a national prefix that is needed, on a trunk that expects a calling code.
+    /// Whether numbers without any prefix are plausible. They are not on a trunk that expects a
+    /// calling code, in a country that needs a national prefix.
     pub(crate) fn takes_bare_numbers(&self) -> bool {
         !self.format.is_e164 || self.home.is_some_and(Region::is_bare_usual)
     }
@@ -111,12 +113,12 @@ impl Plan {
 fn without_national_prefix(home: &Region, digits: &str) -> Vec<String> {
     let plain = home.data.national_prefix().and_then(|prefix| digits.strip_prefix(prefix));
     // The crate's patterns are slow, and in North America they only complete local numbers.
-    let pattern = home.data.national_prefix_for_parsing().filter(|_| home.code() != NANP);
+    let pattern = if home.code() == NANP { None } else { home.data.national_prefix_for_parsing() };
     let parsed = pattern.and_then(|pattern| pattern.captures(digits)).and_then(|groups| {
         let whole = groups.get(0).filter(|whole| whole.start() == 0 && !whole.as_str().is_empty())?;
         let has_last_group = groups.iter().last().flatten().is_some();
         let mut national = String::new();
-        if let Some(rule) = home.data.national_prefix_transform_rule().filter(|_| has_last_group) {
+        if has_last_group && let Some(rule) = home.data.national_prefix_transform_rule() {
             groups.expand(rule, &mut national);
         }
         Some(national + digits.get(whole.end()..)?)

@@ -27,11 +27,11 @@ pub use self::write::{Begun, Writer, new_attribute, text_attribute};
 pub const NLM_F_REQUEST: u16 = 1;
 /// Asks for an answer also if all goes well.
 pub const NLM_F_ACK: u16 = 4;
-/// Asks for all things of a kind.
+/// Asks for all objects of a kind.
 pub const NLM_F_DUMP: u16 = 0x300;
-/// Refuses to replace a thing.
+/// Refuses to replace an existing object.
 pub const NLM_F_EXCL: u16 = 0x200;
-/// Makes a thing if it is missing.
+/// Creates an object if it is missing.
 pub const NLM_F_CREATE: u16 = 0x400;
 /// Marks an attribute whose value is attributes.
 pub const NLA_F_NESTED: u16 = 0x8000;

@@ -20,7 +20,7 @@ use procfs_core::{ExplicitSystemInfo, FromRead, FromReadSI, KernelStats, LoadAve
 
 /// The most lines that are read of one table of sockets. Those that listen come first.
 const MAX_SOCKETS: usize = 65_536;
-/// The parsers that are called here use only the byte order.
+/// Made-up system information. The parsers that are called here use only its byte order.
 const SYSTEM: ExplicitSystemInfo = ExplicitSystemInfo {
     boot_time_secs: 0,
     ticks_per_second: 100,
@@ -94,7 +94,6 @@ fn unescaped(field: &str) -> Vec<u8> {
 /// The machine's memory.
 #[derive(Debug, Clone, Copy)]
 pub struct Memory {
-    /// All of it.
     pub total_bytes: u64,
     /// What programs can get without swapping.
     pub available_bytes: Option<u64>,
@@ -111,9 +110,9 @@ pub fn memory() -> io::Result<Memory> {
 pub struct ProcessorTicks {
     /// How many processors there are.
     pub processors: usize,
-    /// Those in which a processor had work. Waiting for a disk is none.
+    /// The ticks in which a processor had work. Waiting for a disk does not count.
     pub busy: u64,
-    /// Those in which it had none.
+    /// The ticks in which a processor had no work.
     pub idle: u64,
     /// The part of `busy` that a hypervisor gave to other machines.
     pub stolen: u64,
@@ -130,7 +129,7 @@ fn ticks_in(table: impl Read) -> Option<ProcessorTicks> {
     let interrupts = total.irq.unwrap_or(0) + total.softirq.unwrap_or(0);
     Some(ProcessorTicks {
         processors: cpu_time.len(),
-        // The time of guests is a part of the first two.
+        // The time of guests is included in `user` and `nice`.
         busy: total.user + total.nice + total.system + interrupts + stolen,
         idle: total.idle + total.iowait.unwrap_or(0),
         stolen,
@@ -156,7 +155,7 @@ pub struct Socket {
     pub local: SocketAddr,
     /// The other end.
     pub remote: SocketAddr,
-    /// Whether it waits for connections, or for the datagrams of anybody.
+    /// Whether it waits for connections, or for datagrams from any sender.
     pub is_listening: bool,
     /// Whether it is connected.
     pub is_established: bool,

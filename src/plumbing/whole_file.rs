@@ -63,7 +63,8 @@ impl Draft {
         File::open(folder_of(&self.destination))?.sync_all()
     }
 
-    /// The same without waiting, for a file that means nothing after a power cut.
+    /// Like [`Self::commit`] without waiting for the disk, for a file that means nothing after a
+    /// power cut.
     pub fn commit_without_sync(self, bytes: &[u8]) -> io::Result<()> {
         self.file().write_all(bytes)?;
         self.file.persist(&self.destination)?;

@@ -8,7 +8,7 @@ use std::io::{self, BufRead, BufReader, Read};
 use encoding_rs::UTF_8;
 use encoding_rs_io::DecodeReaderBytesBuilder;
 
-/// What a file says.
+/// The decoded contents of a file.
 #[derive(Debug)]
 pub struct Decoded<'a> {
     /// The text without its byte-order mark, with line feeds, and with U+FFFD for bad bytes.
@@ -38,7 +38,7 @@ pub fn decode(bytes: &[u8]) -> Decoded<'_> {
     }
     // A zero is valid UTF-8, but no editor shows it, and a parser would only quote it.
     let zero = text.find('\0').map(|place| (place, ZERO_BYTES));
-    let replaced = has_bad_bytes.then(|| text.find(char::REPLACEMENT_CHARACTER)).flatten();
+    let replaced = if has_bad_bytes { text.find(char::REPLACEMENT_CHARACTER) } else { None };
     let bad_line = zero.or(replaced.map(|place| (place, BAD_BYTES))).map(|(place, advice)| {
         let line_ends = text.bytes().take(place).filter(|byte| *byte == b'\n').count();
         BadLine { number: line_ends + 1, advice }

@@ -1,11 +1,11 @@
-//! What the kernel answers, read without trust in lengths.
+//! Parses the kernel's answers, and checks every length in them.
 
 use std::fmt;
 use std::net::IpAddr;
 
 use super::{ALIGNMENT, HEADER_BYTES};
 
-/// Upper bits of an attribute's type: nested, byte order.
+/// Masks the upper bits of an attribute's type, which are flags for nesting and byte order.
 const TYPE_MASK: u16 = 0x3fff;
 /// `NLMSG_ERROR`
 const ERROR: u16 = 2;
@@ -29,13 +29,11 @@ impl std::error::Error for Malformed {}
 /// One message of the kernel.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Message<'a> {
-    /// Its type.
     pub kind: u16,
     /// The request that it answers.
     pub sequence: u32,
-    /// What it says.
     pub body: Body<'a>,
-    /// Whether the listing that it belongs to saw a change halfway.
+    /// Whether the list changed during the dump that this message belongs to.
     pub interrupted: bool,
 }
 
@@ -48,7 +46,7 @@ pub enum Body<'a> {
     Refused(i32),
     /// The listing is over.
     Done,
-    /// A thing: the fixed structure of its protocol, then its attributes.
+    /// An object: the fixed structure of its protocol, then its attributes.
     Payload(&'a [u8]),
 }
 

@@ -67,7 +67,7 @@ pub struct Link {
     pub number: u32,
     /// Its name, with U+FFFD for bytes that are not UTF-8.
     pub name: String,
-    /// The interface's type, such as `bridge`, `veth` or `tun`; empty for a physical card.
+    /// The interface's type, such as `bridge`, `veth` or `tun`; empty for a physical NIC.
     pub kind: String,
     /// The text that a program has attached to it.
     pub alias: String,
@@ -93,7 +93,7 @@ pub struct Link {
     pub peer_namespace: Option<u32>,
     /// Its kind of hardware, as in `ARPHRD_ETHER`.
     pub hardware: u16,
-    /// Whether the kernel routes packets on that arrive through it.
+    /// Whether the kernel forwards packets that arrive through this interface.
     pub forwards: bool,
 }
 
@@ -151,11 +151,12 @@ pub fn addresses_beyond_links() -> io::Result<Vec<(u32, IpAddr)>> {
     })
 }
 
-/// On a point-to-point interface, `IFA_ADDRESS` is the other end's.
+/// Parses an interface's local address. On a point-to-point interface, `IFA_ADDRESS` is the other
+/// end's.
 fn own_address(body: &[u8]) -> Option<Prefix> {
     let attributes = body.get(ADDRESS_BYTES..)?;
-    let own = attribute(attributes, IFA_LOCAL).or_else(|| attribute(attributes, IFA_ADDRESS))?;
-    Some(Prefix { net: parse_prefix(own, *body.get(1)?)?, link: read_u32(body.get(4..)) })
+    let local = attribute(attributes, IFA_LOCAL).or_else(|| attribute(attributes, IFA_ADDRESS))?;
+    Some(Prefix { net: parse_prefix(local, *body.get(1)?)?, link: read_u32(body.get(4..)) })
 }
 
 /// Whether an interface has this address with this prefix.
@@ -180,7 +181,8 @@ pub fn destinations(table: u32) -> io::Result<Vec<IpNet>> {
         let attributes = body.get(ROUTE_BYTES..)?;
         let is_meant = read_u32(attribute(attributes, RTA_TABLE))? == table
             && read_u32(body.get(8..))? & RTM_F_CLONED == 0;
-        parse_prefix(attribute(attributes, RTA_DST).filter(|_| is_meant)?, *body.get(1)?)
+        if !is_meant { return None; }
+        parse_prefix(attribute(attributes, RTA_DST)?, *body.get(1)?)
     })
 }
 
@@ -202,7 +204,7 @@ pub fn unanswered_neighbours() -> io::Result<Vec<IpAddr>> {
     })
 }
 
-/// The neighbours on one interface, each with whether it has lately answered this host.
+/// The neighbours on one interface, each with whether it has recently answered this host.
 pub fn neighbours_on(link: u32) -> io::Result<Vec<(IpAddr, bool)>> {
     query_kernel((RTM_GETNEIGH, NLM_F_DUMP), &[0; NEIGHBOUR_BYTES], |body| {
         let attributes = body.get(NEIGHBOUR_BYTES..)?;

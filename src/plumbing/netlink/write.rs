@@ -8,7 +8,7 @@ pub struct Writer {
     bytes: Vec<u8>,
 }
 
-/// Where something began whose length is not yet known.
+/// The offset of a message or attribute whose length is not yet known.
 #[derive(Debug, Clone, Copy)]
 pub struct Begun(usize);
 
@@ -73,7 +73,7 @@ impl Writer {
         begun
     }
 
-    /// Writes the length of an attribute, and the zeros behind it.
+    /// Writes the length of an attribute, and its padding.
     pub fn end_attribute(&mut self, begun: Begun) {
         let length = u16::try_from(self.bytes.len().saturating_sub(begun.0)).unwrap_or(u16::MAX);
         self.patch(begun, &length.to_ne_bytes());
@@ -95,7 +95,7 @@ pub fn new_attribute(kind: u16, value: &[u8]) -> Vec<u8> {
     writer.bytes
 }
 
-/// The same for a text.
+/// One text attribute, as a part of a request's body.
 pub fn text_attribute(kind: u16, text: &str) -> Vec<u8> {
     let mut writer = Writer::default();
     writer.text(kind, text);
