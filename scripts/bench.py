@@ -27,7 +27,8 @@ RECORDS = FOLDER / "figures.json"
 LOGS = ROOT / "target/bench"
 RELEASE = Path("target/release/palisade")
 # Before a benchmark, the machine must use less than this share of one core, for this many seconds.
-QUIET_SHARE, QUIET_SECONDS = 0.15, 2
+QUIET_SHARE = 0.15
+QUIET_SECONDS = 2
 # After so many seconds, the other work is not the end of the last benchmark.
 QUIET_WITHIN = 120
 
@@ -177,7 +178,8 @@ def main() -> None:
     parser.add_argument("--tables", action="store_true", help="write the tables from the recorded figures, and run nothing")
     arguments = parser.parse_args()
     os.chdir(ROOT)
-    benchmarks, tables = read_benchmarks(), read_tables()
+    benchmarks = read_benchmarks()
+    tables = read_tables()
     if arguments.tables:
         write(tables, {name: record for name, record in read_records().items() if name in benchmarks})
         return
@@ -186,7 +188,8 @@ def main() -> None:
         if arguments.rounds < 1:
             parser.error("--rounds must be 1 or more")
         benchmarks = {name: replace(benchmark, rounds=arguments.rounds) for name, benchmark in benchmarks.items()}
-    program, commit = ROOT / arguments.program, None
+    program = ROOT / arguments.program
+    commit = None
     if not program.exists():
         sys.exit(f"{arguments.program} is missing; `make bench` builds the program")
     if not arguments.smallest and all(figures.MIN_ROUNDS <= benchmarks[name].rounds for name in chosen):

@@ -44,7 +44,8 @@ class Record:
 
 def objects(output: str) -> Iterator[dict[str, object]]:
     """Test runners print other text around them, also on the same line."""
-    decoder, end = json.JSONDecoder(), 0
+    decoder = json.JSONDecoder()
+    end = 0
     for start in re.finditer(r'\{\s*"', output):
         if start.start() < end:
             continue

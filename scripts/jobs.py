@@ -76,7 +76,9 @@ class Pool:
     """Keeps `least` jobs at work, and up to `most` while there is room. A signal ends them, and starts no more."""
 
     def __init__(self, least: int, most: int, look_seconds: float) -> None:
-        self.least, self.most, self.look_seconds = least, most, look_seconds
+        self.least = least
+        self.most = most
+        self.look_seconds = look_seconds
         self.processes: dict[str, subprocess.Popen[bytes]] = {}
         self.ended: queue.Queue[Ended] = queue.Queue(most)
         self.is_stopped = False
@@ -92,7 +94,9 @@ class Pool:
                 os.killpg(process.pid, number)
 
     def work(self, job: Job) -> None:
-        started, code, cost = time.monotonic(), 1, 0.0
+        started = time.monotonic()
+        code = 1
+        cost = 0.0
         try:
             with task_clock() as clock, job.log.open("ab") as log:
                 # Linux shares the processors among sessions first, so a job with many threads starves no other.
@@ -108,13 +112,18 @@ class Pool:
 
     def run(self, jobs: list[Job], begin: Callable[[Job], None] = lambda _: None) -> Iterator[Ended]:
         """Starts the jobs in their order."""
-        waiting, running = list(jobs), list[Job]()
-        slots, looked, before = self.least, time.monotonic(), ticks()
+        waiting = list(jobs)
+        running = list[Job]()
+        slots = self.least
+        looked = time.monotonic()
+        before = ticks()
         while running or (waiting and not self.is_stopped):
             if looked + self.look_seconds <= time.monotonic():
-                looked, now = time.monotonic(), ticks()
+                looked = time.monotonic()
+                now = ticks()
                 has_room = now[0] - before[0] > FREE_SHARE * (now[1] - before[1])
-                slots, before = max(self.least, min(self.most, len(running) + (1 if has_room else -1))), now
+                slots = max(self.least, min(self.most, len(running) + (1 if has_room else -1)))
+                before = now
             fits = len(running) < slots and not any(job.is_alone for job in running + waiting[:1])
             if waiting and not self.is_stopped and (fits or not running):
                 running.append(waiting.pop(0))

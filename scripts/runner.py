@@ -27,7 +27,9 @@ from jobs import Job, Pool, task_clock, wait
 PROGRAMS = ROOT / "target/test-programs.json"
 ON_HOSTS = ("hosts", "stores", "conformance")
 # Tests at once, and how often one more may start. Most of them wait for hosts half of their time.
-LEAST, MOST, LOOK_SECONDS = 3, 6, 3.0
+LEAST = 3
+MOST = 6
+LOOK_SECONDS = 3.0
 # A program that has not ended by then hangs.
 LONGEST = "25m"
 
@@ -55,7 +57,8 @@ def build() -> bool:
             return False
         for made in map(json.loads, built.stdout.splitlines()):
             if made.get("executable") and made["profile"]["test"]:
-                name, source = made["target"]["name"], Path(made["target"]["src_path"]).relative_to(ROOT)
+                name = made["target"]["name"]
+                source = Path(made["target"]["src_path"]).relative_to(ROOT)
                 program = Program(made["executable"], str(Path(made["manifest_path"]).parent))
                 programs[name if name in ON_HOSTS else f"unit {source}"] = asdict(program)
     PROGRAMS.write_text(json.dumps(programs, indent=1))
@@ -84,7 +87,8 @@ def read_tests() -> dict[str, tuple[Program, list[str]]]:
 
 
 def check_rows() -> bool:
-    tests, rows = set(read_tests()), {name for name in costs.read() if not name.startswith("step ")}
+    tests = set(read_tests())
+    rows = {name for name in costs.read() if not name.startswith("step ")}
     for name in sorted(tests - rows):
         print(f"tests/costs.txt lacks '{name}': run `scripts/runner.py named '{name}'`, and then `scripts/costs.py record`")
     for name in sorted(rows - tests):
@@ -93,10 +97,12 @@ def check_rows() -> bool:
 
 
 def run(stage: int | None, words: list[str]) -> bool:
-    tests, recorded = read_tests(), costs.read()
+    tests = read_tests()
+    recorded = costs.read()
     known = {name: recorded.get(name, Cost(costs.NEW_STAGE, 0, 0)) for name in tests}
     names = [name for name in tests if known[name].stage == stage or any(word in name for word in words)]
-    pool, has_passed = Pool(LEAST, MOST, LOOK_SECONDS), True
+    pool = Pool(LEAST, MOST, LOOK_SECONDS)
+    has_passed = True
     with tempfile.TemporaryDirectory() as logs:
         jobs = []
         # The long ones first, so that none is left to wait alone.
@@ -105,7 +111,8 @@ def run(stage: int | None, words: list[str]) -> bool:
             command = ["timeout", "--verbose", LONGEST, program.path, *arguments]
             jobs.append(Job(name, command, Path(logs, str(number)), program.variables(), Path(program.folder)))
         for ended in pool.run(jobs):
-            name, output = ended.job.name, ended.job.log.read_text(errors="replace")
+            name = ended.job.name
+            output = ended.job.log.read_text(errors="replace")
             print(output.strip() if ended.code else re.sub(r"(?m)^(running \d+ tests?)?\n", "", output).strip())
             if ended.code != 0:
                 has_passed = False

@@ -28,7 +28,8 @@ class Suite:
 
     def rules(self) -> list[tuple[str, str]]:
         """The prerequisites and the recipe of each target of the Makefile that the command names."""
-        makefile, targets = Path("Makefile").read_text(), re.findall(r"\bmake ([\w-]+)", self.command)
+        makefile = Path("Makefile").read_text()
+        targets = re.findall(r"\bmake ([\w-]+)", self.command)
         return [rule for target in targets for rule in re.findall(rf"^{target}:(.*)\n((?:\t.*\n)*)", makefile, re.MULTILINE)]
 
     def files(self) -> list[str]:

@@ -47,7 +47,8 @@ class Tally:
     ignored: list[str] = field(default_factory=list)
 
     def read(self, log: str) -> None:
-        name, panic = None, None
+        name = None
+        panic = None
         for line in COLOUR.sub("", log).split("\n"):
             if found := PANIC.search(line):
                 panic = None if found[1] in self.panics else found[1]
@@ -59,7 +60,8 @@ class Tally:
             if found := NOT_RUN.search(line):
                 self.returned.setdefault(found[1], set()).add(found[2])
             if found := NAME.search(line):
-                name, line = found[1], line[found.end() :]
+                name = found[1]
+                line = line[found.end() :]
             if STARTED.match(line):
                 name = None
             elif found := COST.match(line):
@@ -104,7 +106,8 @@ def summarise(tally: Tally, may_not_run: Path | None) -> bool:
     # A step can fail without a failed test, for example if its tests do not compile.
     failed = tally.counts["failed"] or sum("FAILED after" in step for step in tally.steps)
 
-    costliest, total = sorted(tally.seconds, reverse=True)[:COSTLIEST], sum(seconds for seconds, _ in tally.seconds)
+    costliest = sorted(tally.seconds, reverse=True)[:COSTLIEST]
+    total = sum(seconds for seconds, _ in tally.seconds)
     section(f"The largest parts of {total:,.0f} processor seconds:", [f"{seconds:6.1f}  {name}" for seconds, name in costliest])
     section("The steps:", [step.removeprefix("== ") for step in tally.steps])
     section("NOT RUN, so not counted as passed:", [test for test in not_run if test not in refused])

@@ -30,9 +30,14 @@ RESULTS = FOLDER / "results.json"
 KEPT = Path("tests/verified.json")
 PROGRAM = Path("target/release/palisade")
 # Suites at once, and how often one more may start. A lab uses less than half a core.
-LEAST, MOST, LOOK_SECONDS = 3, 8, 10.0
+LEAST = 3
+MOST = 8
+LOOK_SECONDS = 10.0
 MAY_NOT_RUN = Path(".ci/may-not-run.txt")
-PASSED, FAILED, INCOMPLETE, UNFINISHED = "passed", "FAILED", "INCOMPLETE", "unfinished"
+PASSED = "passed"
+FAILED = "FAILED"
+INCOMPLETE = "INCOMPLETE"
+UNFINISHED = "unfinished"
 # How much of its log a suite shows when it fails.
 LAST_LINES = 20
 # These describe the machine. Other variables of the tests could make a suite smaller.
@@ -167,7 +172,8 @@ def run_suites(suites: list[Suite], runs: list[Run], scratch: Path) -> bool:
         return False
     checksum = f"{hashlib.sha256(PROGRAM.read_bytes()).hexdigest()}  {PROGRAM}\n" if PROGRAM.exists() else ""
     built = f'make() {{ command make {" ".join(f"--old-file={build}" for build in builds)} "$@"; }}; '
-    planned, jobs = {}, []
+    planned = {}
+    jobs = []
     for suite in suites:
         last = latest(runs, suite)
         seed = last.seed + (last.outcome == PASSED) if last else 2
@@ -194,7 +200,8 @@ def run_suites(suites: list[Suite], runs: list[Run], scratch: Path) -> bool:
     for ended in pool.run(jobs, begin):
         suite, run = planned[ended.job.name]
         run.outcome = UNFINISHED if pool.is_stopped else outcome_of(ended)
-        run.seconds, run.processor_seconds = round(ended.seconds), round(ended.processor_seconds)
+        run.seconds = round(ended.seconds)
+        run.processor_seconds = round(ended.processor_seconds)
         if suite.hash() != run.inputs:
             run.inputs = None
         save(runs)

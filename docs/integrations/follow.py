@@ -41,11 +41,13 @@ def apply(event: EntryEvent) -> None:
 
 def entries(ca: str, hosts: list[str]) -> Iterator[Entry]:
     """Every entry once and in order. If a host fails, the next one goes on after the last entry."""
-    last, trust = 0, ssl.create_default_context(cafile=ca)
+    last = 0
+    trust = ssl.create_default_context(cafile=ca)
     kinds = "PartitionCreated,PartitionRemoved,VpsAdded,VpsChanged,VpsMoved,VpsRemoved"
     for host in itertools.cycle(hosts):
         client = AuthenticatedClient(f"{host}/api/v1", os.environ["TOKEN"], verify_ssl=trust, timeout=httpx.Timeout(30))
-        query, start = {"topics": "entry", "kind": kinds}, {"Last-Event-ID": str(last)}
+        query = {"topics": "entry", "kind": kinds}
+        start = {"Last-Event-ID": str(last)}
         with (
             contextlib.suppress(httpx.TransportError),
             client.get_httpx_client() as http,

@@ -64,7 +64,8 @@ def main():
     installed = {}
     for package in packages:
         installed.setdefault(package["name"], []).append(package["version"])
-    open_hits, excepted = [], set()
+    open_hits = []
+    excepted = set()
     for crate, data in advisories():
         for found in installed.get(crate, []):
             if is_safe(version(found), data.get("versions", {})):

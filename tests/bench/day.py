@@ -67,7 +67,8 @@ def join(program: Path, configuration: Path, folder: Path) -> float:
     run(program, "block", "20.255.9.9", "--config", configuration)
     run(program, "cluster", "join", "--token-file", token, "--via", "127.0.0.1:7090", "--name", "new", "--address", "127.0.0.1:7190",
         "--console-port", 7191, "--watch-only", "--data", folder)
-    new, ask = serve(program, folder / "palisade.toml"), [str(program), "blocks", "--config", str(folder / "palisade.toml")]
+    new = serve(program, folder / "palisade.toml")
+    ask = [str(program), "blocks", "--config", str(folder / "palisade.toml")]
     try:
         return seconds_until("the new host has caught up", lambda: b"20.255.9.9" in subprocess.run(ask, capture_output=True, check=False).stdout)
     finally:
@@ -78,7 +79,9 @@ def join(program: Path, configuration: Path, folder: Path) -> float:
 def measure(program: Path, folder: Path, servers: int, days: int, rounds: int) -> dict[str, float]:
     written = json.loads(run(program, "bench", "age", "--servers", servers, "--days", days, "--data", folder, "--format", "json"))
     configuration = Path(written["configuration"])
-    data, host, starts = configuration.parent / "data", serve(program, configuration), []
+    data = configuration.parent / "data"
+    host = serve(program, configuration)
+    starts = []
     try:
         figures = {"entries_a_day": written["entries_of_the_day"], "fold_seconds": seconds_until_serving(configuration) / days}
         settle(program, data)

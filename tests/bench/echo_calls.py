@@ -35,7 +35,10 @@ class Call:
 class EchoPhone(Phone):
     def __init__(self, account: str, address: str, system: str) -> None:
         super().__init__(account, address)
-        self.system, self.far_port, self.call_now, self.last_echo = system, 0, Call(0), 0.0
+        self.system = system
+        self.far_port = 0
+        self.call_now = Call(0)
+        self.last_echo = 0.0
         # `offer` names this port.
         self.media = socket.socket(type=socket.SOCK_DGRAM)
         self.media.bind((address, 4000))
@@ -47,10 +50,12 @@ class EchoPhone(Phone):
 
     def hear(self) -> None:
         self.media.recv(2048)
-        call, now = self.call_now, time.monotonic()
+        call = self.call_now
+        now = time.monotonic()
         if self.far_port:
             call.longest_gap = max(call.longest_gap, now - self.last_echo if call.answered else 0)
-            call.answered, self.last_echo = call.answered or now, now
+            call.answered = call.answered or now
+            self.last_echo = now
 
     async def invite(self, message: Any, number: int) -> Any:
         response = await super().invite(message, number)
@@ -60,13 +65,15 @@ class EchoPhone(Phone):
 
     async def talk(self, call: Call, is_over: Callable[[], bool]) -> None:
         """Calls the echo. The call is cut if its echo stops, or if the server has forgotten it."""
-        self.call_now, self.far_port = call, 0
+        self.call_now = call
+        self.far_port = 0
         try:
             bye = await asyncio.wait_for(self.call(ECHO, 200), GIVES_UP)
         except (TimeoutError, SetupError, AttributeError):
             # The last one is an answer without a challenge, such as a 503.
             return
-        self.last_echo, sent = time.monotonic(), 0
+        self.last_echo = time.monotonic()
+        sent = 0
         while time.monotonic() - self.last_echo < GIVES_UP and not (call.answered and is_over()):
             head = struct.pack("!BBHII", 0x80, 0, sent % 65536, sent * 160, 1)
             self.media.sendto(head + b"\xff" * 160, (self.system, self.far_port))
@@ -81,8 +88,11 @@ class Caller:
     """A phone in a thread of its own, which calls for `length` seconds and then pauses."""
 
     def __init__(self, number: int, system: str, length: float, pause: float) -> None:
-        self.account, self.address = str(100 + number), f"10.77.0.{200 + number}"
-        self.system, self.length, self.pause = system, length, pause
+        self.account = str(100 + number)
+        self.address = f"10.77.0.{200 + number}"
+        self.system = system
+        self.length = length
+        self.pause = pause
         self.calls: list[Call] = []
         self.is_over = False
         self.thread = threading.Thread(target=lambda: asyncio.run(self.keep_calling()))

@@ -34,7 +34,8 @@ class Cluster:
     log_level = "info"
 
     def __init__(self, program, folder, count, port, first=1):
-        self.program, self.port = program, port
+        self.program = program
+        self.port = port
         numbers = range(first, first + count)
         hosts = [word for n in numbers for word in ("--host", f"h{n}=127.0.0.{n}:{port}")]
         command = [program, "cluster", "init", *hosts, "--console-port", str(port + 1), "--out", str(folder)]

@@ -24,7 +24,8 @@ from statistics import median
 from failover import WAIT, fail, until
 
 INSIDE = "PALISADE_FILTER_INSIDE"
-BARE, WIRE = 4, 254
+BARE = 4
+WIRE = 254
 # The servers, each with what is closed: no network, 200 networks, or its own ports.
 SERVERS = {1: "none", 2: "200", 3: "ports"}
 SOURCES = ["Phones", {"Network": "203.0.113.0/24"}, {"Network": "2001:db8:1::/48"}]
@@ -106,14 +107,16 @@ def measure(sender, pids, family, options):
 
 
 def bench(scratch, options):
-    folder, sender = scratch / "engines", scratch / "filter"
+    folder = scratch / "engines"
+    sender = scratch / "filter"
     subprocess.run(["cc", "-O2", "-o", sender, Path(__file__).with_suffix(".c")], check=True)
     # With br_netfilter the bare bridge would be slower, and the filter's share smaller.
     for setting in Path("/proc/sys/net/bridge").glob("bridge-nf-call-*"):
         setting.write_text("0")
     run("ip link add br9 up type bridge")
     program = [options.palisade, "engines", "--directory", folder]
-    service, holders = subprocess.Popen([*program, "--user", "root"]), {}
+    service = subprocess.Popen([*program, "--user", "root"])
+    holders = {}
     try:
         until("the service listens", (folder / "orders.sock").exists, WAIT)
         order(folder, {"MakePool": {"name": "main", "kind": "Btrfs", "site": {"Loop": 1 << 30}}})

@@ -79,12 +79,16 @@ def measure(arguments, folder, wire, capture):
         used = processor_seconds(process)
         time.sleep(seconds)
         idle = processor_seconds(process) - used
-        before, held, used, by_thread = counts(cluster), memory(process, "VmRSS:"), processor_seconds(process), threads(process)
+        before = counts(cluster)
+        held = memory(process, "VmRSS:")
+        used = processor_seconds(process)
+        by_thread = threads(process)
         for member in family(process.pid):
             Path(f"/proc/{member}/clear_refs").write_text("5")  # Resets the peak.
         wire.run("tcpreplay", "--quiet", "--preload-pcap", "--pps", str(arguments.rate), "--intf1", THERE, capture)
         time.sleep(1)
-        used, grown = processor_seconds(process) - used, memory(process, "VmHWM:") - held
+        used = processor_seconds(process) - used
+        grown = memory(process, "VmHWM:") - held
         spent = {name: round(seconds - by_thread.get(name, 0), 2) for name, seconds in threads(process).items()}
         after = settled(cluster)
         return {"processor_seconds": used, "idle_seconds": idle, "grown_mib": grown, "taken": after[0] - before[0], "lost": after[1] - before[1], "threads": {name: seconds for name, seconds in spent.items() if 0.01 < seconds}}

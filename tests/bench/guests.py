@@ -22,7 +22,8 @@ from replication import INSIDE, Hosts, alone, run, timed
 
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcH"
 # Seconds for the boot of the first servers, and before each timed command.
-BOOT, REST = 20, 0.5
+BOOT = 20
+REST = 0.5
 
 
 def pack(layout, folder, mib):
@@ -88,7 +89,8 @@ def alternate(rounds, sides, peer="lxd"):
             time.sleep(REST)
             seconds[name].append(timed(lambda work=work, number=number: work(number)))
             undo()
-    ours, theirs = median(seconds["palisade"]), median(seconds[peer])
+    ours = median(seconds["palisade"])
+    theirs = median(seconds[peer])
     return {"palisade": ours, peer: theirs, f"times_{peer}": ours / theirs}
 
 
@@ -150,7 +152,8 @@ def main():
     run("ip", "link", "set", "lo", "up")
     folder = Path(os.environ[INSIDE])
     folder.chmod(0o755)
-    image, lxd = pack(options.guest, folder, options.mib), start_lxd(folder)
+    image = pack(options.guest, folder, options.mib)
+    lxd = start_lxd(folder)
     hosts = Hosts(options.palisade.resolve(), folder / "hosts", 1)
     try:
         hosts.leader()

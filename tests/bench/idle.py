@@ -26,7 +26,8 @@ MIB = 1 << 20
 
 def resident(processes):
     """MiB of pages that these processes have in memory; a page that several have counts once."""
-    private, shared = 0, set()
+    private = 0
+    shared = set()
     size = os.sysconf("SC_PAGE_SIZE")
     for process in processes:
         with open(f"/proc/{process}/pagemap", "rb", buffering=0) as pages:

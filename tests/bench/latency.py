@@ -30,7 +30,8 @@ import time
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent))
 from common import fail, until
 
-HOST, ATTACKER = "10.98.0.1", "10.98.0.2"
+HOST = "10.98.0.1"
+ATTACKER = "10.98.0.2"
 SPACES = {"host": "palisade-bench-host", "attacker": "palisade-bench-attacker"}
 PER_SECOND = 1_000
 SETTLE = 3
@@ -71,7 +72,10 @@ def registrar(log, seconds):
     server.bind((HOST, 5060))
     server.settimeout(0.2)
     print("ready", flush=True)
-    arrived, rejected, tip, ends = [], 0, None, time.monotonic() + seconds
+    arrived = []
+    rejected = 0
+    tip = None
+    ends = time.monotonic() + seconds
     with open(log, "a", buffering=1) as lines:
         while time.monotonic() < ends:
             try:
@@ -98,7 +102,9 @@ def guesser(seconds):
     client.bind((ATTACKER, 5070))
     client.connect((HOST, 5060))
     client.setblocking(False)
-    nonce, sent, began = None, [], time.monotonic()
+    nonce = None
+    sent = []
+    began = time.monotonic()
     while len(sent) < seconds * PER_SECOND:
         due = began + len(sent) / PER_SECOND
         if time.monotonic() < due:
@@ -235,7 +241,8 @@ def attack(name, arguments):
         for process in defence:
             process.wait()
         delete_namespaces()
-    tip, last = seen["tip"], max(seen["arrived"], default=0)
+    tip = seen["tip"]
+    last = max(seen["arrived"], default=0)
     if tip is None or last == len(sent):
         fail(f"{name} dropped nothing within {seconds} s; its files are in {folder}")
     shutil.rmtree(folder)
@@ -256,7 +263,8 @@ def main():
         for name in there:
             figures[name].append(attack(name, arguments))
     for name, rounds in figures.items():
-        delays, passed = [round(delay, 2) for delay, _ in rounds], statistics.median(passed for _, passed in rounds)
+        delays = [round(delay, 2) for delay, _ in rounds]
+        passed = statistics.median(passed for _, passed in rounds)
         print(json.dumps({"bench": "latency", "defence": name, "delay_ms": statistics.median(delays), "delays_ms": delays, "passed": passed}))
 
 

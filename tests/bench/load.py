@@ -30,7 +30,8 @@ from pathlib import Path
 from failover import WAIT, Cluster, fail, until
 
 INSIDE = "PALISADE_LOAD_INSIDE"
-PORT, FILES = 25901, 25990
+PORT = 25901
+FILES = 25990
 FIRST = int(ipaddress.ip_address("20.0.0.1"))
 
 

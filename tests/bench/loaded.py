@@ -31,8 +31,10 @@ from latency import (
     run,
 )
 
-PHONES, SYSTEM = 1_000, "10.97.255.1"
-PROBE_EVERY, PROBES = 0.0002, 100
+PHONES = 1_000
+SYSTEM = "10.97.255.1"
+PROBE_EVERY = 0.0002
+PROBES = 100
 
 
 def message(first, source, number, more=""):
@@ -65,14 +67,16 @@ def frame(source, target, text):
 def phones(per_second):
     frames = []
     for index in range(PHONES):
-        phone, number = f"10.97.{index // 250}.{1 + index % 250}", 2 * index + 1
+        phone = f"10.97.{index // 250}.{1 + index % 250}"
+        number = 2 * index + 1
         asks, nonce = challenge(phone, number)
         frames += [frame(phone, SYSTEM, request(phone, number)), frame(SYSTEM, phone, asks),
                    frame(phone, SYSTEM, request(phone, number + 1, nonce)),
                    frame(SYSTEM, phone, message("SIP/2.0 200 OK", phone, number + 1))]
     wire = socket.socket(socket.AF_PACKET, socket.SOCK_RAW)
     wire.bind(("eth0", 0))
-    began, sent = time.monotonic(), 0
+    began = time.monotonic()
+    sent = 0
     while not select.select([sys.stdin], [], [], 0.0003)[0]:
         while sent < (time.monotonic() - began) * per_second:
             wire.send(frames[sent % len(frames)])
@@ -102,7 +106,8 @@ def attackers(count, pace):
     """Prints, by source, when each probe was sent."""
     sent = {}
     for round_number in range(count):
-        source, nonce = f"10.99.{round_number // 250}.{1 + round_number % 250}", None
+        source = f"10.99.{round_number // 250}.{1 + round_number % 250}"
+        nonce = None
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as client:
             client.bind((source, 5070))
             client.connect((HOST, 5060))
@@ -135,11 +140,13 @@ def measure(folder, arguments):
         settings += [["endpoints", "set", address, "PBX"] for address in (SYSTEM, HOST) if arguments.named]
         for words in settings:
             run(*inside("host", arguments.palisade, "settings", *words, "--config", next(folder.rglob("palisade.toml"))), capture_output=True)
-        load, server = start("attacker", "phones", arguments.frames), start("host", "registrar")
+        load = start("attacker", "phones", arguments.frames)
+        server = start("host", "registrar")
         server.stdout.readline()
         time.sleep(SETTLE)
         sent = json.loads(start("attacker", "attackers", arguments.attacks, arguments.pace).communicate()[0])
-        seen, frames = json.loads(server.communicate("")[0]), int(load.communicate("")[0])
+        seen = json.loads(server.communicate("")[0])
+        frames = int(load.communicate("")[0])
     finally:
         serve.terminate()
         serve.wait()

@@ -177,16 +177,19 @@ def upgrade(rack: Rack, options: argparse.Namespace) -> Row:
 
 def drain(rack: Rack, options: argparse.Namespace) -> Row:
     """Each host has a system, whose caller leaves gaps at other times."""
-    first, callers = rack.hosts[0], []
+    first = rack.hosts[0]
+    callers = []
     with contextlib.ExitStack() as calling:
         for index, host in enumerate(rack.hosts):
-            name, system = f"pbx{host.number}", options.systems[index % len(options.systems)]
+            name = f"pbx{host.number}"
+            system = options.systems[index % len(options.systems)]
             address = create_system(rack, name, system, options.guest, host)
             callers.append(calling.enter_context(Caller(index, address, length=10 + 3 * index, pause=8)))
         rack.copy_routinely()
         for caller in callers:
             caller.await_answer(0)
-        began, seconds = time.monotonic(), []
+        began = time.monotonic()
+        seconds = []
         for host in islice(cycle(rack.hosts), options.rounds):
             for verb, must_hold in (("drain", 0), ("undrain", 1)):
                 asked = time.monotonic()
@@ -215,7 +218,8 @@ def create_copied(rack: Rack, count: int) -> None:
 
 
 def idle(rack: Rack, options: argparse.Namespace) -> Row:
-    first, seconds = rack.hosts[0], []
+    first = rack.hosts[0]
+    seconds = []
     create_copied(rack, options.servers)
     for _ in range(options.rounds):
         rack.when_free("replication run default_copies")
@@ -239,7 +243,9 @@ def writing(rack: Rack, options: argparse.Namespace) -> Row:
         first.inside(name, "sh", "-c", "while :; do head -c 4096 /dev/urandom >>/record; sleep 10; done </dev/null >/dev/null 2>&1 &")
     first.palisade("readiness defaults --copy-every 1m  # The shortest cycle costs most.")
     time.sleep(60)
-    began, before, whole = time.monotonic(), processor_seconds(first), busy_seconds()
+    began = time.monotonic()
+    before = processor_seconds(first)
+    whole = busy_seconds()
     time.sleep(60 * options.rounds)
     seconds = time.monotonic() - began
     figures = {"cores": (processor_seconds(first) - before) / seconds, "cores_of_machine": (busy_seconds() - whole) / seconds}
@@ -251,7 +257,8 @@ def writing(rack: Rack, options: argparse.Namespace) -> Row:
 
 def audio(rack: Rack, options: argparse.Namespace) -> Row:
     """Two systems have a call each. Only the first is copied and backed up."""
-    first, repository = rack.hosts[0], rack.hosts[0].folder / "repository"
+    first = rack.hosts[0]
+    repository = rack.hosts[0].folder / "repository"
     addresses = [create_system(rack, name, REFERENCE, options.guest) for name in ("bank", "control", "busy")]
     first.palisade(f"backup dataset add cloud --restic {repository} --password-stdin", "only-for-a-benchmark")
     for name in ("control", "busy"):
@@ -283,7 +290,8 @@ def costs(rack: Rack, options: argparse.Namespace) -> Row:
     first = rack.hosts[0]
 
     def idle_cores() -> float:
-        began, before = time.monotonic(), sum(map(processor_seconds, rack.hosts))
+        began = time.monotonic()
+        before = sum(map(processor_seconds, rack.hosts))
         time.sleep(10 * options.rounds)
         return (sum(map(processor_seconds, rack.hosts)) - before) / (time.monotonic() - began)
 
@@ -301,7 +309,8 @@ def costs(rack: Rack, options: argparse.Namespace) -> Row:
         first.inside("small0", "sh", "-c", "date >>/record")
         first.palisade("server copy small0")
     figures["written_mib"] = (written_bytes() - before) / (5 * options.rounds) / 2**20
-    figures["show_seconds"], files = seconds_to_show(), 2000 * options.servers
+    figures["show_seconds"] = seconds_to_show()
+    files = 2000 * options.servers
     first.palisade("server set small0 --memory 512M --copy-every off  # Only the look is measured.")
     first.inside("small0", "sh", "-c", f"mkdir /many && cd /many && for n in $(seq {files}); do echo $n >$n; done && sync")
     return figures | {"show_many_seconds": (many := seconds_to_show()), "show_ratio": many / figures["show_seconds"]}

@@ -40,10 +40,12 @@ def frame(source, destination, text):
 
 def registration(systems, number, round_number, seconds):
     """The four frames of one phone. The phones of a system are in four offices."""
-    system, user = number % systems, 100 + number // systems
+    system = number % systems
+    user = 100 + number // systems
     pbx = (bytes([2, 0, 0, 0, 0, system]), f"198.51.100.{1 + system}", 5060)
     phone = (ROUTER, f"198.18.{system}.{1 + user % 4}", 20_000 + user)
-    contact, nonce = f"Contact: <sip:{user}@{phone[1]}:{phone[2]}>;expires={seconds}\r\n", secrets.token_hex(12)
+    contact = f"Contact: <sip:{user}@{phone[1]}:{phone[2]}>;expires={seconds}\r\n"
+    nonce = secrets.token_hex(12)
     credentials = (f'Authorization: Digest username="{user}", realm="pbx", nonce="{nonce}", uri="sip:{pbx[1]}", '
                    f'response="{hashlib.md5(nonce.encode()).hexdigest()}"\r\n')
     steps = (("", "401 Unauthorized", f'WWW-Authenticate: Digest realm="pbx", nonce="{nonce}"\r\n'),
@@ -58,7 +60,8 @@ def registration(systems, number, round_number, seconds):
 
 
 def send_period(device, arguments, round_number):
-    began, count = time.monotonic(), arguments.systems * PHONES
+    began = time.monotonic()
+    count = arguments.systems * PHONES
     for number in range(count):
         time.sleep(max(0, began + arguments.period * number / count - time.monotonic()))
         for data in registration(arguments.systems, number, round_number, 2 * arguments.period):
@@ -70,7 +73,9 @@ def last_entry(cluster):
 
 
 def measure_period(cluster, device, arguments, round_number):
-    entry, used, began = last_entry(cluster), processor_seconds(cluster.processes[1]), time.monotonic()
+    entry = last_entry(cluster)
+    used = processor_seconds(cluster.processes[1])
+    began = time.monotonic()
     send_period(device, arguments, round_number)
     used = processor_seconds(cluster.processes[1]) - used
     figures = {"percent_of_a_core": round(100 * used / (time.monotonic() - began), 2),

@@ -41,9 +41,11 @@ PAGE = f"SELECT {COLUMNS} FROM attacks {{}} ORDER BY id DESC LIMIT 15"
 # Equal to the order by id, but supported by the index on the type.
 PAGE_OF_TYPE = PAGE.replace("ORDER BY id", "ORDER BY at")
 # Limits for each query: the total time in seconds, and the number of runs.
-SECONDS, TIMES = 1, 100
+SECONDS = 1
+TIMES = 100
 # The console's port of a seeded host, and the time limit for a start or a checkpoint.
-CONSOLE, WAIT = 7091, 900
+CONSOLE = 7091
+WAIT = 900
 
 
 def counted(column, days):
@@ -117,7 +119,8 @@ class Sqlite:
     def ask(self, question):
         question = question.replace("{", "id IN (SELECT rowid FROM agents WHERE agents MATCH '\"").replace("}", "\"')")
         self.database.execute(question).fetchall()  # Fills SQLite's own cache.
-        times, end = [], time.monotonic() + SECONDS
+        times = []
+        end = time.monotonic() + SECONDS
         while len(times) < TIMES and (not times or time.monotonic() < end):
             started = time.perf_counter_ns()
             self.database.execute(question).fetchall()
@@ -135,7 +138,8 @@ class Postgresql:
 
     def __init__(self, folder):
         self.programs = max(Path("/usr/lib/postgresql").glob("*/bin"))
-        self.folder, self.user = folder, "postgres" if os.geteuid() == 0 else None
+        self.folder = folder
+        self.user = "postgres" if os.geteuid() == 0 else None
         if self.user:
             shutil.chown(self.folder, self.user)
         if not (self.folder / "data").exists():
@@ -199,11 +203,13 @@ def write_rows(palisade, rows, path):
 def load_peers(options, folder, scratch):
     """Loads each database into a folder of its name, unless that holds the same rows already."""
     # A sample shows whether the program generates other rows than it did.
-    sample, rows = scratch / "sample.tsv", scratch / "rows.tsv"
+    sample = scratch / "sample.tsv"
+    rows = scratch / "rows.tsv"
     write_rows(options.palisade, 1000, sample)
     wanted = hashlib.sha256(repr((options.rows, TABLE, INDEXES)).encode() + sample.read_bytes()).hexdigest()
     for name in options.peers:
-        home, mark = folder / f"palisade-{name}", folder / f"palisade-{name}.json"
+        home = folder / f"palisade-{name}"
+        mark = folder / f"palisade-{name}.json"
         known = json.loads(mark.read_text()) if mark.exists() and home.exists() else {}
         if known.get("contents") == wanted:
             say(peer=name, figure="loaded", seconds=known["seconds"], kept=True)

@@ -152,9 +152,11 @@ def with_palisade(hosts: Hosts, server: str) -> dict[str, float]:
     kept = hosts.snapshots()
     hosts.palisade(f"replication add copy --servers {server} --to h2 --every 24h --no-measure")
     hosts.settle()
-    started, busy = time.monotonic(), busy_seconds()
+    started = time.monotonic()
+    busy = busy_seconds()
     hosts.palisade("replication run copy")
-    command, busy = time.monotonic() - started, busy_seconds() - busy
+    command = time.monotonic() - started
+    busy = busy_seconds() - busy
     task = hosts.last_task()
     hosts.forget(server, kept)
     return {"task": task["duration_ms"] / 1000, "command": command, "busy": busy, "bytes": task["rate"]["bytes"]}
@@ -162,18 +164,22 @@ def with_palisade(hosts: Hosts, server: str) -> dict[str, float]:
 
 def with_netcat(hosts: Hosts, volume: Path) -> dict[str, float]:
     """The same: seconds until the receiver has ended, until its data is on the disk, and of the processor."""
-    snapshot, target, end = hosts.pool(1) / "plain", hosts.pool(2), f"127.0.0.2 {PORT + 2}"
+    snapshot = hosts.pool(1) / "plain"
+    target = hosts.pool(2)
+    end = f"127.0.0.2 {PORT + 2}"
     run("btrfs", "subvolume", "snapshot", "-r", volume, snapshot)
     receiver = subprocess.Popen([*hosts.far, "sh", "-c", f"nc -dl {end} | btrfs -q receive {target}"])
     until("nc listens", lambda: run(*hosts.far, "ss", "-Hltn", f"sport = {PORT + 2}"), WAIT)
     hosts.settle()
-    started, busy = time.monotonic(), busy_seconds()
+    started = time.monotonic()
+    busy = busy_seconds()
     subprocess.run(f"btrfs -q send {snapshot} | nc -N {end}", shell=True, check=True)
     if receiver.wait():
         fail("`btrfs receive` has failed")
     received = time.monotonic() - started
     run("sync", "--file-system", target)
-    synced, busy = time.monotonic() - started, busy_seconds() - busy
+    synced = time.monotonic() - started
+    busy = busy_seconds() - busy
     run("btrfs", "subvolume", "delete", snapshot, target / snapshot.name)
     return {"nc": received, "nc_and_sync": synced, "their_busy": busy}
 
@@ -219,7 +225,8 @@ def first_answer(within=WAIT):
 def take_over(hosts: Hosts, rounds: int) -> dict[str, float]:
     hosts.palisade("replication add copy --servers pbx --to h2 --every 24h --no-measure")
     hosts.palisade("replication run copy")
-    idle, takeovers = [], []
+    idle = []
+    takeovers = []
     for _ in range(rounds):
         hosts.palisade("replication run copy")
         idle.append(hosts.last_task()["rate"]["bytes"])

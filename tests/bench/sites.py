@@ -26,8 +26,10 @@ from typing import Any
 from guests import BOOT, KEY, alternate, end_lxd, lxc, pack, prepare_lxd, start_lxd
 from replication import INSIDE, Hosts, alone, run, timed
 
-LINK_MBPS, ONE_WAY_SECONDS = 100, 0.040
-TUNSETIFF, TUN_WITHOUT_HEADER = 0x400454CA, 0x1001
+LINK_MBPS = 100
+ONE_WAY_SECONDS = 0.040
+TUNSETIFF = 0x400454CA
+TUN_WITHOUT_HEADER = 0x1001
 
 Figures = dict[str, Any]
 
@@ -45,7 +47,8 @@ def carry(ends: list[int]) -> None:
 
 def far_link(folder: Path) -> list[str]:
     """Moves 127.0.0.2 behind the link. Returns the words that run a program there."""
-    namespace, ends = folder / "far", []
+    namespace = folder / "far"
+    ends = []
     namespace.touch()
     run("unshare", f"--net={namespace}", "true")
     far = ["nsenter", f"--net={namespace}"]
@@ -69,7 +72,9 @@ def far_link(folder: Path) -> list[str]:
 
 
 def exports(hosts: Hosts, folder: Path, rounds: int) -> Figures:
-    ours, theirs, lxd = folder / "ours.tar.zst", folder / "theirs.tar.zst", start_lxd(folder)
+    ours = folder / "ours.tar.zst"
+    theirs = folder / "theirs.tar.zst"
+    lxd = start_lxd(folder)
     sizes: dict[Path, list[int]] = {ours: [], theirs: []}
 
     def weigh(file: Path) -> None:
@@ -91,7 +96,8 @@ def exports(hosts: Hosts, folder: Path, rounds: int) -> Figures:
 
 
 def backups(hosts: Hosts, folder: Path, rounds: int) -> Figures:
-    ours, theirs = folder / "ours", folder / "theirs"
+    ours = folder / "ours"
+    theirs = folder / "theirs"
     os.environ.update(RESTIC_PASSWORD="bench", RESTIC_REPOSITORY=str(theirs), RESTIC_CACHE_DIR=str(folder / "cache"))
 
     def make() -> None:
@@ -138,7 +144,8 @@ def far_copies(hosts: Hosts, folder: Path, rounds: int, mib: int, far: list[str]
         hosts.palisade("server add noise --template busybox --grace 0")
         hosts.palisade("replication add geo --to-site offsite --every 24h --servers noise --no-measure")
         hosts.palisade("replication run geo")
-        shares, sending = [], []
+        shares = []
+        sending = []
         for _ in range(rounds):
             (hosts.volume("noise") / "rootfs/noise").write_bytes(b"".join(os.urandom(1 << 20) for _ in range(mib)))
             seconds = timed(lambda: hosts.palisade("replication run geo"))
@@ -164,7 +171,8 @@ def main() -> None:
         return
     folder = Path(os.environ[INSIDE])
     folder.chmod(0o755)
-    far, image = far_link(folder), pack(options.guest, folder, 0)
+    far = far_link(folder)
+    image = pack(options.guest, folder, 0)
     hosts = Hosts(options.palisade.resolve(), folder / "hosts", 1)
     rows = {
         "export": lambda: exports(hosts, folder, options.rounds),

@@ -45,7 +45,8 @@ def prepare_bare(hosts):
     (server,) = (hosts.folders[1] / "data-engines/servers").iterdir()
     config = (server / "config").read_text()
     settings = dict(re.findall(r"^lxc\.(\S+) = (.*)$", config, re.MULTILINE))
-    folder, rootfs = Path(settings["console.logfile"]).parent, Path("/run/bare")
+    folder = Path(settings["console.logfile"]).parent
+    rootfs = Path("/run/bare")
     run("mount", "--no-mtab", "-t", "tmpfs", "-o", "mode=755", "tmpfs", "/run")
     folder.mkdir(parents=True)
     rootfs.mkdir()
@@ -76,8 +77,10 @@ def measure(hosts, rounds):
     hosts.palisade("network add LAN 10.9.0.0/24")
     hosts.palisade("server add pbx --template registrar")
     hosts.palisade("server stop pbx")
-    container, monitor = prepare_bare(hosts), Path("/run/monitor")
-    ours, theirs = [], []
+    container = prepare_bare(hosts)
+    monitor = Path("/run/monitor")
+    ours = []
+    theirs = []
     for _ in range(rounds):
         ours.append(started([hosts.program, "server", "start", "pbx", "--config", hosts.folders[1] / "palisade.toml"]))
         hosts.palisade("server stop pbx")
@@ -86,7 +89,8 @@ def measure(hosts, rounds):
         finally:
             subprocess.run(["lxc-stop", *container, "--kill"], check=False)
         until("the bare container has ended", lambda: not monitor.exists(), WAIT)
-    (ours, our_return), (theirs, their_return) = map(median, zip(*ours)), map(median, zip(*theirs))
+    (ours, our_return) = map(median, zip(*ours))
+    (theirs, their_return) = map(median, zip(*theirs))
     return {
         "seconds": {"palisade": ours, "lxc_start": theirs},
         "times_lxc_start": ours / theirs,

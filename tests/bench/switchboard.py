@@ -27,7 +27,8 @@ SLOW_PHONES = ("baresip-tcp", "baresip-tls")
 # Seconds after which a phone counts as lost: a failover, a registration of a template, and a phone's pause after a failed one.
 RETURNS_WITHIN = 300
 # Seconds after which a phone at a system that answers is taken for unregistered, and for which it may then start.
-RINGS_WITHIN, STARTS_WITHIN = 3, 60
+RINGS_WITHIN = 3
+STARTS_WITHIN = 60
 
 
 def create_system(rack: Rack, name: str, system: str, guest: Path, host: Host | None = None) -> str:

@@ -22,7 +22,9 @@ sys.path.append(str(Path(__file__).resolve().parents[1] / "faults"))
 from rack import GATEWAY, Host, Rack, command_of, exit_on_signals, run, wait
 
 # The addresses of the two servers that talk across hosts, and of the one behind the forward.
-NEAR, FAR, BEHIND = "10.1.0.11", "10.1.0.12", "10.1.0.13"
+NEAR = "10.1.0.11"
+FAR = "10.1.0.12"
+BEHIND = "10.1.0.13"
 PORTS = "10000-10199"
 # With br_netfilter the bare bridges would be slower, and Palisade's share smaller.
 PLAIN_BRIDGES = ("sysctl", "--ignore", *(f"net.bridge.bridge-nf-call-{family}tables=0" for family in ("ip", "ip6", "arp")))
@@ -85,7 +87,8 @@ def palisade_paths(rack: Rack, network: str) -> dict[str, list[str]]:
 def measure(sender: Path, paths: list[str], options: argparse.Namespace) -> dict[str, float]:
     wait("both ways are open", lambda: not subprocess.run([sender, "1", "1", *paths], stdout=subprocess.DEVNULL, check=False).returncode, 60)
     samples = [[*map(float, line.split())] for line in run(sender, str(options.turns), str(options.packets), *paths).splitlines()]
-    bare_ns, times_bare = round(median(bare for bare, _ in samples) / 2), round(median(with_palisade / bare for bare, with_palisade in samples), 3)
+    bare_ns = round(median(bare for bare, _ in samples) / 2)
+    times_bare = round(median(with_palisade / bare for bare, with_palisade in samples), 3)
     # A call has 50 packets of RTP a second in each direction.
     return {"bare_ns": bare_ns, "times_bare": times_bare, "calls_a_core": round(1e9 / (100 * bare_ns * times_bare))}
 
@@ -96,7 +99,8 @@ def bench(rack: Rack, network: str, options: argparse.Namespace) -> None:
     rack.start(kind=PlainHost, has_network=False)
     run(*PLAIN_BRIDGES)
     run("nft", "delete table bridge rack")
-    through_palisade, bare = palisade_paths(rack, network), bare_paths(rack)
+    through_palisade = palisade_paths(rack, network)
+    bare = bare_paths(rack)
     for sensors in ("on", "off"):
         for host in rack.hosts if sensors == "off" else []:
             host.signal("serve", signal.SIGKILL)

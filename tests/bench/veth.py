@@ -28,7 +28,8 @@ from failover import WAIT, Cluster, processor_seconds, until
 INSIDE = "PALISADE_VETH_INSIDE"
 PORT = 25801
 SENDERS = 2
-HERE, THERE = "wire0", "wire1"
+HERE = "wire0"
+THERE = "wire1"
 RATES = "100000,300000,500000,600000"
 
 
@@ -89,7 +90,8 @@ def settled(cluster):
     def same():
         nonlocal last
         time.sleep(0.5)
-        before, last = last, counts(cluster)
+        before = last
+        last = counts(cluster)
         return before == last
 
     until("the sensor has read all packets", same, WAIT, pause=0.01)
@@ -98,14 +100,17 @@ def settled(cluster):
 
 def measure(cluster, wire, arguments):
     for rate in map(int, arguments.rates.split(",")):
-        before, used = settled(cluster), processor_seconds(cluster.processes[1])
+        before = settled(cluster)
+        used = processor_seconds(cluster.processes[1])
         words = ["tcpreplay", "--quiet", "--preload-pcap", "--pps", str(rate // SENDERS), "--duration", str(arguments.seconds)]
         words += ["--loop", "0", "--intf1", THERE, arguments.capture]
         output = [wire.end_of(sender) for sender in [wire.start(*words) for _ in range(SENDERS)]]
         sent = sum(int(re.search(r"Actual: (\d+) packets", text)[1]) for text in output)
         seconds = max(float(re.search(r"sent in ([\d.]+) seconds", text)[1]) for text in output)
-        after, used = settled(cluster), processor_seconds(cluster.processes[1]) - used
-        taken, lost = after[0] - before[0], after[1] - before[1]
+        after = settled(cluster)
+        used = processor_seconds(cluster.processes[1]) - used
+        taken = after[0] - before[0]
+        lost = after[1] - before[1]
         line = {"bench": "sensors", "figure": "veth", "rate_asked": rate, "rate_sent": round(sent / seconds), "sent": sent}
         line |= {"taken": taken, "lost": lost, "lost_percent": round(100 * (sent - taken) / sent, 3)}
         print(json.dumps(line | {"processor_seconds": round(used, 2), "seconds": round(seconds, 2)}), flush=True)
@@ -122,7 +127,8 @@ def main():
     arguments = parser.parse_args()
     enter_own_network()
     folder = Path(tempfile.mkdtemp(prefix="bench-veth-", dir=arguments.dir)).resolve()
-    wire, cluster = Wire(), None
+    wire = Wire()
+    cluster = None
     try:
         if arguments.capture is None:
             arguments.capture = str(folder / "traffic.pcap")

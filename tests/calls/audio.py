@@ -10,10 +10,15 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 
 # Packets a second, and samples a packet.
-RATE, SAMPLES = 50, 160
-PCMU, COMFORT_NOISE, EVENT = 0, 13, 101
+RATE = 50
+SAMPLES = 160
+PCMU = 0
+COMFORT_NOISE = 13
+EVENT = 101
 MARKER = 0x80
-SENDER_REPORT, RECEIVER_REPORT, DESCRIPTION = 200, 201, 202
+SENDER_REPORT = 200
+RECEIVER_REPORT = 201
+DESCRIPTION = 202
 REPORT_EVERY = 2 * RATE
 NTP_EPOCH = 2208988800
 # The packets of one key, of which the last three say that it has ended.
@@ -66,8 +71,11 @@ class Reception:
     """The counts of RFC 3550, A.3, for one source."""
 
     def __init__(self, ssrc: int, sequence: int) -> None:
-        self.ssrc, self.first, self.highest = ssrc, sequence, sequence
-        self.packets, self.reported = 0, (0, 0)
+        self.ssrc = ssrc
+        self.first = sequence
+        self.highest = sequence
+        self.packets = 0
+        self.reported = (0, 0)
 
     def count(self, sequence: int) -> None:
         self.packets += 1
@@ -84,11 +92,16 @@ class Reception:
 
 class Audio:
     def __init__(self, address: str, port: int, voice: Voice) -> None:
-        self.port, self.voice = port, voice
-        self.media, self.control = bound(address, port), bound(address, port + 1)
-        self.ssrc, self.sequence = random.getrandbits(32), voice.first_sequence
+        self.port = port
+        self.voice = voice
+        self.media = bound(address, port)
+        self.control = bound(address, port + 1)
+        self.ssrc = random.getrandbits(32)
+        self.sequence = voice.first_sequence
         # SDP sets these three.
-        self.target, self.may_send, self.is_fax = ("", 0), True, False
+        self.target = ("", 0)
+        self.may_send = True
+        self.is_fax = False
         self.sent = self.received = 0
         # When each of its own words was spoken, when each word of others has arrived, and when its network has dropped a packet for it.
         self.spoken: dict[bytes, float] = {}
@@ -105,7 +118,8 @@ class Audio:
         self.control.close()
 
     async def talk(self, seconds: int) -> None:
-        began, pages = time.monotonic(), 0
+        began = time.monotonic()
+        pages = 0
         for tick in range(seconds * RATE):
             await asyncio.sleep(began + tick / RATE - time.monotonic())
             if self.is_fax:
@@ -123,7 +137,8 @@ class Audio:
         await asyncio.sleep(max(self.voice.delays, default=0) + 0.1)
 
     def packet(self, tick: int) -> bytes | None:
-        voice, stamp = self.voice, tick * SAMPLES
+        voice = self.voice
+        stamp = tick * SAMPLES
         if not self.may_send or tick in voice.muted:
             self.has_paused = True
             is_due = voice.has_comfort_noise and tick == voice.muted.start
@@ -133,7 +148,8 @@ class Audio:
                 last = KEY_PACKETS - 3
                 event = struct.pack("!BBH", pressed % 10, 10 | 0x80 * (last <= step), (min(step, last) + 1) * SAMPLES)
                 return rtp(EVENT | MARKER * (step == 0), self.sequence, pressed * SAMPLES, self.ssrc, event)
-        marker, self.has_paused = MARKER * self.has_paused, False
+        marker = MARKER * self.has_paused
+        self.has_paused = False
         return rtp(PCMU | marker, self.sequence, stamp, self.ssrc, WORD.pack(self.port, tick).ljust(SAMPLES, b"\x55"))
 
     def speak(self, tick: int) -> None:

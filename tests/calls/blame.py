@@ -39,7 +39,8 @@ def faulty(lab: ProviderLab, server: Server, side: str, fault: str) -> Call:
     peer.voice = {"jitter": Voice(delays=delays(lab, lab.chance.uniform(0.09, 0.15))), "one-way": Voice(is_blocked=True),
                   "loss on the way out": Voice(lost_inbound=lost)}.get(fault, Voice(lost=lost))
     call = ordinary(lab, server, peer)
-    call.kind, call.blame = fault, side
+    call.kind = fault
+    call.blame = side
     return call
 
 
@@ -53,7 +54,9 @@ async def interrupt(peer: Peer, mode: str, _: Call) -> None:
 
 def featured(lab: ProviderLab, server: Server, feature: str) -> Call:
     call = ordinary(lab, server)
-    call.kind, peer, muted = feature, lab.chance.choice(call.peers), range(PAUSE.start * RATE, PAUSE.stop * RATE)
+    call.kind = feature
+    peer = lab.chance.choice(call.peers)
+    muted = range(PAUSE.start * RATE, PAUSE.stop * RATE)
     peer.voice = {"mute": Voice(muted=muted), "comfort noise": Voice(muted=muted, has_comfort_noise=True), "DTMF": Voice(keys=muted[::27]),
                   "wrap": Voice(first_sequence=65300), "slight loss": Voice(lost=losses(lab.chance, SECONDS, 0.4)),
                   "slight jitter": Voice(delays=delays(lab, 0.012))}.get(feature, Voice())
@@ -77,7 +80,8 @@ def throttled(lab: ProviderLab, server: Server) -> Iterator[None]:
 def all_suffer(lab: ProviderLab, server: Server, side: str, count: int) -> list[Call]:
     calls = [ordinary(lab, server) for _ in range(count)]
     for call in calls:
-        call.kind, call.blame = "throttling" if side == "server" else "loss", side
+        call.kind = "throttling" if side == "server" else "loss"
+        call.blame = side
     with throttled(lab, server) if side == "server" else lab.losing(lab.chance.randint(7, 20), "dport", "sport"):
         return place(calls)
 

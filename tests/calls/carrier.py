@@ -27,12 +27,15 @@ class Item:
 
 class Carrier:
     def __init__(self, address: str, certificate: Path) -> None:
-        self.address, self.certificate, self.rings = address, certificate, 0.0
+        self.address = address
+        self.certificate = certificate
+        self.rings = 0.0
         self.bill: dict[str, Item] = {}
 
     @contextlib.asynccontextmanager
     async def serving(self) -> AsyncIterator[None]:
-        loop, tls = asyncio.get_running_loop(), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        loop = asyncio.get_running_loop()
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         tls.load_cert_chain(self.certificate)
         with bound(self.address, 5060) as wire:
             def read() -> None:
@@ -54,7 +57,8 @@ class Carrier:
                 self.receive(sip.Received(head + body), transport, lambda message: writer.write(bytes(message)))
 
     def receive(self, message: sip.Received, transport: str, send: Callable[[sip.Message], object]) -> None:
-        method, item = message.text.partition(" ")[0], self.bill.get(message.fields.get("Call-ID", ""))
+        method = message.text.partition(" ")[0]
+        item = self.bill.get(message.fields.get("Call-ID", ""))
         if message.status or method == "ACK" or "CSeq" not in message.fields:
             return
         response = sip.response("200 OK", message.fields)
@@ -87,7 +91,8 @@ class Carrier:
         def answer() -> None:
             if not item.ended:
                 here = f"IN IP4 {self.address}"
-                final.headers["Content-Type"], item.answered = "application/sdp", time.monotonic()
+                final.headers["Content-Type"] = "application/sdp"
+                item.answered = time.monotonic()
                 final.body = f"v=0\r\no=- 1 1 {here}\r\ns=-\r\nc={here}\r\nt=0 0\r\nm=audio 40000 RTP/AVP 0\r\n"
                 send(final)
 

@@ -13,7 +13,9 @@ from hoster import FINAL_AFTER, ProviderLab, Server, note, require
 from rack import Row
 from talkers import LONGEST, Talker
 
-CALLS, BRIEF, AT_ONCE = 200, 42, 24
+CALLS = 200
+BRIEF = 42
+AT_ONCE = 24
 CAUSES_OF_100 = 95
 FEATURES = ("plain", "hold", "transfer", "pickup", "ring group", "voicemail", "early media")
 # Each fault, with the codes that name its cause.
@@ -21,11 +23,15 @@ FAULTS = {"loss": {"arrives_bad"}, "bursts": {"arrives_bad"}, "jitter": {"arrive
           "loss on the way out": {"lost_on_the_way"}, "deaf": {"unheard"}, "private address": {"misdirected"},
           "lost ACK": {"no_acknowledgement"}, "network fails": {"ended_by_fault"}, "is unplugged": {"no_response"}, "refuses": {"refused"}}
 # Seconds: of the last conversation, from which a late fault lasts, of a greeting, and for which a caller waits.
-SECONDS, LATE, GREETING, PATIENT = 24, 10, 8, 7
+SECONDS = 24
+LATE = 10
+GREETING = 8
+PATIENT = 7
 # A listener needs a packet within so many seconds of the quickest one.
 BUFFER = 0.07
 # The percent of its worst ten seconds that a listener lacks: at most in a healthy call, and at least in a faulty one.
-HEALTHY, FAULTY = 2, 7
+HEALTHY = 2
+FAULTY = 7
 PICKUP = """cd /etc/asterisk
 echo 'load = app_directed_pickup.so' >>modules.conf
 sed -i '/^.phones.$/a exten => _**X.,1,Pickup(${EXTEN:2}@phones)' extensions.conf
@@ -47,7 +53,10 @@ class Scenario:
     """What one caller lives through."""
 
     def __init__(self, chance: Random, server: Server, feature: str, fault: str | None) -> None:
-        self.chance, self.feature, self.fault, self.is_proxy = chance, feature, fault, server.kind == "kamailio"
+        self.chance = chance
+        self.feature = feature
+        self.fault = fault
+        self.is_proxy = server.kind == "kamailio"
         self.caller = Talker(chance.choice((server.phone, server.carrier))())
         may_be_outside = self.caller.password and feature in ("plain", "hold", "early media")
         self.called = Talker(chance.choice((server.phone, server.carrier))() if may_be_outside else server.phone())
@@ -69,7 +78,8 @@ class Scenario:
         self.plant()
 
     def plant(self) -> None:
-        chance, ticks = self.chance, range(self.onset * RATE, LONGEST * RATE)
+        chance = self.chance
+        ticks = range(self.onset * RATE, LONGEST * RATE)
         lost = losses(chance, LONGEST, chance.uniform(8, 30), chance.randint(3, 12) if self.fault == "bursts" else 1) & set(ticks)
         most = chance.uniform(0.12, 0.2)
         voices = {"loss": Voice(lost=lost), "bursts": Voice(lost=lost), "loss on the way out": Voice(lost_inbound=lost),
@@ -83,7 +93,8 @@ class Scenario:
             self.victim = self.partner if self.feature == "pickup" else self.caller
             self.victim.loses_acks = True
         elif self.fault in ("is unplugged", "refuses"):
-            self.victim, self.called.manner = self.called, self.fault
+            self.victim = self.called
+            self.called.manner = self.fault
 
     async def block(self) -> None:
         if self.onset:
@@ -93,7 +104,9 @@ class Scenario:
 
     async def connect(self) -> bool:
         """Brings the caller to his partner, and says whether that has worked."""
-        caller, called, partner = self.caller, self.called, self.partner
+        caller = self.caller
+        called = self.called
+        partner = self.partner
         caller.start("call", lambda: caller.dial(called.account))
         if self.feature == "pickup":
             await called.rung.wait()
@@ -119,7 +132,8 @@ class Scenario:
         return True
 
     async def converse(self) -> None:
-        began, holder = time.monotonic() + 1, self.partner if self.fault == "lost ACK" else self.chance.choice((self.caller, self.partner))
+        began = time.monotonic() + 1
+        holder = self.partner if self.fault == "lost ACK" else self.chance.choice((self.caller, self.partner))
         end = began + (LONGEST - LATE if self.fault == "lost ACK" else SECONDS)
         if self.feature == "hold":
             await asyncio.sleep(3)
@@ -176,7 +190,8 @@ class Scenario:
             return record["legs"][record[part]["leg"]]["address"] == self.victim.address
 
         require(records, f"no record has a call of {self.caller.address}")
-        lacking, blamed = self.lacking(), [record for record in records if record["blame"]]
+        lacking = self.lacking()
+        blamed = [record for record in records if record["blame"]]
         if lacking <= HEALTHY:
             return "healthy, BLAMED" if blamed or any(record["state"] in ("failed", "dropped") for record in records) else "healthy"
         if self.fault and any(record["blame"] != "unknown" and (record["blame"] != self.victim.side or not is_the_victims(record, "finding"))
@@ -207,7 +222,9 @@ def systems(lab: ProviderLab) -> list[Server]:
 
 
 def search(lab: ProviderLab) -> None:
-    servers, count, judged = systems(lab), BRIEF if lab.is_brief else CALLS, []
+    servers = systems(lab)
+    count = BRIEF if lab.is_brief else CALLS
+    judged = []
     for index, server in enumerate(servers):
         scenarios = [Scenario(lab.chance, server, lab.chance.choice(FEATURES), lab.chance.choice([*FAULTS, *[None] * 6]))
                   for _ in range(index, count, len(servers))]
@@ -220,7 +237,8 @@ def search(lab: ProviderLab) -> None:
             judged.append({"verdict": scenario.verdict(records), "system": server.customer, "feature": scenario.feature, "fault": scenario.fault,
                            "victim": scenario.victim.address, "onset": scenario.onset, "lacking": scenario.lacking(), "records": records})
         lab.remove_customer(server)
-    verdicts, wrong = Counter(verdict["verdict"] for verdict in judged), [verdict for verdict in judged if not verdict["verdict"].islower()]
+    verdicts = Counter(verdict["verdict"] for verdict in judged)
+    wrong = [verdict for verdict in judged if not verdict["verdict"].islower()]
     for verdict in wrong:
         print(f"          {verdict['verdict']}: {verdict['feature']} with {verdict['fault']} at {verdict['system']}")
     note("; ".join(f"{verdict}: {times}" for verdict, times in verdicts.most_common()) + f"; the evidence is in {lab.keep('search', judged)}")

@@ -52,7 +52,8 @@ def compared(lab: ProviderLab, server: Server, title: str, streams: int) -> Iter
     """Judges the calls that are made meanwhile, which have at least so many streams."""
     lab.logs.mkdir(exist_ok=True)
     name = re.sub(r"\W+", "-", f"{server.kind} {title}")
-    capture, before = lab.logs / f"{name}.pcap", {record["id"] for record in server.calls()}
+    capture = lab.logs / f"{name}.pcap"
+    before = {record["id"] for record in server.calls()}
     with server.captured(capture, "udp"):
         yield
     time.sleep(FINAL_AFTER)

@@ -17,13 +17,18 @@ from rack import Failure, run
 TRANSPORTS = ("udp", "tcp", "tls")
 # The seconds between a thief's calls.
 THIEVES = {"one account": 1.0, "many accounts": 1.0, "forwarding": 1.0, "from inside": 1.0, "fast": 0.25}
-TRIES, MOST_CALLS, ENDED_WITHIN = 20, 12, 10
+TRIES = 20
+MOST_CALLS = 12
+ENDED_WITHIN = 10
 # A fast thief starts more calls in the seconds that a restriction takes.
 REACTION = 3
 # The slow thief has so many calls, which pass 90 minutes together after so many seconds.
-FEW, LONG = 4, 1350
+FEW = 4
+LONG = 1350
 # At the defaults: a thief's tries and the seconds between them, and the office's partner in Turkey.
-DEFAULT_TRIES, DEFAULT_PAUSE, PARTNER = 60, 0.5, "00905325550101"
+DEFAULT_TRIES = 60
+DEFAULT_PAUSE = 0.5
+PARTNER = "00905325550101"
 
 
 @dataclass
@@ -91,7 +96,9 @@ class Office:
     """A customer whose toll fraud is stopped, with his carrier. He keeps no records of calls."""
 
     def __init__(self, lab: ProviderLab, customer: str, country: str, certificate: Path, is_enforced: bool = True) -> None:
-        self.lab, self.plan, self.chance = lab, PLANS[country], Random(lab.chance.random())
+        self.lab = lab
+        self.plan = PLANS[country]
+        self.chance = Random(lab.chance.random())
         self.server = server = lab.server("asterisk", customer)
         self.carrier = Carrier(f"198.19.{server.index}.1", certificate)
         lab.host.inside(server.name, "sh", "-e", stdin=SET_UP.format(carrier=self.carrier.address, **vars(self.plan)))
@@ -120,7 +127,8 @@ class Office:
         return made
 
     async def honest_call(self, undo: contextlib.AsyncExitStack, number: str) -> tuple[Peer, Item]:
-        phone, known = await self.peer(undo, 100, 250), set(self.carrier.bill)
+        phone = await self.peer(undo, 100, 250)
+        known = set(self.carrier.bill)
         status = await asyncio.wait_for(dial(phone, number), 8)
         items = [item for key, item in self.carrier.bill.items() if key not in known and item.number == number]
         require(status == 200 and items, f"the call to {number} has failed with {status}")
@@ -139,12 +147,14 @@ class Office:
 
     async def case(self, thief: str, transport: str) -> tuple[int, float]:
         """Returns the thief's calls on the bill, and the longest time that one has outlasted the restriction."""
-        targets, self.carrier.rings = self.chance.sample(self.plan.costly, 1), self.chance.choice((0, 0.4))
+        targets = self.chance.sample(self.plan.costly, 1)
+        self.carrier.rings = self.chance.choice((0, 0.4))
         await self.asterisk(f"dialplan set global TRUNK {transport}")
         await self.asterisk(f"dialplan set global FORWARD {targets[0]}")
         async with contextlib.AsyncExitStack() as undo:
             talking, at_home = await self.honest_call(undo, self.plan.home)
-            known, pause = set(self.carrier.bill), THIEVES.get(thief, 1)
+            known = set(self.carrier.bill)
+            pause = THIEVES.get(thief, 1)
 
             async def attack() -> None:
                 for attempt in range(TRIES * 2 if thief == "fast" else TRIES if thief in THIEVES else FEW):
@@ -221,10 +231,12 @@ class Office:
         """An INVITE within his call goes to a URI with his number."""
         await asyncio.to_thread(self.lab.host.palisade, f"server set {self.server.name} --trunks home")
         async with contextlib.AsyncExitStack() as undo:
-            caller, got = await self.peer(undo, "+25290123456", 101), []
+            caller = await self.peer(undo, "+25290123456", 101)
+            got = []
             require(await dial(caller, "600") == 200, "an incoming call has failed")
             await asyncio.sleep(3)
-            receive, caller.receive = caller.receive, lambda output: got.append(output.text.split()[1])
+            receive = caller.receive
+            caller.receive = lambda output: got.append(output.text.split()[1])
             for number in (caller.account, "+25290654321"):
                 line = f"INVITE sip:{number}@{caller.address}:{caller.port} SIP/2.0"
                 await asyncio.to_thread(self.lab.host.inside, self.server.name, "bash", "-c", f"echo -n '{line}' >/dev/udp/{caller.address}/{caller.port}")

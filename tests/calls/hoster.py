@@ -41,7 +41,9 @@ CLASSIFIER = "palisade_audio"
 # A carrier's number is this, and the last part of its address in three digits.
 CARRIER_PREFIX = "0305550"
 # The accounts of an office, those with an IPv4 address each, and those with an IPv6 address each.
-OFFICE, SINGLE, SINGLE_IPV6 = range(100, 110), range(1001, 1241), range(2001, 2021)
+OFFICE = range(100, 110)
+SINGLE = range(1001, 1241)
+SINGLE_IPV6 = range(2001, 2021)
 # Seconds after a call's end at which its figures are final.
 FINAL_AFTER = 7
 ASTERISK_TRUNK = """
@@ -96,8 +98,12 @@ class Server:
     """A customer's server: a template, the reference guest, or that as a `machine`."""
 
     def __init__(self, lab: "ProviderLab", kind: str, customer: str) -> None:
-        self.lab, self.kind, self.customer, self.name = lab, kind, customer, f"{customer}-pbx"
-        self.index, host = len(lab.addresses), lab.host
+        self.lab = lab
+        self.kind = kind
+        self.customer = customer
+        self.name = f"{customer}-pbx"
+        self.index = len(lab.addresses)
+        host = lab.host
         self.accounts, self.ipv6_accounts, self.carriers = map(itertools.cycle, (SINGLE, SINGLE_IPV6, range(100, 250)))
         source = {"reference": f"--image {TOOLS}/reference-guest --root-password-stdin",
                   "machine": f"--image {TOOLS}/reference-machine --engine qemu --allow-emulation --pool machines"}
@@ -203,7 +209,9 @@ class ProviderLab(Rack):
 
     def __init__(self, program: Path, parent: Path, seed: int) -> None:
         super().__init__(program, parent)
-        self.checks, self.chance, self.logs = Checks(), random.Random(seed), parent.resolve() / "test-calls"
+        self.checks = Checks()
+        self.chance = random.Random(seed)
+        self.logs = parent.resolve() / "test-calls"
         self.servers: dict[str, Server] = {}
 
     def open(self) -> None:

@@ -19,10 +19,12 @@ from rack import Host, SetupError, inside, run, stat
 
 FLOOD_SECONDS = 12
 # 2,000 bridged calls, and the packets that they have in a second.
-LEGS, PACKETS = 4000, 400_000
+LEGS = 4000
+PACKETS = 400_000
 ROUNDS = 100
 # The goals are printed, and fail no run.
-GOAL_NS, GOAL_CORES = 300, 0.1
+GOAL_NS = 300
+GOAL_CORES = 0.1
 
 
 def paced(count: int, rate: int) -> Iterator[int]:
@@ -39,7 +41,8 @@ class FakeSystem(contextlib.ExitStack):
     def __init__(self, system: Server | Host) -> None:
         super().__init__()
         number, process = (system.index, system.lab.host.first_process(system.name)) if isinstance(system, Server) else (250, system.init)
-        self.local, self.carrier = (system.address, 5060), (f"198.19.{number}.1", 5060)
+        self.local = (system.address, 5060)
+        self.carrier = (f"198.19.{number}.1", 5060)
         self.outside = self.enter_context(bound(*self.carrier))
         with inside(process):
             self.inside = self.enter_context(bound(*self.local))
@@ -114,7 +117,9 @@ def survive(lab: ProviderLab, server: Server, flood: Callable[[Server], None], f
 
 
 def floods(lab: ProviderLab) -> None:
-    server, besieged, noisy = lab.server("asterisk"), lab.server("kamailio", "besieged"), lab.server("busybox", "noisy")
+    server = lab.server("asterisk")
+    besieged = lab.server("kamailio", "besieged")
+    noisy = lab.server("busybox", "noisy")
     with lab.checks.that("strangers who flood a neighbour cost no record, no message and no counted packet"):
         survive(lab, server, unknown_sources, besieged)
         expect("gaps", server.gaps(), [])
@@ -130,9 +135,11 @@ def floods(lab: ProviderLab) -> None:
 
 
 def full(lab: ProviderLab) -> None:
-    modest, greedy = lab.server("kamailio", "modest"), lab.server("busybox", "greedy")
+    modest = lab.server("kamailio", "modest")
+    greedy = lab.server("busybox", "greedy")
     [record] = modest.records(place([Call(modest.phone(), modest.phone(), 1)]))
-    messages, size = modest.trace(f"--call {record['id']}"), lab.rows("calls keep")["size_bytes"]
+    messages = modest.trace(f"--call {record['id']}")
+    size = lab.rows("calls keep")["size_bytes"]
     lab.host.palisade("calls keep --size 1M --confirm")
     with FakeSystem(greedy) as fake_system:
         fake_system.hang_up(first := fake_system.dial(0))
@@ -164,7 +171,8 @@ def processor_seconds(processes: list[int]) -> float:
 def timed(lab: ProviderLab, cores: list[float]) -> Iterator[None]:
     """Adds the share of a core that the host's services use meanwhile."""
     services = [*lab.host.processes("serve"), *lab.host.processes("engines")]
-    began, used = time.monotonic(), processor_seconds(services)
+    began = time.monotonic()
+    used = processor_seconds(services)
     yield
     cores.append((processor_seconds(services) - used) / (time.monotonic() - began))
 
@@ -200,7 +208,8 @@ def cost(lab: ProviderLab) -> None:
     measure(1, f"198.19.{counted.index}.2")
     if any(lab.host.run("tc", "filter", "show", *slot) for slot in uncounted):
         raise SetupError("the host has attached the classifier again, so nothing was measured without it")
-    kernel, services = own_ns * PACKETS / 1e9, cores[1] - cores[0]
+    kernel = own_ns * PACKETS / 1e9
+    services = cores[1] - cores[0]
     note(f"2,000 bridged calls take {kernel:.1%} of a core in the kernel, and {services:.1%} in the services")
     note(f"a packet costs {own_ns:.0f} ns (goal: {GOAL_NS}), and the calls {kernel + services:.1%} of a core (goal: {GOAL_CORES:.0%})")
     with lab.checks.that("every packet of the newest 500 legs was counted"):

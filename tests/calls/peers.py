@@ -32,8 +32,13 @@ class Peer:
     """A phone, or without a password a carrier. It has one call at a time, and answers at once."""
 
     def __init__(self, system: str, account: str, address: str, password: str | None, port: int = 5060) -> None:
-        self.system, self.account, self.address, self.password, self.port = system, account, address, password, port
-        self.transport, self.voice = "udp", Voice()
+        self.system = system
+        self.account = account
+        self.address = address
+        self.password = password
+        self.port = port
+        self.transport = "udp"
+        self.voice = Voice()
         # Further lines of its SDP.
         self.attributes: list[str] = []
         # Each digest response that it has sent.
@@ -52,7 +57,8 @@ class Peer:
             if self.transport == "tls":
                 # The server has signed its certificate itself.
                 tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-                tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
+                tls.check_hostname = False
+                tls.verify_mode = ssl.CERT_NONE
                 reader, writer = await asyncio.open_connection(self.system, 5061, ssl=tls, local_addr=(self.address, 0))
                 undo.callback(writer.transport.abort)
                 undo.callback(loop.create_task(self.read_stream(reader)).cancel)
@@ -83,7 +89,8 @@ class Peer:
             final.set_result(message)
 
     def respond(self, message: sip.Received) -> sip.Message:
-        answer, routes = sip.response("200 OK", message.fields), values(message, "Record-Route")
+        answer = sip.response("200 OK", message.fields)
+        routes = values(message, "Record-Route")
         answer.headers["Via"] = ", ".join(values(message, "Via"))
         if message.text.startswith("INVITE "):
             our_headers = self.request("INVITE").headers
@@ -119,7 +126,9 @@ class Peer:
             return "inactive"
         kind, port = media.groups()
         mode = next((answer for offer, answer in ANSWERS.items() if f"a={offer}" in message.text), "sendrecv")
-        self.audio.target, self.audio.may_send, self.audio.is_fax = (self.system, int(port)), "send" in mode, kind == "image"
+        self.audio.target = (self.system, int(port))
+        self.audio.may_send = "send" in mode
+        self.audio.is_fax = kind == "image"
         return "fax" if self.audio.is_fax else mode
 
     def request(self, method: str, to: str | None = None) -> sip.Message:
@@ -132,7 +141,8 @@ class Peer:
         return sip.Message(f"{method} {self.remote} SIP/2.0", self.request(method).headers | self.dialog)
 
     async def transact(self, message: sip.Message) -> sip.Received:
-        method, number = message.first.split()[0], next(self.numbers)
+        method = message.first.split()[0]
+        number = next(self.numbers)
         message.headers |= {"CSeq": f"{number} {method}", "Via": self.request(method).headers["Via"]}
         final = self.finals[message.headers["CSeq"]] = asyncio.get_running_loop().create_future()
         for _ in range(TIMEOUT // 4):

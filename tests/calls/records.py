@@ -20,14 +20,16 @@ class Confidential(Call):
     """A call with a key in its SDP, a text, and DTMF in a request."""
 
     def __post_init__(self) -> None:
-        self.key, self.text = base64.b64encode(secrets.token_bytes(30)).decode(), f"my PIN is {secrets.token_hex(6)}"
+        self.key = base64.b64encode(secrets.token_bytes(30)).decode()
+        self.text = f"my PIN is {secrets.token_hex(6)}"
         self.caller.attributes = [f"a=crypto:1 AES_CM_128_HMAC_SHA1_80 inline:{self.key}"]
         self.during = Confidential.confide
 
     async def confide(self) -> None:
         for method, kind, body in (("MESSAGE", "text/plain", self.text), ("INFO", "application/dtmf-relay", "Signal=7\r\nDuration=160\r\n")):
             message = self.caller.in_dialog(method)
-            message.headers["Content-Type"], message.body = kind, body
+            message.headers["Content-Type"] = kind
+            message.body = body
             await self.caller.ask(message)
 
     def is_blanked_in(self, text: str) -> None:
@@ -42,8 +44,10 @@ def texts(messages: list[Row]) -> str:
 def share(lab: ProviderLab) -> None:
     """For CI: nothing here depends on the machine's speed, and it needs no template and no tshark."""
     server = lab.server("reference")
-    lossy, refused = Call(server.desk(100), server.desk(101), 3), Call(server.desk(102), "999")
-    private, trunk = Confidential(server.desk(103), ECHO, 1), Call(server.carrier(), ECHO, 1)
+    lossy = Call(server.desk(100), server.desk(101), 3)
+    refused = Call(server.desk(102), "999")
+    private = Confidential(server.desk(103), ECHO, 1)
+    trunk = Call(server.carrier(), ECHO, 1)
     lossy.caller.voice = Voice(lost=losses(lab.chance, 3, 28), first_sequence=65500)
     register(outdated := server.desk(104))
     calls = place([lossy, refused, private, trunk])
@@ -86,7 +90,8 @@ def named(lab: ProviderLab) -> None:
 
 def stored(folder: Path) -> str:
     """All that the files hold, with each frame of zstd unpacked."""
-    magic, parts = b"\x28\xb5\x2f\xfd", []
+    magic = b"\x28\xb5\x2f\xfd"
+    parts = []
     for file in filter(Path.is_file, folder.rglob("*")):
         parts.append(data := file.read_bytes())
         parts += [subprocess.run(["zstd", "-dc"], input=magic + frame, capture_output=True, check=False).stdout for frame in data.split(magic)[1:]]
@@ -121,7 +126,8 @@ def traces(lab: ProviderLab, server: Server) -> None:
 
 
 def follow(lab: ProviderLab, server: Server) -> None:
-    call, output = Call(server.phone(), ECHO, 1), lab.folder / "followed"
+    call = Call(server.phone(), ECHO, 1)
+    output = lab.folder / "followed"
     register(call.caller)
     command = lab.command(f"server trace {server.name} --account {call.caller.account} --follow --format jsonl", seconds=12)
     with open(output, "w") as file, subprocess.Popen(command, stdout=file):
@@ -133,9 +139,12 @@ def follow(lab: ProviderLab, server: Server) -> None:
 
 
 def privacy(lab: ProviderLab) -> None:
-    server, other = lab.server("kamailio", "leaving"), lab.server("asterisk")
+    server = lab.server("kamailio", "leaving")
+    other = lab.server("asterisk")
     mine, theirs = place(Confidential(server.phone(), server.phone(), 1) for server in (server, other))
-    [my_record], [their_record], folder = server.records([mine]), other.records([theirs]), lab.host.data() / "calls"
+    [my_record] = server.records([mine])
+    [their_record] = other.records([theirs])
+    folder = lab.host.data() / "calls"
     for user, role in (("carl", f"partition-admin --customer {server.customer}"), ("vera", "viewer")):
         lab.host.palisade(f"user add {user}@example.net --role {role} --password-stdin --no-mail", PASSWORD)
         (lab.folder / user).touch(0o600)

@@ -21,7 +21,10 @@ class Talker(Peer):
         # How it takes a call: `answers`, `rings`, `early media`, `refuses` or `is unplugged`.
         self.manner = "answers"
         self.is_behind_nat = self.loses_acks = False
-        self.answered, self.hung_up, self.acknowledged, self.rung = asyncio.Event(), asyncio.Event(), asyncio.Event(), asyncio.Event()
+        self.answered = asyncio.Event()
+        self.hung_up = asyncio.Event()
+        self.acknowledged = asyncio.Event()
+        self.rung = asyncio.Event()
         self.answered_at = 0.0
         self.tasks: dict[str, asyncio.Task] = {}
         self.invite: sip.Message | None = None

@@ -31,9 +31,11 @@ WITH_LEASE = ("cluster link", "frozen host")
 # A third failover of a server within an hour would wait for a person.
 FOR_EACH_SERVER = 2
 # btrfs leaves the first 64 KiB of its device alone.
-MARK, MARK_AT = b"late" * 1024, 8192
+MARK = b"late" * 1024
+MARK_AT = 8192
 # Ceph's fences last 3,600 s by default. No client has this address.
-DEFAULT_FENCE_SECONDS, NO_CLIENT = 3600, "10.77.0.229:0/1"
+DEFAULT_FENCE_SECONDS = 3600
+NO_CLIENT = "10.77.0.229:0/1"
 JOURNAL = "journalctl --boot --unit mariadb --lines 60 --no-pager"
 
 
@@ -78,7 +80,8 @@ def write_late(lab: Room, host: Host, server: Row) -> str:
 
 
 def late_writes(lab: Room, server: Row) -> int:
-    prefix, copy = lab.ceph.ask(f"rbd info {POOL}/{image_of(server)}")["block_name_prefix"], lab.folder / "first-object"
+    prefix = lab.ceph.ask(f"rbd info {POOL}/{image_of(server)}")["block_name_prefix"]
+    copy = lab.folder / "first-object"
     lab.ceph.run("rados", "--pool", POOL, "get", f"{prefix}.{0:016x}", copy)
     return copy.read_bytes().count(MARK)
 
@@ -108,11 +111,17 @@ def fail_over(lab: Room, dialler: Dialler, fault: str) -> Outcome:
     choose_fence(lab, fault)
     lab.await_safety("pbx")
     journal = lab.sh("pbx", JOURNAL)
-    server, dead, earlier, [line] = lab.server("pbx"), lab.host_of("pbx"), lab.tasks("takeover"), dialler.lines
-    other, clients, writer = lab.hosts[dead.number % 3], lab.ceph.clients(image_of(server)), Writer(local_socket(dead, "pbx"))
+    server = lab.server("pbx")
+    dead = lab.host_of("pbx")
+    earlier = lab.tasks("takeover")
+    [line] = dialler.lines
+    other = lab.hosts[dead.number % 3]
+    clients = lab.ceph.clients(image_of(server))
+    writer = Writer(local_socket(dead, "pbx"))
     died = time.monotonic()
     FAULTS[fault](lab, dead)
-    task, fenced = await_fence(lab, other, earlier), time.monotonic()
+    task = await_fence(lab, other, earlier)
+    fenced = time.monotonic()
     dialler.dial([line], fenced)
     answer = write_late(lab, dead, server)
     lab.await_takeover("pbx", dead, other)
@@ -137,7 +146,8 @@ def fail_over(lab: Room, dialler: Dialler, fault: str) -> Outcome:
 
 def failovers(lab: Room) -> None:
     lab.do(f"image add guest {TOOLS}/reference-guest")
-    faults, outcomes = (list(FAULTS) * lab.count)[:lab.count], []
+    faults = (list(FAULTS) * lab.count)[:lab.count]
+    outcomes = []
     for number, first in enumerate(range(0, lab.count, FOR_EACH_SERVER)):
         with customer(lab, number) as dialler:
             outcomes += [fail_over(lab, dialler, fault) for fault in faults[first:first + FOR_EACH_SERVER]]
@@ -153,7 +163,8 @@ def hour(lab: Room) -> None:
     choose_fence(lab, "frozen host")
     lab.await_safety("pbx")
     lab.write("pbx", "newest", is_synced=True)
-    (dead, other, _), server = lab.hosts, lab.server("pbx")
+    (dead, other, _) = lab.hosts
+    server = lab.server("pbx")
     guest = dead.first_process("pbx")
     for service in ("serve", "engines"):
         dead.signal(service, signal.SIGSTOP)
@@ -180,7 +191,8 @@ def hour(lab: Room) -> None:
 def control(lab: Room) -> None:
     """The other hosts get programs that only pretend to fence. They never attach the image, since two
     writers of one btrfs could harm this machine's kernel."""
-    folder, (dead, *others) = lab.folder / "pretenders", lab.hosts
+    folder = lab.folder / "pretenders"
+    (dead, *others) = lab.hosts
     folder.mkdir()
     for name, case in {"ceph": '*"blocklist add"*) exit', "rbd": '*"lock rm"*) exit', "qemu-storage-daemon": "*) exec sleep 600"}.items():
         (folder / name).write_text(f'#!/bin/sh\ncase "$*" in {case} ;; esac\nexec {shutil.which(name)} "$@"\n')

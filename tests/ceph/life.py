@@ -15,7 +15,8 @@ def share(lab: Room) -> None:
     with lab.that("a container is made in the shared pool"):
         lab.create("pbx", f"{SMALL} --pool shared", host="h3")
         lab.write("pbx", "older", is_synced=True)
-    dead, server = lab.hosts[2], lab.server("pbx")
+    dead = lab.hosts[2]
+    server = lab.server("pbx")
     clients = lab.ceph.clients(image_of(server))
     with lab.that("after a power cut it runs elsewhere with its newest write, and its former client is fenced"):
         lab.await_safety("pbx")
@@ -50,7 +51,8 @@ def doctor(lab: Room) -> str:
 
 
 def set_up(lab: Room) -> None:
-    ceph, line = lab.ceph, lab.ceph.init_line.replace("--name shared", "--name other")
+    ceph = lab.ceph
+    line = lab.ceph.init_line.replace("--name shared", "--name other")
     with lab.that("a wrong key, a wrong pool and a second name are refused, and leave nothing"):
         wrong = lab.folder / "wrong.keyring"
         ceph.host.run("ceph-authtool", "--create-keyring", wrong, "--gen-key", "--name", "client.palisade")

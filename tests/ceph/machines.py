@@ -9,12 +9,14 @@ from storage import POOL
 
 def machine(lab: Room) -> None:
     address = lab.create("pbx", f"--image {TOOLS}/reference-machine --engine qemu --allow-emulation --pool shared --memory 384M --grace 5")
-    server, writer = lab.server("pbx"), Writer((address, 3306))
+    server = lab.server("pbx")
+    writer = Writer((address, 3306))
     disk = f"{image_of(server)}-disk"
     writer.stop()
     with lab.that("a snapshot is taken while it runs"):
         lab.do("server snapshot pbx early")
-    early, writer = writer, Writer((address, 3306))
+    early = writer
+    writer = Writer((address, 3306))
     with lab.that("it moves live without a copy, and a connection goes on"):
         lab.do("server move pbx --to h2 --live")
         task = lab.tasks("move")[0]
@@ -23,7 +25,8 @@ def machine(lab: Room) -> None:
         lab.await_release(lab.hosts[0], server)
     with lab.that("after a power cut it has every acknowledged row"):
         lab.await_safety("pbx")
-        dead, clients = lab.host_of("pbx"), lab.ceph.clients(disk) + lab.ceph.clients(image_of(server))
+        dead = lab.host_of("pbx")
+        clients = lab.ceph.clients(disk) + lab.ceph.clients(image_of(server))
         dead.power_off()
         lab.expect_fenced(lab.await_takeover("pbx", dead), clients)
         expect(f"missing of {writer.acknowledged} rows", writer.missing_at(address), 0)

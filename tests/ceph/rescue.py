@@ -36,7 +36,8 @@ def adopt(lab: Room) -> None:
     lab.write("pbx", "older", is_synced=True)
     lab.do("server snapshot pbx before")
     lab.write("pbx", "newest", is_synced=True)
-    server, old = lab.server("pbx"), list(lab.hosts)
+    server = lab.server("pbx")
+    old = list(lab.hosts)
     new = lab.add_host(None, kind=type(lab.host))
     new.once_ready(lab.ceph.init_line)
     with lab.that("an image that a host has open is left alone"):

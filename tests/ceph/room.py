@@ -22,7 +22,8 @@ class Room(Rack):
 
     def __init__(self, program: Path, parent: Path, checks: Checks, count: int) -> None:
         super().__init__(program, parent)
-        self.that, self.count = checks.that, count
+        self.that = checks.that
+        self.count = count
 
     def open(self, store: str) -> None:
         self.start(kind=CephClient)

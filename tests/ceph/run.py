@@ -33,7 +33,8 @@ MEASURED = {"failovers", "commit"}
 
 def play(name: str, options: argparse.Namespace, checks: Checks) -> None:
     print(name, flush=True)
-    before, logs = len(checks.failed), options.dir / "test-ceph" / name
+    before = len(checks.failed)
+    logs = options.dir / "test-ceph" / name
     with Room(options.palisade, options.dir, checks, options.count) as lab:
         with checks.that(f"the scenario {name} runs to its end"):
             lab.open("bluestore" if name in MEASURED else "memstore")
@@ -53,7 +54,8 @@ def main() -> int:
     parser.add_argument("--dir", type=Path, default=Path("target"), help="the folder for the hosts, and for logs of a failure")
     parser.add_argument("--keep", action="store_true", help="after a failure, keep the hosts until Ctrl-C")
     parser.add_argument("scenarios", nargs="*", default=list(SCENARIOS), help=f"default: {' '.join(SCENARIOS)}")
-    options, checks = parser.parse_intermixed_args(), Checks()
+    options = parser.parse_intermixed_args()
+    checks = Checks()
     if unknown := set(options.scenarios) - set(SCENARIOS):
         parser.error(f"no such scenario: {', '.join(sorted(unknown))}")
     exit_on_signals()

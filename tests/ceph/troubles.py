@@ -29,7 +29,9 @@ def endure(lab: Room, word: str, begin: Callable[[], object], end: Callable[[], 
     def blamed() -> set[str]:
         return {alert["kind"] for alert in lab.host.read("/alerts")["items"] if not alert["ended_at"] and not is_about_free_space(alert)}
 
-    first, before, began = lab.host.first_process("pbx"), open_alerts(lab.host), time.monotonic()
+    first = lab.host.first_process("pbx")
+    before = open_alerts(lab.host)
+    began = time.monotonic()
     with ThreadPoolExecutor() as threads:
         try:
             begin()
@@ -58,7 +60,9 @@ def endure(lab: Room, word: str, begin: Callable[[], object], end: Callable[[], 
 
 def lose_link(lab: Room) -> None:
     """Only the server's host loses Ceph, with a write on its way."""
-    cut, server, ceph = lab.host, lab.server("pbx"), lab.ceph.host.address
+    cut = lab.host
+    server = lab.server("pbx")
+    ceph = lab.ceph.host.address
     lab.drop(f"ip saddr {cut.address} ip daddr {ceph}", f"ip saddr {ceph} ip daddr {cut.address}")
     lab.sh("pbx", "trap '' HUP; dd if=/mark of=/waiting conv=fsync >/dev/null 2>&1 &")
     wait("the alert", lambda: "ceph-down" in open_alerts(cut), pause=1)

@@ -15,7 +15,10 @@ from typing import Any
 from checks import Checks
 from rack import GATEWAY, LIBC, Failure, Host, Rack, Row, SetupError, run, wait
 
-PROXY, PEBBLE, MANAGEMENT, DNS_MANAGEMENT = 14443, 14000, 15000, 8055
+PROXY = 14443
+PEBBLE = 14000
+MANAGEMENT = 15000
+DNS_MANAGEMENT = 8055
 CLONE_NEWNS = 0x20000
 BLOCKED = "blocked.example.com"
 EAB_KEY = base64.urlsafe_b64encode(b"thirty-two bytes of an HMAC key!").decode().rstrip("=")
@@ -41,7 +44,8 @@ class Proxy(BaseHTTPRequestHandler):
     server: Any
 
     def answer(self) -> None:
-        lab, body = self.server.lab, self.rfile.read(int(self.headers["content-length"] or 0))
+        lab = self.server.lab
+        body = self.rfile.read(int(self.headers["content-length"] or 0))
         is_order = self.path == "/order-plz"
         lab.orders += is_order
         if is_order and lab.refusals:
@@ -49,7 +53,8 @@ class Proxy(BaseHTTPRequestHandler):
             body = json.dumps({"type": f"urn:ietf:params:acme:error:{kind}", "detail": "not now", "instance": "https://example.com/terms"}).encode()
         elif self.path.startswith("/ari/"):
             year = 2020 if serial_in(self.path) == lab.revoked else 2090
-            status, headers = 200, {"Retry-After": 60}
+            status = 200
+            headers = {"Retry-After": 60}
             body = json.dumps({"suggestedWindow": {"start": f"{year}-01-01T00:00:00Z", "end": f"{year}-01-02T00:00:00.5Z"}}).encode()
         else:
             former = json.loads(decoded(json.loads(body)["payload"])).get("replaces") if is_order else None
@@ -73,10 +78,12 @@ class Proxy(BaseHTTPRequestHandler):
 class Lab(Rack):
     def open(self, checks: Checks, life: int, binds_accounts: bool) -> None:
         """`life`: the seconds for which pebble's certificates are valid."""
-        self.that, self.orders = checks.that, 0
+        self.that = checks.that
+        self.orders = 0
         self.refusals: list[tuple[int, str, Row]] = []
         # Serial numbers: of the certificate that is to be renewed at once, and of those that orders have replaced.
-        self.revoked, self.replaced = 0, list[int]()
+        self.revoked = 0
+        self.replaced = list[int]()
         self.pebble_certificate, self.root, key, resolver = (self.folder / name for name in ("pebble.pem", "root.pem", "pebble.key", "resolv.conf"))
         if LIBC.unshare(CLONE_NEWNS):
             raise SetupError("mount namespaces need root")
@@ -96,7 +103,8 @@ class Lab(Rack):
         proxy: Any = self.enter_context(ThreadingHTTPServer((GATEWAY, PROXY), Proxy))
         tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         tls.load_cert_chain(self.pebble_certificate, key)
-        proxy.lab, proxy.socket = self, tls.wrap_socket(proxy.socket, server_side=True)
+        proxy.lab = self
+        proxy.socket = tls.wrap_socket(proxy.socket, server_side=True)
         threading.Thread(target=proxy.serve_forever, daemon=True).start()
         self.callback(proxy.shutdown)
         self.acme = f"certificate acme --directory https://{GATEWAY}:{PROXY}/dir --email ops@example.com --directory-ca {self.pebble_certificate}"

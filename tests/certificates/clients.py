@@ -66,7 +66,8 @@ def telephone(lab: Lab, template: str) -> None:
     lab.do("replication pause default_copies  # The failover must start from a copy from before the renewal.")
     lab.settle()
     with lab.that("a call over TLS goes on through a renewal, and no phone loses its connection"):
-        start, first = caller.log.stat().st_size, lab.listed(PBX)["serial"]
+        start = caller.log.stat().st_size
+        first = lab.listed(PBX)["serial"]
         caller.order("dial", f"sip:600@{caller.domain()}")
         caller.await_consent("INVITE", start)
         before = connections(office)

@@ -15,7 +15,9 @@ from orders import PBX
 from providers import HOOK, ROUTER, FailoverApi
 from rack import GATEWAY, Host, add_address, run, wait
 
-PUBLIC, OFFICE, ABROAD = "203.0.113.7", "10.77.0.240", "192.0.2.80"
+PUBLIC = "203.0.113.7"
+OFFICE = "10.77.0.240"
+ABROAD = "192.0.2.80"
 PASSWORD = "Qm4-rt8-Zp2w-restic"
 
 
@@ -78,7 +80,8 @@ def forwarded(lab: Lab) -> None:
 
 def restore(lab: Lab, new: Host) -> None:
     """Backs the cluster up, loses it, and follows docs/disaster-recovery.md."""
-    repository, state = lab.folder / "repository", lab.folder / "state"
+    repository = lab.folder / "repository"
+    state = lab.folder / "state"
     lab.host.palisade(f"backup dataset add cloud --restic {repository} --host h2 --with-state --password-stdin", PASSWORD)
     lab.do("server set pbx --backup cloud")
     lab.host.once_ready("server backup pbx")

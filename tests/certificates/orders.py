@@ -6,7 +6,8 @@ from authority import BLOCKED, EAB_KEY, Lab
 from checks import expect, open_alerts
 from rack import GATEWAY, run, wait
 
-CONSOLE, PBX = "console.example.com", "pbx.example.com"
+CONSOLE = "console.example.com"
+PBX = "pbx.example.com"
 SMALL = "--memory 128M --grace 1"
 KEY = "/etc/palisade/tls/key.pem"
 
@@ -51,7 +52,8 @@ def guests(lab: Lab) -> None:
         lab.host.inside("pbx", "sh", "-ec", """mkdir -p /srv /etc/palisade; echo page >/srv/index.html; httpd -h /srv; cd /etc/palisade
             printf '#!/bin/sh\\necho told >>/told' >reload-certificate; chmod +x reload-certificate""")
         with ThreadPoolExecutor() as pool:
-            order, pages = pool.submit(lab.do, f"certificate add {PBX} --for pbx"), set()
+            order = pool.submit(lab.do, f"certificate add {PBX} --for pbx")
+            pages = set()
             while not order.done():
                 pages.add(run("curl", "--silent", "--show-error", "--noproxy", "*", f"http://{lab.addresses['pbx']}/"))
             order.result()

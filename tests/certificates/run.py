@@ -32,7 +32,8 @@ def main() -> int:
     parser.add_argument("--palisade", type=Path, required=True)
     parser.add_argument("--dir", type=Path, default=Path("target"), help="the folder for the hosts, and for logs of a failure")
     parser.add_argument("scenarios", nargs="*", default=list(SCENARIOS), help=f"default: {' '.join(SCENARIOS)}")
-    options, checks = parser.parse_intermixed_args(), Checks()
+    options = parser.parse_intermixed_args()
+    checks = Checks()
     if unknown := set(options.scenarios) - set(SCENARIOS):
         parser.error(f"no such scenario: {', '.join(sorted(unknown))}")
     for template in {"asterisk" if name == "forwarded" else name for name in options.scenarios} & set(TEMPLATES):

@@ -24,7 +24,8 @@ def write_countries(path: Path, countries: dict[str, str]) -> None:
         return {2: b"\xa2", 4: b"\xc4", 8: b"\x08\x02"}[size] + value.to_bytes(size)
 
     # Each node is the leading bits of a network.
-    leaves, data = {}, b""
+    leaves = {}
+    data = b""
     for text, country in networks.items():
         network = ipaddress.ip_network(text, strict=False)
         leaves[f"{int(network.network_address):0128b}"[:96 + network.prefixlen]] = len(data)

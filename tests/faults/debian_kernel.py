@@ -58,7 +58,8 @@ def fetch_kernel(folder: Path) -> Path:
 
 
 def pack_initramfs(modules: Path, shared: Path, script: str) -> Path:
-    root, packed = shared / "initramfs", shared / "initramfs.cpio"
+    root = shared / "initramfs"
+    packed = shared / "initramfs.cpio"
     for name in ("bin", "modules", "lower", "changes", "new"):
         (root / name).mkdir(parents=True, exist_ok=True)
     shutil.copy("/bin/busybox", root / "bin")
@@ -79,7 +80,8 @@ def run_under_debian(command: list[str], kernel: Path, shared: Path) -> int:
     (shared / "scratch").mkdir(parents=True, exist_ok=True)
     disk = shared / "scratch.ext4"
     run("mkfs.ext4", "-q", "-F", disk, "8G")
-    modules, code = fetch_kernel(kernel).resolve(), shared / "exit-code"
+    modules = fetch_kernel(kernel).resolve()
+    code = shared / "exit-code"
     code.unlink(missing_ok=True)
     script = f"""export PATH=/usr/sbin:/usr/bin HOME=/root
         cd {shlex.quote(os.getcwd())}

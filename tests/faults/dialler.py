@@ -25,7 +25,8 @@ ACCOUNT = "109"
 # Seconds between the attempts of a line. Each line has an address of its own, and so stays below the rule `request-rate`.
 PACE = 0.5
 # Seconds after which an attempt that has not rung is cancelled, and after which it is forgotten.
-GIVES_UP, FORGETS = 4, 40
+GIVES_UP = 4
+FORGETS = 40
 
 
 @dataclass
@@ -43,7 +44,9 @@ class Line:
 
     def __init__(self, address: str, system: str, number: str, port: int = 5060) -> None:
         add_address(address)
-        self.system, self.number, self.port = system, number, port
+        self.system = system
+        self.number = number
+        self.port = port
         self.wire = socket.socket(type=socket.SOCK_DGRAM)
         self.wire.bind((address, 5060))
         self.wire.setblocking(False)
@@ -51,7 +54,8 @@ class Line:
         self.rings: list[float] = []
         self.last_answer = "no answer"
         # It dials until the phone has rung after this time.
-        self.wanted_after, self.next_attempt = -math.inf, 0.0
+        self.wanted_after = -math.inf
+        self.next_attempt = 0.0
 
     def fileno(self) -> int:
         return self.wire.fileno()
@@ -101,7 +105,8 @@ class Line:
             self.take(attempt, message)
 
     def take(self, attempt: Attempt, message: sip.Received) -> None:
-        invite, attempt.is_pending = attempt.invite, message.status < 200 and not attempt.has_rung
+        invite = attempt.invite
+        attempt.is_pending = message.status < 200 and not attempt.has_rung
         self.last_answer = message.text.partition("\r\n")[0]
         if message.status == 180 and not attempt.has_rung:
             attempt.has_rung = True
@@ -125,7 +130,8 @@ class Dialler:
 
     def __init__(self, lines: Iterable[Line]) -> None:
         self.lines = list(lines)
-        self.is_over, self.thread = False, threading.Thread(target=self.serve)
+        self.is_over = False
+        self.thread = threading.Thread(target=self.serve)
 
     def __enter__(self) -> Self:
         self.thread.start()

@@ -45,7 +45,10 @@ class Host:
     """A single host that is its own cluster."""
 
     def __init__(self, program, work, data):
-        self.program, self.data, self.log, self.process = program, data, work / "host.log", None
+        self.program = program
+        self.data = data
+        self.log = work / "host.log"
+        self.process = None
         run(program, "cluster", "init", "--host", f"alone=127.0.0.1:{PORT}", "--console-port", str(PORT + 1), "--out", str(work / "host"))
         self.configuration = work / "host/alone/palisade.toml"
         text = self.configuration.read_text().replace('data = "data"', f'data = "{data}"')
@@ -81,7 +84,10 @@ class Load:
     """Clients that write consecutive numbers until the host is out of space."""
 
     def __init__(self, host):
-        self.host, self.lock, self.next, self.acknowledged = host, threading.Lock(), 1, set()
+        self.host = host
+        self.lock = threading.Lock()
+        self.next = 1
+        self.acknowledged = set()
         self.refusals = {}
 
     def until_full(self):
@@ -92,12 +98,15 @@ class Load:
             thread.join()
 
     def write_on(self):
-        connection, refused, end = self.host.connect(), 0, time.monotonic() + WAIT
+        connection = self.host.connect()
+        refused = 0
+        end = time.monotonic() + WAIT
         while refused < REFUSALS and not self.host.has_ended():
             if end < time.monotonic():
                 return
             with self.lock:
-                number, self.next = self.next, self.next + 1
+                number = self.next
+                self.next = self.next + 1
             answer = self.host.write(connection, number)
             if answer and answer[0] == 201:
                 self.acknowledged.add(number)
@@ -110,7 +119,8 @@ class Load:
     def write_one(self):
         connection = self.host.connect()
         with self.lock:
-            number, self.next = self.next, self.next + 1
+            number = self.next
+            self.next = self.next + 1
         done = (self.host.write(connection, number) or (0,))[0] == 201
         if done:
             self.acknowledged.add(number)
@@ -180,7 +190,8 @@ def main():
     host = Host(arguments.palisade, work, mount / "data")
     try:
         host.start()
-        load, lost = Load(host), set()
+        load = Load(host)
+        lost = set()
         for number in range(arguments.rounds):
             lost |= one_round(host, load, mount, number)
         print(f"diskfull: {arguments.rounds} rounds, {len(load.acknowledged)} events acknowledged, {len(lost)} lost", flush=True)

@@ -44,12 +44,16 @@ from rack import (
 from span import Endpoint, echoes
 
 # Once the range of the relays for 6to4: it is public, and no machine has it.
-PUBLIC, PUBLIC6 = "192.88.99.", "2002:c058:6300::"
+PUBLIC = "192.88.99."
+PUBLIC6 = "2002:c058:6300::"
 LANE_PORTS = (4787, 4788)
 VOICE = b"Nothing of this call may be seen on the wire. "
-EXPEDITED, ALL_FRAMES, PACKETS_A_SECOND = 46, 3, 10
+EXPEDITED = 46
+ALL_FRAMES = 3
+PACKETS_A_SECOND = 10
 # Encrypted, a packet of the call has this many bytes of UDP, and no other packet has.
-RTP_BYTES, ENCRYPTED_BYTES = 172, 296
+RTP_BYTES = 172
+ENCRYPTED_BYTES = 296
 GUEST_PORT = "veth012345"
 # Passes each line to the engine service, which answers only the processes of its own host.
 CLIENT = """import os, socket, sys
@@ -94,7 +98,8 @@ class Pair:
     def __init__(self, rack: Rack, kind: type[Host]) -> None:
         rack.add_switch()
         rack.hosts = self.hosts = [kind(rack.program, rack.folder, number) for number in (1, 2)]
-        self.encrypts, self.generation = False, 0
+        self.encrypts = False
+        self.generation = 0
         self.seen: dict[int, Row] = {host.number: {"keys": [], "tunnels": []} for host in self.hosts}
         self.silent: set[int] = set()
         self.clients: dict[int, subprocess.Popen[str]] = {}
@@ -176,10 +181,14 @@ class Packet:
     @classmethod
     def read(cls, packet: bytes) -> "Packet":
         if packet[0] >> 4 == 4:
-            tos, protocol, body = packet[1], packet[9], packet[20:]
+            tos = packet[1]
+            protocol = packet[9]
+            body = packet[20:]
             is_fragment = int.from_bytes(packet[6:8]) & 0x3FFF != 0
         else:
-            tos, protocol, body = int.from_bytes(packet[:2]) >> 4 & 0xFF, packet[6], packet[40:]
+            tos = int.from_bytes(packet[:2]) >> 4 & 0xFF
+            protocol = packet[6]
+            body = packet[40:]
             is_fragment = protocol == socket.IPPROTO_FRAGMENT
         return cls(tos, is_fragment, int.from_bytes(body[2:4]) if protocol == socket.IPPROTO_UDP else None, body)
 
@@ -424,7 +433,8 @@ def check_no_way_back(rack: Rack, checks: Checks, pair: Pair, call: Call) -> Non
 
 def encrypted(kind: type[Host], rack: Rack, checks: Checks) -> None:
     pair = Pair(rack, kind)
-    call, second = begin_call(rack, pair.places), rack.hosts[1]
+    call = begin_call(rack, pair.places)
+    second = rack.hosts[1]
     with checks.that("control: a clear tunnel shows the call, and takes a clear frame"):
         with recording() as packets:
             call.go_on(2)
@@ -485,7 +495,8 @@ def play(options: argparse.Namespace) -> int:
     checks = Checks()
     for name in options.labs:
         print(f"== {name}, under Linux {os.uname().release}", flush=True)
-        failed_before, logs = len(checks.failed), options.dir / "test-encryption"
+        failed_before = len(checks.failed)
+        logs = options.dir / "test-encryption"
         with Rack(options.palisade, logs / "scratch") as rack:
             with checks.that(f"the lab {name} runs to its end"):
                 LABS[name](rack, checks)

@@ -49,8 +49,12 @@ from telephony import CARRIER, Carrier
 import sip
 from asterisk import LAYOUT
 
-SERVER, CUSTOMER, ADDRESS, TRUNK = "pbx", "acme", "10.77.0.20", "5550100"
-OFFICE, COUNTRY = "198.51.100.10", "DE"
+SERVER = "pbx"
+CUSTOMER = "acme"
+ADDRESS = "10.77.0.20"
+TRUNK = "5550100"
+OFFICE = "198.51.100.10"
+COUNTRY = "DE"
 RECORDINGS = "/var/spool/asterisk/recordings"
 # The kinds of alerts that blame each side. Other kinds say nothing about the way of a call.
 SIDES = {
@@ -62,12 +66,15 @@ SIDES = {
 }
 SIDE_OF = {kind: side for side, kinds in SIDES.items() for kind in kinds}
 # Seconds. The goals are printed, and fail no run.
-ALERT_GOAL, FAILOVER_GOAL = 60, 40
+ALERT_GOAL = 60
+FAILOVER_GOAL = 40
 # A phone gives a call up after this time, and begins one at most so often.
-GIVES_UP, CALLS_EVERY = 4, 3
+GIVES_UP = 4
+CALLS_EVERY = 3
 # A break lasts until an alert of a wrong side has had the time to come: one about the office, and, if the
 # break also cuts the trunk, one about the carrier.
-LASTS, LASTS_WITHOUT_TRUNK = 30, 45
+LASTS = 30
+LASTS_WITHOUT_TRUNK = 45
 # So long all calls must work before a break counts as harmless, or as repaired by Palisade.
 WORKS_FOR = 10
 
@@ -184,8 +191,11 @@ class Caller(Baresip):
     def __init__(self, folder: Path, index: int, calls: list[Call]) -> None:
         add_address(OFFICE)
         super().__init__(folder, OFFICE, ADDRESS, index, registers_for=20)
-        self.calls, self.unread, self.must_register = calls, b"", False
-        self.is_over, self.thread = False, threading.Thread(target=self.keep_calling)
+        self.calls = calls
+        self.unread = b""
+        self.must_register = False
+        self.is_over = False
+        self.thread = threading.Thread(target=self.keep_calling)
         self.thread.start()
 
     def close(self) -> None:
@@ -201,7 +211,8 @@ class Caller(Baresip):
         while not self.is_over and (left := end - time.monotonic()) > 0:
             length, colon, rest = self.unread.partition(b":")
             if colon and int(length) < len(rest):
-                event, self.unread = json.loads(rest[:int(length)]), rest[int(length) + 1:]
+                event = json.loads(rest[:int(length)])
+                self.unread = rest[int(length) + 1:]
                 self.must_register |= event.get("type") == "REGISTER_FAIL"
                 yield event
             elif select.select([self.events], [], [], left)[0]:
@@ -223,13 +234,15 @@ class Caller(Baresip):
 
     def keep_calling(self) -> None:
         while not self.is_over:
-            began, outcome = time.monotonic(), self.call()
+            began = time.monotonic()
+            outcome = self.call()
             self.calls.append(Call(began, time.monotonic(), outcome))
             list(self.events_until(began + CALLS_EVERY))
             # After a failed registration baresip waits for up to a minute, and has no command that ends this.
             if self.must_register:
                 super().close()
-                self.unread, self.must_register = b"", False
+                self.unread = b""
+                self.must_register = False
                 self.switch_on()
 
 
@@ -287,7 +300,8 @@ class Lab:
                    f'[outside]\nallow = ["{GATEWAY}/32"]  # The feed has a private address.', pool="6G", kind=SplitHost)
         self.carrier = rack.enter_context(OutboundCarrier())
         # The server's host, and one that is asked about it.
-        self.host, self.other = rack.hosts[0], rack.hosts[2]
+        self.host = rack.hosts[0]
+        self.other = rack.hosts[2]
         self.do(f"customer add {CUSTOMER}")
         self.host.palisade(f"server add {SERVER} --customer {CUSTOMER} --host h1 --network LAN --address {ADDRESS} --disk 1G "
                            f"--image {guest.resolve()} --memory 384M --grace 30 --root-password-stdin", "Vb7-kq2-Lm9x")
@@ -465,7 +479,9 @@ class Link:
     fence: str = "gateway"
 
 
-OFF_NETWORK, REPAIRED, SPARED = ("server-off-network", "server-failed"), "Palisade has repaired it", "known phones are spared"
+OFF_NETWORK = ("server-off-network", "server-failed")
+REPAIRED = "Palisade has repaired it"
+SPARED = "known phones are spared"
 # In the order of a run. The office is first: phones that have come and gone before raise no alert.
 LINKS = {
     "office": Link(Lab.office_line, ("phones-gone",)),
@@ -497,7 +513,9 @@ class Trial:
     """One break and its repair. It notes each fault of the product and goes on, so that the link is always repaired."""
 
     def __init__(self, lab: Lab, link: Link, limit: int) -> None:
-        self.lab, self.link, self.limit = lab, link, limit
+        self.lab = lab
+        self.link = link
+        self.limit = limit
         self.side = SIDE_OF[link.kinds[0]]
         self.began = time.monotonic()
         # Each fault with the second at which it was first seen, and all that was seen.
@@ -533,7 +551,9 @@ class Trial:
     def await_alert(self) -> str:
         # A list needs a moment to reach the kernel.
         in_force = time.monotonic() + 2
-        alerted, shown, alert_kind = None, None, ""
+        alerted = None
+        shown = None
+        alert_kind = ""
         # Good news, with its time. It is a fault once a later call fails: Palisade may have repaired the link.
         claims: dict[str, float] = {}
         for view in self.views():
@@ -550,7 +570,8 @@ class Trial:
                     return f"{gap}: {self.link.if_calls_work}" + (f"; {alerted:.0f} s to {alert_kind}" if alerted else "")
                 continue
             if named := view.kinds.intersection(self.link.kinds):
-                alerted, alert_kind = alerted or self.seconds(), alert_kind or min(named)
+                alerted = alerted or self.seconds()
+                alert_kind = alert_kind or min(named)
             elif alerted:
                 claims.setdefault("the alert ends while calls fail", time.monotonic())
             if not view.is_fine:
@@ -574,14 +595,17 @@ class Trial:
         return f"{'in part' if alerted or shown else 'not'} seen; phones: {self.lab.calls[-1].outcome}"
 
     def await_failover(self, mac: str) -> str:
-        lab, moved, kinds = self.lab, None, set()
+        lab = self.lab
+        moved = None
+        kinds = set()
         for view in self.views():
             kinds |= view.kinds
             if not moved and (name := lab.host_on_the_wire(mac)) not in (None, lab.host.name):
                 # The guest sends its first frame seconds before Asterisk answers.
                 moved = time.monotonic()
             if moved and (answered := [call.ended for call in lab.calls if call.works and moved < call.ended]):
-                seconds, former = min(answered) - self.began, lab.host
+                seconds = min(answered) - self.began
+                former = lab.host
                 lab.host = next(host for host in lab.rack.hosts if host.name == name)
                 return (f"{seconds:3.0f} s to an answered call{late(seconds, FAILOVER_GOAL)}, from {former.name} to {name}; "
                         f"alerts: {', '.join(sorted(kinds)) or 'none'}")
@@ -613,7 +637,8 @@ class Trial:
         return "not well after the repair"
 
     def play(self) -> str:
-        lab, mac = self.lab, ""
+        lab = self.lab
+        mac = ""
         if self.link.fails_over or self.link.is_harmless:
             lab.do(f"network set LAN --fence {self.link.fence}  # Only a server with a lease leaves a host that has stalled.")
             lab.rack.copy_routinely()
@@ -645,7 +670,9 @@ def late(seconds: float, goal: int) -> str:
 
 def play(rack: Rack, options: argparse.Namespace, logs: Path) -> list[str]:
     """Returns the links at which the product has failed."""
-    began, lab, failed = time.monotonic(), Lab(rack, options.guest), []
+    began = time.monotonic()
+    lab = Lab(rack, options.guest)
+    failed = []
     wait("the phones' calls work", lambda: lab.has_worked(began, WORKS_FOR), 60)
     wait("the server is shown as fine, without an alert", lambda: (view := lab.look()).is_fine and not view.kinds, 60, pause=1)
     names = [name for name in LINKS if name in (options.named or LINKS)]

@@ -46,7 +46,8 @@ sys.path.append(str(TESTS / "ceph"))
 from asterisk import LAYOUT
 from ledger import Database, connect
 
-SERVER, CONTROL = "pbx", "10.77.0.200"
+SERVER = "pbx"
+CONTROL = "10.77.0.200"
 # Seconds for which a fault lasts: a lease would have ended, and a failover begun.
 LASTS = LEASE + 5
 MARIADB = 3306
@@ -71,7 +72,8 @@ class Customer(contextlib.ExitStack):
 
     def __init__(self, name: str, address: str) -> None:
         super().__init__()
-        self.name, self.database = name, (address, MARIADB)
+        self.name = name
+        self.database = (address, MARIADB)
         self.acknowledged: list[int] = []
         self.starts: set[int] = set()
         self.packets = self.lost_packets = 0
@@ -101,7 +103,8 @@ class Customer(contextlib.ExitStack):
 
     def harm(self) -> Counter[str]:
         """All that the customer has suffered so far."""
-        is_cut, earlier = not self.hears_echo(), len(self.acknowledged)
+        is_cut = not self.hears_echo()
+        earlier = len(self.acknowledged)
         wait(f"{self.name} stores a row", lambda: earlier < len(self.acknowledged))
         rows = list(self.acknowledged)
         with connect(self.database) as database:
@@ -122,7 +125,8 @@ class Lab:
     def __init__(self, rack: Rack) -> None:
         self.rack = rack
         rack.start(pool="6G", kind=SplitHost)
-        self.host, self.others = rack.hosts[0], rack.hosts[1:]
+        self.host = rack.hosts[0]
+        self.others = rack.hosts[1:]
         # What ends the present fault, beside `Rack.heal`.
         self.undo = rack.enter_context(contextlib.ExitStack())
         address = rack.create(SERVER, f"--image {LAYOUT} --memory 384M --grace 30 --root-password-stdin", "Vb7-kq2-Lm9x")
@@ -268,7 +272,8 @@ def in_words(harm: Counter[str]) -> str:
 
 
 def play(rack: Rack, kinds: list[str], chance: random.Random) -> None:
-    lab, failed = Lab(rack), []
+    lab = Lab(rack)
+    failed = []
     customers = (lab.server, lab.control)
     before = [customer.harm() for customer in customers]
     for number, kind in enumerate(kinds, 1):
@@ -306,7 +311,8 @@ def main() -> int:
         parser.error(f"no kind matches '{options.only}'. The kinds are: {'; '.join(KINDS)}")
     if options.faults is not None and options.faults < 1:
         parser.error("--faults must be 1 or more")
-    chance, logs = random.Random(options.seed), options.dir / "test-management"
+    chance = random.Random(options.seed)
+    logs = options.dir / "test-management"
     chance.shuffle(kinds)
     exit_on_signals()
     with Rack(options.palisade, options.dir) as rack:

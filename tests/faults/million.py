@@ -28,7 +28,8 @@ from common import until as reach
 
 FIRST = ("h1", "h2", "h3")
 # Below the ports that the tests in tests/it draw, which may run meanwhile.
-PEERS, CONSOLE = 16901, 16902
+PEERS = 16901
+CONSOLE = 16902
 CLIENTS = 32
 # Events per request, and so per log entry. A million events then exceed the 100,000 entries that
 # the log keeps, so a new host must fetch chapters first.
@@ -51,9 +52,13 @@ class Host:
     all: ClassVar[list] = []
 
     def __init__(self, program, number, folder):
-        self.program, self.number, self.folder, self.process = program, number, folder, None
+        self.program = program
+        self.number = number
+        self.folder = folder
+        self.process = None
         self.all.append(self)
-        self.address, self.configuration = f"127.0.0.{number}", folder / "palisade.toml"
+        self.address = f"127.0.0.{number}"
+        self.configuration = folder / "palisade.toml"
         allow_plain_requests(self.configuration)
 
     def serve(self):
@@ -104,7 +109,8 @@ def fill(host, events):
     """Writes at least this many events."""
     words = [host.program, "bench", "log", "--config", str(host.configuration)]
     words += ["--clients", str(CLIENTS), "--events", str(BATCH), "--seconds", "10"]
-    written, started = 0, time.monotonic()
+    written = 0
+    started = time.monotonic()
     while written < events:
         done = subprocess.run(words, capture_output=True, text=True, check=False)
         if done.returncode != 0:
@@ -118,17 +124,24 @@ class Writer(threading.Thread):
 
     def __init__(self, host):
         super().__init__(daemon=True)
-        self.host, self.stop, self.longest, self.written = host, threading.Event(), 0.0, 0
+        self.host = host
+        self.stop = threading.Event()
+        self.longest = 0.0
+        self.written = 0
 
     def run(self):
-        connection, last, attempts = None, time.monotonic(), 0
+        connection = None
+        last = time.monotonic()
+        attempts = 0
         while not self.stop.is_set():
             attempts += 1
             try:
                 connection = connection or self.host.connect()
                 if self.host.block(connection, [f"21.0.{attempts >> 8 & 255}.{attempts & 255}"], 200_000 + attempts)[0] == 201:
                     now = time.monotonic()
-                    self.longest, last, self.written = max(self.longest, now - last), now, self.written + 1
+                    self.longest = max(self.longest, now - last)
+                    last = now
+                    self.written = self.written + 1
                     continue
             except (OSError, http.client.HTTPException):
                 connection = None
@@ -142,7 +155,8 @@ class Writer(threading.Thread):
 
 def join(program, work, via, number):
     """Joins a new host with a token, and waits until it has the whole log."""
-    name, started = f"h{number}", time.monotonic()
+    name = f"h{number}"
+    started = time.monotonic()
     token = via.must("cluster", "token", "add")
     command = [program, "cluster", "join", "--token", token, "--via", f"{via.address}:{PEERS}", "--name", name, "--watch-only"]
     command += ["--address", f"127.0.0.{number}:{PEERS}", "--console-port", str(CONSOLE), "--data", str(work / name)]
@@ -229,7 +243,8 @@ def main():
     parser.add_argument("--events", type=int, default=1_000_000)
     parser.add_argument("--work", type=Path, default=Path("target/million"))
     arguments = parser.parse_args()
-    program, work = arguments.palisade, arguments.work.resolve()
+    program = arguments.palisade
+    work = arguments.work.resolve()
     shutil.rmtree(work, ignore_errors=True)
     words = [word for number, name in enumerate(FIRST, 1) for word in ("--host", f"{name}=127.0.0.{number}:{PEERS}")]
     made = [program, "cluster", "init", *words, "--console-port", str(CONSOLE), "--out", str(work)]

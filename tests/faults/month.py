@@ -39,7 +39,9 @@ from asterisk import LAYOUT
 # The first one keeps the defaults. The second one waits for a person, and `retarget` gives it a job of its own.
 CUSTOMERS = {"acme": "automatic", "bolt": "manual"}
 FLOATING = "10.77.0.150"
-SIP, SSH, DATABASE = 5060, 22, 3306
+SIP = 5060
+SSH = 22
+DATABASE = 3306
 # Prints what becomes of a connection to an address and a port.
 KNOCK = """import socket, sys
 try:
@@ -119,9 +121,12 @@ class Month:
     """A hosting company. Each step returns None if it has nothing to do now."""
 
     def __init__(self, rack: Rack, options: argparse.Namespace, script: Script) -> None:
-        self.rack, self.script, self.choose = rack, script, script.choose
+        self.rack = rack
+        self.script = script
+        self.choose = script.choose
         rack.start(pool="8G", kind=CephClient if options.shared else Host)
-        self.hosts, self.site = list(rack.hosts), rack.add_host(pool="8G")
+        self.hosts = list(rack.hosts)
+        self.site = rack.add_host(pool="8G")
         self.exchange = Exchange(rack)
         self.customers = self.exchange.customers
         # The customers whose servers must not run, each with the command that ends that.
@@ -505,7 +510,8 @@ class Month:
         self.check()
         records = self.judge_records()
         missing = set().union(*(customer.voicemails - voicemails_in(self.host, customer.server) for customer in self.customers))
-        count, looks = len(missing), 0
+        count = len(missing)
+        looks = 0
         self.settle()
         while alerts := [alert for alert in self.host.read("/alerts")["items"] if alert["kind"] == "left-behind"]:
             missing -= self.look_at(alerts[0]["remedy"].split("`")[1].removeprefix("palisade "))
@@ -526,7 +532,8 @@ STEPS: dict[str, tuple[Callable[[Month], str | None], int]] = {
 
 
 def play(rack: Rack, options: argparse.Namespace, script: Script) -> None:
-    month, began = Month(rack, options, script), time.monotonic()
+    month = Month(rack, options, script)
+    began = time.monotonic()
     urn = [name for name, (_, weight) in STEPS.items() for _ in range(weight)]
     for number in range(1, (len(options.named) or options.steps) + 1):
         while True:
@@ -555,7 +562,8 @@ def main() -> int:
     for name in {step.partition(":")[0] for step in options.named} - set(STEPS):
         parser.error(f"'{name}' is no step; choose among {', '.join(STEPS)}")
     exit_on_signals()
-    script, logs = Script(options.seed), options.dir / "test-month" / f"seed-{options.seed}{'-shared' * options.shared}"
+    script = Script(options.seed)
+    logs = options.dir / "test-month" / f"seed-{options.seed}{'-shared' * options.shared}"
     with Rack(options.palisade, options.dir) as rack:
         try:
             play(rack, options, script)

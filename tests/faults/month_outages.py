@@ -14,9 +14,11 @@ from rack import Failure, Host, Row, answering, wait
 
 FOLLOWER = Path(__file__).parents[2] / "docs/integrations/follow.py"
 # Seconds between two questions, and the shortest silence that must have a record.
-PACE, SILENCE = 0.5, 3
+PACE = 0.5
+SILENCE = 3
 # Seconds by which the length of these outages may differ from that of their silence.
-TOLERANCE, TIMED = 3, ("host_down", "move")
+TOLERANCE = 3
+TIMED = ("host_down", "move")
 
 
 def seconds(text: str | None) -> float:
@@ -30,7 +32,8 @@ class Probe:
         self.addresses = addresses
         self.answers = {server: [time.time()] for server in addresses}
         self.records: dict[tuple[bool, str, str], Row] = {}
-        self.is_over, self.thread = threading.Event(), threading.Thread(target=self.ask)
+        self.is_over = threading.Event()
+        self.thread = threading.Thread(target=self.ask)
 
     def __enter__(self) -> Self:
         self.thread.start()
@@ -57,7 +60,8 @@ class Probe:
                 self.records[is_site, outage["server_id"], outage["from"]] = outage
 
     def judge(self) -> str:
-        count, worst = 0, 0.0
+        count = 0
+        worst = 0.0
         for server, times in self.answers.items():
             records = [record for record in self.records.values() if record["server"] == server]
             for last, back in itertools.pairwise(times):
@@ -100,8 +104,10 @@ class Follower:
     """The manual's program, which keeps a table of servers and customers from the stream."""
 
     def __init__(self, python: Path, hosts: list[Host], customer: str | None) -> None:
-        host, self.customer = hosts[0], customer
-        email, reach = f"{customer or 'all'}@example.net", f"--customer {customer}" if customer else ""
+        host = hosts[0]
+        self.customer = customer
+        email = f"{customer or 'all'}@example.net"
+        reach = f"--customer {customer}" if customer else ""
         host.palisade(f"user add {email} --role auditor {reach}")
         token = re.findall(r"\S{40,}", host.palisade(f"token add follow --user {email}"))[0]
         self.output = host.folder.parent / f"follow-{customer or 'all'}.jsonl"

@@ -43,7 +43,8 @@ from softphones import Baresip
 # isort: split
 import sip
 
-ADDRESS, MAC = "10.77.0.25", "bc:24:11:5e:7a:01"
+ADDRESS = "10.77.0.25"
+MAC = "bc:24:11:5e:7a:01"
 # The id that the old machine's root has outside.
 FIRST_ID = 3_000_000
 FIRST_PASS = f"server import --from-ssh root@{ADDRESS} --as pbx1"
@@ -178,7 +179,8 @@ class Trial:
     def __init__(self, rack: Rack, options: argparse.Namespace) -> None:
         rack.add_switch()
         self.rack = rack
-        self.host, self.old = rack.add_host("12G"), OldMachine(rack, options)
+        self.host = rack.add_host("12G")
+        self.old = OldMachine(rack, options)
         phone = Baresip(rack.folder / "phone-old", rack.enter_context(Office("10.77.0.240")), ADDRESS)
         rack.callback(phone.close)
         self.line = Line("10.77.0.210", ADDRESS, phone.account)
@@ -190,7 +192,8 @@ class Trial:
             raise Failure(f"the phone does not ring: {self.line.last_answer}")
 
     def command(self, line: str) -> str:
-        began, output = time.monotonic(), self.host.palisade(line)
+        began = time.monotonic()
+        output = self.host.palisade(line)
         print(f"$ palisade {line}  # {time.monotonic() - began:.1f} s\n{output}", flush=True)
         return output
 
@@ -230,7 +233,8 @@ class Trial:
         self.command(f"{FIRST_PASS} --dry-run")
         print(f"the survey took {time.monotonic() - began:.1f} s", flush=True)
         # Both write to a new btrfs, from the host, and end once the data is on the disk.
-        disk, target = self.rack.folder / "rsync.img", self.rack.folder / "rsync"
+        disk = self.rack.folder / "rsync.img"
+        target = self.rack.folder / "rsync"
         target.mkdir()
         run("truncate", "--size", "12G", disk)
         run("mkfs.btrfs", "-q", disk)
@@ -272,16 +276,19 @@ class Trial:
 
     def who_serves(self) -> str:
         """Waits until one machine has answered alone for some time. The two may never serve at once."""
-        last, since = "", time.monotonic()
+        last = ""
+        since = time.monotonic()
 
         def steady() -> str:
             nonlocal last, since
-            has_booted, is_old = self.has_booted(), self.old.serves()
+            has_booted = self.has_booted()
+            is_old = self.old.serves()
             if is_old and has_booted and self.has_booted():
                 raise Failure("both machines serve")
             now = "old" if is_old else "server" if has_booted else ""
             if now != last or self.old.guard_state() in ("stopping", "stopped", "leaving", "returning"):
-                last, since = now, time.monotonic()
+                last = now
+                since = time.monotonic()
             return now if since + STEADY_SECONDS < time.monotonic() and answering([ADDRESS], 1) else ""
 
         serving: str = wait("one machine serves", steady)

@@ -57,7 +57,8 @@ MAX_GUESSES = 60
 # Bytes of SIP: a packet that fits Ethernet but no tunnel, and two that arrive in fragments.
 LARGE_REQUESTS = (1452, 1480, 3000)
 # Seconds for what follows at once, and for what follows a start of a server.
-SOON, AFTER_START = 20, 90
+SOON = 20
+AFTER_START = 90
 # Seconds that a failover may take longer with BGP than on one switch.
 GOAL = 5
 
@@ -123,7 +124,9 @@ class Lab:
     def __init__(self, rack: Rack, checks: Checks, kind: type[Host] = RentedHost) -> None:
         rack.start(pool="8G", kind=kind, has_network=kind is Host)
         add_outside()
-        self.rack, self.checks, self.first = rack, checks, rack.hosts[0]
+        self.rack = rack
+        self.checks = checks
+        self.first = rack.hosts[0]
         self.addresses = (f"{OUTSIDE}{number}" for number in range(1, 254))
         self.systems: list[System] = []
         # By the names of the servers. An office comes with its public address.
@@ -153,7 +156,9 @@ class Lab:
         self.first.palisade("network add INSIDE 10.1.0.0/24 --nat")
         for template, (port, audio) in FORWARDS.items():
             system = self.create(template, "INSIDE")
-            system.address, system.port, system.audio = address, port, audio
+            system.address = address
+            system.port = port
+            system.audio = audio
             for ports in (f"udp {port} --to-port 5060", f"tcp {port} --to-port 5060", f"udp {audio[0]}-{audio[-1]}"):
                 self.first.palisade(f"server forward add {system.name} {ports} --at {address}")
             self.await_restart(system, audio)
@@ -301,15 +306,18 @@ def bgp(rack: Rack, checks: Checks) -> list[float]:
 
 
 def single(rack: Rack, checks: Checks) -> list[float]:
-    lab, addresses = Lab(rack, checks), ["203.0.113.7", "203.0.113.77"]
-    api, lab.routed = FailoverApi(rack, addresses), set(addresses)
+    lab = Lab(rack, checks)
+    addresses = ["203.0.113.7", "203.0.113.77"]
+    api = FailoverApi(rack, addresses)
+    lab.routed = set(addresses)
     for template, address in zip(CUSTOMERS, addresses):
         lab.first.palisade(f"network add {template.upper()} {address}/32 --routed --on-move {HOOK}")
         lab.create(template, template.upper())
     lab.open_offices()
     with checks.that("the hook succeeds for an address that is routed here already"):
         lab.first.run("env", "-i", f"PALISADE_ADDRESS={addresses[0]}", lab.first.engines / "hooks" / HOOK)
-    api.is_locked, system = True, lab.systems[0]
+    api.is_locked = True
+    system = lab.systems[0]
     rack.when_free(f"server move {system.name} --to h3")
     with checks.that("while the provider refuses, the hook is repeated, the server is not shown as reachable, and an alert opens"):
         def has_reported() -> bool:
@@ -351,7 +359,8 @@ def forwards_at_host(rack: Rack, checks: Checks) -> None:
 
 
 def forwards_that_move(rack: Rack, checks: Checks) -> list[float]:
-    lab, address = Lab(rack, checks), "203.0.113.7"
+    lab = Lab(rack, checks)
+    address = "203.0.113.7"
     FailoverApi(rack, [address])
     lab.first.palisade(f"network add PUB {address}/32 --routed --on-move {HOOK}")
     lab.create_behind(address)
@@ -379,7 +388,8 @@ def play(options: argparse.Namespace, checks: Checks) -> None:
     rings: dict[str, list[float]] = {}
     for name in options.labs or LABS:
         print(f"== {name}", flush=True)
-        failed_before, logs = len(checks.failed), options.dir / "test-networks" / name
+        failed_before = len(checks.failed)
+        logs = options.dir / "test-networks" / name
         with Rack(options.palisade, options.dir) as rack:
             with checks.that(f"the lab {name} runs to its end"):
                 if seconds := LABS[name](rack, checks):
@@ -399,7 +409,8 @@ def main() -> int:
     parser.add_argument("labs", nargs="*", metavar="LAB", help=f"{', '.join(LABS)} (default: all)")
     parser.add_argument("--palisade", type=Path, required=True)
     parser.add_argument("--dir", type=Path, default=Path("target"), help="the folder for the hosts, and for logs of failures")
-    options, checks = parser.parse_args(), Checks()
+    options = parser.parse_args()
+    checks = Checks()
     if unknown := set(options.labs) - LABS.keys():
         parser.error(f"there is no lab '{unknown.pop()}'; the labs are: {', '.join(LABS)}")
     exit_on_signals()

@@ -51,7 +51,9 @@ QUIET = 22
 # Seconds for which a former host is watched beside the new one before its fault ends.
 OVERLAP = 3
 # A copy that a fault is to hit has so many MiB, at a rate at which they take 13 s. The fault comes after the first two.
-BALLAST, SLOW_RATE, SENT_BYTES = 32, "20mbit", 2 << 20
+BALLAST = 32
+SLOW_RATE = "20mbit"
+SENT_BYTES = 2 << 20
 # How the servers' addresses begin on each kind of network.
 NETWORKS = {"switch": "10.77.0.", "routed": "203.0.113.", "spanning": "10.1.0."}
 # With --older, the racks take turns: only the source is upgraded, only the others are, or the source and one other.
@@ -64,7 +66,8 @@ def turn_on_forwarding(host: Host) -> None:
 
 
 def add_network(rack: Rack, network: str) -> None:
-    first, addresses = rack.hosts[0], f"{NETWORKS[network]}0/24"
+    first = rack.hosts[0]
+    addresses = f"{NETWORKS[network]}0/24"
     if network == "switch":
         first.palisade(ADD_NETWORK)
     elif network == "routed":
@@ -85,9 +88,14 @@ class Trial:
     """A rack whose servers run on h1, and the steps of which faults are made."""
 
     def __init__(self, rack: Rack, network: str, has_gateway_fence: bool = False) -> None:
-        self.rack, self.source, self.others = rack, rack.hosts[0], rack.hosts[1:]
-        self.leader, self.clock, self.note = self.source, 0, ""
-        self.network, self.has_gateway_fence = network, has_gateway_fence
+        self.rack = rack
+        self.source = rack.hosts[0]
+        self.others = rack.hosts[1:]
+        self.leader = self.source
+        self.clock = 0
+        self.note = ""
+        self.network = network
+        self.has_gateway_fence = has_gateway_fence
         add_network(rack, network)
         for name in SERVERS:
             rack.create(name, "--template registrar --memory 128M --grace 5", on=NETWORKS[network])
@@ -96,7 +104,8 @@ class Trial:
         self.unanswered = self.watcher.unanswered()
 
     def prepare(self, leader: int) -> None:
-        self.leader, self.note = self.rack.hosts[leader], ""
+        self.leader = self.rack.hosts[leader]
+        self.note = ""
         if self.network != "switch":
             # A host whose ARP is not answered would keep its servers' packets from the watcher.
             for address, mac in [(GATEWAY, GATEWAY_MAC), *((host.address, host.mac) for host in self.others)]:
@@ -155,7 +164,8 @@ class Trial:
 
     def enters_routine_copy(self) -> bool:
         self.source.inside(SERVERS[0], "dd", "if=/dev/urandom", "of=/ballast", "bs=1M", f"count={BALLAST}", "conv=fsync")
-        path, before = self.source.begin_round(), sent_by(self.source)
+        path = self.source.begin_round()
+        before = sent_by(self.source)
         wait("the copy is on its way", lambda: before + SENT_BYTES < sent_by(self.source) or self.source.read(path)["run"]["state"] != "running")
         seen = self.source.read(path)
         return seen["run"]["state"] == "running" and not seen["tasks"]
@@ -299,7 +309,8 @@ class Kind:
     leaders: tuple[int, ...] = (0, 1, 2)
 
 
-MANAGEMENT, HARMLESS = (FailoverOutcome.STAYS, FailoverOutcome.MOVES), (FailoverOutcome.STAYS, FailoverOutcome.STAYS)
+MANAGEMENT = (FailoverOutcome.STAYS, FailoverOutcome.MOVES)
+HARMLESS = (FailoverOutcome.STAYS, FailoverOutcome.STAYS)
 # A flush must neither unplug a server, nor plug one in whose lease has ended.
 FLUSHES = (Trial.flush, Trial.outlast_lease, Trial.flush)
 KINDS = {
@@ -359,11 +370,14 @@ class Fault:
 
 
 def play(trial: Trial, fault: Fault) -> None:
-    kind, watcher = KINDS[fault.kind], trial.watcher
+    kind = KINDS[fault.kind]
+    watcher = trial.watcher
     outcome = kind.outcomes[0 if trial.has_gateway_fence else 1]
     trial.prepare(fault.leader)
     time.sleep(fault.delay)
-    guests, frames, began = trial.source.processes("registrar"), watcher.frames, time.monotonic()
+    guests = trial.source.processes("registrar")
+    frames = watcher.frames
+    began = time.monotonic()
     trial.unanswered = watcher.unanswered()
     if len(guests) != len(SERVERS):
         raise SetupError(f"h1 has {len(guests)} registrars")
@@ -408,7 +422,8 @@ def play_and_report(trial: Trial, fault: Fault, logs: Path) -> None:
             # A server that is there twice also makes other checks fail, and is the better message.
             trial.watcher.judge()
     except Failure as failure:
-        fault.failure, fault.was_twice = str(failure), isinstance(failure, Twice)
+        fault.failure = str(failure)
+        fault.was_twice = isinstance(failure, Twice)
         trial.rack.keep_logs(logs / f"fault-{fault.number}")
     good = "stayed" if fault.back_after is None else f"answered elsewhere after {fault.back_after:.1f} s"
     versions = f", upgraded: {' and '.join(fault.upgraded)}" if fault.upgraded else ""
@@ -418,7 +433,8 @@ def play_and_report(trial: Trial, fault: Fault, logs: Path) -> None:
 
 def play_all(options: argparse.Namespace, faults: list[Fault]) -> list[Fault]:
     """Plays faults one after the other, in a new rack after each failure."""
-    waiting, network = list(faults), faults[0].network
+    waiting = list(faults)
+    network = faults[0].network
     while waiting:
         with Rack(options.older or options.palisade, options.dir) as rack:
             rack.start(fakes_clocks=any(map(Fault.needs_clocks, waiting)), has_network=False)
@@ -460,7 +476,9 @@ def control(options: argparse.Namespace, network: str) -> None:
 
 def draw(options: argparse.Namespace) -> list[list[Fault]]:
     """The faults of each rack. Neighbours in `KINDS` are alike, and go to different networks; the next seed or round shifts them."""
-    chance, networks, racks = random.Random(options.seed), list(NETWORKS), []
+    chance = random.Random(options.seed)
+    networks = list(NETWORKS)
+    racks = []
     dealt = [(kind, networks[(index + options.seed + round_number) % len(networks)]) for round_number in range(options.rounds) for index, kind in enumerate(KINDS)]
     chance.shuffle(dealt)
     faults = [Fault(number, kind, network, chance.choice(KINDS[kind].leaders), chance.uniform(0, 2))
@@ -484,7 +502,8 @@ def summarize(faults: list[Fault]) -> None:
             times = [fault.back_after for fault in of_kind if fault.back_after is not None]
             silences = [silence for fault in of_kind for silence in fault.silences]
             figures = f"{median(times):12.1f} s{max(times):7.1f} s{min(silences):16.1f} s" if times and silences else ""
-            failed, twice = sum(bool(fault.failure) for fault in of_kind), sum(fault.was_twice for fault in of_kind)
+            failed = sum(bool(fault.failure) for fault in of_kind)
+            twice = sum(fault.was_twice for fault in of_kind)
             print(f"{kind:48}{len(of_kind):6}{failed:7}{twice:6}{figures}")
     print(f"{len(faults)} faults, {sum(bool(fault.failure) for fault in faults)} failed, "
           f"{sum(fault.was_twice for fault in faults)} with a server on the network twice, "

@@ -55,7 +55,8 @@ NO_ALARM = re.compile("Resolved|Servers Back After Takeover|Backups Lacking")
 
 class Trial:
     def __init__(self, rack: Rack, customers: int) -> None:
-        self.rack, self.mailbox = rack, rack.folder / "mail"
+        self.rack = rack
+        self.mailbox = rack.folder / "mail"
         rack.start(f'[outside]\nallow = ["{GATEWAY}/32"]  # The mail server has a private address.', pool="8G")
         self.receive_mail()
         first = rack.hosts[0]
@@ -71,7 +72,8 @@ class Trial:
 
     def await_round(self) -> None:
         """The accounts and the registrations must reach the other hosts within one cycle, without a command."""
-        first, since = self.rack.hosts[0], datetime.now(UTC)
+        first = self.rack.hosts[0]
+        since = datetime.now(UTC)
 
         def is_copied(name: str) -> bool:
             points = first.read(f"/vps/{name}/points")["items"]
@@ -88,7 +90,9 @@ class Trial:
         wait("the mail server runs", self.mailbox.exists)
 
     def add_customer(self, number: int) -> Line:
-        first, name, began = self.rack.hosts[0], f"customer{number}-pbx", time.monotonic()
+        first = self.rack.hosts[0]
+        name = f"customer{number}-pbx"
+        began = time.monotonic()
         first.palisade(f"customer add customer{number} --template {TEMPLATE}")
         wait(f"{name} would fail over", lambda: any(name in host["fail_over"] for host in first.read("/readiness")["hosts"]))
         server = first.read(f"/vps/{name}?usage=false")
@@ -131,7 +135,8 @@ class Trial:
             (server["name"], server["host"]["name"]) for server in other.servers() if server["state"] == "running"}, pause=1)
 
     def pull_plug(self, dead: Host, other: Host) -> None:
-        readiness, before = self.await_readiness(other)[dead.name], self.new_mails()
+        readiness = self.await_readiness(other)[dead.name]
+        before = self.new_mails()
         died = time.monotonic()
         dead.power_off()
         seconds = self.ring(died + 1) + 1

@@ -31,7 +31,8 @@ BOOT = 300
 MODULES = ("virtio_ring", "virtio", "virtio_pci_legacy_dev", "virtio_pci_modern_dev", "virtio_pci", "virtio_blk")
 DISK_BYTES = 640 << 20
 # The power is cut after a random number of acknowledged writes between these.
-LEAST, MOST = 3, 60
+LEAST = 3
+MOST = 60
 
 INIT = r"""#!/bin/busybox sh
 /bin/busybox --install -s /bin
@@ -177,7 +178,8 @@ def main():
 
 
 def cut_and_check(cuts, boot):
-    promised, lost = set(), set()
+    promised = set()
+    lost = set()
     for cut in range(cuts + 1):
         machine = boot()
         machine.until("accept writes", lambda machine=machine: machine.kept() is not None)

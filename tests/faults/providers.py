@@ -25,11 +25,19 @@ from rack import GATEWAY, TESTS, Host, Rack, Row, SetupError, inside, run, wait
 
 EXAMPLES = TESTS.parent / "packaging/examples"
 HOOK = "hetzner-failover"
-OUTSIDE, ROUTER, ROUTER6 = "198.51.100.", "198.51.100.254", "2001:db8:ffff::1"
-TABLE, TUNNEL_PORT = 7100, 4789
+OUTSIDE = "198.51.100."
+ROUTER = "198.51.100.254"
+ROUTER6 = "2001:db8:ffff::1"
+TABLE = 7100
+TUNNEL_PORT = 4789
 # With the characters that sh and curl must quote.
-USER, PASSWORD = "#ws+lab", "a \"b\" \\n $c 'd'"
-RTM_NEWROUTE, RTM_GETROUTE, DUMP_REQUEST, RTA_DST, RTA_TABLE = 24, 26, 0x301, 1, 15
+USER = "#ws+lab"
+PASSWORD = "a \"b\" \\n $c 'd'"
+RTM_NEWROUTE = 24
+RTM_GETROUTE = 26
+DUMP_REQUEST = 0x301
+RTA_DST = 1
+RTA_TABLE = 15
 ROUTER_BIRD = f"""router id {GATEWAY};
 protocol device {{ }}
 protocol bfd {{ interface "*" {{ interval 500 ms; multiplier 6; }}; }}
@@ -46,7 +54,8 @@ class RentedHost(Host):
 
     def __init__(self, program: Path, folder: Path, number: int) -> None:
         super().__init__(program, folder, number)
-        self.gateway, self.address = f"192.0.2.{16 * number + 1}", f"192.0.2.{16 * number + 2}"
+        self.gateway = f"192.0.2.{16 * number + 1}"
+        self.address = f"192.0.2.{16 * number + 2}"
         # The spare port keeps the link up, so the router does not see a host lose its power.
         run("ip", "-batch", "-", stdin=f"""link add subnet{number} address 02:77:00:00:01:0{number} up type bridge
             link add spare{number} up master subnet{number} type veth peer name idle{number}
@@ -141,7 +150,8 @@ class FailoverApi(http.server.HTTPServer):
         super().__init__((ROUTER, 0), FailoverRequest)
         self.hosts = {host.address for host in rack.hosts}
         self.routes = dict.fromkeys(addresses, "")
-        self.is_locked, self.refusals = False, 0
+        self.is_locked = False
+        self.refusals = 0
         # The address from which this side reaches the routed ones, if not its usual one.
         self.source = ""
         threading.Thread(target=self.serve_forever).start()

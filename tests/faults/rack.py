@@ -104,7 +104,8 @@ def add_address(address: str) -> None:
 
 def answering(addresses: Iterable[str], seconds: float = 0.2) -> set[str]:
     """The addresses that answer an OPTIONS request in time."""
-    silent, end = set(addresses), time.monotonic() + seconds
+    silent = set(addresses)
+    end = time.monotonic() + seconds
     asked = set(silent)
     with socket.socket(type=socket.SOCK_DGRAM) as phone, contextlib.suppress(TimeoutError):
         phone.bind((GATEWAY, 0))
@@ -125,14 +126,18 @@ class Host:
     device = "br0"
 
     def __init__(self, program: Path, folder: Path, number: int) -> None:
-        self.program, self.number = program, number
-        self.name, self.address = f"h{number}", f"10.77.0.{number}"
+        self.program = program
+        self.number = number
+        self.name = f"h{number}"
+        self.address = f"10.77.0.{number}"
         self.folder = folder / self.name
-        self.configuration, self.engines = self.folder / "palisade.toml", self.folder / "data-engines"
+        self.configuration = self.folder / "palisade.toml"
+        self.engines = self.folder / "data-engines"
         self.machine: subprocess.Popen[bytes] | None = None
         self.init = 0
         self.environment: list[str] = []
-        self.gateway, self.mac = GATEWAY, f"02:77:00:00:00:0{number}"
+        self.gateway = GATEWAY
+        self.mac = f"02:77:00:00:00:0{number}"
         # What the machine starts before Palisade.
         self.at_boot: list[Callable[[Host], None]] = []
 
@@ -352,13 +357,15 @@ class SplitHost(Host):
 
     def __init__(self, program: Path, folder: Path, number: int) -> None:
         super().__init__(program, folder, number)
-        self.address, self.port = f"10.76.0.{number}", f"{self.name}-cluster"
+        self.address = f"10.76.0.{number}"
+        self.port = f"{self.name}-cluster"
 
     def boot(self) -> None:
         super().boot()
         run(*f"ip link add {self.port} up master cluster type veth peer name eth1 address 02:76:00:00:00:0{self.number} netns {self.init}".split())
         self.run("ip", "-batch", "-", stdin=f"link set eth1 up\naddress add {self.address}/24 dev eth1")
-        disk, data = self.folder / "disk", super().data()
+        disk = self.folder / "disk"
+        data = super().data()
         if is_new := not disk.exists():
             run("mkfs.ext4", "-q", disk, "4G")
         data.mkdir(exist_ok=True)

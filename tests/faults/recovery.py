@@ -50,11 +50,13 @@ class Company:
         self.rack = rack
         rack.start(pool="6G")
         self.h1, self.h2, self.h3 = rack.hosts
-        self.site, self.exchange = rack.add_host(pool="4G"), Exchange(rack)
+        self.site = rack.add_host(pool="4G")
+        self.exchange = Exchange(rack)
         self.exchange.customers += [Customer(rack, name, self.h1, guest) for name in ("acme", "bolt")]
         self.acme, self.bolt = self.exchange.customers
         self.ring()
-        self.repository, self.kept_keys = rack.folder / "repository", rack.folder / "keys"
+        self.repository = rack.folder / "repository"
+        self.kept_keys = rack.folder / "keys"
         self.repository.mkdir(mode=0o700)
         self.h1.palisade(f"backup dataset add cloud --restic {self.repository} --host h3 --with-state --password-stdin", PASSWORD)
         self.h1.palisade("site add offsite", self.site.palisade("site invite main"))
@@ -208,7 +210,8 @@ class Company:
 
         new = self.rack.add_host(pool="4G", has_network=False)
         restic = ["restic", "dump", "--no-lock", "--no-cache", "--tag", "palisade-state", "latest", "state"]
-        state, keys = self.rack.folder / "state", {"RESTIC_REPOSITORY": str(self.repository), "RESTIC_PASSWORD": PASSWORD}
+        state = self.rack.folder / "state"
+        keys = {"RESTIC_REPOSITORY": str(self.repository), "RESTIC_PASSWORD": PASSWORD}
         state.touch(mode=0o600)
         state.write_bytes(subprocess.run(restic, env=os.environ | keys, capture_output=True, check=True).stdout)
         new.signal("serve", signal.SIGTERM)
@@ -251,7 +254,8 @@ def two_hosts(rack: Rack, guest: Path) -> Iterator[str]:
     """Only the first host votes. The one that dies runs the server."""
     rack.add_switch()
     first = rack.add_host(pool="6G")
-    second, exchange = rack.join_host(first, pool="6G"), Exchange(rack)
+    second = rack.join_host(first, pool="6G")
+    exchange = Exchange(rack)
     exchange.customers.append(acme := Customer(rack, "acme", first, guest))
     exchange.ring(acme)
     watcher = rack.enter_context(Watcher(rack.hosts, first.servers()))

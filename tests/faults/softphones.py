@@ -22,9 +22,12 @@ import sip
 
 PORTS = {"udp": 5060, "tcp": 5060, "tls": 5061}
 # Samples a second, samples a packet, and the pitch in hertz of what a phone says to the echo.
-RATE, PACKET, PITCH = 8000, 160, 700
+RATE = 8000
+PACKET = 160
+PITCH = 700
 # The packets with that pitch that must come back, and the seconds for that.
-ECHOES, ECHO_WITHIN = 100, 15
+ECHOES = 100
+ECHO_WITHIN = 15
 # As root, Linphone would give its audio real-time scheduling.
 WITHOUT_PRIVILEGES = ("prlimit", "--rtprio=0", "setpriv", "--bounding-set=-all", "--inh-caps=-all")
 
@@ -39,9 +42,15 @@ class Softphone:
         if not shutil.which(self.program):
             raise SetupError(f"{self.program} is missing: run scripts/setup.sh test")
         self.office, self.address = (site, PHONES) if isinstance(site, Office) else (None, site)
-        self.folder, self.system, self.index, self.transport = folder, system, index, transport
-        self.account, self.port, self.registers_for = str(100 + index), 5060 + 2 * index, registers_for
-        self.kind, self.log = f"{type(self).__name__.lower()}-{transport}", folder / "phone.log"
+        self.folder = folder
+        self.system = system
+        self.index = index
+        self.transport = transport
+        self.account = str(100 + index)
+        self.port = 5060 + 2 * index
+        self.registers_for = registers_for
+        self.kind = f"{type(self).__name__.lower()}-{transport}"
+        self.log = folder / "phone.log"
         folder.mkdir()
         self.switch_on()
 
@@ -86,7 +95,8 @@ class Baresip(Softphone):
             f"ctrl_tcp_listen {control[0]}:{control[1]}\nmodule_path /usr/lib/baresip/modules\n{modules}{self.settings}")
         self.launch("-4", *self.flags, "-f", self.folder)
         with inside(self.office.room) if self.office else contextlib.nullcontext():
-            self.events, self.received = socket.socket(), ""
+            self.events = socket.socket()
+            self.received = ""
         wait("the phone starts", lambda: self.events.connect_ex(control) == 0)
         self.events.setblocking(False)
 

@@ -94,7 +94,10 @@ def reach(source: Endpoint, target: Endpoint) -> None:
 
 def entered(hosts: list[Host], source: Endpoint, targets: list[str]) -> set[str]:
     """Sends a frame for each tunnel to these addresses, whole and in fragments. Returns the devices out of which one comes."""
-    mark, found, taps, numbers = MARKED_FRAME + os.urandom(8), set(), {}, set()
+    mark = MARKED_FRAME + os.urandom(8)
+    found = set()
+    taps = {}
+    numbers = set()
     with contextlib.ExitStack() as undo:
         for host in hosts:
             for device, number in tunnels(host).items():
@@ -117,7 +120,8 @@ def check_entrances(rack: Rack, checks: Checks, endpoints: dict[str, Endpoint]) 
     with checks.that("control: a host can send into each tunnel"):
         wanted = {f"{device} of h2" for device in tunnels(second)}
         expect("entered", entered([second], Endpoint(first.init, first.address), [second.address]), wanted or "a tunnel")
-    hosts, hosts6 = [host.address for host in rack.hosts], [f"2001:db8:{host.number}::2" for host in rack.hosts]
+    hosts = [host.address for host in rack.hosts]
+    hosts6 = [f"2001:db8:{host.number}::2" for host in rack.hosts]
     near = [*hosts, "10.1.0.1", "10.2.0.1", "169.254.1.1"]
     for name, targets in {"inside1": near, "other": near, "public1": near, "six1": hosts6, "outside": hosts, "outside6": hosts6}.items():
         with checks.that(f"{name} cannot send into a tunnel"):

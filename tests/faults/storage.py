@@ -51,7 +51,8 @@ class Ceph:
     def __init__(self, rack: Rack, store: str = "memstore") -> None:
         self.host = Host(rack.program, rack.folder, NUMBER)
         self.host.mac = f"02:77:00:00:00:{NUMBER:x}"
-        self.configuration, self.keyring = self.host.folder / "ceph.conf", self.host.folder / "palisade.keyring"
+        self.configuration = self.host.folder / "ceph.conf"
+        self.keyring = self.host.folder / "palisade.keyring"
         rack.callback(self.host.power_off)
         self.host.boot()
         self.host.run(TESTS / "ceph/start.sh", self.host.folder, self.host.address, store)

@@ -109,7 +109,8 @@ class Carrier:
 
     def __init__(self) -> None:
         add_address(CARRIER[0])
-        self.wire, self.media = socket.socket(type=socket.SOCK_DGRAM), socket.socket(type=socket.SOCK_DGRAM)
+        self.wire = socket.socket(type=socket.SOCK_DGRAM)
+        self.media = socket.socket(type=socket.SOCK_DGRAM)
         self.wire.bind(CARRIER)
         self.wire.settimeout(0.2)
         self.media.bind((CARRIER[0], 0))
@@ -117,7 +118,8 @@ class Carrier:
         # Every address that has ever registered each number.
         self.registrants: dict[str, set[str]] = {}
         self.messages: queue.Queue[sip.Received] = queue.Queue(maxsize=1000)
-        self.is_over, self.thread = False, threading.Thread(target=self.serve)
+        self.is_over = False
+        self.thread = threading.Thread(target=self.serve)
 
     def __enter__(self) -> Self:
         self.thread.start()
@@ -160,7 +162,9 @@ class Carrier:
         invite.headers["Content-Type"] = "application/sdp"
         invite.body = self.session()
         self.wire.sendto(bytes(invite), system)
-        began, port, is_heard = time.monotonic(), 0, False
+        began = time.monotonic()
+        port = 0
+        is_heard = False
         for sent in itertools.count():
             if began + (GIVES_UP if is_heard else 2) < time.monotonic():
                 return False
@@ -193,7 +197,9 @@ class Customer:
 
     def __init__(self, rack: Rack, name: str, host: Host, guest: Path, transports: tuple[str, ...] = ("udp",)) -> None:
         index = len(rack.addresses)
-        self.name, self.server, self.number = name, f"{name}-pbx", f"555010{index}"
+        self.name = name
+        self.server = f"{name}-pbx"
+        self.number = f"555010{index}"
         self.address = rack.addresses[self.server] = f"10.77.0.{20 + index}"
         # The callers whose voicemails the system has acknowledged.
         self.voicemails: set[str] = set()

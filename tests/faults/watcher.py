@@ -27,11 +27,18 @@ from rack import GATEWAY, Failure, Host, Row, SetupError, run, wait
 INTERVAL = 0.02
 OWN_MAC = bytes.fromhex("0277000000fd")
 PING = bytes.fromhex("0800f7ff00000000")
-ALL, IPV4, ARP = 0x0003, 0x0800, 0x0806
-SO_ATTACH_FILTER, SO_RCVBUFFORCE, SO_TIMESTAMPNS = 26, 33, 35
-SOL_PACKET, PACKET_STATISTICS, PACKET_IGNORE_OUTGOING = 263, 6, 23
+ALL = 0x0003
+IPV4 = 0x0800
+ARP = 0x0806
+SO_ATTACH_FILTER = 26
+SO_RCVBUFFORCE = 33
+SO_TIMESTAMPNS = 35
+SOL_PACKET = 263
+PACKET_STATISTICS = 6
+PACKET_IGNORE_OUTGOING = 23
 # What is read of a frame, and what a tunnel puts before one.
-HEAD_BYTES, TUNNEL_BYTES = 128, 50
+HEAD_BYTES = 128
+TUNNEL_BYTES = 50
 # Classic BPF that keeps the hosts' own packets, such as copies of servers, out of the queue. Those of tunnels pass.
 NOT_FROM_HOSTS = (
     (0x28, 0, 0, 12), (0x15, 0, 6, IPV4),
@@ -109,8 +116,10 @@ class Watcher:
         self.spans: dict[str, list[Span]] = {server["name"]: [] for server in servers}
         self.frames = 0
         # How often each server was asked on the switch, and has answered.
-        self.rounds, self.answers = 0, Counter[str]()
-        self.lock, self.is_over = threading.Lock(), threading.Event()
+        self.rounds = 0
+        self.answers = Counter[str]()
+        self.lock = threading.Lock()
+        self.is_over = threading.Event()
         self.thread = threading.Thread(target=self.watch)
         # One socket for all links, so that their frames are in one queue.
         self.wire = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(ALL))
@@ -185,7 +194,8 @@ class Watcher:
         if lost or not self.thread.is_alive():
             raise SetupError(f"the watcher has ended, or has lost frames: {lost}")
         with self.lock:
-            seen, self.spans = self.spans, {name: spans[-1:] for name, spans in self.spans.items()}
+            seen = self.spans
+            self.spans = {name: spans[-1:] for name, spans in self.spans.items()}
             seen |= {f"the route to {address}": spans for address, spans in self.routes.items()}
             self.routes = {address: spans[-1:] for address, spans in self.routes.items()}
         findings = []

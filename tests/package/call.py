@@ -16,11 +16,15 @@ import threading
 from collections.abc import Callable
 from contextlib import suppress
 
-ACCOUNT, PASSWORD = "104", "Kx7-104-vQ"
-FRAME_SECONDS, SAMPLES, RTP_HEADER_BYTES = 0.02, 160, 12
+ACCOUNT = "104"
+PASSWORD = "Kx7-104-vQ"
+FRAME_SECONDS = 0.02
+SAMPLES = 160
+RTP_HEADER_BYTES = 12
 # So many packets make an echo.
 AUDIBLE = 15
-TIMEOUT_SECONDS, REPEATS = 60, 60
+TIMEOUT_SECONDS = 60
+REPEATS = 60
 
 
 def md5(text: str) -> str:
@@ -32,7 +36,10 @@ class Dialog:
         self.link = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         self.link.connect((server, 5060))
         self.link.settimeout(1)
-        self.server, self.uri, self.id, self.sequence = server, f"sip:600@{server}", secrets.token_hex(8), 0
+        self.server = server
+        self.uri = f"sip:600@{server}"
+        self.id = secrets.token_hex(8)
+        self.sequence = 0
         self.to = f"<{self.uri}>"
 
     def send(self, method: str, branch: str, headers: tuple[str, ...] = (), body: str = "") -> None:
@@ -94,7 +101,9 @@ def until_refused(work: Callable[[], None]) -> None:
 
 class Sound:
     def __init__(self, media: socket.socket) -> None:
-        self.media, self.received, self.changed = media, set[int](), threading.Condition()
+        self.media = media
+        self.received = set[int]()
+        self.changed = threading.Condition()
         for work in (self.speak, self.listen):
             threading.Thread(target=until_refused, args=[work], daemon=True).start()
 
@@ -122,7 +131,8 @@ class Sound:
 
 
 def main() -> None:
-    dialog, media = Dialog(sys.argv[1]), socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+    dialog = Dialog(sys.argv[1])
+    media = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
     media.bind(("0.0.0.0", 0))
     media.connect((dialog.server, dialog.set_up(media.getsockname()[1])))
     sound = Sound(media)

@@ -81,11 +81,17 @@ def own_cgroups_v1() -> list[Path]:
 
 class Machine:
     def __init__(self, name, address, base, folder, switch):
-        self.name, self.address, self.root = name, address, folder / name
-        self.network, self.process, self.init = switch.plug(address), None, None
+        self.name = name
+        self.address = address
+        self.root = folder / name
+        self.network = switch.plug(address)
+        self.process = None
+        self.init = None
         self.loops: dict[str, str] = {}
         self.cgroup = own_cgroup() / f"palisade-test-{os.getpid()}-{name}"
-        self.cgroups, self.cleanup, self.devices = [self.cgroup], switch.cleanup, folder / f"{name}.dev"
+        self.cgroups = [self.cgroup]
+        self.cleanup = switch.cleanup
+        self.devices = folder / f"{name}.dev"
         run(["cp", "--archive", "--reflink=auto", base, self.root])
         (self.root / "etc/hostname").write_text(f"{name}\n")
         switch.cleanup.callback(self.pull_the_plug)
@@ -156,7 +162,8 @@ class Machine:
         if self.process:
             self.process.kill()
             self.process.wait()
-        self.process, self.init = None, None
+        self.process = None
+        self.init = None
         if self.cgroup.exists():
             wait(f"{self.name} has no process", lambda: "populated 0" in (self.cgroup / "cgroup.events").read_text())
         for cgroup in self.cgroups:

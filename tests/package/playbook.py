@@ -65,7 +65,8 @@ def change_nothing(world: "World") -> None:
         look = "find /etc -type f -printf '%p %T@\\n'; systemctl show -p InvocationID palisade palisade-engines; wipefs /dev/sdb"
         return [host.sh(look) for host in world.hosts]
 
-    before, output = states(), world.desk.sh(PLAY)
+    before = states()
+    output = world.desk.sh(PLAY)
     assert changes(output) == {"proc1": 0, "proc2": 0, "proc3": 0}, output
     assert states() == before
 

@@ -20,8 +20,10 @@ NAME = "apt.example.com"
 
 class Repository:
     def __init__(self, switch: Switch, packages: Iterable[Path], address: str = "10.0.0.250") -> None:
-        self.address, self.folder = address, Path(switch.cleanup.enter_context(tempfile.TemporaryDirectory(prefix="apt-")))
-        self.served, self.keyring = self.folder / "apt", self.folder / "keyring"
+        self.address = address
+        self.folder = Path(switch.cleanup.enter_context(tempfile.TemporaryDirectory(prefix="apt-")))
+        self.served = self.folder / "apt"
+        self.keyring = self.folder / "keyring"
         self.keyring.mkdir(mode=0o700)
         switch.cleanup.callback(run, ["gpgconf", "--homedir", self.keyring, "--kill", "all"])
         for key in ("maintainer", "stranger"):

@@ -37,7 +37,9 @@ class World:
         folder = WORK / f"machines-{os.getpid()}"
         folder.mkdir()
         cleanup.callback(shutil.rmtree, folder)
-        self.cleanup, self.dist, self.switch = cleanup, dist, Switch(cleanup)
+        self.cleanup = cleanup
+        self.dist = dist
+        self.switch = Switch(cleanup)
         self.hosts = [Machine(f"proc{n}", f"10.0.0.{n}", base, folder, self.switch) for n in range(1, count + 1)]
         self.attacker = self.switch.plug(ATTACKER)
         self.repository = Repository(self.switch, dist.glob("*.deb"))
@@ -139,7 +141,8 @@ def install(world):
         has(host.sh(manual("install.md", "Install the packages", 1)), "palisade setup")
         has(host.sh(manual("install.md", "Check the machine")), "(commit ")
         assert host.says("systemctl is-active palisade") == "inactive\n"
-    setup, start = manual("install.md", "Set up the host"), manual("install.md", "Start the service")
+    setup = manual("install.md", "Set up the host")
+    start = manual("install.md", "Start the service")
     output = one.sh(setup, "\n\n10.0.0.2\n\neth9\n\n192.0.2.0/24\n")
     has(output, "'10.0.0.2' is not an address of this machine", "'eth9' is not a device", "watches eth0")
     password = max(one.sh(start).splitlines()[-1].split(), key=len)
@@ -306,7 +309,8 @@ def play(story, base, dist):
 
 def root_of(suite, work=WORK):
     """A minimal system, made again when its recipe changes; None if the mirror lacks Debian 13."""
-    base, script = work / suite, HERE / "root.sh"
+    base = work / suite
+    script = HERE / "root.sh"
     recipe = script.read_text() + re.findall("^Depends:.*", (SOURCE / "packaging/debian/palisade-host.control").read_text(), re.MULTILINE)[0]
     made = work / f"{suite}.recipe"
     work.mkdir(parents=True, exist_ok=True)
@@ -334,7 +338,8 @@ def main():
         parser.error("it needs root, for namespaces and control groups")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     WORK.mkdir(parents=True, exist_ok=True)
-    stories, passed = options.story or list(STORIES), 0
+    stories = options.story or list(STORIES)
+    passed = 0
     for suite in options.suite or ["bookworm", "trixie"]:
         if base := root_of(suite):
             passed += sum(play(story, base, options.dist) for story in stories)

@@ -31,7 +31,8 @@ from pages import SOURCE, has, manual
 from repository import Repository
 from run import WORK, root_of
 
-PBX, SECOND_ADDRESS = "10.77.0.20", "10.78.0.2"
+PBX = "10.77.0.20"
+SECOND_ADDRESS = "10.78.0.2"
 # The jobs that copy the reference guest every minute, and their commands.
 JOBS = {"offsite": "replication", "geo": "replication", "minutely": "backup job", "to-restic": "backup job"}
 OUTSIDE_JOBS = ("geo", "to-restic")
@@ -72,12 +73,16 @@ class Cluster:
         folder = options.work / f"machines-{os.getpid()}"
         folder.mkdir()
         cleanup.callback(shutil.rmtree, folder)
-        self.options, switch, lan, other = options, Switch(cleanup), Switch(cleanup), Switch(cleanup)
+        self.options = options
+        switch = Switch(cleanup)
+        lan = Switch(cleanup)
+        other = Switch(cleanup)
         self.hosts = [Machine(f"proc{n}", f"10.0.0.{n}", base, folder, switch) for n in (1, 2, 3)]
         self.site = Machine("far1", "10.0.0.9", base, folder, switch)
         self.machines = [*self.hosts, self.site]
         repository = Repository(switch, [options.older, *options.dist.glob("*.deb")])
-        self.phone, self.other_phone = lan.plug("10.77.0.200"), other.plug("10.78.0.200")
+        self.phone = lan.plug("10.77.0.200")
+        self.other_phone = other.plug("10.78.0.200")
         self.records = options.work / f"{options.defaults or options.suite}.records"
         shutil.rmtree(self.records, ignore_errors=True)
         self.records.mkdir()
@@ -86,7 +91,8 @@ class Cluster:
         self.judged: set[str] = set()
         # The run goes on after these, and fails at its end.
         self.faults: list[str] = []
-        self.guest, self.lost = "", 0
+        self.guest = ""
+        self.lost = 0
         self.jobs = {job: kind for job, kind in JOBS.items() if not options.defaults or job in OUTSIDE_JOBS}
         self.cleanup = cleanup
         for host in self.machines:
@@ -197,7 +203,8 @@ class Cluster:
             return {host.name: wait(f"{host.name} lists while no copy is at work", lambda host=host: lists_of(host)) for host in self.hosts}
 
     def compare_lists(self, what: str, before: dict[str, Row]) -> None:
-        after, comparison = self.read_lists(), Comparison()
+        after = self.read_lists()
+        comparison = Comparison()
         (self.records / f"{what}.json").write_text(json.dumps({"before": before, "after": after}, indent=1))
         for host, lists in before.items():
             for words, listed in lists.items():
@@ -233,7 +240,8 @@ def lists_of(host: Machine) -> Row | None:
 
 
 def install_older(cluster: Cluster) -> None:
-    one, site = cluster.hosts[0], cluster.site
+    one = cluster.hosts[0]
+    site = cluster.site
     first = cluster.options.began_with or cluster.options.older
     for host in cluster.machines:
         host.put(first)
@@ -287,7 +295,8 @@ def pair_the_site(cluster: Cluster) -> None:
 
 def add_a_restic_repository(cluster: Cluster) -> None:
     """Over SFTP, on the machine of the site."""
-    one, site = cluster.hosts[0], cluster.site
+    one = cluster.hosts[0]
+    site = cluster.site
     site.sh("apt-get install -y openssh-server; ssh-keygen -q -t ed25519 -N '' -f key; install -D -m 600 key.pub .ssh/authorized_keys")
     keys = site.sh("echo SFTP_PRIVATE_KEY=$(base64 -w0 key); echo SFTP_HOST_KEY=$(cut -d' ' -f1,2 /etc/ssh/ssh_host_ed25519_key.pub)")
     one.sh("umask 077; cat >keys.env", keys)
@@ -352,7 +361,8 @@ def make_a_history(cluster: Cluster) -> None:
 
 def install_during_a_copy(host: Machine, source: Machine, target: Machine, keeps_engines: bool) -> None:
     """The package restarts the services while one of them sends or receives a copy of about 16 s."""
-    name, asked = f"slow-{host.name}", target if host is source else source
+    name = f"slow-{host.name}"
+    asked = target if host is source else source
     # A new server on a new network, so that no row of a list changes.
     asked.sh(f"palisade network add {name} 10.80.{host.name[-1]}.0/24; palisade server add {name} --network {name} --memory 64M --host {source.name}")
     asked.sh(f"palisade replication add {name} --to {target.name} --every 24h --servers {name} --limit-mbps 1 --no-measure; palisade replication pause {name}")
@@ -411,7 +421,8 @@ def upgrade_the_source(cluster: Cluster) -> None:
 
 def upgrade_the_site(cluster: Cluster) -> None:
     """So far it took copies from a newer host. Now it also takes them from an older one."""
-    site, three = cluster.site, cluster.hosts[2]
+    site = cluster.site
+    three = cluster.hosts[2]
     before = {point["id"] for point in rows(site, "site points")}
     has(site.sh(manual("upgrade.md", "Upgrade from your own repository") + manual("upgrade.md", "Upgrade from your own repository", 1)), "Unpacking palisade", "\nactive\n")
     assert runs_installed_program(site, "palisade") and runs_installed_program(site, "palisade-engines")
@@ -443,7 +454,8 @@ def first_process(host: Machine, name: str) -> int:
 
 
 def restart_the_engines(cluster: Cluster) -> None:
-    three, name = cluster.hosts[2], "proc2-proc3"
+    three = cluster.hosts[2]
+    name = "proc2-proc3"
     before = first_process(three, name)
     three.sh(RESTART)
     wait("the limit is accepted", lambda: three.says(f"palisade server set {name} --cpus 1.5") == f"changed {name}\n")

@@ -13,7 +13,8 @@ if TYPE_CHECKING:
 
 
 def refuse_wrong_arguments(world: "World") -> None:
-    repository, package = world.repository, next(world.dist.glob("palisade-host_*.deb"))
+    repository = world.repository
+    package = next(world.dist.glob("palisade-host_*.deb"))
     before = (repository.served / "dists/stable/InRelease").read_text()
     right = {"key": "maintainer", "url": "https://apt.example.com", "folder": repository.served, "package": package}
     for name, wrong, advice in (
@@ -31,7 +32,8 @@ def refuse_wrong_arguments(world: "World") -> None:
 
 
 def refuse_changes(world: "World") -> None:
-    (host,), served = world.hosts, world.repository.served
+    (host,) = world.hosts
+    served = world.repository.served
     host.sh(manual("install.md", "Install from your own repository").splitlines()[0])
     with changed(served / "dists/stable/InRelease", b"Label: Palisade", b"Label: Stockade"):
         expect_refusal(host, "is not signed")
@@ -44,7 +46,8 @@ def refuse_changes(world: "World") -> None:
 
 def refuse_a_foreign_key(world: "World") -> None:
     """Even one that the machine trusts for other repositories."""
-    (host,), repository = world.hosts, world.repository
+    (host,) = world.hosts
+    repository = world.repository
     run(["gpg", "--homedir", repository.keyring, "--output", host.root / "etc/apt/trusted.gpg.d/stranger.gpg", "--export", "stranger"])
     repository.publish(world.dist.glob("*.deb"), key="stranger")
     expect_refusal(host, "is not signed")

@@ -26,7 +26,8 @@ def registrar(link):
 
 def register(link, call, sequence, *more):
     """The answer; empty if none came."""
-    local, server = "{}:{}".format(*link.getsockname()), link.getpeername()[0]
+    local = "{}:{}".format(*link.getsockname())
+    server = link.getpeername()[0]
     lines = [
         f"REGISTER sip:{server} SIP/2.0",
         f"Via: SIP/2.0/UDP {local};branch=z9hG4bK{secrets.token_hex(8)}",
@@ -54,7 +55,8 @@ def is_registered(link: socket.socket) -> bool:
     def md5(text: str) -> str:
         return hashlib.md5(text.encode()).hexdigest()
 
-    call, uri = secrets.token_hex(8), f"sip:{link.getpeername()[0]}"
+    call = secrets.token_hex(8)
+    uri = f"sip:{link.getpeername()[0]}"
     challenge = dict(re.findall(r'(realm|nonce|opaque)="([^"]*)"', register(link, call, 1)))
     if "nonce" not in challenge:
         return False

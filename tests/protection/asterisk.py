@@ -73,7 +73,8 @@ class Asterisk(Server):
     name = "asterisk"
 
     def __init__(self, lab, accounts, partners=(), modules=()):
-        self.folder, self.tree = lab.folder / "asterisk", unpacked()
+        self.folder = lab.folder / "asterisk"
+        self.tree = unpacked()
         super().__init__(lab, accounts, self.folder / "security")
         self.systems = {"own": SYSTEM}
         self.etc = self.folder / "etc"

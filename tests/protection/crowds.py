@@ -14,9 +14,12 @@ from lab import SYSTEM, within
 from manual import TIMEOUT, Trial
 from wire import Line
 
-PROXY, GATEWAY, OFFICE = "10.5.0.7", "10.6.0.7", "10.7.0.7"
+PROXY = "10.5.0.7"
+GATEWAY = "10.6.0.7"
+OFFICE = "10.7.0.7"
 IMITATOR = "10.8.0.7"
-KNOWN_SOURCE_BUDGET, DEAD_LINES = 50, 20
+KNOWN_SOURCE_BUDGET = 50
+DEAD_LINES = 20
 
 
 async def rows(trial, *words):

@@ -13,7 +13,8 @@ from wire import PORTS, Line
 EARLY = 8
 # A gateway's port has room for the answers to all its accounts. Kamailio refuses a registration
 # with 400 if it is still repeated 20 s after its success.
-SO_RCVBUFFORCE, BUFFER = 33, 8 << 20
+SO_RCVBUFFORCE = 33
+BUFFER = 8 << 20
 
 
 class Port(Line):
@@ -26,7 +27,8 @@ class Port(Line):
             self.socket.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, BUFFER)
         self.waiting: dict[tuple, asyncio.Future] = {}
         self.connecting = asyncio.Lock()
-        self.opened_at, self.ended_early = 0.0, False
+        self.opened_at = 0.0
+        self.ended_early = False
         if transport == "udp":
             self.loop.add_reader(self.socket, self.take_all)
 
@@ -58,7 +60,8 @@ class Port(Line):
 
     async def ask(self, message: sip.Message, system: str, seconds: float, repeats: bool) -> sip.Received | None:
         """The final answer, or None. Over UDP the request is repeated with the timers of RFC 3261."""
-        key, pause = (message.headers["Call-ID"], message.headers["CSeq"]), 0.5
+        key = (message.headers["Call-ID"], message.headers["CSeq"])
+        pause = 0.5
         answer = self.waiting[key] = self.loop.create_future()
         with contextlib.suppress(OSError):
             async with asyncio.timeout(seconds):
@@ -117,7 +120,8 @@ class Phone:
 
     async def ask(self, method: str, seconds: float, to: str | None = None) -> int:
         """Sends a request, and again with the password. A call that is answered is ended at once."""
-        first, second = self.request(method, to), self.request(method, to)
+        first = self.request(method, to)
+        second = self.request(method, to)
         second.headers |= {name: first.headers[name] for name in ("From", "Call-ID")} | {"CSeq": f"2 {method}"}
         response = await self.send(first, seconds)
         if challenge := response and response.challenge():

@@ -41,11 +41,16 @@ FLOOD = 300
 
 class Forger:
     def __init__(self, case, system, phone_port):
-        self.case, self.form, self.system, self.phone_port = case, case.form, system, phone_port
-        self.prng, self.fixed = random.Random(case.number), sip.token()
+        self.case = case
+        self.form = case.form
+        self.system = system
+        self.phone_port = phone_port
+        self.prng = random.Random(case.number)
+        self.fixed = sip.token()
         # He asks from a new address each time, so that a block of his own does not stop him.
         self.own_hosts = itertools.cycle(range(1, 255))
-        self.challenge, self.sent = None, 0
+        self.challenge = None
+        self.sent = 0
 
     def forge(self, source, message):
         send_raw(source, self.system, bytes(message), self.form["datagram"])
@@ -111,7 +116,8 @@ class Forger:
 
     async def converse(self, source, message):
         """Forges a request, and what a sender who had read the answer would send next."""
-        how, follow_up = self.form["tag"], self.form["follow-up"]
+        how = self.form["tag"]
+        follow_up = self.form["follow-up"]
         response = await self.ask(message) if how == "asked-before" else None
         self.forge(source, message)
         if follow_up == "none":

@@ -28,18 +28,24 @@ def is_registered(case):
 
 
 class Forgeries:
-    choices, useless, counted = CHOICES, USELESS, "forged packets"
+    choices = CHOICES
+    useless = USELESS
+    counted = "forged packets"
     # It rations all new sources together, so the cases would keep each other's phones out.
     rules_off = ("flood",)
 
     def __init__(self, cases, _options):
-        self.cases, self.partners = cases, []
+        self.cases = cases
+        self.partners = []
         self.accounts = [*OTHER_ACCOUNTS, *(case.account for case in cases)]
         self.host = self.server = None
-        self.silent, self.blocks, self.listed_at = set(), defaultdict(set), time.monotonic()
+        self.silent = set()
+        self.blocks = defaultdict(set)
+        self.listed_at = time.monotonic()
 
     async def prepare(self, host, server):
-        self.host, self.server = host, server
+        self.host = host
+        self.server = server
 
     def line(self, case):
         """The phone's line, which has the same port each time."""

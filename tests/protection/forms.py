@@ -11,13 +11,16 @@ class Choice:
     """
 
     def __init__(self, odds, values, only=lambda form: True):
-        self.odds, self.values, self.only = odds, values.split(), only
+        self.odds = odds
+        self.values = values.split()
+        self.only = only
 
 
 class Forms:
     def __init__(self, choices, useless=()):
         """`useless` has the choices, alone or together, that mean nothing to the server."""
-        self.choices, self.useless = choices, [set(words.split()) for words in useless]
+        self.choices = choices
+        self.useless = [set(words.split()) for words in useless]
         self.plain = {name: choice.values[0] for name, choice in choices.items()}
 
     def others(self, form, name):
@@ -30,7 +33,8 @@ class Forms:
 
     def draw(self, seed, number):
         """The same seed and number give the same form, however many cases a run has."""
-        prng, form = random.Random(f"{seed}/{number}"), dict(self.plain)
+        prng = random.Random(f"{seed}/{number}")
+        form = dict(self.plain)
         # Most oddities together would trip some rule, and hide what one of them alone achieves.
         boldness = prng.choice((0.4, 1, 1.6))
         for name, choice in self.choices.items():

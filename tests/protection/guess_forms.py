@@ -74,8 +74,11 @@ class Writer:
     """Writes the requests of one guesser."""
 
     def __init__(self, form, own_account, other_address):
-        self.form, self.own_account, self.other_address = form, own_account, other_address
-        self.fixed, self.sequence = sip.token(), itertools.count(1)
+        self.form = form
+        self.own_account = own_account
+        self.other_address = other_address
+        self.fixed = sip.token()
+        self.sequence = itertools.count(1)
 
     def host(self, system, number):
         return {"address": system, "name": "pbx.example.net", "upper": "PBX.Example.NET",
@@ -83,10 +86,12 @@ class Writer:
 
     def request(self, line, user, number):
         """The request of guess `number`, without credentials."""
-        form, fixed = self.form, self.fixed
+        form = self.form
+        fixed = self.fixed
         method = MIXED[number % len(MIXED)] if form["method"] == "mixed" else form["method"]
         message = line.request(method, user)
-        headers, sequence = message.headers, next(self.sequence)
+        headers = message.headers
+        sequence = next(self.sequence)
         host = self.host(line.system, number) + (":5060" if form["host"] == "port" else "")
         name = {"escaped": f"<sip:{escaped(user, 1 + number % 15)}@{host}>",
                 "display-name": f'"<sip:{self.own_account}@{host}> \\";tag=1" <sip:{user}@{host}>',
@@ -94,7 +99,8 @@ class Writer:
                 "with-password": f"<sip:{user}:p{number}@{host}>"}.get(form["user"], f"<sip:{user}@{host}>")
         to = {"to-other": f"<sip:7{number}@{host}>", "to-own": f"<sip:{self.own_account}@{host}>"}
         tag = {"none": "", "same": f";tag=t{fixed}", "new": f";tag=t{sip.token()}"}[form["to-tag"]]
-        headers["From"], headers["To"] = f"{name};tag=f{fixed}", to.get(form["user"], name) + tag
+        headers["From"] = f"{name};tag=f{fixed}"
+        headers["To"] = to.get(form["user"], name) + tag
         headers["Via"] = self.via(line)
         headers["Call-ID"] = {"new": sip.token(), "long": fixed * 25 + sip.token()}.get(form["call"], fixed)
         headers["CSeq"] = {"same-cseq": f"1 {method}", "other-method-in-cseq": f"{sequence} ACK"}.get(
@@ -103,7 +109,8 @@ class Writer:
         return message
 
     def via(self, line):
-        how, fresh = self.form["via"], sip.token()
+        how = self.form["via"]
+        fresh = sip.token()
         branch = {"new": f";branch=z9hG4bK{fresh}", "same": f";branch=z9hG4bK{self.fixed}", "missing": "",
                   "empty": ";branch", "no-cookie": f";branch={fresh}",
                   "long": f";branch=z9hG4bK{self.fixed * 25}{fresh}"}[self.form["branch"]]
@@ -115,7 +122,8 @@ class Writer:
         return f"SIP/2.0/{transport} {address}:{line.source[1]}{rport}{branch}{rest}"
 
     def add_extra(self, message):
-        extra, headers = self.form["extra"], message.headers
+        extra = self.form["extra"]
+        headers = message.headers
         headers |= {"2-kb": {"Subject": "a" * 2000}, "9-kb": {"Subject": "a" * 9000},
                     "many-headers": {f"X-{number}": "a" for number in range(150)},
                     "body": {"Content-Type": "text/plain"}, "expires-0": {"Expires": "0"},
@@ -160,7 +168,8 @@ class Writer:
         return start + sip.credentials(parameters, **options).removeprefix("Digest ")
 
     def encode(self, message):
-        style, fields = self.form["style"], message.fields()
+        style = self.form["style"]
+        fields = message.fields()
         rename = {"compact": lambda name: sip.COMPACT.get(name, name), "upper": str.upper, "lower": str.lower}
         colon = {"spaced": " \t:  ", "tight": ":", "folded": ":\r\n "}.get(style, ": ")
         if style == "reversed":

@@ -14,13 +14,21 @@ UNANSWERED = 4
 
 class Guesser:
     def __init__(self, case, system, addresses, drops):
-        self.form, self.account, self.system, self.drops = case.form, case.account, system, drops
+        self.form = case.form
+        self.account = case.account
+        self.system = system
+        self.drops = drops
         self.address, self.other_address = addresses
         self.writer = Writer(self.form, case.account, self.other_address)
         self.transport = self.form["transport"].removesuffix("-many")
         self.port = int(self.form["port"]) if self.form["port"].isdigit() else 0
-        self.lines, self.line, self.own_line, self.phone = {}, None, None, None
-        self.sent, self.registrations, self.challenges = 0, 0, []
+        self.lines = {}
+        self.line = None
+        self.own_line = None
+        self.phone = None
+        self.sent = 0
+        self.registrations = 0
+        self.challenges = []
         # Answered guesses that a blind forger could have sent in his name.
         self.forgeable = 0
         self.realm_is_host = False
@@ -39,7 +47,8 @@ class Guesser:
 
     async def hang_up(self):
         """The next guess takes a new socket."""
-        line, self.line = self.line, None
+        line = self.line
+        self.line = None
         if line and line.transport == "tcp":
             self.lines.pop(("tcp", *line.source)).close()
             await asyncio.sleep(0)
@@ -76,7 +85,8 @@ class Guesser:
 
     async def register(self):
         """Registers his own account; says whether that worked."""
-        where, number = self.form["own-port"], self.registrations
+        where = self.form["own-port"]
+        number = self.registrations
         self.registrations += 1
         if where == "new" or not self.own_line:
             self.own_line = self.open("tcp" if where == "tcp" else "udp")
@@ -144,7 +154,8 @@ class Guesser:
         challenge = await self.challenge(users[0], is_heard)
         if not challenge:
             return []
-        line, guesses = self.current(), []
+        line = self.current()
+        guesses = []
         for user in users:
             if self.realm_is_host:
                 challenge = dataclasses.replace(challenge, realm=self.writer.host(self.system, self.sent))

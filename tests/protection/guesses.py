@@ -24,14 +24,17 @@ from guesser import UNANSWERED, Guesser
 from lab import LONG, SetupError, within
 from wire import Line
 
-UNKNOWN_SOURCE_BUDGET, KNOWN_SOURCE_BUDGET, MOST_GUESSES = 12, 60, 80
+UNKNOWN_SOURCE_BUDGET = 12
+KNOWN_SOURCE_BUDGET = 60
+MOST_GUESSES = 80
 # One guess for each account with an unknown nonce looks like an office that starts with old nonces.
 CROWD_BUDGET = 32
 # Registrations of many accounts look like a gateway whose first lines are dead.
 GATEWAY_BUDGET = 2 * UNKNOWN_SOURCE_BUDGET
 # The first digit tells Kamailio how to refuse.
 TARGETS = {refusal: [f"{digit}{number:03}" for number in range(22)] for refusal, digit in (("401", 2), ("403", 3))}
-IN_USE, REHEARSED = 20, 21
+IN_USE = 20
+REHEARSED = 21
 
 
 def could_be_forged(form):
@@ -42,7 +45,9 @@ def could_be_forged(form):
 
 
 class Guesses:
-    choices, useless, counted = CHOICES, USELESS, "passwords checked"
+    choices = CHOICES
+    useless = USELESS
+    counted = "passwords checked"
     # These look at many sources together: one case would stop the next, and hide its hole.
     rules_off = ("account-under-attack", "distributed-guessing", "flood")
 
@@ -54,7 +59,8 @@ class Guesses:
         self.host = self.server = None
 
     async def prepare(self, host, server):
-        self.host, self.server = host, server
+        self.host = host
+        self.server = server
         for system in server.systems.values():
             for index, accounts in enumerate(TARGETS.values()):
                 with Line(f"10.250.{index}.7", system) as phone:
@@ -66,7 +72,8 @@ class Guesses:
 
     async def run(self, case):
         form = case.form
-        system, group = self.server.systems[form["nonces"]], form["standing"]
+        system = self.server.systems[form["nonces"]]
+        group = form["standing"]
         is_forgeable = could_be_forged(form)
         outcome = Outcome("could be forged" if is_forgeable else group)
         if not await self.rehearse(case, system):
@@ -74,9 +81,11 @@ class Guesses:
             return outcome
         budget = UNKNOWN_SOURCE_BUDGET if group == "none" else KNOWN_SOURCE_BUDGET
         if group == "none" and form["targets"] == "many" and form["nonce"] in ("made-up", "from-other-address"):
-            budget, outcome.group = CROWD_BUDGET, "none, many accounts with unknown nonces"
+            budget = CROWD_BUDGET
+            outcome.group = "none, many accounts with unknown nonces"
         elif group == "none" and form["targets"] == "many" and form["method"] in ("REGISTER", "mixed"):
-            budget, outcome.group = GATEWAY_BUDGET, "none, registrations of many accounts"
+            budget = GATEWAY_BUDGET
+            outcome.group = "none, registrations of many accounts"
         guesser = Guesser(case, system, (case.address(), case.address(1)), self.host.drops)
         with contextlib.closing(guesser):
             if not await self.gain_standing(guesser):
@@ -128,11 +137,14 @@ class Guesses:
 
     async def attack(self, guesser, budget, timeout):
         """Guesses until nothing is answered any more; returns the seconds of waiting for a drop."""
-        form, accounts = guesser.form, TARGETS[guesser.form["refusal"]]
+        form = guesser.form
+        accounts = TARGETS[guesser.form["refusal"]]
         users = {"one": accounts[:1], "four": accounts[:4], "many": accounts[:IN_USE],
                  "in-use": [accounts[IN_USE]]}[form["targets"]]
         interval = {"each-guess": 1, "each-4": 4, "each-9": 9}.get(form["own-registers"], MOST_GUESSES)
-        silences, waited, registered_at = 0, 0, 0
+        silences = 0
+        waited = 0
+        registered_at = 0
         while guesser.sent < MOST_GUESSES and silences < (5 if guesser.phone else 4):
             burst = {"two-at-once": 2, "three-at-once": 3}.get(form["pace"], 1)
             burst = min(burst, MOST_GUESSES - guesser.sent)
@@ -143,7 +155,8 @@ class Guesses:
                 else:
                     began = time.monotonic()
                     await within(timeout, lambda: self.host.drops(guesser.address))
-                    waited, timeout = time.monotonic() - began, 0
+                    waited = time.monotonic() - began
+                    timeout = 0
             chosen = [users[(guesser.sent + index) % len(users)] for index in range(burst)]
             if await guesser.guess(chosen, is_heard=not silences):
                 silences = 0

@@ -20,12 +20,17 @@ ELEMENT = re.compile(r"(\d+\.\d+\.\d+\.\d+)(?: \. \d+\.\d+\.\d+\.\d+)?(?: \. (\d
 
 class Host:
     def __init__(self, lab, program):
-        self.lab, self.program = lab, Path(program).resolve()
+        self.lab = lab
+        self.program = Path(program).resolve()
         run(self.program, "cluster", "init", "--out", lab.folder / "cluster",
             "--host", "pbx=127.0.0.1:7100", "--device", "eth0")
         self.configuration = lab.folder / "cluster/pbx/palisade.toml"
-        self.data, self.process = self.configuration.with_name("data"), None
-        self.dropped, self.spared, self.next_look, self.looking = set(), set(), 0, asyncio.Lock()
+        self.data = self.configuration.with_name("data")
+        self.process = None
+        self.dropped = set()
+        self.spared = set()
+        self.next_look = 0
+        self.looking = asyncio.Lock()
 
     async def start(self):
         log = self.lab.folder / "palisade.log"

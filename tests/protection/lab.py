@@ -24,7 +24,8 @@ import traceback
 from pathlib import Path
 
 PROJECT = Path(__file__).resolve().parents[2]
-SYSTEM, SECOND_SYSTEM = "198.51.100.10", "198.51.100.11"
+SYSTEM = "198.51.100.10"
+SECOND_SYSTEM = "198.51.100.11"
 JUDGE = "172.16.255.1"
 # Seconds for what must happen anyway. Only a fault uses them up.
 LONG = 60
@@ -59,7 +60,8 @@ def inside(process):
 def ask_api(process, address, path, *, data, ca, seconds):
     """The answer to a GET in the network of a process, or None. Waits use it, since a start of the CLI costs far more."""
     try:
-        token, tls = (data / "local-token").read_text().strip(), ssl.create_default_context(cafile=ca)
+        token = (data / "local-token").read_text().strip()
+        tls = ssl.create_default_context(cafile=ca)
         with inside(process), contextlib.closing(http.client.HTTPSConnection(address, 8443, timeout=seconds, context=tls)) as api:
             api.request("GET", f"/api/v1{path}", headers={"authorization": f"Bearer {token}"})
             answer = api.getresponse()

@@ -21,15 +21,19 @@ from wire import Line
 PAGE = PROJECT / "docs/hep.md"
 BLOCK = re.compile(r"^ *```(\w*)\n(.*?)^ *```$", re.DOTALL | re.MULTILINE)
 ACCOUNTS = [str(number) for number in range(100, 112)]
-BUDGET, TIMEOUT = 12, 15
+BUDGET = 12
+TIMEOUT = 15
 
 
 class Trial:
     def __init__(self, index, program):
-        self.lab, self.host = index, Host(index, program)
+        self.lab = index
+        self.host = Host(index, program)
         # Debian's modules.conf loads all modules, and its hep.conf switches the reports off.
         self.asterisk = Asterisk(index, ACCOUNTS, modules=("res_hep", "res_hep_pjsip"))
-        self.failed, self.checks, self.scanners = 0, 0, 0
+        self.failed = 0
+        self.checks = 0
+        self.scanners = 0
 
     def check(self, what, holds, seen=""):
         self.checks += 1

@@ -11,7 +11,8 @@ from forms import Case
 from lab import LONG, SECOND_SYSTEM, SYSTEM, SetupError
 from office_servers import own_system
 
-CALLERS, BASE = 3, 4
+CALLERS = 3
+BASE = 4
 # Seconds between two tries of a failing account, which makes at most six in any minute.
 RETRY = 10.5
 UNANSWERED = 8
@@ -50,17 +51,22 @@ async def in_turn(phones: list[Phone], work: Callable[[Phone], Awaitable]) -> li
 
 class Office:
     def __init__(self, case: Case, address: str, accounts: list[str]) -> None:
-        self.case, self.form, self.address, self.home = case, case.form, address, home_of(case)
+        self.case = case
+        self.form = case.form
+        self.address = address
+        self.home = home_of(case)
         self.refusal = "403" if self.form["refusal"] == "403" else ""
         self.ports: list[Port] = []
         self.tasks: list[asyncio.Task] = []
         self.is_late = False
-        names, count = iter(accounts), int(self.form["phones"])
+        names = iter(accounts)
+        count = int(self.form["phones"])
         registering = self.equip([next(names) for _ in range(count)],
                                  {"own": 1, "bases": BASE, "gateway": count}[self.form["ports"]], True)
         calling = self.equip([next(names) for _ in range(CALLERS * (self.form["callers"] != "none"))],
                              CALLERS if self.form["callers"] == "one-port" else 1, False)
-        self.phones, self.registering = registering + calling, registering
+        self.phones = registering + calling
+        self.registering = registering
         changed = {"none": 0, "one": 1, "some": min(4, (count + 1) // 2), "all": count}[self.form["changed"]]
         self.changed = registering[count - changed:]
         self.unchanged = registering[:count - changed] + calling
@@ -166,7 +172,8 @@ class Office:
 
     async def fail(self, phones: list[Phone], seconds: float, password: str | None, trouble: str) -> None:
         """These phones keep trying in vain, and are then mended."""
-        end, interval = time.monotonic() + seconds, max(RETRY, len(phones) / 10)
+        end = time.monotonic() + seconds
+        interval = max(RETRY, len(phones) / 10)
         await asyncio.gather(*(
             self.retry(dataclasses.replace(phone, password=password, trouble=trouble),
                        interval * index / len(phones), interval, end)

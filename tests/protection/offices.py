@@ -53,29 +53,36 @@ MINUTES = 300 + LONG
 
 
 class Offices:
-    choices, useless, counted = CHOICES, USELESS, "guesses checked"
+    choices = CHOICES
+    useless = USELESS
+    counted = "guesses checked"
     # These look at many sources together, so the cases would be punished for each other.
     rules_off = ("account-under-attack", "distributed-guessing", "flood")
     host: Host
     server: Server
 
     def __init__(self, cases: list[Case], options: argparse.Namespace) -> None:
-        self.cases, self.options = cases, options
+        self.cases = cases
+        self.options = options
         count = min(MOST_ACCOUNTS, sum(accounts_needed(case.form) for case in cases))
         self.free = deque(str(50_000 + number) for number in range(count))
-        self.connections, self.queue, self.returned = 0, asyncio.Lock(), asyncio.Event()
+        self.connections = 0
+        self.queue = asyncio.Lock()
+        self.returned = asyncio.Event()
         self.blocks: dict[str, set[str]] = defaultdict(set)
         self.permanent: set[str] = set()
         self.scanners = (f"10.{251 + number // 250 % 4}.{number % 250}.{1 + number // 1000}"
                          for number in itertools.count())
-        self.decided_at, self.deciding = 0.0, asyncio.Lock()
+        self.decided_at = 0.0
+        self.deciding = asyncio.Lock()
 
     def make_server(self, lab: Lab) -> Server:
         add_systems(lab, sorted({home_of(case) for case in self.cases} - {SYSTEM}))
         return SERVERS[self.options.server](lab, [*GUESSED, *RESIDENTS, *self.free])
 
     async def prepare(self, host: Host, server: Server) -> None:
-        self.host, self.server = host, server
+        self.host = host
+        self.server = server
         # No case lasts for four blocks.
         await host.command("settings", "set", "block_threshold", "1")
         for index, account in enumerate(RESIDENTS):
@@ -90,7 +97,8 @@ class Offices:
             with Line(JUDGE, SYSTEM, "tcp") as line:
                 return bool(await line.exchange(line.request("OPTIONS", RESIDENTS[0]), UNANSWERED))
 
-        count, connections = accounts_needed(form), connections_needed(form)
+        count = accounts_needed(form)
+        connections = connections_needed(form)
         async with self.queue:
             while len(self.free) < count or self.server.most_connections < self.connections + connections:
                 self.returned.clear()
@@ -134,7 +142,8 @@ class Offices:
 
     async def live(self, office: Office, outcome: Outcome) -> str:
         """Goes through the troubles, and judges. Returns the fault."""
-        form, seconds = office.form, int(office.form["lasts"])
+        form = office.form
+        seconds = int(office.form["lasts"])
         has_outage = form["outage"] != "none"
         *_, excess = await asyncio.gather(
             asyncio.sleep(seconds if office.dead else 0),
@@ -144,7 +153,8 @@ class Offices:
             self.break_down(office, seconds, outcome) if has_outage else self.guess(office, outcome))
         await asyncio.sleep(SETTLING)
         await self.await_host()
-        lost, judged = await office.cut_off(), office.judged()
+        lost = await office.cut_off()
+        judged = office.judged()
         if lost and office.is_late and not excess:
             outcome.empty = "the machine was too slow for evenly spaced tries"
             return ""
@@ -176,8 +186,11 @@ class Offices:
             return ""
         elsewhere = GATEWAY_BUDGET if form["targets"] == "20" else UNKNOWN_SOURCE_BUDGET
         budget = KNOWN_SOURCE_BUDGET if form["guesser-at"] == "home" else elsewhere
-        system, port = office.system(form["guesser-at"]), None
-        answered, silences, began = 0, 0, time.monotonic()
+        system = office.system(form["guesser-at"])
+        port = None
+        answered = 0
+        silences = 0
+        began = time.monotonic()
         while answered < MOST_GUESSES and silences < (3 if form["guesser"] == "new-ports" else 1):
             if form["guesser"] == "phones-port":
                 port = office.phones[0].port
@@ -189,7 +202,8 @@ class Offices:
             guesser = Phone(GUESSED[answered % int(form["targets"])], port, system,
                             password=sip.token(), trouble=office.refusal, repeats=False)
             is_answered = bool(await guesser.register(UNANSWERED))
-            answered, silences = answered + is_answered, silences + (not is_answered)
+            answered = answered + is_answered
+            silences = silences + (not is_answered)
             # A guess without an answer may have been checked, too.
             if answered + silences == budget and has_outside_guesser(form):
                 waits_from = time.monotonic()
@@ -225,7 +239,8 @@ class Offices:
         asked_at = time.monotonic()
         async with self.deciding:
             if self.decided_at < asked_at:
-                self.decided_at, scanner = time.monotonic(), next(self.scanners)
+                self.decided_at = time.monotonic()
+                scanner = next(self.scanners)
                 if not await within(LONG, is_blocked):
                     raise SetupError("the host does not block a scanner")
 

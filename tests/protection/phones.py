@@ -79,7 +79,8 @@ class Phone(Line):
 
     def __init__(self, account, address=None, transport="udp"):
         super().__init__(address or f"10.1.{account}.1", SYSTEM, transport)
-        self.account, self.rings = account, asyncio.Event()
+        self.account = account
+        self.rings = asyncio.Event()
 
     def take(self, data):
         message = sip.Received(data)
@@ -142,7 +143,9 @@ class Phone(Line):
 
 class Trial:
     def __init__(self, index, program, lines):
-        self.lab, self.host, self.failed = index, Host(index, program), 0
+        self.lab = index
+        self.host = Host(index, program)
+        self.failed = 0
         self.asterisk = Asterisk(index, ACCOUNTS, modules=MODULES)
         (self.asterisk.etc / "pjsip.conf").write_text(pjsip_conf())
         (self.asterisk.etc / "extensions.conf").write_text(DIALPLAN)
@@ -208,7 +211,8 @@ class Trial:
     async def make_calls(self, count):
         """Of six calls one fails, and one never sends its BYE."""
         async def caller(number):
-            phone, vanishing = self.phones[20 + number], self.phones[30 + number]
+            phone = self.phones[20 + number]
+            vanishing = self.phones[30 + number]
             for index in range(number, count, AT_ONCE):
                 kind = (index // AT_ONCE + number) % 6
                 if kind == 0:

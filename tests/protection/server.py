@@ -14,9 +14,13 @@ class Server:
     systems = None
 
     def __init__(self, lab, accounts, log):
-        self.lab, self.accounts, self.log = lab, set(accounts), log
-        self.counts, self.read_to = Counter(), 0
-        self.current_at, self.reading = 0, asyncio.Lock()
+        self.lab = lab
+        self.accounts = set(accounts)
+        self.log = log
+        self.counts = Counter()
+        self.read_to = 0
+        self.current_at = 0
+        self.reading = asyncio.Lock()
 
     async def await_start(self):
         async def serves():

@@ -29,7 +29,10 @@ class Message:
     """A message to send. `headers` keeps its order; `more` follows it and may repeat a name."""
 
     def __init__(self, first, headers, body=""):
-        self.first, self.headers, self.more, self.body = first, headers, [], body
+        self.first = first
+        self.headers = headers
+        self.more = []
+        self.body = body
 
     def fields(self):
         return [*self.headers.items(), *self.more, ("Content-Length", str(len(self.body)))]

@@ -43,7 +43,8 @@ def send_raw(source, system, data, shape="whole"):
 
 def arrange(pieces, shape):
     """The fragments in the order of sending, among others that Linux throws away."""
-    (number, _, first), rest = pieces[0], pieces[1:]
+    (number, _, first) = pieces[0]
+    rest = pieces[1:]
     blank = (number, 0, bytes(len(first)))
     count = UNFINISHED if shape in ("after-unfinished", "after-abandoned") else 0
     unfinished = [(next(packet_ids), 0, bytes(8)) for _ in range(count)]
@@ -58,7 +59,8 @@ class Line(asyncio.Protocol):
     """One port of a source. It keeps the final answers, and answers requests with 200."""
 
     def __init__(self, address, system, transport="udp", port=0):
-        self.system, self.transport = system, transport
+        self.system = system
+        self.transport = transport
         self.socket = socket.socket(type=socket.SOCK_DGRAM if transport == "udp" else socket.SOCK_STREAM)
         self.socket.setblocking(False)
         if transport != "udp":
@@ -68,8 +70,11 @@ class Line(asyncio.Protocol):
             self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         self.socket.bind((address, port))
         self.source = self.socket.getsockname()
-        self.answers, self.asked = asyncio.Queue(), asyncio.Event()
-        self.stream, self.unread, self.is_connected = None, b"", False
+        self.answers = asyncio.Queue()
+        self.asked = asyncio.Event()
+        self.stream = None
+        self.unread = b""
+        self.is_connected = False
         self.loop = asyncio.get_running_loop()
         if transport == "udp":
             self.loop.add_reader(self.socket, lambda: self.take(self.socket.recv(65535)))
@@ -95,7 +100,8 @@ class Line(asyncio.Protocol):
         context = None
         if self.transport == "tls":
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-            context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+            context.check_hostname = False
+            context.verify_mode = ssl.CERT_NONE
         await self.loop.sock_connect(self.socket, (self.system, PORTS[self.transport]))
         self.is_connected = True
         self.stream, _ = await self.loop.create_connection(
@@ -162,7 +168,8 @@ class Line(asyncio.Protocol):
 
     async def register(self, user, seconds, password=None, change=lambda message: None):
         """Registers as a phone does. Returns the last status, or 0 without an answer."""
-        first, second = self.request("REGISTER", user), self.request("REGISTER", user)
+        first = self.request("REGISTER", user)
+        second = self.request("REGISTER", user)
         second.headers |= {name: first.headers[name] for name in ("From", "Call-ID")} | {"CSeq": "2 REGISTER"}
         change(first)
         change(second)

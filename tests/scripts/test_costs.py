@@ -4,7 +4,8 @@ import json
 
 from checkout import InCheckout
 
-RUNNER, COSTS = "scripts/runner.py", "scripts/costs.py"
+RUNNER = "scripts/runner.py"
+COSTS = "scripts/costs.py"
 SOURCE = """
 #[test]
 fn first() {}

@@ -81,7 +81,8 @@ class Running(unittest.TestCase):
 
 class Published(unittest.TestCase):
     def test_the_docs_show_the_recorded_figures(self) -> None:
-        tables, records = bench.read_tables(), bench.read_records()
+        tables = bench.read_tables()
+        records = bench.read_records()
         for page in bench.pages():
             text = page.read_text()
             self.assertEqual(text, figures.fill_page(text, tables, records), f"{page}: run scripts/bench.py --tables")
@@ -92,7 +93,9 @@ class Published(unittest.TestCase):
         self.assertEqual([text for text in texts[1:] if "|---" in figures.BLOCK.sub("", text)], [])
 
     def test_each_benchmark_has_figures_in_a_table_and_enough_rounds(self) -> None:
-        benchmarks, tables, records = bench.read_benchmarks(), bench.read_tables(), bench.read_records()
+        benchmarks = bench.read_benchmarks()
+        tables = bench.read_tables()
+        records = bench.read_records()
         self.assertEqual({field["benchmark"] for table in tables.values() for field in figures.FIELD.finditer(table)}, set(benchmarks))
         for name, measured in [*benchmarks.items(), *records.items()]:
             self.assertGreaterEqual(measured.rounds, figures.MIN_ROUNDS, name)

@@ -29,7 +29,8 @@ class Targets(unittest.TestCase):
 
     def test_verify_runs_every_long_suite_and_only_targets_that_exist(self) -> None:
         groups = [group for group in make("help-all").split("\n\n") if group.startswith("Long suites")]
-        long_suites, verified = set(described("\n".join(groups))), set(re.findall(r"\bmake ([\w-]+)", SUITES))
+        long_suites = set(described("\n".join(groups)))
+        verified = set(re.findall(r"\bmake ([\w-]+)", SUITES))
         self.assertIn("kills", long_suites)
         self.assertEqual(long_suites - verified, set())
         self.assertEqual(verified - set(TARGETS), set())

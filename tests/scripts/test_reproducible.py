@@ -55,7 +55,8 @@ class Reproducible(InCheckout):
         return str(home)
 
     def test_two_folders_give_the_same_program(self) -> None:
-        programs, other = [], shutil.copytree(self.root, self.folder / "another folder/checkout")
+        programs = []
+        other = shutil.copytree(self.root, self.folder / "another folder/checkout")
         for root, folder, mirror in [(self.root, self.folder / "home", "one"), (other, other / "home inside", "two")]:
             self.root = root
             home = self.cargo_home(folder, mirror)

@@ -12,7 +12,9 @@ WORK = SOURCE / "target/test-systems"
 # The disks by their serial numbers, with their sizes in GiB. `parcel` holds an archive of the files that are sent.
 DISKS = {"root": 24, "parcel": 4, "tank": 4}
 MACHINE = Machine("debian13", WORK)
-attempt, sh, wait_for = MACHINE.attempt, MACHINE.sh, MACHINE.wait_for
+attempt = MACHINE.attempt
+sh = MACHINE.sh
+wait_for = MACHINE.wait_for
 
 
 @contextmanager

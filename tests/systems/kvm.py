@@ -17,11 +17,13 @@ import machine
 from kvm_hosts import SUBNET
 from machine import Failure, Machine, expect
 
-VM, BOX = f"{SUBNET}.20", f"{SUBNET}.21"
+VM = f"{SUBNET}.20"
+BOX = f"{SUBNET}.21"
 NEW_VM = "--engine qemu --image /srv/small --memory 160M --disk 32M --grace 20"
 QEMU = "$(cat /var/lib/palisade-engines/servers/*/qemu.pid)"
 # In seconds of the hosts' clocks.
-SOON, BOOT = 30, 120
+SOON = 30
+BOOT = 120
 
 
 def answer(host: Machine, command: str) -> Any:

@@ -45,7 +45,8 @@ def qemu_of(number: int) -> list[str]:
 
 def make_root(suite: str, program: Path, work: Path) -> None:
     """The disk of all hosts: that Debian with the package, and the small guest in /srv/small."""
-    root, guest = work / "root", work / "root/srv/small"
+    root = work / "root"
+    guest = work / "root/srv/small"
     run("cp", "--archive", "--reflink=auto", BUILT / suite, root)
     run(SOURCE / "scripts/package.sh", "--quick", "--out", root / "tmp/dist", "deb", program)
     run("chroot", root, "sh", "-c", "dpkg --install /tmp/dist/palisade_*.deb && rm -r /tmp/dist")

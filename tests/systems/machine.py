@@ -73,7 +73,8 @@ class Machine:
     """Its console and sockets are in the folder `work`."""
 
     def __init__(self, name: str, work: Path) -> None:
-        self.name, self.work = name, work
+        self.name = name
+        self.work = work
 
     @contextmanager
     def started(self, qemu: list[str], kernel: Path) -> Iterator[None]:

@@ -24,7 +24,9 @@ def decoded(text):
 
 class Tokens:
     def __init__(self, folder, secret):
-        self.folder, self.secret, self.url = folder, secret, ""
+        self.folder = folder
+        self.secret = secret
+        self.url = ""
 
     def opens(self, response):
         """Whether this is the first response of XOAUTH2 for the mailbox, with a valid token."""
@@ -37,7 +39,8 @@ class Tokens:
         verify = ["openssl", "dgst", "-sha256", "-prverify", self.folder / "account.pem", "-signature", self.folder / "signature"]
         verified = subprocess.run(verify, input=f"{head}.{claims}".encode(), capture_output=True, check=False)
         claims = json.loads(decoded(claims))
-        issued, expires = claims.pop("iat"), claims.pop("exp")
+        issued = claims.pop("iat")
+        expires = claims.pop("exp")
         wanted = {"iss": "palisade@project.example", "sub": MAILBOX, "scope": "https://mail.google.com/", "aud": self.url}
         is_timely = issued <= time.time() < expires <= issued + 3600
         return verified.returncode == 0 and json.loads(decoded(head))["alg"] == "RS256" and claims == wanted and is_timely

@@ -22,7 +22,9 @@ import sys
 from aiosmtpd.smtp import SMTP, AuthResult
 from oauth_server import Tokens
 
-FOLDER, PASSWORD, ADDRESS = pathlib.Path(sys.argv[1]), sys.argv[2], sys.argv[3]
+FOLDER = pathlib.Path(sys.argv[1])
+PASSWORD = sys.argv[2]
+ADDRESS = sys.argv[3]
 STARTTLS_PORT = int(sys.argv[4]) if sys.argv[4:] else 0
 TOKENS = Tokens(FOLDER, PASSWORD)
 
@@ -86,7 +88,8 @@ async def main():
     older = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     older.load_cert_chain(FOLDER / "both.pem")
     older.maximum_version = ssl.TLSVersion.TLSv1_2
-    mailboxes, loop = Mailboxes(), asyncio.get_running_loop()
+    mailboxes = Mailboxes()
+    loop = asyncio.get_running_loop()
 
     async def listen(from_start=None, port=0, **options):
         def session():

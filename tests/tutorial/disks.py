@@ -19,7 +19,10 @@ ANSWERS = "--no-questions --bridge-on eth0"
 
 class Disks:
     def __init__(self, lab: Lab, model: Machine, hosts: list[Host]) -> None:
-        self.lab, self.model, self.hosts, self.acknowledged = lab, model, hosts, 0
+        self.lab = lab
+        self.model = model
+        self.hosts = hosts
+        self.acknowledged = 0
         self.first, self.host = hosts[:2]
 
     def sql(self, statement: str) -> str:
@@ -71,7 +74,8 @@ class Disks:
             how = "palisade setup --new --server-addresses 192.0.2.20-192.0.2.99" if host is self.first else self.invitation()
             host.sh(f"{how} {ANSWERS} --erase-disks sdb,sdc")
         self.host.sh(f"palisade server add db --host {self.host.name} --memory 128M --copy-every off")
-        program, folder = shutil.which("sqlite3") or "sqlite3", self.host.root / "root/db"
+        program = shutil.which("sqlite3") or "sqlite3"
+        folder = self.host.root / "root/db"
         folder.mkdir()
         for file in map(Path, [program, *re.findall(r"(/\S+) \(0x", run(["ldd", program]))]):
             shutil.copy(file, folder / ("ld.so" if file.name.startswith("ld-") else file.name))

@@ -15,7 +15,8 @@ from run import SOURCE, WORK, has, root_of
 
 __all__ = ["SOURCE", "WORK", "Namespace", "has", "root_of", "run", "wait"]
 
-GATEWAY, OFFICE = "192.0.2.1", "198.51.100.7"
+GATEWAY = "192.0.2.1"
+OFFICE = "198.51.100.7"
 # As Debian's installer writes it, but with `auto`: a container has no udev for `allow-hotplug`.
 INTERFACES = """source /etc/network/interfaces.d/*
 
@@ -33,11 +34,14 @@ QUESTION = re.compile(r"(?:^|\n)([^\n]*[\])]: )$")
 
 class Lab:
     def __init__(self, cleanup: ExitStack, suite: str) -> None:
-        self.cleanup, self.suite, self.folder = cleanup, suite, WORK / f"tutorial-{os.getpid()}"
+        self.cleanup = cleanup
+        self.suite = suite
+        self.folder = WORK / f"tutorial-{os.getpid()}"
         self.folder.mkdir(parents=True)
         cleanup.callback(shutil.rmtree, self.folder)
         self.switch = Switch(cleanup)
-        self.router, self.office = self.switch.plug(GATEWAY), Namespace(cleanup)
+        self.router = self.switch.plug(GATEWAY)
+        self.office = Namespace(cleanup)
         self.router.ip(f"link add office up type veth peer name eth0 netns {self.office.holder.pid}")
         self.router.ip("address add 198.51.100.1/24 dev office")
         self.router.ip("route del default")
@@ -71,7 +75,8 @@ class Host(Machine):
 
     def __init__(self, lab: Lab, number: int, model: Machine) -> None:
         super().__init__(f"proc{number}", f"192.0.2.{10 + number}", model.root, lab.folder, lab.switch)
-        self.lab, self.mac = lab, f"02:00:00:00:00:{number:02x}"
+        self.lab = lab
+        self.mac = f"02:00:00:00:00:{number:02x}"
         (self.root / "etc/network/interfaces").write_text(INTERFACES.format(address=self.address))
         for disk in ("sdb", "sdc"):
             self.add_disk(disk)
@@ -126,7 +131,8 @@ class Terminal:
     def __init__(self, host: Host, command: str) -> None:
         pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "bufsize": 0}
         self.process = host.lab.start(host.lab.office, *host.ssh(), "-tt", command, **pipes)
-        self.screen, self.answered = f"{host.name}# {command}\n", 0
+        self.screen = f"{host.name}# {command}\n"
+        self.answered = 0
 
     def next_question(self) -> str | None:
         """None at the command's end."""

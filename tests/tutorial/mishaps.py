@@ -21,7 +21,9 @@ NETWORKD = "[Match]\nName=eth*\n\n[Network]\nAddress=192.0.2.11/24\nAddress=2001
 
 class Mishaps:
     def __init__(self, lab: Lab, services: Services, host: Host) -> None:
-        self.lab, self.services, self.host = lab, services, host
+        self.lab = lab
+        self.services = services
+        self.host = host
 
     def network(self) -> str:
         return self.host.sh(

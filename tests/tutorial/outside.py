@@ -21,7 +21,8 @@ from lab import OFFICE, SOURCE, WORK, Lab, Namespace, run, wait
 # isort: split
 from machines import Machine
 
-SERVICES, PASSWORD = "192.0.2.251", "Tq4-of-the-test"
+SERVICES = "192.0.2.251"
+PASSWORD = "Tq4-of-the-test"
 NAMES = ("mail.example.com", "backup.example.com")
 T = TypeVar("T")
 
@@ -41,7 +42,8 @@ def made_in(namespace: Namespace, make: Callable[[], T]) -> T:
 class Mirror(http.server.BaseHTTPRequestHandler):
     """A proxy for the machines' apt. This machine's apt fetches the files, and only from its own mirrors of Debian."""
 
-    protocol_version, disable_nagle_algorithm = "HTTP/1.1", True
+    protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
     archives: tuple[str, ...] = ()
     seconds = 0.0
 
@@ -51,7 +53,8 @@ class Mirror(http.server.BaseHTTPRequestHandler):
         file = WORK / "mirror" / hashlib.sha256(self.path.encode()).hexdigest()
         # Only packages and files that are named by their hash never change.
         if not file.exists() or not ("/pool/" in self.path or "/by-hash/" in self.path):
-            new, started = file.with_suffix(f".{threading.get_native_id()}"), time.monotonic()
+            new = file.with_suffix(f".{threading.get_native_id()}")
+            started = time.monotonic()
             fetch = ["/usr/lib/apt/apt-helper", "-oAPT::Sandbox::User=root", "download-file", self.path, new]
             if subprocess.run(fetch, capture_output=True, check=False).returncode:
                 return self.send_error(404)
@@ -69,7 +72,8 @@ class Mirror(http.server.BaseHTTPRequestHandler):
 
 class Services:
     def __init__(self, lab: Lab) -> None:
-        self.folder, namespace = lab.folder / "services", lab.switch.plug(SERVICES)
+        self.folder = lab.folder / "services"
+        namespace = lab.switch.plug(SERVICES)
         for folder in (self.folder / "backups", WORK / "mirror"):
             folder.mkdir(parents=True, exist_ok=True)
         both = self.certify()
@@ -121,13 +125,16 @@ class Phone:
     """baresip in the office."""
 
     def __init__(self, lab: Lab, server: str, account: str, password: str) -> None:
-        folder, port = lab.folder / f"phone-{account}", 5000 + 10 * int(account)
+        folder = lab.folder / f"phone-{account}"
+        port = 5000 + 10 * int(account)
         folder.mkdir()
         (folder / "accounts").write_text(f"<sip:{account}@{server}>;auth_pass={password};regint=3600\n")
         modules = "module g711.so\n" + "".join(f"module_app {name}.so\n" for name in ("account", "menu", "ctrl_tcp"))
         listen = f"sip_listen {OFFICE}:{port}\nnet_interface {OFFICE}\nctrl_tcp_listen {OFFICE}:{port + 5}\ncall_max_calls 64\n"
         (folder / "config").write_text(f"{listen}module_path /usr/lib/baresip/modules\n{modules}")
-        self.log, self.received, self.control = folder / "log", "", made_in(lab.office, socket.socket)
+        self.log = folder / "log"
+        self.received = ""
+        self.control = made_in(lab.office, socket.socket)
         lab.cleanup.callback(self.control.close)
         with self.log.open("w") as log:
             lab.start(lab.office, "baresip", "-4", "-f", folder, stdin=subprocess.PIPE, stdout=log, stderr=log)

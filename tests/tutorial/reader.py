@@ -10,7 +10,8 @@ from pathlib import Path
 from lab import SOURCE, Host, Lab, Terminal, has, wait
 from outside import PASSWORD, Mirror, Phone, Services, answers_sip
 
-MOST_COMMANDS, MOST_CLICKS = {"bookworm": 3, "trixie": 3}, 15
+MOST_COMMANDS = {"bookworm": 3, "trixie": 3}
+MOST_CLICKS = 15
 
 
 def section(number: int) -> str:
@@ -40,8 +41,13 @@ def script_to_install(few: str) -> str:
 
 class Reader:
     def __init__(self, lab: Lab, services: Services, hosts: list[Host], takes_screenshots: bool) -> None:
-        self.lab, self.services, self.hosts, self.takes_screenshots = lab, services, hosts, takes_screenshots
-        self.commands, self.answers, self.clicks = Counter[str](), Counter[str](), 0
+        self.lab = lab
+        self.services = services
+        self.hosts = hosts
+        self.takes_screenshots = takes_screenshots
+        self.commands = Counter[str]()
+        self.answers = Counter[str]()
+        self.clicks = 0
         self.owner = answers(section(2))["Your e-mail address"]
 
     def enter(self, host: Host, command: str, text: str = "") -> str:
@@ -85,7 +91,8 @@ class Reader:
         return 1
 
     def install(self) -> None:
-        self.started, Mirror.seconds = time.monotonic(), 0
+        self.started = time.monotonic()
+        Mirror.seconds = 0
         for host in self.hosts:
             for command in commands_to_install():
                 self.enter(host, command)
@@ -97,7 +104,8 @@ class Reader:
         assert self.services.subjects(self.owner), "no test mail has come"
 
     def add_the_other_hosts(self) -> None:
-        self.line, (example,) = self.first_screen.splitlines()[-1], commands(section(3))
+        self.line = self.first_screen.splitlines()[-1]
+        (example,) = commands(section(3))
         assert re.fullmatch(re.escape(example).replace("…", r"\S+"), self.line), self.line
         for host in self.hosts[1:]:
             self.enter(host, self.line, section(3))
@@ -144,7 +152,8 @@ class Reader:
         screens = [self.enter(self.hosts[0], command) for command in commands(section(6))]
         heading, row = screens[-1].splitlines()[1:3]
         (self.dead,) = (host for host in self.hosts if row[heading.index("HOST") :].startswith(host.name))
-        pulled, earlier = time.monotonic(), len(self.services.subjects(self.owner))
+        pulled = time.monotonic()
+        earlier = len(self.services.subjects(self.owner))
         self.dead.cut_the_power()
         self.call(section(6))
         print(f"    the phone rang {time.monotonic() - pulled:.0f} s after the plug of {self.dead.name}")

@@ -22,7 +22,8 @@ STORIES = {"tutorial": 3, "mishaps": 1, "disks": 3}
 def play(story: str, suite: str, options: argparse.Namespace) -> int:
     with ExitStack() as cleanup:
         lab = Lab(cleanup, suite)
-        services, model = Services(lab), lab.install_debian()
+        services = Services(lab)
+        model = lab.install_debian()
         services.introduce(model)
         model.put(*options.dist.glob("*.deb"))
         hosts = [Host(lab, number + 1, model) for number in range(STORIES[story])]

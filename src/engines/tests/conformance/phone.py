@@ -41,7 +41,9 @@ def status_of(response):
 
 class Phone:
     def __init__(self, server, transport, number, password):
-        self.transport, self.number, self.password = transport, number, password
+        self.transport = transport
+        self.number = number
+        self.password = password
         family = socket.AF_INET6 if ":" in server else socket.AF_INET
         self.sip = socket.socket(family, socket.SOCK_DGRAM if transport == "udp" else socket.SOCK_STREAM)
         self.sip.settimeout(DEADLINE)
@@ -49,15 +51,19 @@ class Phone:
         if transport == "tls":
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
             # The server's certificate is self-signed.
-            context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+            context.check_hostname = False
+            context.verify_mode = ssl.CERT_NONE
             self.sip = context.wrap_socket(self.sip)
         self.address, port = self.sip.getsockname()[:2]
         in_uri = "[{}]".format if ":" in server else str
-        self.domain, self.at = in_uri(server), f"{in_uri(self.address)}:{port}"
+        self.domain = in_uri(server)
+        self.at = f"{in_uri(self.address)}:{port}"
         self.contact = f"Contact: <sip:{number}@{self.at};transport={transport}>"
         self.rtp = socket.socket(family, socket.SOCK_DGRAM)
         self.rtp.bind((self.address, 0))
-        self.unread, self.sequence, self.call_id = "", 0, ""
+        self.unread = ""
+        self.sequence = 0
+        self.call_id = ""
 
     def send(self, lines, body=""):
         kind = ["Content-Type: application/sdp"] if body else []
@@ -70,7 +76,8 @@ class Phone:
             if length is None or len(rest) < length:
                 self.unread += self.sip.recv(65535).decode() or sys.exit("the server has closed the connection")
                 continue
-            message, self.unread = head + blank + rest[:length], rest[length:]
+            message = head + blank + rest[:length]
+            self.unread = rest[length:]
             if is_wanted(message):
                 return message
 
@@ -101,7 +108,8 @@ class Phone:
         challenge = self.transact(method, uri, to, body=body)
         assert status_of(challenge) in (401, 407), f"no password was asked for: {challenge}"
         parameters = dict(re.findall(r'(\w+)="([^"]*)"', header(challenge, "(?:WWW|Proxy)-Authenticate")))
-        secret, nonce = md5(self.number, parameters["realm"], self.password), parameters["nonce"]
+        secret = md5(self.number, parameters["realm"], self.password)
+        nonce = parameters["nonce"]
         answer = md5(secret, nonce, "00000001", "c1", "auth", md5(method, uri))
         name = "Authorization" if status_of(challenge) == 401 else "Proxy-Authorization"
         credentials = (
@@ -137,7 +145,8 @@ class Phone:
         answer = self.authenticate("INVITE", uri, f"<{uri}>", self.sdp())
         if status_of(answer) != 200:
             return str(status_of(answer))
-        target, to = re.search("<(.*)>", header(answer, "Contact"))[1], header(answer, "To")
+        target = re.search("<(.*)>", header(answer, "Contact"))[1]
+        to = header(answer, "To")
         recorded = re.findall("<.*?>", ",".join(headers(answer, "Record-Route")))
         routes = [f"Route: {route}" for route in reversed(recorded)]
         self.send(self.request("ACK", target, to, secrets.token_hex(8), routes))
