@@ -1,9 +1,9 @@
-//! Keeps Palisade's own heavy work behind the servers: copies, backups, scrubs, restore tests and
-//! the builds of templates.
+//! Gives Palisade's own heavy work a lower priority than the servers: copies, backups, scrubs,
+//! restore tests and the builds of templates.
 //!
-//! The service's thread gets a higher nice value, which also lowers its priority for the disk. Its
-//! programs get a cgroup too, since a nice value counts only among the processes of one cgroup.
-//! Weights only order the waiting, so the work ends on a busy host as well.
+//! The thread that does the work gets a higher nice value, which also lowers its I/O priority. The
+//! programs that it starts also join a cgroup, since a nice value counts only among the processes
+//! of one cgroup. Weights are no hard limits, so the work finishes even on a busy host.
 
 use std::cell::Cell;
 use std::thread;
@@ -16,10 +16,10 @@ use crate::cgroups::Cgroup;
 use crate::problem::{IoContext, failed};
 
 const CGROUP_NAME: &str = "palisade.background";
-/// Added to the service's nice value, this leaves about a tenth of its weight.
+/// Added to the service's nice value. That leaves a thread about a tenth of its CPU weight.
 const NICE_INCREMENT: i32 = 10;
-/// A tenth of a server's weights, as (controller in cgroup v1, file, value). A kernel has only some
-/// of these files.
+/// The cgroup weights of background work, a tenth of a server's, as (controller in cgroup v1, file,
+/// value). A kernel has only some of these files.
 pub(crate) const WEIGHTS: [(&str, &str, &str); 5] = [
     ("cpu", "cpu.weight", "10"),
     ("cpu", "cpu.shares", "102"),

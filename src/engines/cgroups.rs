@@ -1,10 +1,10 @@
-//! The cgroups that the service makes itself, with version 1 or 2. Those of containers are LXC's.
+//! The cgroups (v1 or v2) that the service creates itself. LXC creates those of containers.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 pub(crate) const MOUNT: &str = "/sys/fs/cgroup";
-/// Joins the cgroups whose folders are the lines of `$0`, and runs a program.
+/// A shell script that joins the cgroups listed in `$0`, one folder a line, and runs a program.
 pub(crate) const JOIN_SCRIPT: &str =
     "set -f; IFS='\n'; for own in $0; do echo 0 >\"$own/cgroup.procs\"; done 2>/dev/null; exec \"$@\"";
 /// The controllers, by their names in versions 1 and 2.
@@ -20,7 +20,7 @@ impl Cgroup {
     /// The cgroup with this name, which need not exist.
     pub(crate) fn named(name: &str) -> Self {
         let mount = Path::new(MOUNT);
-        // In version 2 a cgroup with processes has no children, so it stands beside the containers.
+        // In cgroup v2 a cgroup with processes has no children, so create it beside the containers.
         if is_unified() {
             return Self(vec![mount.join(name)]);
         }
@@ -46,14 +46,14 @@ impl Cgroup {
         Self(folders)
     }
 
-    /// Writes a file in each folder that has it.
+    /// Writes `value` to the control file `file` in each of the cgroup's folders that has it.
     pub(crate) fn set(&self, file: &str, value: &str) {
         for folder in self.0.iter() {
             set_if_present(&folder.join(file), value);
         }
     }
 
-    /// The path of a file that one of the folders has.
+    /// The path of the control file `name`, if one of the cgroup's folders has it.
     pub(crate) fn file(&self, name: &str) -> Option<PathBuf> {
         self.0.iter().map(|folder| folder.join(name)).find(|file| file.exists())
     }

@@ -1,4 +1,4 @@
-//! The host's side of the service's socket.
+//! The client with which the host process talks to the engine service over its Unix socket.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -65,7 +65,7 @@ impl Client {
         self.execute_with_progress(engine_request, |_| {}).await
     }
 
-    /// Like [`Self::execute`], but passes the request's progress to `report`.
+    /// Sends a request, passes its progress to `report`, and waits for its result.
     pub async fn execute_with_progress(
         &self,
         engine_request: EngineRequest,
@@ -135,7 +135,7 @@ impl Client {
     }
 }
 
-/// Adds the remedy to a service's refusal of a request that it does not know.
+/// Adds the advice to restart the engine service if it has refused a request as unknown.
 pub(crate) fn advise_restart(problem: Problem) -> Problem {
     if !problem.detail.starts_with(UNKNOWN_REQUEST) {
         return problem;

@@ -1,5 +1,6 @@
-//! The log of what a server prints. LXC appends to `console.log`, and renames a full file to
-//! `console.log.1`. The containers of earlier versions have no second file: LXC empties the first.
+//! A server's console log. LXC appends to `console.log`, and renames a full file to
+//! `console.log.1`. Containers of earlier Palisade versions have no second file: LXC truncates the
+//! first.
 
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, Write};
@@ -13,9 +14,9 @@ use crate::records;
 
 const FILE: &str = "console.log";
 pub(crate) const OLDER_FILE: &str = "console.log.1";
-/// The size at which a file is full: `lxc.console.size`.
+/// The size at which the log is rotated: `lxc.console.size`.
 pub(crate) const FILE_BYTES: u64 = 1 << 20;
-/// The beginning of the line that marks a start.
+/// The prefix of the log line that marks a start of the server.
 const START_MARK: &str = "--- the server starts at ";
 /// How many bytes from the end of a server's output are searched for its last lines.
 pub(crate) const TAIL_BYTES: usize = 4_096;
@@ -51,7 +52,7 @@ pub(crate) fn mark_start(folder: &Path) {
     }
 }
 
-/// Adds what a virtual machine or a snapshot hook has printed.
+/// Appends the output of a virtual machine or a snapshot hook to the log.
 pub(crate) fn append(folder: &Path, bytes: &[u8]) -> io::Result<()> {
     rotate(folder, bytes.len())?;
     File::options().append(true).create(true).open(folder.join(FILE))?.write_all(bytes)
@@ -81,7 +82,7 @@ pub(crate) fn last_lines_of(output: &str) -> Vec<String> {
     lines
 }
 
-/// The length of the newer file. It changes when the server prints more.
+/// The length of the current log file. It changes when the server prints more.
 pub(crate) fn length(folder: &Path) -> u64 {
     fs::metadata(folder.join(FILE)).map_or(0, |found| found.len())
 }

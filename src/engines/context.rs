@@ -35,7 +35,6 @@ impl CallContext {
         Ok(())
     }
 
-    /// Reports how far the call has come.
     pub fn report(&self, done_bytes: u64, total_bytes: Option<u64>) {
         if let Some(report) = &self.report {
             report(Progress { done_bytes, total_bytes, ..Progress::default() });

@@ -20,7 +20,7 @@ use crate::user::User;
 pub(crate) const FIRST_ID: u32 = 0x7000_0000;
 /// How many user ids and group ids a container has.
 pub(crate) const IDS: u32 = 65_536;
-/// How long a killed server may take to end: its last writes may wait for a busy disk.
+/// How long a killed server may take to exit, since its last writes may wait for a busy disk.
 pub(crate) const KILL_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The folder and the name under which a server is defined on this host.
@@ -63,12 +63,12 @@ pub(crate) struct State {
     pub(crate) is_outdated: bool,
 }
 
-/// The process whose life is one run of a server: a container's first process, or QEMU.
+/// The process that lives as long as a server runs: a container's first process, or QEMU.
 pub(crate) struct MainProcess {
     pub(crate) engine: EngineKind,
     /// The PID and the start time, by the boot clock.
     pub(crate) identity: (u32, Duration),
-    /// It becomes readable when the process ends.
+    /// Becomes readable when the process exits.
     pub(crate) pidfd: OwnedFd,
     /// The files that show whether a container is frozen.
     pub(crate) freezer_files: Vec<PathBuf>,
@@ -119,7 +119,7 @@ pub(crate) trait ServerEngine: Send + Sync {
     /// Returns a handle to the server if it is running.
     fn find(&self, server_dir: &ServerDir) -> Option<Box<dyn Guest>>;
 
-    /// Takes a snapshot that shows one instant, even if the server starts or stops meanwhile.
+    /// Takes a point-in-time snapshot, even if the server starts or stops meanwhile.
     fn snapshot(
         &self,
         server_dir: &ServerDir,
@@ -155,11 +155,11 @@ pub(crate) trait Guest: Send + Sync {
     /// Resumes the server if it is paused.
     fn resume(&self) -> Result<(), Problem>;
 
-    /// Shows the switches where the server's MAC addresses are. It sends no ARP.
+    /// Makes the switches learn the port of the server's MAC addresses, without sending ARP.
     fn announce_macs(&self) -> Result<(), Problem>;
 
-    /// Announces the server's addresses once by gratuitous ARP. The caller has waited for the
-    /// budget for the first frame.
+    /// Announces the server's addresses once by gratuitous ARP. The caller has already waited until
+    /// the rate limit allows the first frame.
     fn announce(&self) -> Result<(), Problem>;
 
     /// Changes the MAC address of the server's primary NIC.
@@ -204,7 +204,7 @@ pub(crate) trait Guest: Send + Sync {
         self.kill_after(grace, &|| self.shut_down(grace))
     }
 
-    /// Kills the server after `wait`, which returns whether it has ended within the grace period.
+    /// Kills the server unless `wait` reports that it has exited within the grace period.
     fn kill_after(&self, grace: Duration, wait: &dyn Fn() -> bool) -> Result<Stop, Problem> {
         let start = Instant::now();
         let is_graceful = !grace.is_zero() && wait();

@@ -46,7 +46,7 @@ use crate::wire::{MAX_LINE, ShortPath};
 
 const SOCKET: &str = "fence-agent.sock";
 const LOCK: &str = "fence-agent.lock";
-/// How long one side waits for the other's line.
+/// How long the agent and the engine service wait for a line from each other.
 const LINE_TIMEOUT: Duration = Duration::from_secs(2);
 /// How often the agent reads the host's interfaces.
 const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(1);
@@ -54,7 +54,7 @@ const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(1);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
 /// The maximum number of probe ports that are read after one wait.
 const MAX_EVENTS: usize = 64;
-/// The agent has priority over the guests. It uses next to no CPU time.
+/// The agent's nice value, which gives it priority over the guests. It uses almost no CPU time.
 const NICENESS: i32 = -10;
 
 /// The message from the engine service to the agent.
@@ -105,7 +105,7 @@ pub(crate) fn instruct(directory: &Path, instruction: &Instruction) -> io::Resul
     write_line(&stream, instruction).and_then(|()| read_line(&stream))
 }
 
-/// Ends the agent of this folder, if there is one.
+/// Terminates the agent that runs in `directory`, if there is one.
 pub(crate) fn end(directory: &Path) -> Result<(), Problem> {
     if directory.join(LOCK).exists() {
         folder::take_lock(&directory.join(LOCK), Duration::ZERO).map(drop)
@@ -153,7 +153,7 @@ pub fn run_fence_agent(directory: &Path) -> Result<(), Problem> {
     Ok(())
 }
 
-/// Answers one instruction. Returns whether its orders name other networks than the last ones.
+/// Answers one instruction. Returns whether the list of networks has changed.
 fn answer(stream: &UnixStream, state: &Mutex<State>, program: ProgramFile) -> io::Result<bool> {
     let Instruction { orders, classifier } = read_line(stream)?;
     let is_new = held(state).classifier_ids() != classifier.as_ref();

@@ -1,4 +1,4 @@
-//! Files and descriptors, with errors that say what was being done.
+//! Operations on files and descriptors, with errors that name the failed action.
 
 use std::fmt::Display;
 use std::fs::{self, DirBuilder, File};
@@ -77,7 +77,7 @@ pub(crate) fn remove_empty(folder: &Path) -> Result<(), Problem> {
     }
 }
 
-/// Fails if something is mounted on a folder or in it: a removal must not reach into that.
+/// Fails if anything is mounted at or below a folder, so that a removal cannot delete its files.
 pub(crate) fn refuse_mounts(folder: &Path) -> Result<(), Problem> {
     mount_in(folder)?.map_or(Ok(()), |mount| {
         let mount_point = mount.mount_point.display();
@@ -99,7 +99,7 @@ pub(crate) fn rename(from: &Path, to: &Path) -> Result<(), Problem> {
     renamed.map_err(failed(format_args!("rename {}", from.display())))
 }
 
-/// Replaces a file, so that a crash leaves the old or the new contents.
+/// Replaces a file atomically: a crash leaves either the old or the new contents.
 pub(crate) fn replace(path: &Path, contents: &[u8]) -> Result<(), Problem> {
     let draft = Draft::at(&path.with_extension("new"), path, whole_file::USUAL);
     draft.and_then(|draft| draft.commit(contents)).map_err(failed(format_args!("write {}", path.display())))
@@ -129,12 +129,11 @@ pub(crate) fn is_mounted(folder: &Path) -> bool {
     device(folder).is_some_and(|folder_device| Some(folder_device) != folder.parent().and_then(device))
 }
 
-/// The bytes that a file takes on its disk.
+/// The disk space that is allocated to a file, in bytes.
 pub(crate) fn allocated(path: &Path) -> u64 {
     fs::symlink_metadata(path).map_or(0, |found| found.blocks() * 512)
 }
 
-/// When a file or folder was last changed.
 pub(crate) fn modified_at(path: &Path) -> Result<Timestamp, Problem> {
     let found = fs::symlink_metadata(path).map_err(failed(format_args!("read {}", path.display())))?;
     Ok(from_unix_seconds(found.mtime().try_into().unwrap_or_default()))

@@ -25,7 +25,7 @@ pub(crate) const CACHE: &str = "cache";
 pub(crate) const HOOKS: &str = "hooks";
 /// How long an old service may ignore `SIGTERM` before it gets `SIGKILL`.
 const SIGTERM_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a new service waits for the old one to end, which may be waiting for a busy disk.
+/// How long a new service waits for the old one to exit. A busy disk can delay the exit.
 const OLD_SERVICE_EXIT_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Creates the service's folder, and returns its canonical path. Fails if the host's user could
@@ -68,13 +68,13 @@ fn check_ancestor(above: &Path, user: User) -> Result<(), Problem> {
     Ok(())
 }
 
-/// Ends the service that holds the folder's lock, and takes the lock. It is held for as long as the
-/// returned file is open.
+/// Terminates the service that holds the folder's lock, and acquires the lock. The lock is held for
+/// as long as the returned file is open.
 pub(crate) fn take_over(directory: &Path) -> Result<File, Problem> {
     take_lock(&directory.join("service.lock"), SIGTERM_TIMEOUT)
 }
 
-/// Ends the process that holds a lock, and takes the lock. The process is killed after `timeout`.
+/// Terminates the holder of a lock, and acquires the lock. The holder is killed after `timeout`.
 pub(crate) fn take_lock(path: &Path, timeout: Duration) -> Result<File, Problem> {
     umask(Mode::RWXG | Mode::RWXO);
     let lock = File::create(path).failed_to("open the service's lock")?;

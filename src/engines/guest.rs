@@ -1,5 +1,6 @@
-//! Gives a container what every runtime gives its guests: an identity, keys and variables once,
-//! and its name, name servers and time zone at each start. docs/internals/engines.md has the rules.
+//! Sets up the files inside a container, as other runtimes do. Its identity, keys and variables are
+//! written once; its name, name servers and time zone at each start. The rules are in
+//! docs/internals/engines.md.
 
 mod config_files;
 mod first_boot;
@@ -79,8 +80,8 @@ pub(crate) fn former_nics(volume: &Path) -> Vec<FormerNic> {
     FormerNic::parse_all(&text.unwrap_or_default())
 }
 
-/// Brings a container's name, addresses, name servers and time zone up to date. It may be running.
-/// A failure is only logged, since a server must also start with a full pool or with odd files.
+/// Updates the name, addresses, name servers and time zone of a container, which may be running. A
+/// failure is only logged, since a server must also start with a full pool or unusual files.
 pub(crate) fn update(volume: &Path, definition: &RunConfig, names: &NicNames) {
     let warn = |result: Result<(), Problem>| {
         if let Err(problem) = result {

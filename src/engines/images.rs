@@ -1,7 +1,7 @@
-//! Fills the volume of a container: from the catalogue, or from an image.
+//! Fills the volume of a container from a template of the catalogue, or from an image.
 //!
-//! An image or a large template is unpacked once for each pool, as a [`Base`]. A server's draft is
-//! a snapshot of the result, and [`fill`] adds what belongs to that one server.
+//! An image or a large template is unpacked once for each pool, as a [`Base`]. A server's *draft*,
+//! its unfinished volume, is a snapshot of the base. [`fill`] adds that server's own files.
 
 mod acl_names;
 pub(crate) mod archive;
@@ -134,7 +134,8 @@ pub(crate) fn fill(draft: &Path, source: &VolumeSource<'_>, context: &CallContex
     guest::set_up(draft, source)
 }
 
-/// Fills the empty draft of an image with the files of a server's volume, in which nothing runs.
+/// Copies the files of a server's volume into an image's empty draft. The volume must not be in
+/// use.
 pub(crate) fn copy_server(volume: &Path, draft: &Path, context: &CallContext) -> Result<(), Problem> {
     close_volume(draft)?;
     let launch = Launch::read(volume)?;
@@ -153,7 +154,7 @@ const fn is_image(contents: &Contents) -> bool {
     matches!(contents, Contents::Image(_) | Contents::Added(_))
 }
 
-/// Closes the volume to the host's users, who must not reach its set-user-id programs.
+/// Makes the volume inaccessible to the host's users, who must not run its set-user-id programs.
 fn close_volume(draft: &Path) -> Result<(), Problem> {
     std::os::unix::fs::chown(draft, Some(0), Some(0)).failed_to("close the volume")?;
     fs::set_permissions(draft, Permissions::from_mode(0o700)).failed_to("close the volume")

@@ -1,8 +1,8 @@
-//! The ioctls of btrfs for one subvolume. The program `btrfs` reads all subvolumes of a pool to
-//! show one, and a copy needs some twenty such answers.
+//! The btrfs ioctls that act on one subvolume. The program `btrfs` reads all subvolumes of a pool
+//! to show one, and a copy needs about twenty such queries.
 //!
-//! An argument is an array of bytes, with its fields at the offsets of `linux/btrfs.h`. None of
-//! them holds a pointer, and the offsets are the same on every 64-bit machine.
+//! An argument is an array of bytes, with its fields at the offsets of `linux/btrfs.h`. No argument
+//! contains a pointer, and the offsets are the same on every 64-bit machine.
 
 use std::ffi::OsStr;
 use std::fs::File;
@@ -16,7 +16,7 @@ use rustix::ioctl::{Opcode, Updater, ioctl, opcode};
 const _: () = assert!(size_of::<usize>() == 8, "the offsets are those of a 64-bit kernel");
 
 const GROUP: u8 = 0x94;
-/// The size of most arguments.
+/// The size of most ioctl arguments, in bytes.
 const PAGE: usize = 4_096;
 const SUBVOL_CREATE: Opcode = opcode::write::<[u8; PAGE]>(GROUP, 14);
 const SNAP_DESTROY: Opcode = opcode::write::<[u8; PAGE]>(GROUP, 15);
@@ -73,7 +73,7 @@ pub struct Subvolume {
     /// A later subvolume has a higher id.
     pub id: u64,
     pub uuid: [u8; 16],
-    /// The UUID of the subvolume of which it is a snapshot.
+    /// The UUID of the subvolume of which this one is a snapshot.
     pub parent_uuid: Option<[u8; 16]>,
     /// The UUID of the snapshot from whose stream this subvolume was received.
     pub received_uuid: Option<[u8; 16]>,
@@ -84,7 +84,7 @@ pub struct Subvolume {
     pub is_read_only: bool,
 }
 
-/// A subvolume that lies in another one.
+/// A subvolume that is nested in another one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Child {
     pub id: u64,
@@ -94,7 +94,7 @@ pub struct Child {
     pub name: PathBuf,
 }
 
-/// Describes the subvolume that holds a file.
+/// Describes the subvolume that contains `file`.
 pub fn describe(file: &File) -> io::Result<Subvolume> {
     let info = Argument::<504>::with(&[]).call::<GET_SUBVOL_INFO>(file)?;
     let uuid = |offset| Some(info.bytes(offset)).filter(|uuid| *uuid != [0; 16]);
@@ -131,14 +131,14 @@ pub fn snapshot(source: &File, path: &Path, is_read_only: bool) -> io::Result<()
     Argument::<PAGE>::with(&fields).call::<SNAP_CREATE_V2>(&folder).map(drop)
 }
 
-/// Deletes a subvolume that holds no other. Anything else is refused, also a link to one.
+/// Deletes a subvolume without nested subvolumes. Anything else is refused, even a link to one.
 pub fn delete(path: &Path) -> io::Result<()> {
     let (folder, name) = split(path)?;
     Argument::<PAGE>::with(&[(8, name)]).call::<SNAP_DESTROY>(&folder).map(drop)
 }
 
-/// Lists up to `most` subvolumes that lie directly in `parent`. `pool` is any file of the file
-/// system.
+/// Lists up to `most` subvolumes that are nested directly in `parent`. `pool` is any file of the
+/// file system.
 pub fn children(pool: &File, parent: u64, most: usize) -> io::Result<Vec<Child>> {
     /// The sizes of the search key and of the header of each found item, in bytes.
     const KEY: usize = 104;
@@ -186,7 +186,7 @@ pub fn limit(pool: &File, subvolume: u64, bytes: Option<u64>) -> io::Result<()> 
     Argument::<48>::with(&[(0, fields.as_flattened())]).call::<QGROUP_LIMIT>(pool).map(drop)
 }
 
-/// Whether btrfs is counting the data of its quota groups again.
+/// Whether a quota rescan is running.
 pub fn is_rescanning(pool: &File) -> io::Result<bool> {
     Ok(Argument::<64>::with(&[]).call::<QUOTA_RESCAN_STATUS>(pool)?.number(0) != 0)
 }

@@ -21,11 +21,11 @@ use crate::network::deadline::network_number;
 use crate::network::neighbours::{BROADCAST, IPV6_TYPE, Question, SHORTEST_FRAME, answer_in};
 
 const IPV4_TYPE: [u8; 2] = [0x08, 0x00];
-/// The first type that IEEE 802 leaves to local use.
+/// The first EtherType that IEEE 802 reserves for local use.
 const NOTICE_TYPE: [u8; 2] = [0x88, 0xb5];
 const MAGIC: [u8; 4] = *b"PLSD";
 const KINDS: [NoticeKind; 5] = [NoticeKind::Beacon, NoticeKind::Ask, NoticeKind::Here, NoticeKind::Claim, NoticeKind::Replaced];
-/// This kind and the following ones are newer. An agent of 0.3.0 ignores them.
+/// Agents of version 0.3.0 ignore this kind of notice and all higher ones.
 const DOUBT: u8 = 5;
 const REPLY: u8 = 6;
 const REPLY_WITH_GATEWAY: u8 = 7;
@@ -41,12 +41,12 @@ const DISCARD_PORT: u16 = 9;
 pub(crate) struct Wire<'a> {
     pub(crate) key: FenceKey,
     pub(crate) mac: Mac,
-    /// The host's address there.
+    /// The host's address on this network.
     pub(crate) address: Option<Ipv4Addr>,
     pub(crate) network: &'a ProbedNetwork,
 }
 
-/// The MAC address of a host's probe port. It stays the same, for switches that count addresses.
+/// The MAC address of a host's probe port. It is stable, since some switches count addresses.
 pub(super) fn probe_mac(key: FenceKey, host: HostId, network: &str) -> Mac {
     let named = [&key.0[..], &host.get().to_le_bytes(), network.as_bytes()].concat();
     let [a, b, c, d, e, ..] = *blake3::hash(&named).as_bytes();
@@ -68,7 +68,7 @@ impl Wire<'_> {
         hasher.finish().to_le_bytes()
     }
 
-    /// A beacon names its network in place of a server.
+    /// The entry of a beacon, which names its network in place of a server.
     fn beacon(&self) -> (ServerId, Epoch) {
         (ServerId::new([0; 16]), Epoch::new(network_number(&self.network.name)))
     }

@@ -24,8 +24,8 @@ pub(super) struct Port {
     pub(super) mac: Mac,
     pub(super) own_addresses: OwnAddresses,
     capture: Capture<Active>,
-    /// Probes and notices leave through the same interface, so the gateway's answer shows that
-    /// claims get out.
+    /// The host's own interface, if it sends for the probe port. Probes and notices leave through
+    /// the same interface, so the gateway's answer shows that claims can be sent too.
     host_interface: Option<(HostInterface, Capture<Active>)>,
     is_broken: bool,
 }
@@ -70,8 +70,8 @@ impl Port {
                 match capture.next_packet().map(|packet| wire.decode(packet.data)) {
                     Ok(heard) => frames.extend(heard),
                     Err(pcap::Error::TimeoutExpired) => break,
-                    // The interface has gone. It would wake the poller again and again until the
-                    // next maintenance.
+                    // The interface has been removed. Unless it is deregistered, it keeps waking
+                    // the poller until the next maintenance.
                     Err(_) => {
                         let _was_removed_before = epoll::delete(poller, &*capture);
                         self.is_broken = true;

@@ -148,7 +148,7 @@ impl State {
         self.pass_orders_on(since_boot());
     }
 
-    /// The networks whose gateway misses its probes, each with the MAC address of its probe port.
+    /// The networks whose gateway fails to answer probes, each with its probe port's MAC address.
     pub(super) fn networks_in_doubt(&self, now: Duration) -> Vec<(ProbedNetwork, Mac)> {
         let port_of = |name: &str| self.ports.values().find(|port| port.network.name == name);
         let ports = self.agent.networks_in_doubt(now).filter_map(port_of);
@@ -200,7 +200,7 @@ impl State {
             let network = &port.network;
             let is_gateway = matches!(frame, Frame::Has(address, _) if address == network.gateway);
             let classifier = if is_gateway { self.classifier.as_mut() } else { None };
-            // Without the key in the kernel no claim could end a lease, so the answer renews none.
+            // Without the key in the kernel no claim could end a lease, so renew no lease here.
             if classifier
                 .is_none_or(|classifier| classifier.set_gateway(network_number(&network.name), key, source).is_ok())
             {

@@ -9,7 +9,7 @@ use pcap::{Active, Capture, Direction};
 
 /// The maximum number of taps. Further networks rely on the reports of other hosts.
 const MAX_TAPS: usize = 64;
-/// One packet a second is enough, and its contents do not matter.
+/// The bytes captured of each frame. One packet a second is enough, whatever its contents.
 const FRAME_BYTES: i32 = 64;
 const BUFFER_BYTES: i32 = 16 << 10;
 /// More frames than a tap's buffer holds.
@@ -20,8 +20,8 @@ const MAX_FRAMES: usize = 1_024;
 pub(super) struct Taps(BTreeMap<(String, String), Capture<Active>>);
 
 impl Taps {
-    /// Keeps a tap for each of these networks, whose probe port has this MAC address. Returns the
-    /// names of those that have had traffic since the last call.
+    /// Keeps a tap open for each network, which comes with its probe port's MAC address. Returns
+    /// the names of the networks that have had traffic since the last call.
     pub(super) fn networks_with_traffic(&mut self, networks: &[(ProbedNetwork, Mac)]) -> Vec<String> {
         let mut before = std::mem::take(&mut self.0);
         let mut names = Vec::new();
@@ -50,7 +50,8 @@ fn filter(network: &ProbedNetwork, probe_mac: Mac) -> String {
     format!("not ether multicast and not ether src {probe_mac} and (({routed}){tagged})")
 }
 
-/// A promiscuous bridge shows the frames that its VLANs and its spanning tree have passed.
+/// Opens a promiscuous capture on a bridge. It sees the frames that the bridge's VLAN filter and
+/// spanning tree have let through.
 fn open(bridge: &str, filter: &str) -> Result<Capture<Active>, pcap::Error> {
     let wanted = Capture::from_device(bridge)?.promisc(true).immediate_mode(true).snaplen(FRAME_BYTES);
     let mut capture = wanted.buffer_size(BUFFER_BYTES).open()?.setnonblock()?;

@@ -24,7 +24,7 @@ use crate::problem::IoContext;
 
 /// The folder in the guest that keeps the original of each changed file, under its path.
 const ORIGINALS: &str = "var/lib/palisade/set-aside";
-/// The list of the changes, in that folder.
+/// The file in [`ORIGINALS`] that lists the changes.
 const CHANGES_FILE: &str = "changes.txt";
 /// The prefix of a line that is set aside.
 const COMMENT: &str = "# Set aside by Palisade: ";
@@ -41,7 +41,7 @@ const ODD_FILE_ERRORS: [ErrorKind; 3] =
 struct Adaptation<'a> {
     files: &'a ConfigFiles,
     changes: Vec<String>,
-    /// The changes beyond [`MAX_CHANGES`].
+    /// The number of changes beyond [`MAX_CHANGES`].
     unlisted: usize,
 }
 
@@ -176,7 +176,8 @@ impl Adaptation<'_> {
         self.files.remove(path).map(|()| self.note(path, &format!("set aside, since {why}")))
     }
 
-    /// Whether a file has more than comments. A link to /dev/null, which masks a file, has not.
+    /// Whether a file contains more than comments. False for a link to /dev/null, which masks a
+    /// file.
     fn has_settings(&self, path: &str) -> bool {
         self.files.read_text(path).lines().any(|line| !words_of(line).is_empty())
     }

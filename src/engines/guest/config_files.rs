@@ -23,8 +23,7 @@ use crate::volume::files::GuestFiles;
 const DRAFT_NAME: &str = ".palisade-new";
 /// The maximum number of entries that are read from one folder.
 const MAX_FOLDER_ENTRIES: usize = 4_096;
-/// The maximum number of entries below a folder that are searched, and the largest file that is
-/// found.
+/// The limits of a search below a folder: the number of entries, and the size of a matching file.
 const MAX_SEARCHED_ENTRIES: usize = 50_000;
 const MAX_FOUND_BYTES: u64 = 64 << 10;
 /// The ids that the container's root has on the host.
@@ -122,14 +121,14 @@ impl ConfigFiles {
         found
     }
 
-    /// Replaces the contents of a regular file. Its owner, its mode and its other names stay. Only
-    /// for files on which no container runs.
+    /// Overwrites a regular file in place, so that its owner, mode and hard links are preserved.
+    /// Use it only while no container runs on these files.
     pub(super) fn overwrite(&self, path: &str, text: &str) -> io::Result<()> {
         let regular_file = self.0.find(Path::new(path))?.open_file()?;
         fs::write(records::path_of(&regular_file), text)
     }
 
-    /// Replaces what is at a path by a file or a link of the container's root, in one step.
+    /// Atomically replaces whatever is at `path` with a file or link owned by the container's root.
     pub(super) fn write(&self, path: &str, entry: &Entry, mode: u32) -> io::Result<()> {
         let (parent, name) = split(path)?;
         let folder = self.0.root.folder(parent)?;
@@ -150,7 +149,7 @@ impl ConfigFiles {
         }
     }
 
-    /// Makes a folder if it is missing, and gives it to the container's root alone.
+    /// Creates a folder if it is missing, and makes it accessible only to the container's root.
     pub(super) fn make_private_folder(&self, path: &str) -> io::Result<()> {
         give_to_root(&self.0.root.folder(Path::new(path))?, 0o700)
     }

@@ -6,12 +6,13 @@ use super::config_files::{ConfigFiles, Entry};
 use crate::volume::launch::Launch;
 
 const SCRIPT: &str = "/etc/palisade/first-boot";
-/// The file that exists while the script is due.
+/// The marker file that exists until the script has succeeded.
 const DUE: &str = "/etc/palisade/first-boot.due";
 const UNIT: &str = "palisade-first-boot.service";
 const UNIT_FOLDER: &str = "/etc/systemd/system";
 
-/// Without systemd the script runs before the first process, so `launch` changes.
+/// Arranges for the script to run. Without systemd it runs before the first process, so `launch` is
+/// modified.
 pub(super) fn prepare(files: &ConfigFiles, launch: &mut Launch) -> io::Result<()> {
     if files.read(SCRIPT).is_none() {
         return Ok(());

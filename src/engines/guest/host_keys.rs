@@ -17,7 +17,7 @@ const SETTINGS: &str = "etc/ssh/sshd_config";
 /// cannot generate one, and sshd starts without it.
 const DEFAULT_KEY_FILES: [&str; 2] = ["etc/ssh/ssh_host_ed25519_key", "etc/ssh/ssh_host_ecdsa_key"];
 const DROPBEAR_KEY: &str = "etc/dropbear/dropbear_ed25519_host_key";
-/// The maximum number of files of settings that are read, and of key files that they may name.
+/// The maximum number of sshd configuration files that are read, and of key files that they name.
 const MAX_SETTINGS_FILES: usize = 64;
 const MAX_CONFIGURED_KEY_FILES: usize = 16;
 /// The position of the private key in the PKCS #8 document of a P-256 key from `ring`.
@@ -31,7 +31,6 @@ struct HostKey {
     algorithm: &'static str,
     /// The algorithm's name and the public fields.
     public: Vec<u8>,
-    /// The private field.
     secret: Vec<u8>,
 }
 
@@ -141,7 +140,7 @@ impl HostKey {
     }
 }
 
-/// Bytes with their length before them, as the SSH protocol writes a string.
+/// Prefixes bytes with their length, which is how SSH encodes a string.
 fn field(bytes: &[u8]) -> Vec<u8> {
     [&(bytes.len() as u32).to_be_bytes(), bytes].concat()
 }

@@ -37,7 +37,7 @@ pub(super) fn update(managed: &mut ManagedFiles, definition: &RunConfig) -> Resu
         kept.extend(lines.iter().flat_map(|line| line.bytes().chain([b'\n'])));
         let wanted = Entry::File(kept);
         if wanted != found {
-            // Record the old lines beside the new ones, so that neither look hand-written after a
+            // Record both the old and the new lines, so that neither looks hand-written after a
             // crash.
             managed.record.host_lines.retain(|line| has_lines(&old, std::slice::from_ref(line)));
             managed.record.host_lines.retain(|line| !lines.contains(line));

@@ -10,7 +10,7 @@ use crate::volume::accounts::Accounts;
 const MACHINE_ID: &str = "etc/machine-id";
 /// The machine id of D-Bus. It is either a link to [`MACHINE_ID`] or a copy.
 const DBUS_MACHINE_ID: &str = "var/lib/dbus/machine-id";
-/// Random seeds and DHCP identities. The programs that use them make new ones.
+/// The files with random seeds and DHCP identities. Their programs recreate them if missing.
 const RANDOM_SEED_FILES: [&str; 6] = [
     "var/lib/systemd/random-seed",
     "var/lib/urandom/random-seed",

@@ -25,8 +25,8 @@ pub(super) fn update(managed: &mut ManagedFiles, of_networks: &[IpAddr]) -> Resu
     Ok(())
 }
 
-/// Whether the guest has handed /etc/resolv.conf to systemd-resolved without configuring a name
-/// server. Installing that package does so, and no DHCP server would supply one.
+/// Whether systemd-resolved manages /etc/resolv.conf but has no name server configured. Installing
+/// that package has this effect, and no DHCP server would supply a name server.
 fn needs_drop_in(managed: &ManagedFiles) -> bool {
     let Entry::Link(target) = managed.files.entry(FILE) else { return false };
     let names_server = |line: &str| line.trim().strip_prefix("DNS=").is_some_and(|rest| !rest.is_empty());

@@ -15,14 +15,15 @@ const FORWARDS_HEADING: &str =
 const NETWORK_MANAGER_FILE: &str = "etc/NetworkManager/conf.d/90-palisade.conf";
 const NETWORK_MANAGER_HEADING: &str = "# Palisade sets the addresses and routes of these cards.\n[keyfile]\n";
 const DHCPCD_FILE: &str = "etc/dhcpcd.conf";
-/// systemd-networkd takes the first file that matches a NIC, so this one wins over the image's.
+/// This name sorts before the image's files, and systemd-networkd uses the first that matches.
 pub(crate) const NETWORKD_FILE: &str = "etc/systemd/network/00-palisade.network";
 /// The pattern that matches all NICs except those that keep a former name.
 const USUAL_NAMES: &str = "eth*";
 const IFUPDOWN_SETTINGS: &str = "etc/network/interfaces";
 const IFUPDOWN_HOOK: &str = "etc/network/if-pre-up.d/000palisade";
-/// With `static` or `dhcp`, ifupdown sets the addresses, and would fail if they were there already.
-/// The hook cannot ask for `manual`, since ifupdown2 gives it the method of the interface before.
+/// The start of the ifupdown hook. With the method `static` or `dhcp`, ifupdown sets the addresses,
+/// and fails if they exist already. The hook cannot test for the method `manual`, since ifupdown2
+/// passes it the method of the previous interface.
 const IFUPDOWN_HOOK_START: &str = "\
 #!/bin/sh
 # Palisade writes this file. ifdown removes the server's addresses and routes, and this puts them back.
@@ -31,8 +32,8 @@ exec 2>/dev/null
 case $IFACE in
 ";
 
-/// Writes the file of forwards. It is removed from a server without forwards, which may be a clone
-/// of one that has some.
+/// Writes the file that lists the server's port forwards. Without forwards the file is removed,
+/// since a clone may have inherited it.
 pub(super) fn update_forwards(files: &ConfigFiles, definition: &RunConfig) -> io::Result<()> {
     let inside = definition.addresses().find(|config| config.gateway.is_ipv4());
     let Some((outside, inside)) = definition.outside.as_ref().zip(inside) else {

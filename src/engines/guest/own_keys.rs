@@ -1,7 +1,7 @@
-//! Takes the keys that Palisade has put into a container out of a copy of its files.
+//! Removes the keys that Palisade has installed in a container from a copy of its files.
 //!
-//! A service does not start without its key. So a key is removed only where the next start makes a
-//! new one, and replaced elsewhere. Keys that the server's owner has put there stay.
+//! A service does not start without its key. A key is therefore deleted only if the next start
+//! generates a new one, and is replaced otherwise. Keys of the server's owner are kept.
 
 use std::io;
 use std::path::Path;
@@ -16,16 +16,16 @@ use crate::context::CallContext;
 use crate::problem::IoContext;
 use crate::program;
 
-/// Where the cluster puts the certificate that it has got for a server.
+/// Where the cluster installs the key and the certificate that it has obtained for a server.
 const KEY: &str = "etc/palisade/tls/key.pem";
 const CERTIFICATE: &str = "etc/palisade/tls/certificate.pem";
-/// What an interrupted renewal leaves.
+/// The new key, which an interrupted renewal leaves behind.
 const NEXT_KEY: &str = "etc/palisade/tls/key.new";
 /// Where the services of the templates make a self-signed certificate if they lack one.
 const TEMPLATE_FOLDERS: [&str; 2] = ["etc/asterisk/tls", "etc/kamailio/tls"];
-/// Where a server's program for reloads may have put copies, besides `/etc`.
+/// The folders besides `/etc` into which a server's reload program may have copied the key.
 const DATA_FOLDERS: [&str; 7] = ["usr/local", "opt", "srv", "root", "home", "var/lib", "var/www"];
-/// Only files with one of these words in their names are read there.
+/// In [`DATA_FOLDERS`], only files with one of these words in their names are read.
 const NAME_PARTS: [&str; 5] = ["pem", "key", "crt", "cer", "tls"];
 
 /// Replaces the TLS keys and SSH host keys of the copy in `volume`, so that it shares none with its
@@ -52,7 +52,7 @@ pub(super) fn withhold_tls_keys(files: &ConfigFiles) -> Result<(), Problem> {
 fn reset_template(files: &ConfigFiles, folder: &str) -> io::Result<()> {
     let record = files.read_text(&format!("{folder}/self-signed.sha256"));
     let Some(self_signed) = record.split_whitespace().next() else { return Ok(()) };
-    // The installation of a certificate sets the former one aside, under a longer name.
+    // Installing a certificate keeps the previous one under a longer name, so match by prefix.
     for path in files.list(folder, |name| name.starts_with("certificate.pem")) {
         let is_ours = match files.entry(&path) {
             Entry::File(bytes) => HEXLOWER.encode(digest(&SHA256, &bytes).as_ref()) == self_signed,
@@ -67,8 +67,8 @@ fn reset_template(files: &ConfigFiles, folder: &str) -> io::Result<()> {
     Ok(())
 }
 
-/// Replaces the issued key and certificate by a self-signed pair, in every file that holds either.
-/// A combined file thus stays complete, and no certificate lies beside the wrong key.
+/// Replaces the issued key and certificate with a self-signed pair, in every file that contains
+/// either. A combined file thus stays complete, and no certificate is paired with the wrong key.
 fn replace_issued_key(files: &ConfigFiles) -> io::Result<()> {
     let key_file = files.read_text(KEY);
     let Some(key) = first_block(&key_file, "PRIVATE KEY") else { return Ok(()) };
@@ -91,8 +91,8 @@ fn replace_issued_key(files: &ConfigFiles) -> io::Result<()> {
     Ok(())
 }
 
-/// A new key and its self-signed certificate. It is empty if the host cannot make one, and the key
-/// is then only cut out.
+/// Generates a key and a self-signed certificate. Returns an empty text if the host cannot, in
+/// which case the old key is removed without a replacement.
 fn placeholder_key() -> String {
     let mut command = program::command("openssl");
     // Many desk phones accept only RSA.

@@ -1,11 +1,11 @@
-//! Overrides the lines with which any service of systemd asks for real-time scheduling. A container
-//! is refused that, so the service would not start. The override also holds for later services.
+//! Turns off real-time scheduling for all systemd services. It is not permitted in a container, so
+//! a service that asks for it would not start. The override also covers services installed later.
 
 use std::io;
 
 use super::config_files::{ConfigFiles, Entry};
 
-/// systemd reads the overrides of a unit in the order of their names, wherever they lie.
+/// The override's path. Its name sorts last, since systemd orders overrides by name, not folder.
 pub(super) const FILE: &str = "etc/systemd/system/service.d/zz-palisade.conf";
 /// `Nice` is not overridden, so that background work keeps its low priority. systemd limits a
 /// negative value by itself.
@@ -19,7 +19,7 @@ LimitRTPRIO=0
 ";
 const PROGRAMS: [&str; 2] = ["usr/lib/systemd/systemd", "lib/systemd/systemd"];
 
-/// Returns whether it has written the file.
+/// Writes the override for all services. Returns whether the file was written.
 pub(super) fn set_aside(files: &ConfigFiles) -> io::Result<bool> {
     if !PROGRAMS.iter().any(|program| files.exists(program)) || files.entry(FILE) != Entry::Missing {
         return Ok(false);

@@ -51,7 +51,7 @@ pub(super) fn update(managed: &mut ManagedFiles, zone: &str) -> Result<(), Probl
         None => Entry::File(fs::read(&path).ok().filter(has_magic).ok_or_else(|| unknown_zone(zone))?),
     };
     if managed.provide(RULES_FILE, &wanted)? {
-        // Installing tzdata in the guest turns the copy into the link, which is no change by hand.
+        // Installing tzdata in the guest replaces the copy with the link. That is no manual edit.
         managed.set_replaceable(RULES_FILE, &[&wanted, &link]);
         managed.provide(NAME_FILE, &Entry::text(format!("{zone}\n")))?;
     }

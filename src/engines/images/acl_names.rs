@@ -35,7 +35,7 @@ impl AclNames {
         }
     }
 
-    /// Why a rule has no id, as the end of a sentence.
+    /// Explains why a name in an ACL has no id. The text is the end of a sentence.
     pub(super) const fn why_unknown(&self) -> &'static str {
         match self {
             Self::Own(_) => "which fits no account of the container",

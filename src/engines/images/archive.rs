@@ -1,6 +1,7 @@
-//! A server as one `.tar.zst`, which plain `tar` unpacks. docs/internals/transfers.md has the form.
+//! Stores a server as one `.tar.zst` file, which plain `tar` can unpack. The format is described in
+//! docs/internals/transfers.md.
 //!
-//! The functions of images do the work on the files, so an archive gets all checks of an image.
+//! The code for images handles the files, so an archive gets all the checks of an image.
 
 mod read;
 mod write;

@@ -103,7 +103,7 @@ fn capability_as_inside(value: Vec<u8>, first_id: u32) -> Vec<u8> {
     }
 }
 
-/// Rewrites a capability of any revision so that it holds in containers, and never on the host.
+/// Rewrites a capability of any revision so that it is valid in containers, but not on the host.
 fn capability_for_container(value: &[u8], role: Role) -> io::Result<Vec<u8>> {
     let (flags, sets) = match (value, value.len()) {
         ([flags, _, _, 1, sets @ ..], 12) | ([flags, _, _, 2, sets @ ..], 20) => (*flags, sets),
@@ -113,8 +113,8 @@ fn capability_for_container(value: &[u8], role: Role) -> io::Result<Vec<u8>> {
     let mut rewritten = [&[flags, 0, 0, CAPABILITY_REVISION], sets].concat();
     // Revision 1 of the attribute has only the first 32 capabilities, so pad it with zeros.
     rewritten.resize(20, 0);
-    // Any user of a server can set capabilities for a user namespace of their own. Those must not
-    // come to hold in the whole container.
+    // Any user of a server can set capabilities for a user namespace of their own. Such
+    // capabilities must not become valid in the whole container.
     let named = value.get(20..).and_then(|root| root.try_into().ok()).map(u32::from_le_bytes);
     let root = named.filter(|root| role.is_whole_server() && *root < IDS).unwrap_or(0);
     rewritten.extend((FIRST_ID + root).to_le_bytes());
@@ -164,7 +164,8 @@ pub(super) fn acls_as_text(attributes: &[(String, Vec<u8>)]) -> Vec<(&'static st
 /// The value of an ACL's attribute, and the rules that were dropped because they match no account.
 pub(super) struct AdaptedAcl {
     pub(super) value: Vec<u8>,
-    /// Each as a clause, such as `its ACL has the rule 'user:70000:r--', which fits no account`.
+    /// A clause for each dropped rule: `its ACL has the rule 'user:70000:r--', which fits no
+    /// account`.
     pub(super) lost_rules: Vec<String>,
 }
 

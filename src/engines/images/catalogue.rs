@@ -32,9 +32,9 @@ struct Recipe {
 
 /// Where the files of a template come from.
 enum Source {
-    /// This function copies them from the host.
+    /// The files are copied from the host by this function.
     Host(fn(&Root, &CallContext) -> Result<Launch, Problem>),
-    /// They are installed from Debian's packages.
+    /// The files are installed from Debian's packages.
     Packages(&'static System),
 }
 
@@ -98,7 +98,7 @@ pub(crate) fn templates(missing_for_engine: Option<&MissingPrerequisite>) -> Vec
     RECIPES.iter().map(describe).collect()
 }
 
-/// Refuses a setup that does not suit the template. Call it before a download of some minutes.
+/// Refuses a setup that does not suit the template. Call it before the download, which is slow.
 pub(super) fn check_setup(name: &str, setup: &GuestSetup) -> Result<(), Problem> {
     if matches!(Recipe::named(name)?.source, Source::Packages(system) if system.is_telephone_system) {
         return telephone::check_accounts(name, &setup.accounts);

@@ -1,5 +1,5 @@
-//! Lists the files that were changed or left out while they were unpacked, since no container could
-//! have them as they were.
+//! Lists the files that were changed or skipped during unpacking, because a container cannot have
+//! them in their original form.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -45,7 +45,7 @@ pub(super) fn summary(files: &ConfigFiles) -> Vec<String> {
     lines
 }
 
-/// Names the users and groups whose ids no process of a container can have.
+/// Adds to the list of changes the users and groups whose ids are outside a container's range.
 pub(super) fn note_accounts(adaptation: &mut Adaptation<'_>) {
     for table in ["etc/passwd", "etc/group"] {
         let text = adaptation.files.read_text(table);

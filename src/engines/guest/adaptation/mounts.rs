@@ -8,7 +8,7 @@ use super::{Adaptation, commented, unit_settings, words_of};
 const FSTAB: &str = "etc/fstab";
 const CRYPTTAB: &str = "etc/crypttab";
 const UNIT_FOLDER: &str = "etc/systemd/system";
-/// Options with which a mount comes before the services, and its failure does not end the boot.
+/// Options that order a mount before the services, and let the boot continue if it fails.
 const HARMLESS: &str = "nofail,x-systemd.before=local-fs.target";
 /// The maximum number of folders of dependencies that are searched for the links to units.
 const MAX_DEPENDENCY_FOLDERS: usize = 256;

@@ -34,7 +34,7 @@ struct Section {
 }
 
 /// Records the names of the NICs. Call it before their settings are set aside.
-pub(super) fn keep(adaptation: &mut Adaptation<'_>) -> io::Result<()> {
+pub(super) fn record_nic_names_placeholder(adaptation: &mut Adaptation<'_>) -> io::Result<()> {
     let files = adaptation.files;
     if files.entry(GUEST_FILE) == Entry::Missing {
         let mut lines = proxmox_lines(&files.read_text(PROXMOX_SETTINGS));
@@ -60,8 +60,8 @@ fn proxmox_lines(settings: &str) -> String {
     name.map(|name| format!("{name}\n")).unwrap_or_default()
 }
 
-/// A line for each interface that gets an address. Those with a fixed one come first, since the
-/// server is given the first such address.
+/// Returns a line for each interface that gets an address. Interfaces with a static address come
+/// first, since the server is given the first static address.
 fn lines_of<'a>(files: impl Iterator<Item = (&'a str, String)>) -> String {
     let mut fixed = String::new();
     let mut by_dhcp = String::new();
@@ -115,7 +115,7 @@ fn ifupdown_sections(text: &str) -> Vec<Section> {
 /// An entry's key is the name of its interface, unless it has `set-name`, or `name` in a `match`.
 fn netplan_sections(text: &str) -> Vec<Section> {
     let mut sections = Vec::<Section>::new();
-    // The indentation of a key such as `ethernets` while its block lasts, and that of its entries.
+    // The indentation of the current key, such as `ethernets`, and of its entries.
     let mut kind_depth = None;
     let mut entry_depth = None;
     for line in text.lines().filter(|line| !words_of(line).is_empty()) {

@@ -10,7 +10,7 @@ use super::{ConfigFiles, Adaptation, commented, unit_settings, words_of};
 
 pub(super) const INTERFACES: &str = "etc/network/interfaces";
 const PACKAGED_RULES: [&str; 2] = ["usr/lib/udev/rules.d", "lib/udev/rules.d"];
-/// The starts of the names of interfaces that need no hardware, and so work in a container.
+/// The name prefixes of virtual interfaces, which need no hardware and so work in a container.
 const VIRTUAL: [&str; 6] = ["tun", "tap", "wg", "dummy", "gre", "ppp"];
 /// The options of ifupdown that run a command.
 const COMMANDS: [&str; 6] = ["pre-up", "up", "post-up", "pre-down", "down", "post-down"];
@@ -37,7 +37,7 @@ const SETTINGS_FOLDERS: [(&str, &str, &str, Option<&str>); 7] = [
     ("etc/NetworkManager/system-connections", "", "", None),
 ];
 
-/// What the settings of the NICs say.
+/// The values that were found in the machine's network settings.
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct FoundSettings {
     /// The first IPv4 address.
@@ -60,7 +60,8 @@ fn files_in(files: &ConfigFiles, folder: &str, start: &str, end: &str) -> Vec<St
     files.list(folder, |name| name.starts_with(start) && name.ends_with(end) && name != "ifcfg-lo")
 }
 
-/// `primary` is the former name that the primary NIC keeps.
+/// Sets aside the NICs' settings, and returns the values found in them. `primary` is the former
+/// name that the primary NIC keeps.
 pub(super) fn adapt(adaptation: &mut Adaptation<'_>, primary: Option<&str>) -> io::Result<FoundSettings> {
     let files = adaptation.files;
     let mut found = FoundSettings::default();
@@ -108,7 +109,7 @@ fn renames_by_address(line: &str) -> bool {
 impl FoundSettings {
     /// Reads a file of ifupdown, netplan, systemd-networkd, NetworkManager or network-scripts.
     pub(super) fn read(&mut self, text: &str) {
-        // The indentation of netplan's key `nameservers`, while its block lasts.
+        // The indentation of netplan's key `nameservers`; `None` outside its block.
         let mut block = None;
         for line in text.lines().filter(|line| !words_of(line).is_empty()) {
             let depth = line.len() - line.trim_start().len();
@@ -139,7 +140,7 @@ impl FoundSettings {
     }
 }
 
-/// What becomes of an interface of ifupdown.
+/// How an interface in ifupdown's settings is adapted.
 #[derive(Clone, Copy, PartialEq)]
 enum Treatment {
     Kept,

@@ -7,11 +7,11 @@ use std::io;
 use super::{Entry, Adaptation, unit_settings};
 use crate::volume::systemd;
 
-/// The version of Debian 11, from which on the override for all services is enough.
+/// Debian 11's version of systemd. From this version on, one override for all services is enough.
 const FIRST_NEWER_SYSTEMD: u32 = 247;
 const UNIT_FOLDERS: [&str; 4] =
     ["etc/systemd/system", "usr/local/lib/systemd/system", "usr/lib/systemd/system", "lib/systemd/system"];
-/// systemd reads the overrides of a unit in the order of their names.
+/// The override's file name. It sorts last, since systemd reads overrides in the order of names.
 const OVERRIDE_NAME: &str = "zz-palisade.conf";
 const HEADING: &str = "# A container gets no real-time scheduling and no raised priority.\n[Service]\n";
 /// The maximum number of units and overrides that are read.
@@ -49,7 +49,7 @@ pub(super) fn adapt(adaptation: &mut Adaptation<'_>) -> io::Result<()> {
     Ok(())
 }
 
-/// The line that undoes a setting which a container is refused.
+/// The line that overrides a setting which is not permitted in a container.
 fn override_of(setting: (&str, &str)) -> Option<&'static str> {
     match setting {
         ("CPUSchedulingPolicy", "fifo" | "rr" | "1" | "2") => Some("CPUSchedulingPolicy=other"),

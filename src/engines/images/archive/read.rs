@@ -1,4 +1,4 @@
-//! Unpacks the archive of a server, which may come from anyone, into a draft.
+//! Unpacks the untrusted archive of a server into a draft (an unfinished volume).
 
 use std::fs::{self, File};
 use std::io::{self, BufReader, Cursor, Read};
@@ -35,7 +35,7 @@ pub(crate) struct Incoming<'a> {
     archive: Reader<Box<dyn Read + 'a>>,
 }
 
-/// The one member that the manifests of all formats have.
+/// The only field that the manifests of all format versions share.
 #[derive(Deserialize)]
 struct Format {
     format: u32,
@@ -120,7 +120,7 @@ impl<'a> Incoming<'a> {
         unpacker.add(&entry, &mut self.archive)
     }
 
-    /// Writes a file that lies outside the guest's reach. Only its contents are taken.
+    /// Writes a file beside the guest's root folder. The entry's metadata is ignored.
     fn add_top_file(&mut self, entry: &Entry, draft: &Path, unpacker: &mut Unpacker<'_>) -> io::Result<()> {
         let path = safe_relative_path(&entry.path)?;
         let (names, max_bytes): (&[&str], _) = match self.manifest.engine {
@@ -198,7 +198,7 @@ fn finish_machine(draft: &Path, disk_bytes: Option<u64>, context: &CallContext) 
     }
 }
 
-/// The rest of a path that begins with the container's root folder.
+/// Strips the container's root folder from a path; `None` if the path is outside that folder.
 fn inside_root(path: &Path) -> Option<PathBuf> {
     let mut parts =
         path.components().skip_while(|part| matches!(part, Component::CurDir | Component::RootDir));

@@ -26,8 +26,8 @@ const COMPRESSION_LEVEL: i32 = 3;
 const PIPE_BYTES: usize = 1 << 20;
 const SENDING: &str = "send the archive";
 
-/// Writes the archive of the server in `volume`. After a failure the zstd frame has no end, so that
-/// no program takes the output for a whole archive.
+/// Writes the archive of the server in `volume`. After a failure the zstd frame is left unfinished,
+/// so that no program mistakes the output for a complete archive.
 pub(crate) fn write(
     volume: &Path,
     manifest: &Manifest,

@@ -50,7 +50,7 @@ pub(super) struct System {
     pub(super) is_telephone_system: bool,
 }
 
-/// The template `debian`.
+/// The template `debian`, which has no further packages.
 pub(super) static PLAIN: System =
     System { name: "debian", release: None, packages: &[], files: &[], is_telephone_system: false };
 
@@ -86,7 +86,7 @@ pub(super) fn personalise(root: &Root, setup: &GuestSetup) -> Result<(), Problem
     root.link(&Path::new(UNIT_FOLDER).join(SSHD_LINK), Access::root(0o777), unit).failed_to("enable sshd")
 }
 
-/// The host's own release if it runs Debian, since the host has that release's keys.
+/// The default Debian release. On Debian it is the host's own, whose signing keys the host has.
 fn host_release() -> String {
     let release = fs::read_to_string("/etc/os-release").unwrap_or_default();
     let name = release.lines().find_map(|line| line.strip_prefix("VERSION_CODENAME="));

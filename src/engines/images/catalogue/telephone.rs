@@ -15,13 +15,13 @@ use crate::volume::root::{Access, Root};
 
 /// The account for test calls, which reaches no phone and no trunk.
 pub(crate) const TEST_ACCOUNT: &str = "palisade-test";
-/// The file in which a running server has that account's password.
+/// The file in a running server that contains the password of [`TEST_ACCOUNT`].
 pub(crate) const TEST_PASSWORD_FILE: &str = "/run/palisade-test-call";
 /// The maximum number of accounts that a server can be created with.
 const MAX_ACCOUNTS: usize = 1_000;
 /// The maximum number of digits of an account's number.
 const MAX_DIGITS: usize = 15;
-/// The fewest and the most characters of a password.
+/// The allowed lengths of a password, in characters.
 const PASSWORD_LENGTHS: std::ops::RangeInclusive<usize> = 8..=128;
 
 const LIST_ACCOUNTS: ConfigFile =
@@ -36,7 +36,8 @@ const WATCH_FORWARDS: ConfigFile =
 const FOLLOW_FORWARDS: ConfigFile =
     ("etc/systemd/system/follow-forwards.service", 0o644, include_str!("telephone/follow-forwards.service"));
 
-/// Debian 12 and 13 have no Asterisk, and Debian 11 gets no security updates any more.
+/// The template `asterisk`. Debian 12 and 13 have no Asterisk package, and Debian 11 no longer gets
+/// security updates.
 pub(super) static ASTERISK: System = System {
     name: "asterisk",
     release: Some("forky"),
@@ -66,7 +67,8 @@ pub(super) static ASTERISK: System = System {
     is_telephone_system: true,
 };
 
-/// The release is fixed, since `kamailio.cfg` is written for its version of Kamailio.
+/// The template `kamailio`. Its Debian release is pinned, since `kamailio.cfg` is written for that
+/// release's version of Kamailio.
 pub(super) static KAMAILIO: System = System {
     name: "kamailio",
     release: Some("trixie"),

@@ -34,8 +34,8 @@ Name=eth*
 KeepConfiguration=yes
 ";
 
-/// Masks the units that fail in a container. A unit that the administrator of an image has
-/// written stays, and a system without systemd is left as it is.
+/// Masks the units that fail in a container. Skips units that the image's administrator has
+/// written, and systems without systemd.
 pub(in crate::images) fn mask_units(root: &Root) -> Result<(), Problem> {
     if !has_systemd_program(root, "systemd") {
         return Ok(());
