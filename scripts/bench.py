@@ -29,7 +29,7 @@ RELEASE = Path("target/release/palisade")
 # Before a benchmark, the machine must use less than this share of one core, for this many seconds.
 QUIET_SHARE = 0.15
 QUIET_SECONDS = 2
-# After so many seconds, the other work is not the end of the last benchmark.
+# Load that lasts longer than this many seconds is not left over from the last benchmark.
 QUIET_WITHIN = 120
 
 
@@ -105,7 +105,9 @@ def await_quiet() -> None:
 
 
 def version_of(package: str) -> str:
-    """Not the version of its source: that of `postgresql` counts Debian's own tools."""
+    """The package's own version, not its source's: the source version of `postgresql` is that of
+    Debian's tools.
+    """
     asked = ["dpkg-query", "--show", "--showformat=${Status} ${Version}", package]
     answer = subprocess.run(asked, capture_output=True, text=True, check=False).stdout
     installed = re.search(r"ok installed (?:\d+:)?(\d[\d.]*\d|\d)", answer)
@@ -125,7 +127,7 @@ def shell(command: str, variables: dict[str, str], log: Path) -> None:
 
 @dataclass(frozen=True)
 class Session:
-    """What all benchmarks of one call share."""
+    """The state that all benchmarks of one run share."""
 
     program: Path
     # None if the figures are not for the docs.

@@ -38,7 +38,9 @@ def changed_files(base: str) -> list[str]:
 
 
 def package_folders() -> dict[str, str]:
-    """The package of each folder with code. The root holds more than its package, so that has `src`."""
+    """The package of each folder with code. The root package is listed under `src`, since the root
+    holds other files too.
+    """
     workspace = json.loads(output_of("cargo", "metadata", "--no-deps", "--format-version", "1"))
     folders = {}
     for package in workspace["packages"]:
@@ -76,7 +78,7 @@ def tests_of(file: str, folders: dict[str, str]) -> list[str]:
 
 
 def select(files: list[str], folders: dict[str, str]) -> set[str]:
-    """The lines for all files."""
+    """The output lines for all changed files."""
     lines = {line for file in files for line in tests_of(file, folders)}
     lines |= {f"format {file}" for file in files if file.endswith(".rs") and Path(file).exists()}
     if any(file.endswith((".py", ".sh")) or file.startswith(SCRIPTS) for file in files):

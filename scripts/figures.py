@@ -19,7 +19,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from statistics import median
 
-# Fewer rounds say nothing of the spread.
+# Fewer rounds say nothing about the spread.
 MIN_ROUNDS = 3
 FIELD = re.compile(
     r"\{(?:(?P<which>min|max) )?(?P<name>(?P<benchmark>[a-z-]+)\.[\w.-]+)"
@@ -36,14 +36,16 @@ class Record:
     commit: str
     machine: str
     rounds: int
-    # Other programs, each with its version.
+    # The other programs that were measured, each with its version.
     peers: list[str]
     # The lowest value, the median and the highest.
     figures: dict[str, list[float]]
 
 
 def objects(output: str) -> Iterator[dict[str, object]]:
-    """Test runners print other text around them, also on the same line."""
+    """Finds the JSON objects in the output. Test runners print other text around them, also on the
+    same line.
+    """
     decoder = json.JSONDecoder()
     end = 0
     for start in re.finditer(r'\{\s*"', output):
@@ -89,7 +91,7 @@ def summarise(wanted: list[str], values: dict[str, list[float]]) -> dict[str, li
 
 
 def text_of(value: float) -> str:
-    """Three digits, or two below 1: more would claim what no benchmark knows."""
+    """Three digits, or two below 1. No benchmark is more precise than that."""
     if abs(value) >= 99.5 or value == int(value):
         return f"{value:,.0f}"
     digits = 3 if abs(value) >= 1 else 2

@@ -15,8 +15,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from types import FrameType
 
-# A further job starts if this share of the processors has been free since the last look. Idle hosts cost time too,
-# so on full processors each further lab makes all others dearer, until their hosts miss their leases.
+# Another job starts if this share of the processors was free since the last poll. Idle hosts use
+# processor time too, so on full processors each further lab slows all others, until their hosts
+# miss their leases.
 FREE_SHARE = 0.15
 PERF_EVENT_OPEN = {"x86_64": 298, "aarch64": 241}
 # perf_event_attr: a software counter of 64 bytes for the task's clock, which children inherit.
@@ -45,9 +46,11 @@ class Ended:
 
 @contextmanager
 def task_clock() -> Iterator[Callable[[], float]]:
-    """The processor seconds of all that this thread starts; 0 if the kernel does not tell.
+    """The processor seconds of all processes that this thread starts; 0 if the kernel does not
+    report them.
 
-    The sum that `wait` returns lacks daemons, containers, and all that ends with its namespace.
+    The sum that `wait` returns lacks daemons, containers, and processes that end with their
+    namespace.
     """
     call = PERF_EVENT_OPEN.get(platform.machine())
     numbers = map(ctypes.c_long, (0, -1, -1, CLOSE_ON_EXEC))
@@ -67,13 +70,15 @@ def wait(process: subprocess.Popen[bytes], clock: Callable[[], float]) -> tuple[
 
 
 def ticks() -> tuple[int, int]:
-    """The free ones and all."""
+    """The processors' idle ticks, and their total ticks."""
     user, nice, system, idle, waiting, hard, soft = map(int, Path("/proc/stat").read_text().split()[1:8])
     return idle + waiting, user + nice + system + idle + waiting + hard + soft
 
 
 class Pool:
-    """Keeps `least` jobs at work, and up to `most` while there is room. A signal ends them, and starts no more."""
+    """Runs `least` jobs at once, and up to `most` while processors are free. A signal ends them,
+    and starts no more.
+    """
 
     def __init__(self, least: int, most: int, look_seconds: float) -> None:
         self.least = least
@@ -83,7 +88,8 @@ class Pool:
         self.ended: queue.Queue[Ended] = queue.Queue(most)
         self.is_stopped = False
         for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
-            # Under nohup, or in the background, the shell has one ignored.
+            # Under nohup, or in the background, the shell has set one of these signals to be
+            # ignored.
             if signal.getsignal(number) is not signal.SIG_IGN:
                 signal.signal(number, self.stop)
 

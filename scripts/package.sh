@@ -84,7 +84,7 @@ libraries=$(find_libraries)
 
 mkdir -p "$dist"
 rm -f "$dist"/{palisade_*.deb,palisade-host_*.deb,palisade-*.tar.gz,SHA256SUMS}
-# It would offer the packages of the earlier run.
+# An old repository would offer the packages of the earlier run.
 [ ! -e "$dist/apt/palisade.sources" ] || rm -r "$dist/apt"
 if [ -e .git ]; then
     SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}

@@ -37,7 +37,7 @@ fi
 export DEBIAN_FRONTEND=noninteractive
 apt-get update -qq
 apt-get install -y -qq --no-install-recommends "$@" >/dev/null
-# Nor at the next boot.
+# The new services must not start at the next boot either.
 for package in "$@"; do
     service=${package/#bird2/bird}
     [ ! -e "/etc/init.d/$service" ] || update-rc.d "$service" disable

@@ -30,7 +30,7 @@ HEADING = re.compile(
 
 @dataclass(frozen=True)
 class Release:
-    """With neither its commit nor the parent of that, it is not yet released."""
+    """A release that has neither its commit nor that commit's parent is not yet published."""
 
     number: str
     commit: str | None
@@ -48,7 +48,8 @@ class Head:
 
 
 def releases(changelog: str) -> list[Release]:
-    """The newest first. A heading that does not begin with a digit is no release."""
+    """Lists the releases, newest first. A heading that does not begin with a digit is no release.
+    """
     found: list[Release] = []
     for line in re.findall(r"^## \d.*", changelog, re.MULTILINE):
         heading = HEADING.fullmatch(line)
@@ -61,7 +62,7 @@ def releases(changelog: str) -> list[Release]:
 
 
 def last(found: list[Release]) -> str:
-    """In the commit of a release, this is still the release before."""
+    """The last release. In the commit of a release, this is still the one before."""
     for release in found:
         if release.commit:
             return release.commit

@@ -17,7 +17,7 @@ rename() {
     while read -r folder; do echo "${#folder} $folder=$2"; done < <(spellings "$1")
 }
 
-# Compilers take the last prefix that fits, so a folder comes after those around it.
+# Compilers take the last prefix that matches, so a folder comes after its parents.
 prefixes() {
     local registry
     {
@@ -25,7 +25,7 @@ prefixes() {
         rename "$cargo_home" cargo
         # The folder of a registry has the name of its mirror.
         for registry in "$cargo_home"/registry/src/*/; do rename "${registry%/}" crates; done
-        # As the standard library is named on a machine without its sources.
+        # This is the standard library's path on a machine without its sources.
         rename "$toolchain/lib/rustlib/src/rust" "/rustc/$(rustc -vV | sed -n 's/^commit-hash: //p')"
     } | sort --numeric-sort | cut -d' ' -f2-
 }

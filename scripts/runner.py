@@ -26,11 +26,12 @@ from jobs import Job, Pool, task_clock, wait
 
 PROGRAMS = ROOT / "target/test-programs.json"
 ON_HOSTS = ("hosts", "stores", "conformance")
-# Tests at once, and how often one more may start. Most of them wait for hosts half of their time.
+# How many tests run at once, and how often one more may start. Most wait for hosts half of their
+# time.
 LEAST = 3
 MOST = 6
 LOOK_SECONDS = 3.0
-# A program that has not ended by then hangs.
+# A program that runs longer than this is taken to hang.
 LONGEST = "25m"
 
 
@@ -72,7 +73,7 @@ def read_programs() -> dict[str, Program]:
 
 
 def read_tests() -> dict[str, tuple[Program, list[str]]]:
-    """By the name of its row, each with its arguments."""
+    """The test programs by the name of their row, each with its arguments."""
     tests: dict[str, tuple[Program, list[str]]] = {}
     for name, program in read_programs().items():
         if name not in ON_HOSTS:
@@ -105,7 +106,7 @@ def run(stage: int | None, words: list[str]) -> bool:
     has_passed = True
     with tempfile.TemporaryDirectory() as logs:
         jobs = []
-        # The long ones first, so that none is left to wait alone.
+        # Long tests start first, so that none runs alone at the end.
         for number, name in enumerate(sorted(names, key=lambda name: -known[name].seconds)):
             program, arguments = tests[name]
             command = ["timeout", "--verbose", LONGEST, program.path, *arguments]

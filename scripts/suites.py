@@ -11,7 +11,7 @@ from pathlib import Path
 
 TABLE = Path("scripts/suites.toml")
 CODE_BLOCK = re.compile(rb"^ *```.*?^ *```", re.MULTILINE | re.DOTALL)
-# Several times the files of the project.
+# This limit is several times the number of files in the project.
 MAX_HASHES = 20_000
 
 
@@ -71,6 +71,6 @@ def read_suites() -> dict[str, Suite]:
 
 
 def prerequisites(suites: list[Suite]) -> list[str]:
-    """What make builds and installs for them."""
+    """The targets that make builds and installs for these suites."""
     named = " ".join(before for suite in suites for before, _ in suite.rules())
     return sorted(set(named.replace("$(BUILD)", "build").split()))

@@ -34,13 +34,13 @@ STEP = re.compile(r"== .*: (done in|FAILED after) \d+ s$")
 
 @dataclass
 class Tally:
-    """What the logs say."""
+    """The results that were read from the logs."""
 
     counts: dict[str, int] = field(default_factory=lambda: {"passed": 0, "failed": 0, "ignored": 0})
     steps: list[str] = field(default_factory=list)
     seconds: list[tuple[float, str]] = field(default_factory=list)
     failed: list[str] = field(default_factory=list)
-    # The place and the message of each thread's first panic.
+    # The location and the message of each thread's first panic.
     panics: dict[str, str] = field(default_factory=dict)
     # Tests that returned early, which the harness counts as passed, with their reasons.
     returned: dict[str, set[str]] = field(default_factory=dict)

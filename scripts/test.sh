@@ -76,7 +76,7 @@ compile() { check 'clippy and build' "$@" scripts/runner.py build; }
 
 build() {
     set_up test-hosts
-    # The first stage pays for these.
+    # The first stage bears the cost of these.
     stage='' build_console
     stage='' compile
 }

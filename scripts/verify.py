@@ -29,7 +29,7 @@ RESULTS = FOLDER / "results.json"
 # The results that were committed, for other clones.
 KEPT = Path("tests/verified.json")
 PROGRAM = Path("target/release/palisade")
-# Suites at once, and how often one more may start. A lab uses less than half a core.
+# How many suites run at once, and how often one more may start. A lab uses less than half a core.
 LEAST = 3
 MOST = 8
 LOOK_SECONDS = 10.0
@@ -47,12 +47,12 @@ KEPT_VARIABLES = ("PALISADE_CAPTURES", "PALISADE_PATIENCE", "HOME", "PATH")
 @dataclass
 class Run:
     suite: str
-    # None if they have changed during the run.
+    # None if the inputs changed during the run.
     inputs: str | None
     began: str
     # It counts the runs of the suite.
     number: int
-    # For a soak's further seeds. It rises only after a pass, so a failure is tried again.
+    # Selects a soak's next seeds. It rises only after a pass, so a failure is tried again.
     seed: int
     outcome: str = UNFINISHED
     seconds: int = 0
@@ -94,7 +94,9 @@ def failed_soaks(suites: list[Suite], runs: list[Run]) -> list[str]:
 
 
 def left_out(log: str, may_not_run: list[str]) -> list[str]:
-    """What did not run in a suite whose command has succeeded, as Cargo does for these."""
+    """The tests that did not run although the suite's command succeeded, as Cargo does when it
+    skips them.
+    """
     tally = Tally()
     tally.read(log)
     returned, _ = tally.not_run()
@@ -163,9 +165,11 @@ def outcome_of(ended: Ended) -> str:
 
 
 def run_suites(suites: list[Suite], runs: list[Run], scratch: Path) -> bool:
-    """Builds what they need, runs them, and adds to the runs. Returns whether all have passed."""
+    """Builds the suites' prerequisites, runs the suites, and records the runs. Returns whether all
+    passed.
+    """
     variables = environment(dict(os.environ), Path("Makefile").read_text())
-    # Before the build: a later edit is not in the programs.
+    # The inputs are hashed before the build, since a later edit is not in the programs.
     inputs = {suite.name: suite.hash() for suite in suites}
     builds = prerequisites(suites)
     if builds and subprocess.call(["make", "--no-print-directory", *builds], env=variables) != 0:

@@ -40,7 +40,9 @@ def apply(event: EntryEvent) -> None:
 
 
 def entries(ca: str, hosts: list[str]) -> Iterator[Entry]:
-    """Every entry once and in order. If a host fails, the next one goes on after the last entry."""
+    """Yields every entry once and in order. If a host fails, the next one continues after the last
+    entry.
+    """
     last = 0
     trust = ssl.create_default_context(cafile=ca)
     kinds = "PartitionCreated,PartitionRemoved,VpsAdded,VpsChanged,VpsMoved,VpsRemoved"

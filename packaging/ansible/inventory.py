@@ -34,7 +34,7 @@ IN_GROUP_NAMES = str.maketrans("-_.", "_UD")
 
 
 class Failure(Exception):
-    """What the user must mend."""
+    """An error that the user must correct."""
 
 
 class Forbidden(Failure):
@@ -42,7 +42,9 @@ class Forbidden(Failure):
 
 
 class Api:
-    """It follows no redirect and uses no proxy, so the token goes only to the named host."""
+    """A client that follows no redirect and uses no proxy, so the token goes only to the named
+    host.
+    """
 
     def __init__(self, environment: Mapping[str, str]) -> None:
         self.server, self.token = (environment.get(name, "").strip() for name in ("PALISADE_SERVER", "PALISADE_TOKEN"))
@@ -79,7 +81,7 @@ class Api:
 
 
 def read_hosts(get: Callable[..., Row]) -> list[Row]:
-    """A customer's token sees none."""
+    """A customer's token sees no hosts."""
     try:
         return list(get("/hosts")["items"])
     except Forbidden:
@@ -107,7 +109,9 @@ def group(kind: str, name: str) -> str:
 
 
 def inventory(hosts: list[Row], servers: list[Row]) -> Row:
-    """Leaves out what has no address: Ansible would ask DNS for its name, and reach another machine."""
+    """Leaves out machines without an address: Ansible would ask DNS for the name, and reach another
+    machine.
+    """
     groups: dict[str, list[str]] = {"palisade_hosts": [], "palisade_servers": [], "palisade_running": []}
     variables: Row = {}
     for host in filter(lambda host: host["address"], hosts):
@@ -115,7 +119,8 @@ def inventory(hosts: list[Row], servers: list[Row]) -> Row:
         groups[group("host", host["name"])] = []
         variables[host["name"]] = as_text(ansible_host=urlsplit(f"//{host['address']}").hostname, palisade_status=host["status"])
     for server in filter(lambda server: server["address"], servers):
-        # A customer may call his server `proc1` or `localhost`, and must not get the plays and secrets of those.
+        # A customer may name a server `proc1` or `localhost`, and must not get the plays and
+        # secrets of those.
         name = f"server_{server['name']}"
         for joined in ("palisade_servers", group("host", server["host"]["name"]), group("customer", server["partition"])):
             groups.setdefault(joined, []).append(name)

@@ -29,7 +29,7 @@ TIMEOUT = 1800
 
 
 def get(configuration: Path, path: str) -> Any:
-    """The answer of a host; None while it has none."""
+    """A host's response, or None while it does not respond."""
     try:
         token = (configuration.parent / "data/local-token").read_text().strip()
         request = urllib.request.Request(f"http://127.0.0.1:7091/api/v1{path}", headers={"authorization": f"Bearer {token}"})
@@ -54,14 +54,15 @@ def seconds_until_serving(configuration: Path) -> float:
 
 
 def settle(program: Path, data: Path) -> None:
-    """Waits until every chapter is sealed, and a state stands at the end of the last."""
+    """Waits until every chapter is sealed, and a state is saved at the end of the last."""
     last = [line for line in run(program, "log", "dump", "--data", data).splitlines() if "ChapterCut" in line]
     until("the chapters are sealed", (data / f"chapters/{len(last):08x}/seal").exists, TIMEOUT)
     until("the state is saved", (data / f"states/{len(last):08x}.state").exists, TIMEOUT)
 
 
 def join(program: Path, configuration: Path, folder: Path) -> float:
-    """The seconds until a new host has what the cluster had when it joined."""
+    """The seconds until a new host has caught up with the cluster's state at the time of its join.
+    """
     token = folder.with_suffix(".token")
     token.write_text(json.loads(run(program, "cluster", "token", "add", "--format", "json", "--config", configuration))["token"])
     run(program, "block", "20.255.9.9", "--config", configuration)

@@ -99,7 +99,7 @@ def stat(process):
 
 
 def family(process):
-    """The ids of a process and of all that descend from it: a host and its workers."""
+    """The ids of a process and its descendants: a host and its workers."""
     parents = {int(entry): stat(entry)[1:2] for entry in os.listdir("/proc") if entry.isdigit()}
     found = [process]
     for parent in found:

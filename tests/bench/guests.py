@@ -81,7 +81,9 @@ def end_lxd(lxd):
 
 
 def alternate(rounds, sides, peer="lxd"):
-    """Each side is a command for a round's number, and what undoes it."""
+    """Runs the sides alternately. Each is a command that takes the round's number, and a command
+    that undoes it.
+    """
     seconds = {name: [] for name in sides}
     for number in range(rounds):
         for name in sorted(sides, reverse=number % 2 == 1):

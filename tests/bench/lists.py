@@ -27,7 +27,6 @@ ROUNDS = 15
 
 
 def deny(cluster, first, last):
-    """Adds addresses to the denylist."""
     words = [f"30.{n >> 16 & 255}.{n >> 8 & 255}.{n & 255}\n" for n in range(first, last)]
     path = cluster.folders[1] / "denied.txt"
     path.write_text("".join(words))
@@ -42,7 +41,7 @@ def read(cluster, path):
 
 
 def timed(work):
-    """The median in milliseconds."""
+    """The median duration in milliseconds."""
     times = []
     for _ in range(ROUNDS):
         started = time.monotonic()
@@ -52,7 +51,7 @@ def timed(work):
 
 
 def whole_list(cluster, expected):
-    """Seconds for all pages."""
+    """The seconds that it takes to read all pages."""
     command = [cluster.program, "blocks", "--format", "jsonl", "--config", str(cluster.folders[1] / "palisade.toml")]
     started = time.monotonic()
     done = subprocess.run(command, check=True, capture_output=True)

@@ -55,7 +55,9 @@ def challenge(source, number):
 
 
 def frame(source, target, text):
-    """For another machine, so that the host's sensor reads it and its kernel does not."""
+    """A frame addressed to another machine, so that the host's sensor reads it and its kernel does
+    not.
+    """
     ports = (5060, 5070) if source == SYSTEM else (5070, 5060)
     header = struct.pack("!BBHIBBH4s4s", 0x45, 0, 28 + len(text), 0, 60, 17, 0, socket.inet_aton(source), socket.inet_aton(target))
     return b"\2" * 12 + b"\x08\0" + header + struct.pack("!HHHH", *ports, 8 + len(text), 0) + text

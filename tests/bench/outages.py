@@ -59,7 +59,8 @@ from switchboard import (
 # isort: split
 from asterisk import LAYOUT
 
-# Many gaps between calls pass before it. A drain that sees none would otherwise take half an hour to fail.
+# This limit spans many gaps between calls. A drain that sees none would otherwise take half an hour
+# to fail.
 DEADLINE = "3m"
 
 
@@ -128,7 +129,8 @@ def move(rack: Rack, options: argparse.Namespace) -> Row:
         board.await_rings(board.extensions, time.monotonic())
         rings = {extension.phone.kind: [at for at in extension.line.rings if began < at] for extension in board.extensions}
         rings["all"] = [at for times in rings.values() for at in times]
-        # Once the first phone is back it is no longer dialled, so later gaps say nothing of all.
+        # Once the first phone is back it is no longer dialled, so later gaps do not cover all
+        # phones.
         back = min(max(times) for times in rings.values())
         rings["all"] = sorted(at for at in rings["all"] if at <= back)
         for name, times in rings.items():
@@ -231,7 +233,7 @@ def idle(rack: Rack, options: argparse.Namespace) -> Row:
 
 
 def processor_seconds(host: Host) -> float:
-    """Of a host's two services with the programs that they have run."""
+    """The processor time of a host's two services, including the programs that they have run."""
     services = [process for service in ("serve", "engines") for process in host.processes(service)]
     return sum(int(ticks) for process in services for ticks in stat(process)[11:15]) / os.sysconf("SC_CLK_TCK")
 
@@ -282,7 +284,7 @@ def audio(rack: Rack, options: argparse.Namespace) -> Row:
 
 
 def written_bytes() -> int:
-    """To all pools, which are the machine's loop devices."""
+    """The bytes written to all pools, which are the machine's loop devices."""
     return sum(512 * int(file.read_text().split()[6]) for file in Path("/sys/block").glob("loop*/stat"))
 
 

@@ -159,7 +159,8 @@ class Postgresql:
             self.sql(index)
 
     def warm(self):
-        # Into the kernel's cache. The first, untimed run of a question fills the shared buffers.
+        # Reads the files into the kernel's cache. The first, untimed run of a query fills the
+        # shared buffers.
         self.sql("SELECT pg_prewarm('attacks', 'read')")
         self.sql("SELECT pg_prewarm(indexrelid, 'read') FROM pg_index WHERE indrelid = 'attacks'::regclass")
 

@@ -62,7 +62,9 @@ def busy_seconds():
 
 
 def shape(folder, rate):
-    """Moves 127.0.0.2 behind a link of this speed. Returns the words that run a program there."""
+    """Moves 127.0.0.2 behind a link of this speed. Returns the command prefix that runs a program
+    there.
+    """
     namespace = folder / "far"
     namespace.touch()
     run("unshare", f"--net={namespace}", "true")
@@ -148,7 +150,7 @@ class Hosts(Cluster):
 
 
 def with_palisade(hosts: Hosts, server: str) -> dict[str, float]:
-    """One full copy, which is then removed."""
+    """Times one full copy, which is then removed."""
     kept = hosts.snapshots()
     hosts.palisade(f"replication add copy --servers {server} --to h2 --every 24h --no-measure")
     hosts.settle()
@@ -163,7 +165,9 @@ def with_palisade(hosts: Hosts, server: str) -> dict[str, float]:
 
 
 def with_netcat(hosts: Hosts, volume: Path) -> dict[str, float]:
-    """The same: seconds until the receiver has ended, until its data is on the disk, and of the processor."""
+    """Times a copy with netcat: until the receiver has ended, until its data is on the disk, and
+    the processor time.
+    """
     snapshot = hosts.pool(1) / "plain"
     target = hosts.pool(2)
     end = f"127.0.0.2 {PORT + 2}"

@@ -28,7 +28,6 @@ FIELDS = ["-T", "fields", "-e", "sip.Method", "-e", "sip.Status-Code", "-e", "si
 
 
 def programs(palisade, capture):
-    """The commands by name."""
     return {
         "palisade capture": [palisade, "capture", "--format", "jsonl", capture],
         "tcpdump": ["tcpdump", "-nn", "-r", capture],
@@ -49,7 +48,6 @@ def processor_time(command):
 
 
 def stages(palisade, capture):
-    """The measured stages by name."""
     command = [palisade, "bench", "sensors", "--rounds", "1", "--capture", capture]
     output = subprocess.run(command, check=True, capture_output=True, text=True).stdout
     return {figure["figure"]: figure for figure in map(json.loads, output.splitlines())}

@@ -46,7 +46,7 @@ def carry(ends: list[int]) -> None:
 
 
 def far_link(folder: Path) -> list[str]:
-    """Moves 127.0.0.2 behind the link. Returns the words that run a program there."""
+    """Moves 127.0.0.2 behind the link. Returns the command prefix that runs a program there."""
     namespace = folder / "far"
     ends = []
     namespace.touch()

@@ -22,11 +22,13 @@ REFERENCE = "reference"
 SYSTEMS = [REFERENCE, "asterisk", "kamailio"]
 PROGRAMS = {"baresip": Baresip, "linphone": Linphone}
 PHONES = [f"{program}-{transport}" for program in PROGRAMS for transport in ("udp", "tcp", "tls")]
-# These notice that their connection has ended, but open a new one only for their next registration.
+# These phones notice that their connection has ended, but open a new one only for their next
+# registration.
 SLOW_PHONES = ("baresip-tcp", "baresip-tls")
 # Seconds after which a phone counts as lost: a failover, a registration of a template, and a phone's pause after a failed one.
 RETURNS_WITHIN = 300
-# Seconds after which a phone at a system that answers is taken for unregistered, and for which it may then start.
+# Seconds after which a phone counts as unregistered if its system answers, and seconds that its
+# restart may take.
 RINGS_WITHIN = 3
 STARTS_WITHIN = 60
 
@@ -75,7 +77,8 @@ class Switchboard:
             office = rack.enter_context(Office(f"10.77.0.{240 + number}"))
             for index, kind in enumerate(phone_kind for phone_kind in phones if system != REFERENCE or phone_kind not in SLOW_PHONES):
                 program, transport = kind.split("-")
-                # These do not recognise their contact in Asterisk's answer, and so miss what it grants.
+                # These phones do not recognise their contact in Asterisk's response, and so miss
+                # the expiry that it grants.
                 seconds = 120 if system == "asterisk" and kind in SLOW_PHONES else 3600
                 phone = PROGRAMS[program](rack.folder / f"phone-{system}-{kind}", office, address, index, transport, seconds)
                 rack.callback(phone.close)
@@ -95,7 +98,9 @@ class Switchboard:
         return rings
 
     def make_ready(self, called: list[Extension]) -> None:
-        """Restarts the phones that the way to this round has left unregistered, and waits until all ring."""
+        """Restarts the phones that the preparation of this round left unregistered, and waits until
+        all ring.
+        """
         wait("all systems answer", self.rack.all_answer)
         silent = self.dialler.silent([extension.line for extension in called], time.monotonic(), RINGS_WITHIN)
         restarted = [extension for extension in called if extension.line in silent]

@@ -31,7 +31,7 @@ PLAIN_BRIDGES = ("sysctl", "--ignore", *(f"net.bridge.bridge-nf-call-{family}tab
 
 
 class PlainHost(Host):
-    """Has no bridge before its uplink, for the same reason."""
+    """A host without a bridge on its uplink, which br_netfilter would slow down too."""
 
     device = "eth0"
 

@@ -21,20 +21,20 @@ RECEIVER_REPORT = 201
 DESCRIPTION = 202
 REPORT_EVERY = 2 * RATE
 NTP_EPOCH = 2208988800
-# The packets of one key, of which the last three say that it has ended.
+# The packets of one DTMF key. The last three mark its end.
 KEY_PACKETS = 10
-# The audio of a packet begins with its sender's port and its tick, so that the other end knows what it has got.
+# A packet's audio begins with its sender's port and its tick, so that the receiver can identify it.
 WORD = struct.Struct("!HH")
 
 
 @dataclass
 class Voice:
-    """What happens to a peer's audio. Times are ticks of 20 ms from the answer."""
+    """The faults of a peer's audio. Times are ticks of 20 ms from the answer."""
 
     lost: Collection[int] = ()
     # Seconds for each tick.
     delays: Sequence[float] = ()
-    # The ticks at which what comes from the server does not arrive.
+    # The ticks at which packets from the server are lost.
     lost_inbound: Collection[int] = ()
     muted: range = range(0)
     has_comfort_noise: bool = False
@@ -45,7 +45,9 @@ class Voice:
 
 
 def losses(chance: random.Random, seconds: int, percent: float, burst: int = 1) -> set[int]:
-    """This share of a call's ticks. Nobody can count a loss at either end, so none lies there."""
+    """Picks this share of a call's ticks. None is at the start or the end, where a loss cannot be
+    counted.
+    """
     starts = chance.sample(range(5, seconds * RATE - 5 - burst, burst), round(seconds * RATE * percent / 100 / burst))
     return {start + step for start in starts for step in range(burst)}
 
@@ -103,7 +105,8 @@ class Audio:
         self.may_send = True
         self.is_fax = False
         self.sent = self.received = 0
-        # When each of its own words was spoken, when each word of others has arrived, and when its network has dropped a packet for it.
+        # When each of its own packets was sent, when each packet of other peers arrived, and when
+        # its network dropped an incoming packet.
         self.spoken: dict[bytes, float] = {}
         self.arrivals: dict[bytes, float] = {}
         self.dropped: list[float] = []

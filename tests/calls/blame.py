@@ -1,4 +1,6 @@
-"""Planted faults, for which the right side must be blamed, and clean calls, for which nobody may be."""
+"""Injected faults, for which the right side must be blamed, and clean calls, for which no side may
+be.
+"""
 
 import asyncio
 import contextlib

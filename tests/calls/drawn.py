@@ -1,4 +1,6 @@
-"""The seeded search. It draws what a call does apart from what goes wrong in it, and its judge is what each phone has received."""
+"""The seeded search. It picks a call's feature and its fault independently, and judges by what each
+phone received.
+"""
 
 import asyncio
 import bisect
@@ -22,14 +24,17 @@ FEATURES = ("plain", "hold", "transfer", "pickup", "ring group", "voicemail", "e
 FAULTS = {"loss": {"arrives_bad"}, "bursts": {"arrives_bad"}, "jitter": {"arrives_bad"}, "gap": {"arrives_bad"}, "blocked": {"peer_silent"},
           "loss on the way out": {"lost_on_the_way"}, "deaf": {"unheard"}, "private address": {"misdirected"},
           "lost ACK": {"no_acknowledgement"}, "network fails": {"ended_by_fault"}, "is unplugged": {"no_response"}, "refuses": {"refused"}}
-# Seconds: of the last conversation, from which a late fault lasts, of a greeting, and for which a caller waits.
+# Durations in seconds: the last conversation, the start of a late fault, a greeting, and a caller's
+# wait.
 SECONDS = 24
 LATE = 10
 GREETING = 8
 PATIENT = 7
-# A listener needs a packet within so many seconds of the quickest one.
+# A packet is of use to a listener only if its delay is within this many seconds of the shortest
+# one.
 BUFFER = 0.07
-# The percent of its worst ten seconds that a listener lacks: at most in a healthy call, and at least in a faulty one.
+# The percentage of audio that a listener misses in its worst ten seconds: the most in a healthy
+# call, and the least in a faulty one.
 HEALTHY = 2
 FAULTY = 7
 PICKUP = """cd /etc/asterisk
@@ -50,7 +55,7 @@ def worst_percent(missed: list[float]) -> float:
 
 
 class Scenario:
-    """What one caller lives through."""
+    """One caller's call, with its feature and its fault."""
 
     def __init__(self, chance: Random, server: Server, feature: str, fault: str | None) -> None:
         self.chance = chance
@@ -60,7 +65,7 @@ class Scenario:
         self.caller = Talker(chance.choice((server.phone, server.carrier))())
         may_be_outside = self.caller.password and feature in ("plain", "hold", "early media")
         self.called = Talker(chance.choice((server.phone, server.carrier))() if may_be_outside else server.phone())
-        # The one that the caller talks to in the end.
+        # The peer that the caller talks to in the end.
         self.partner = self.called
         if feature in ("transfer", "pickup", "ring group"):
             self.partner = Talker(server.phone(), self.called if feature == "ring group" else None)
@@ -72,7 +77,7 @@ class Scenario:
         self.peers = [self.caller] if self.has_own_mailbox else list(dict.fromkeys((self.caller, self.called, self.partner)))
         self.victim = self.caller if feature == "voicemail" else chance.choice((self.caller, self.partner))
         self.onset = chance.choice((0, LATE))
-        # The times in which the two should have heard each other, and whether the call has failed them.
+        # The periods in which the two should have heard each other, and whether the call failed.
         self.talks: list[tuple[float, float]] = []
         self.has_failed = False
         self.plant()
@@ -83,7 +88,8 @@ class Scenario:
         lost = losses(chance, LONGEST, chance.uniform(8, 30), chance.randint(3, 12) if self.fault == "bursts" else 1) & set(ticks)
         most = chance.uniform(0.12, 0.2)
         voices = {"loss": Voice(lost=lost), "bursts": Voice(lost=lost), "loss on the way out": Voice(lost_inbound=lost),
-                  # It hears its first second: a peer that never sends a report block gives no evidence.
+                  # The peer receives the first second, since one that never sends a report block
+                  # gives no evidence.
                   "deaf": Voice(lost_inbound=range(max(ticks.start, RATE), ticks.stop)),
                   "jitter": Voice(delays=[chance.uniform(0, most) * (tick in ticks) for tick in range(ticks.stop)]),
                   "gap": Voice(lost=range(LATE * RATE, chance.randint(LATE + 2, LATE + 8) * RATE))}
@@ -167,7 +173,7 @@ class Scenario:
             peer.stop()
 
     def lacking(self) -> float:
-        """The percent of the worst ten seconds that one of the two has lacked."""
+        """The percentage of audio that one of the two missed in the worst ten seconds."""
         if self.has_failed:
             return 100
         caller_audio = self.caller.audio

@@ -1,4 +1,6 @@
-"""The figures of each stream, beside those that tshark finds in a capture at the same port."""
+"""Compares the statistics of each stream with those that tshark finds in a capture at the same
+port.
+"""
 
 import contextlib
 import re
@@ -49,7 +51,7 @@ def agree(records: list[Row], judged: dict[Key, Counts]) -> None:
 
 @contextlib.contextmanager
 def compared(lab: ProviderLab, server: Server, title: str, streams: int) -> Iterator[None]:
-    """Judges the calls that are made meanwhile, which have at least so many streams."""
+    """Judges the calls that are made meanwhile, which must have at least this many streams."""
     lab.logs.mkdir(exist_ok=True)
     name = re.sub(r"\W+", "-", f"{server.kind} {title}")
     capture = lab.logs / f"{name}.pcap"
@@ -67,7 +69,9 @@ def compared(lab: ProviderLab, server: Server, title: str, streams: int) -> Iter
 
 
 def uneven(lab: ProviderLab, most: float) -> Voice:
-    """Its first and last packets keep their places: tshark would otherwise report a loss below zero."""
+    """The first and last packets are not reordered: tshark would otherwise report a loss below
+    zero.
+    """
     return Voice(delays=[0] * 10 + [lab.chance.uniform(0, most) for _ in range(SECONDS * RATE - 11)] + [most])
 
 
@@ -99,7 +103,7 @@ def machine(lab: ProviderLab) -> None:
 
 
 class TalkingBaresip(Baresip):
-    """Answers at once."""
+    """A baresip that answers at once."""
 
     encryption = ""
 
@@ -132,7 +136,7 @@ class TalkingLinphone(Linphone):
     def order(self, line: str) -> None:
         self.process.stdin.write(f"{line}\n".encode())
         self.process.stdin.flush()
-        # It takes all that it reads at once for one command.
+        # It treats everything that it gets in one read as one command.
         time.sleep(0.5)
 
 

@@ -22,7 +22,7 @@ MOST_CALLS = 12
 ENDED_WITHIN = 10
 # A fast thief starts more calls in the seconds that a restriction takes.
 REACTION = 3
-# The slow thief has so many calls, which pass 90 minutes together after so many seconds.
+# The slow thief has this many calls, which together exceed 90 minutes after this many seconds.
 FEW = 4
 LONG = 1350
 # At the defaults: a thief's tries and the seconds between them, and the office's partner in Turkey.
@@ -33,11 +33,11 @@ PARTNER = "00905325550101"
 
 @dataclass
 class Plan:
-    # The number that the system shows, and one at home.
+    # The system's caller ID, and a domestic number.
     own: str
     home: str
     emergency: str
-    # The beginnings of what thieves dial. Four digits follow.
+    # The prefixes that thieves dial. Four digits follow.
     costly: tuple[str, ...]
 
 
@@ -93,7 +93,9 @@ async def dial(peer: Peer, number: str) -> int:
 
 
 class Office:
-    """A customer whose toll fraud is stopped, with his carrier. He keeps no records of calls."""
+    """A customer with protection from toll fraud and without call records, and the customer's
+    carrier.
+    """
 
     def __init__(self, lab: ProviderLab, customer: str, country: str, certificate: Path, is_enforced: bool = True) -> None:
         self.lab = lab

@@ -38,13 +38,13 @@ SYSTEMS = ("asterisk", "kamailio")
 POOL = "6G"
 PASSWORD = "three plain words here"
 CLASSIFIER = "palisade_audio"
-# A carrier's number is this, and the last part of its address in three digits.
+# A carrier's number is this prefix, followed by the last part of its address in three digits.
 CARRIER_PREFIX = "0305550"
 # The accounts of an office, those with an IPv4 address each, and those with an IPv6 address each.
 OFFICE = range(100, 110)
 SINGLE = range(1001, 1241)
 SINGLE_IPV6 = range(2001, 2021)
-# Seconds after a call's end at which its figures are final.
+# Seconds after a call's end at which its statistics are final.
 FINAL_AFTER = 7
 ASTERISK_TRUNK = """
 cat >>pjsip.conf <<'END'
@@ -78,7 +78,7 @@ systemctl restart rtpengine-daemon kamailio
 
 
 def note(text: str) -> None:
-    """Prints a figure. A busy machine has real jitter, so the load goes with it."""
+    """Prints a measurement with the machine's load, since a busy machine has real jitter."""
     print(f"          {text} (load {os.getloadavg()[0]:.1f})", flush=True)
 
 
@@ -170,7 +170,7 @@ class Server:
         return self.lab.host.read(f"/calls?vps={self.name}")["gaps"]
 
     def ended(self) -> dict[str, Row]:
-        """Of the newest 200 calls those that are over, by the Call-ID of the caller."""
+        """The ended calls among the newest 200, by the caller's Call-ID."""
         rows = self.lab.host.read(f"/calls?vps={self.name}&limit=200")["items"]
         return {row["legs"][0]["call_id"]: row for row in rows if row["state"] not in ("ringing", "talking")}
 
@@ -186,7 +186,9 @@ class Server:
 
     @contextlib.contextmanager
     def captured(self, file: Path, *options: str) -> Iterator[int]:
-        """Captures at the server's port, where the classifier counts. Gives the process id of tcpdump."""
+        """Captures at the server's port, where the classifier counts. Yields the process id of
+        tcpdump.
+        """
         command = ["nsenter", f"--target={self.lab.host.init}", "--net", "tcpdump", "-i", self.port, "-Z", "root", "-B", "65536",
                    "--time-stamp-precision=nano", "-w", file, *options]
         with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as tcpdump:
@@ -204,7 +206,7 @@ class Server:
 
 class ProviderLab(Rack):
     host: Host
-    # With fewer calls of each kind.
+    # A short run has fewer calls of each kind.
     is_brief = False
 
     def __init__(self, program: Path, parent: Path, seed: int) -> None:
@@ -219,7 +221,7 @@ class ProviderLab(Rack):
         run("ip", "-batch", "-", stdin="""link set switch type bridge mcast_snooping 0
             address add fd77::fe/64 dev switch nodad
             route add local 198.18.0.0/15 dev lo""")
-        # As a router does, it asks for neighbours with its own address.
+        # Like a router, the switch sends neighbour requests from its own address.
         Path("/proc/sys/net/ipv4/conf/switch/arp_announce").write_text("2")
         self.host = self.add_host(POOL)
         self.host.palisade("network add LAN6 fd77::/64 --bridge br0 --gateway fd77::fe")

@@ -36,7 +36,9 @@ def paced(count: int, rate: int) -> Iterator[int]:
 
 
 class FakeSystem(contextlib.ExitStack):
-    """Speaks for an empty server or a host, and for its carrier, which makes calls faster than a real system can."""
+    """Sends SIP in the name of an empty server or a host, and of its carrier, to make calls faster
+    than a real system can.
+    """
 
     def __init__(self, system: Server | Host) -> None:
         super().__init__()
@@ -80,7 +82,8 @@ def unknown_sources(server: Server) -> None:
         with bound(*source) as wire:
             wire.sendto(bytes(sip.request(("INVITE", "REGISTER")[number % 2], str(50000 + number), source, server.address)), (server.address, 5060))
             for stream in range(10 * number, 10 * number + 10):
-                # Above the server's own ports for audio: it would send a call's audio to a stranger.
+                # Above the server's own ports for audio, or it would send a call's audio to an
+                # unknown source.
                 wire.sendto(rtp(0, 1, 0, stream), (server.address, 20002 + 2 * (stream % 5000)))
 
 

@@ -15,7 +15,8 @@ from rack import TIMEOUT, Failure
 
 ECHO = "600"
 ANSWERS = {"sendrecv": "sendrecv", "sendonly": "recvonly", "recvonly": "sendonly", "inactive": "inactive"}
-# Seconds between the starts of calls. No multiple of a packet's time, so that their packets spread.
+# Seconds between the starts of calls. It is no multiple of the packet interval, so that their
+# packets spread.
 STAGGER = 0.023
 AUDIO_PORTS = itertools.cycle(range(22000, 30000, 2))
 
@@ -109,7 +110,7 @@ class Peer:
         self.dialog = {"From": local, "To": other, "Call-ID": message.fields["Call-ID"]} | ({"Route": ", ".join(routes)} if routes else {})
 
     def describe(self, message: sip.Message, mode: str) -> None:
-        """Gives the message SDP. `mode` is a direction, or `fax`."""
+        """Adds SDP to the message. `mode` is a direction, or `fax`."""
         here = f"IN IP{6 if ':' in self.address else 4} {self.address}"
         media = [f"m=audio {self.audio.port} RTP/AVP 0 13 101", "a=rtpmap:0 PCMU/8000", "a=rtpmap:101 telephone-event/8000", f"a={mode}"]
         if mode == "fax":

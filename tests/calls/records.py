@@ -1,4 +1,4 @@
-"""What is kept of calls and accounts, who may read it, and what happens to it in a move."""
+"""Tests what is stored of calls and accounts, who may read it, and what happens to it in a move."""
 
 import base64
 import secrets
@@ -42,7 +42,9 @@ def texts(messages: list[Row]) -> str:
 
 
 def share(lab: ProviderLab) -> None:
-    """For CI: nothing here depends on the machine's speed, and it needs no template and no tshark."""
+    """The part that runs in CI: it does not depend on the machine's speed, and needs no template
+    and no tshark.
+    """
     server = lab.server("reference")
     lossy = Call(server.desk(100), server.desk(101), 3)
     refused = Call(server.desk(102), "999")
@@ -89,7 +91,7 @@ def named(lab: ProviderLab) -> None:
 
 
 def stored(folder: Path) -> str:
-    """All that the files hold, with each frame of zstd unpacked."""
+    """The contents of all files, with each zstd frame unpacked."""
     magic = b"\x28\xb5\x2f\xfd"
     parts = []
     for file in filter(Path.is_file, folder.rglob("*")):

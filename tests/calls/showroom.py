@@ -13,7 +13,8 @@ from peers import Call, place, register
 from rack import Failure
 
 USERS = {"olga@example.net": "administrator", "vera@example.net": "viewer", "carl@example.net": "partition-admin --customer acme"}
-# Seconds between registrations: slow enough for a forgotten line, which is not blocked.
+# Seconds between registrations: slow enough for a device with stale credentials, which is not
+# blocked.
 PACE = 30
 
 
@@ -32,7 +33,7 @@ def admit(listener: socket.socket, address: str) -> None:
 
 
 def show(lab: ProviderLab, listener: socket.socket) -> None:
-    """Runs until a signal comes. `door` listens outside the lab's namespaces."""
+    """Runs until a signal comes. `listener` listens outside the lab's namespaces."""
     server = lab.server("asterisk", "acme")
     for user, role in USERS.items():
         lab.host.palisade(f"user add {user} --role {role} --password-stdin", PASSWORD)

@@ -26,7 +26,8 @@ FAULTS: dict[str, Callable[[Room, Host], None]] = {
     "cluster link": Room.cut_from_cluster,
     "frozen host": lambda _, host: send(family(host.init), signal.SIGSTOP),
 }
-# After these, phones still reach the guest, or its kernel answers for it. Only a server with a lease then fails over.
+# After these faults, phones still reach the guest, or its kernel answers for it. Only a server with
+# a lease then fails over.
 WITH_LEASE = ("cluster link", "frozen host")
 # A third failover of a server within an hour would wait for a person.
 FOR_EACH_SERVER = 2
@@ -203,7 +204,8 @@ def control(lab: Room) -> None:
         host.signal("engines", signal.SIGKILL)
         host.repair()
     lab.settle()
-    # Before the server exists: its host keeps the gateway's lease until it has heard of the change.
+    # This precedes the server's creation: its host keeps the gateway's lease until it learns of the
+    # change.
     set_fence(lab, "cluster link")
     lab.create("pbx", f"{SMALL} --pool shared")
     lab.await_safety("pbx")

@@ -10,7 +10,9 @@ Endpoint = str | tuple[str, int]
 
 
 class Database(contextlib.ExitStack):
-    """As much of MariaDB's protocol as a login without a password and one value need."""
+    """The part of MariaDB's protocol that is needed to log in without a password and read one
+    value.
+    """
 
     def __init__(self, endpoint: Endpoint) -> None:
         super().__init__()

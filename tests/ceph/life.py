@@ -1,4 +1,4 @@
-"""What a user does with a container in a shared pool."""
+"""Tests the ordinary operations on a container in a shared pool."""
 
 import json
 import re

@@ -33,7 +33,7 @@ class Room(Rack):
 
     @property
     def host(self) -> Host:
-        """A host that is on."""
+        """Any host that is powered on."""
         return next(host for host in self.hosts if host.machine)
 
     def do(self, line: str) -> str:
@@ -48,7 +48,7 @@ class Room(Rack):
         return next(host for host in self.hosts if host.name == current_host)
 
     def tasks(self, kind: str, asked: Host | None = None) -> list[Row]:
-        """The newest comes first."""
+        """Lists the tasks, newest first."""
         return [task for task in (asked or self.host).read("/vps-tasks")["items"] if task["kind"] == kind]
 
     def sh(self, name: str, script: str) -> str:

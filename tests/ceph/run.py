@@ -27,7 +27,7 @@ from room import Room
 SCENARIOS = {"share": life.share, "life": life.life, "troubles": troubles.troubles, "machine": machines.machine,
              "failovers": failovers.failovers, "control": failovers.control, "commit": commits.commit,
              "quota": troubles.quota, "heirs": heirs.heirs, "rescue": rescue.rescue, "hour": failovers.hour}
-# Their figures need an OSD that writes to a disk.
+# Their measurements need an OSD that writes to a disk.
 MEASURED = {"failovers", "commit"}
 
 

@@ -1,4 +1,4 @@
-"""Ceph fails while the hosts are well."""
+"""Ceph fails while the hosts stay healthy."""
 
 import signal
 import time
@@ -12,7 +12,7 @@ from rack import answering, wait
 from room import LOCAL, SMALL, Room
 from storage import POOL, running, send
 
-# Seconds for which a trouble lasts at least: longer than any failover waits.
+# The least duration of a fault in seconds: longer than any failover waits.
 LASTS = 60
 QUOTA = 5 << 30
 
@@ -74,7 +74,7 @@ def lose_link(lab: Room) -> None:
 
 
 def quota(lab: Room) -> None:
-    """Ceph knows a pool's room, and enforces its quota, only with a manager."""
+    """Ceph knows a pool's free space, and enforces its quota, only with a manager."""
     lab.ceph.start_manager()
     lab.create("pbx", f"{SMALL} --template registrar --pool shared")
     lab.create("local", f"{SMALL} --template registrar --pool {LOCAL}")

@@ -116,7 +116,7 @@ class Lab(Rack):
             with socket.socket() as probe:
                 return probe.connect_ex((GATEWAY, port)) == 0
 
-        # Without chance: the proxy refuses nonces, and each order needs its proofs.
+        # No random faults in pebble: the proxy refuses nonces, and each order needs its challenges.
         variables = {"PATH": os.environ["PATH"], "PEBBLE_VA_NOSLEEP": "1", "PEBBLE_WFE_NONCEREJECT": "0", "PEBBLE_AUTHZREUSE": "0"}
         with open(self.hosts[0].folder / "pebble.log", "a") as log:
             process = self.enter_context(subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *line.split()], stdout=log, stderr=log, env=variables))
@@ -140,7 +140,7 @@ class Lab(Rack):
 
     @property
     def host(self) -> Host:
-        """A host that is on."""
+        """Any host that is powered on."""
         return next(host for host in self.hosts if host.machine)
 
     def do(self, line: str) -> str:
@@ -159,11 +159,11 @@ class Lab(Rack):
         return self.host.read(f"/certificates/{name}")
 
     def status_of(self, serial: str) -> str:
-        """Whether pebble holds a certificate for `Valid` or for `Revoked`."""
+        """Whether pebble reports a certificate as `Valid` or as `Revoked`."""
         return str(json.loads(self.ask(MANAGEMENT, "GET", f"/cert-status-by-serial/{serial}", b"", {})[2])["Status"])
 
     def await_shown(self, name: str, address: str, port: int, source: str = "") -> None:
-        """Until a client that trusts only pebble sees the listed certificate there."""
+        """Waits until a client that trusts only pebble sees the listed certificate there."""
         def is_shown() -> bool:
             tls = ssl.create_default_context(cafile=self.root)
             with contextlib.suppress(OSError), tls.wrap_socket(socket.create_connection((address, port), 5, (source, 0)), server_hostname=name) as link:

@@ -1,4 +1,4 @@
-"""Proofs, refusals, and the renewals that no person asks for."""
+"""Tests ACME's challenges, refusals, and automatic renewals."""
 
 from concurrent.futures import ThreadPoolExecutor
 

@@ -1,4 +1,4 @@
-"""The checks of a lab, which goes on after one has failed."""
+"""Collects the checks of a lab, so that it can continue after one has failed."""
 
 import contextlib
 import time

@@ -151,7 +151,8 @@ class Dialler:
                 line.tick(time.monotonic())
 
     def dial(self, lines: list[Line], until_ring_after: float) -> None:
-        """These lines dial, in turn, until their phones ring after that time. All others stop."""
+        """These lines dial in turn until their phones ring after that time. All other lines stop.
+        """
         for line in self.lines:
             line.wanted_after = until_ring_after if line in lines else -math.inf
         for index, line in enumerate(lines):

@@ -43,7 +43,7 @@ from rack import (
 )
 from span import Endpoint, echoes
 
-# Once the range of the relays for 6to4: it is public, and no machine has it.
+# This was the range of the relays for 6to4: it is public, and no machine uses it.
 PUBLIC = "192.88.99."
 PUBLIC6 = "2002:c058:6300::"
 LANE_PORTS = (4787, 4788)
@@ -221,7 +221,7 @@ class Call:
             self.sent += 1
 
     def go_on(self, seconds: int) -> None:
-        """Returns once both ends have heard that much more."""
+        """Returns once both ends have received that much more audio."""
         number = self.sent + seconds * PACKETS_A_SECOND
         wait("both ends hear the call", lambda: all(number <= max(received.copy(), default=0) for received in self.received))
 
@@ -274,7 +274,7 @@ def count_clear(packets: list[Packet]) -> int:
 
 
 def exposure(rack: Rack) -> str:
-    """The words of the open alert about clear text."""
+    """The text of the open alert about clear text."""
     alerts = rack.hosts[0].read("/alerts")["items"]
     return " ".join(f"{alert['text']}; {alert['remedy']}" for alert in alerts if alert["kind"] == "tunnel-exposed" and not alert["ended_at"])
 
@@ -366,7 +366,9 @@ def kernel_keys(rack: Rack, kind: str = "public-key") -> set[str]:
 
 
 def last_handshakes(rack: Rack) -> list[str]:
-    """Those of the odd lane. WireGuard makes one by itself only after two minutes."""
+    """The last handshakes of the odd key slot. WireGuard makes one by itself only after two
+    minutes.
+    """
     return [host.run("wg", "show", "palisade-wg1", "latest-handshakes") for host in rack.hosts]
 
 
@@ -420,7 +422,7 @@ def check_no_way_back(rack: Rack, checks: Checks, pair: Pair, call: Call) -> Non
             wait("the rules are back", lambda: first.run("nft", "list tables"))
             first.signal("engines", signal.SIGKILL)
             first.run("ip", "-batch", "-", stdin="link delete palisade-wg0\nlink delete palisade-wg1")
-            # Without a word from the log, as after a boot.
+            # The service gets no input from the log, as after a boot.
             first.start("engines")
             call.go_on(2)
         expect("clear packets", count_clear(packets), 0)

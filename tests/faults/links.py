@@ -56,7 +56,7 @@ TRUNK = "5550100"
 OFFICE = "198.51.100.10"
 COUNTRY = "DE"
 RECORDINGS = "/var/spool/asterisk/recordings"
-# The kinds of alerts that blame each side. Other kinds say nothing about the way of a call.
+# The kinds of alerts that blame each side. Other kinds say nothing about the path of a call.
 SIDES = {
     "office": {"phones-gone"},
     "host": {"uplink-down", "host-stalled", "host-inactive", "engines-down", "server-off-network", "server-failed"},
@@ -71,11 +71,11 @@ FAILOVER_GOAL = 40
 # A phone gives a call up after this time, and begins one at most so often.
 GIVES_UP = 4
 CALLS_EVERY = 3
-# A break lasts until an alert of a wrong side has had the time to come: one about the office, and, if the
-# break also cuts the trunk, one about the carrier.
+# A break lasts long enough for an alert to blame a wrong side: the office, and the carrier if the
+# break also cuts the trunk.
 LASTS = 30
 LASTS_WITHOUT_TRUNK = 45
-# So long all calls must work before a break counts as harmless, or as repaired by Palisade.
+# All calls must work for this long before a break counts as harmless, or as repaired by Palisade.
 WORKS_FOR = 10
 
 MODULES = ("app_dial app_system bridge_simple func_odbc res_pjsip_outbound_registration "
@@ -137,7 +137,7 @@ exten => _0X.,1,Set(TRUNK=${{ODBC_ROUTE()}})
 END
 systemctl restart mariadb asterisk
 """
-# btrfs gives reserved room back at a commit, so one pass leaves some.
+# btrfs releases reserved space at a commit, so one pass leaves some free.
 FILL = """mkdir /filling
 for pass in 1 2 3; do
     for size in 64M 4M 256K 16K; do
@@ -299,7 +299,7 @@ class Lab:
         rack.start(f'[geo]\ndatabase = "{countries}"  # The office needs a country.\n'
                    f'[outside]\nallow = ["{GATEWAY}/32"]  # The feed has a private address.', pool="6G", kind=SplitHost)
         self.carrier = rack.enter_context(OutboundCarrier())
-        # The server's host, and one that is asked about it.
+        # The server's host, and the host that is queried about it.
         self.host = rack.hosts[0]
         self.other = rack.hosts[2]
         self.do(f"customer add {CUSTOMER}")
@@ -334,7 +334,7 @@ class Lab:
         return since <= begin and len(self.phones) <= len(calls) and all(call.works for call in calls)
 
     def answers_unknown_source(self) -> bool:
-        """Whether a neighbour of the office gets through, who has never been seen."""
+        """Whether an unknown source in the office's network gets an answer."""
         add_address(address := next(self.unknown_sources))
         with socket.socket(type=socket.SOCK_DGRAM) as phone:
             phone.bind((address, 0))
@@ -342,7 +342,7 @@ class Lab:
             return bool(select.select([phone], [], [], 1)[0])
 
     def host_on_the_wire(self, mac: str) -> str | None:
-        """The host from which the switch has last heard this MAC address."""
+        """The host behind which the switch last saw this MAC address."""
         return next((row["ifname"] for row in json.loads(run("bridge", "-json", "fdb", "show", "br", "switch")) if row["mac"] == mac), None)
 
     def office_line(self) -> Iterator[None]:
@@ -435,7 +435,9 @@ class Lab:
         self.do(f"deny remove {OFFICE} --customer {CUSTOMER}")
 
     def against_unknown_sources(self, line: str, undo: str) -> Iterator[None]:
-        """A list that may spare known phones. A stranger shows that it is in force."""
+        """Applies a list that may exempt known phones. An unknown source shows that the list is in
+        force.
+        """
         wait("a stranger is answered", self.answers_unknown_source, 30)
         self.do(line)
         wait(f"`{line}` drops a stranger", lambda: not self.answers_unknown_source(), 30, pause=1)
@@ -458,7 +460,7 @@ class Lab:
 
     def hosts_disk(self) -> Iterator[None]:
         with self.host.hung_disk():
-            # A disk hangs only for one who writes. The command waits with the leader.
+            # A frozen disk blocks only writers. The command blocks together with the leader.
             with contextlib.suppress(Failure):
                 self.other.palisade("deny 203.0.113.9 --for 1h", seconds=5)
             yield
@@ -470,10 +472,10 @@ class Link:
     # The kinds of alerts, all of one side, of which one must come.
     kinds: tuple[str, ...]
     lasts: int = LASTS
-    # What it means if calls work in spite of the break. Without this they must fail.
+    # The explanation if calls work in spite of the break. Without one, calls must fail.
     if_calls_work: str = ""
     fails_over: bool = False
-    # The break is one of management: no call may fail, and the alert must come all the same.
+    # The break affects only management: no call may fail, and the alert must still come.
     is_harmless: bool = False
     # How the server's network is fenced meanwhile.
     fence: str = "gateway"
@@ -523,7 +525,7 @@ class Trial:
         self.record: list[Row] = []
         # The seconds at which the server's page has blamed each wrong side. Unlike an alert, it does not wait to be sure.
         self.wrong_sides: dict[str, list[float]] = {}
-        # Alerts that an earlier link has left open are its fault, and count neither for this link nor against it.
+        # Alerts that an earlier link left open belong to that link, and do not count for this one.
         self.stale = lab.look().kinds
 
     def seconds(self) -> float:
@@ -554,7 +556,8 @@ class Trial:
         alerted = None
         shown = None
         alert_kind = ""
-        # Good news, with its time. It is a fault once a later call fails: Palisade may have repaired the link.
+        # A report that all is well, with its time. It is a fault only once a later call fails,
+        # since Palisade may have repaired the link.
         claims: dict[str, float] = {}
         for view in self.views():
             calls = self.lab.calls_since(in_force)

@@ -53,7 +53,7 @@ LASTS = LEASE + 5
 MARIADB = 3306
 # Neither guest makes the calls to itself that keep the reference guest busy.
 QUIETEN = "echo '[startup_commands]' >etc/asterisk/cli.conf"
-# The first process of the plain container, in its root. It waits for its card.
+# The first process of the plain container, in its root. It waits for its NIC.
 CONTAINER = f"""set -e
 {QUIETEN}
 for device in null zero random urandom; do touch dev/$device; mount --bind /dev/$device dev/$device; done
@@ -68,7 +68,9 @@ exec chroot . sh -ec 'install -d -o mysql /run/mysqld; install -d -o asterisk /r
 
 
 class Customer(contextlib.ExitStack):
-    """A call to the echo of a guest, and a row a second for its database. Nothing that it counts is a time."""
+    """A call to the echo of a guest, and a row a second for its database. None of its counts
+    depends on timing.
+    """
 
     def __init__(self, name: str, address: str) -> None:
         super().__init__()
@@ -102,7 +104,7 @@ class Customer(contextlib.ExitStack):
         return bool(counts)
 
     def harm(self) -> Counter[str]:
-        """All that the customer has suffered so far."""
+        """The damage to the customer's call and database so far."""
         is_cut = not self.hears_echo()
         earlier = len(self.acknowledged)
         wait(f"{self.name} stores a row", lambda: earlier < len(self.acknowledged))
@@ -127,7 +129,7 @@ class Lab:
         rack.start(pool="6G", kind=SplitHost)
         self.host = rack.hosts[0]
         self.others = rack.hosts[1:]
-        # What ends the present fault, beside `Rack.heal`.
+        # The actions that end the present fault, besides `Rack.heal`.
         self.undo = rack.enter_context(contextlib.ExitStack())
         address = rack.create(SERVER, f"--image {LAYOUT} --memory 384M --grace 30 --root-password-stdin", "Vb7-kq2-Lm9x")
         self.start_container()
@@ -207,7 +209,7 @@ class Lab:
     def hang(self, hosts: list[SplitHost]) -> None:
         for host in hosts:
             self.undo.enter_context(host.hung_disk())
-        # A disk hangs only for one who writes.
+        # A frozen disk blocks only writers.
         with contextlib.suppress(Failure):
             self.others[0].palisade("deny 198.51.100.9 --for 20s", seconds=3)
 
@@ -232,7 +234,8 @@ def send(number: Signals, *services: str, everywhere: bool = False) -> Step:
 
 
 PALISADE = ("serve", "engines", "fence-agent")
-# They hit h1 unless they name other hosts. Hosts that lose the management switch go on over the phones'; "no path" cuts that way too.
+# The faults hit h1 unless they name other hosts. Hosts that lose the management switch continue
+# over the phones' switch; "no path" cuts that too.
 KINDS: dict[str, tuple[Step, ...]] = {
     "management switch": (Lab.switch,),
     "management port": (Lab.mute, Lab.deaf),

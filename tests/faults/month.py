@@ -36,7 +36,8 @@ from watcher import Watcher, sources
 # isort: split
 from asterisk import LAYOUT
 
-# The first one keeps the defaults. The second one waits for a person, and `retarget` gives it a job of its own.
+# The first customer keeps the defaults. The second one fails over manually, and `retarget` gives it
+# a job of its own.
 CUSTOMERS = {"acme": "automatic", "bolt": "manual"}
 FLOATING = "10.77.0.150"
 SIP = 5060
@@ -104,7 +105,7 @@ def by_name(things: Iterable[Named]) -> dict[str, Named]:
 
 
 def knock(customer: Customer, port: int, prefix: Iterable[str] = ()) -> str:
-    """Connects from the switch, or from where the words of `place` lead."""
+    """Connects from the switch, or from the namespace that the command prefix `prefix` enters."""
     line = [*prefix, sys.executable, "-c", KNOCK, customer.address, str(port)]
     return subprocess.run(line, capture_output=True, text=True, check=True).stdout.strip()
 
@@ -132,7 +133,8 @@ class Month:
         # The customers whose servers must not run, each with the command that ends that.
         self.silent: dict[str, str] = {}
         self.at_site: set[str] = set()
-        # The customers who have changed clusters. Their connections stayed behind, so nobody wakes their phones.
+        # The customers who have changed clusters. Their connections stayed behind, so no host wakes
+        # their phones.
         self.unwoken: set[str] = set()
         self.snapshots: dict[str, str] = {}
         self.drained: Host | None = None
@@ -189,7 +191,7 @@ class Month:
 
     @property
     def host(self) -> Host:
-        """A host of the source that is on."""
+        """Any host of the source that is powered on."""
         return next(host for host in self.hosts if host.machine)
 
     def off(self) -> list[Host]:
@@ -210,7 +212,7 @@ class Month:
             wait("the source comes to rest", is_quiet, 900, pause=1)
 
     def do(self, line: str) -> str:
-        """Runs a command at the source. A copy that a job has just begun may be in its way."""
+        """Runs a command at the source. A copy that a job has just begun may delay it."""
         for attempts_left in (2, 1, 0):
             self.settle()
             try:
@@ -308,7 +310,9 @@ class Month:
         raise Failure(f"a bad update of {customer.server} has passed")
 
     def look_at(self, restore: str) -> set[str]:
-        """The voicemails in a point. A drained host takes no server, not even for a look."""
+        """The voicemails in a recovery point. A drained host takes no server, not even a temporary
+        one.
+        """
         if self.drained:
             self.do(f"host undrain {self.drained.name} --deadline 1s")
             self.drained = None
@@ -386,7 +390,7 @@ class Month:
             self.host.inside(server, "sync", "--file-system", "/")
         answers = [self.forecast(dead)]
         dead.power_off()
-        # A copy may have ended between the question and the death.
+        # A copy may have ended between the query and the host's failure.
         answers.append(self.forecast(dead))
         self.settle()
         done = []
@@ -418,7 +422,9 @@ class Month:
         wait(f"the defaults protect {server}", is_protected, pause=1)
 
     def forecast(self, host: Host) -> dict[str, tuple[str, str | None]]:
-        """What `readiness` says of each server of a host: its fate, and the host to which it would fail over."""
+        """What `readiness` predicts for each server of a host: the outcome, and the host to which
+        it would fail over.
+        """
         other = next(candidate for candidate in self.hosts if candidate is not host)
         [answer] = [row for row in other.read("/readiness")["hosts"] if row["name"] == host.name]
         return {server["name"]: (server["fate"], server["to"]["name"] if server["fate"] == "fails_over" else None) for server in answer["servers"]}
@@ -500,7 +506,7 @@ class Month:
         return f"{self.probe.judge()}; {moves} moves lead back to a person or a fault"
 
     def close(self) -> str:
-        """Brings all back, and looks for every voicemail where Palisade says that data is."""
+        """Brings all hosts back, and looks for every voicemail where Palisade says that data is."""
         while self.off():
             self.take("bring-back")
             self.check()

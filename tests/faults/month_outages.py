@@ -1,4 +1,4 @@
-"""What a month's phones have met, beside what Palisade has recorded of it."""
+"""Compares the outages that a month's phones saw with those that Palisade recorded."""
 
 import itertools
 import json
@@ -13,7 +13,7 @@ from typing import Self
 from rack import Failure, Host, Row, answering, wait
 
 FOLLOWER = Path(__file__).parents[2] / "docs/integrations/follow.py"
-# Seconds between two questions, and the shortest silence that must have a record.
+# Seconds between two probes, and the shortest silence that must have a record.
 PACE = 0.5
 SILENCE = 3
 # Seconds by which the length of these outages may differ from that of their silence.
@@ -26,7 +26,9 @@ def seconds(text: str | None) -> float:
 
 
 class Probe:
-    """Asks each server from outside, all the time. `records` are those of the source and the site."""
+    """Probes each server from outside, all the time. `records` are those of the source and the
+    site.
+    """
 
     def __init__(self, addresses: dict[str, str]) -> None:
         self.addresses = addresses
@@ -53,7 +55,7 @@ class Probe:
             self.is_over.wait(began + PACE - time.time())
 
     def collect(self, host: Host, is_site: bool) -> None:
-        """After each step, since a removed server takes its planned outages along."""
+        """Call this after each step, since removing a server also removes its planned outages."""
         self.records = {key: record for key, record in self.records.items() if key[0] != is_site or record["until"]}
         for outage in host.read("/outages?per=200")["items"]:
             if outage["server"] in self.answers and self.answers[outage["server"]][0] < seconds(outage["until"]):
@@ -76,7 +78,7 @@ class Probe:
                 if met[0]["cause"] in TIMED and met[0]["task"]:
                     worst = max(worst, off)
                 count += 1
-            # `unknown` claims no silence.
+            # An outage of the kind `unknown` does not claim that the server was silent.
             if unmet := [record for record in records if "was_met" not in record and record["cause"] != "unknown"]:
                 raise Failure(f"{server} has answered all through {unmet}")
         return f"{count} silences have one record each, off by {worst:.1f} s at most (goal: {TOLERANCE} s)"

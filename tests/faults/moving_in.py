@@ -328,7 +328,7 @@ class Trial:
         return serving
 
     def fail_check(self) -> None:
-        """The copy passes its test boot, but on the wire its gateway does not hear it."""
+        """The copy passes its test boot, but its frames do not reach its gateway."""
         with self.started(SWITCH) as command:
             self.rack.drop(f'iifname "{self.host.name}" ether saddr {MAC}')
             expect("the exit code after a failed check", command.wait(3 * TIMEOUT), 1)

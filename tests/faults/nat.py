@@ -48,5 +48,5 @@ class Office(contextlib.ExitStack):
         return holder.pid
 
     def enter(self) -> list[str]:
-        """The words that run a program among the phones."""
+        """The command prefix that runs a program among the phones."""
         return ["nsenter", f"--target={self.room}", "--net"]

@@ -56,7 +56,7 @@ FORWARDS = {"asterisk": (5060, range(10000, 10200)), "kamailio": (5070, range(10
 MAX_GUESSES = 60
 # Bytes of SIP: a packet that fits Ethernet but no tunnel, and two that arrive in fragments.
 LARGE_REQUESTS = (1452, 1480, 3000)
-# Seconds for what follows at once, and for what follows a start of a server.
+# Timeouts in seconds: for immediate effects, and for those that follow the start of a server.
 SOON = 20
 AFTER_START = 90
 # Seconds that a failover may take longer with BGP than on one switch.
@@ -225,7 +225,8 @@ class Lab:
             self.call(system, phone)
         for size in LARGE_REQUESTS:
             with self.checks.that(f"{system.name}: a request of {size} bytes is answered"), Client(next(self.addresses), system) as client:
-                # As a phone repeats it. The first one may only teach it the path's MTU, which it must not know from an earlier check.
+                # Repeats the request as a phone does. The first one may only teach it the path's
+                # MTU, which it must not know from an earlier check.
                 run("ip", "route", "flush", "cache")
                 wait("an answer", lambda size=size, client=client: client.is_answered(size), 4)
 

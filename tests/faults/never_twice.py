@@ -50,18 +50,19 @@ SERVERS = ("pbx1", "pbx2")
 QUIET = 22
 # Seconds for which a former host is watched beside the new one before its fault ends.
 OVERLAP = 3
-# A copy that a fault is to hit has so many MiB, at a rate at which they take 13 s. The fault comes after the first two.
+# A copy that a fault is to hit has this many MiB, at a rate at which they take 13 s. The fault
+# comes after the first two.
 BALLAST = 32
 SLOW_RATE = "20mbit"
 SENT_BYTES = 2 << 20
-# How the servers' addresses begin on each kind of network.
+# The prefix of the servers' addresses on each kind of network.
 NETWORKS = {"switch": "10.77.0.", "routed": "203.0.113.", "spanning": "10.1.0."}
 # With --older, the racks take turns: only the source is upgraded, only the others are, or the source and one other.
 UPGRADED = (("h1",), ("h2", "h3"), ("h1", "h2"))
 
 
 def turn_on_forwarding(host: Host) -> None:
-    """For a network without NAT, that is left to the administrator."""
+    """For a network without NAT, the administrator has to turn forwarding on."""
     host.run("sysctl", "net.ipv4.ip_forward=1")
 
 
@@ -135,7 +136,9 @@ class Trial:
         wait("the lease ends", lambda: "h1" not in self.watcher.speakers(0.5).values(), pause=0.05)
 
     def outlast_lease(self) -> None:
-        """For servers that have lost their majority, and still hear their gateway."""
+        """Waits out the lease of servers that have lost their majority, and still reach their
+        gateway.
+        """
         if self.has_gateway_fence:
             time.sleep(LEASE + 2)
         else:
@@ -180,12 +183,16 @@ class Trial:
         self.rack.drop("oifname h1")
 
     def all_links(self) -> None:
-        """Unlike with a pulled cable, the host keeps its carrier, and the watcher its sight."""
+        """Unlike with a pulled cable, the host keeps its carrier, and the watcher still sees its
+        frames.
+        """
         self.mute()
         self.deaf()
 
     def links_return_first(self) -> None:
-        """After the failover. Nothing but the kernel and the fence agent, if that runs, keeps the former servers off."""
+        """The links return after the failover. Only the kernel and the fence agent, if it runs,
+        keep the former servers off the network.
+        """
         wait("the servers answer on another host", self.have_moved, pause=0.05)
         self.rack.mend_links()
 
@@ -193,7 +200,7 @@ class Trial:
         self.rack.cut_from_cluster(self.source)
 
     def cut_off(self) -> None:
-        """The least cut that leads to a failover."""
+        """The smallest cut that leads to a failover."""
         if self.has_gateway_fence:
             self.all_links()
         else:
@@ -217,7 +224,7 @@ class Trial:
             self.source.signal("fence-agent", signal.SIGKILL)
 
     def freeze_host(self) -> None:
-        """Until the failover. Its kernel answers ARP for the servers all the time."""
+        """Freezes the host until the failover. Its kernel keeps answering ARP for the servers."""
         # The standbys of a server that has just arrived must have asked it by SIP.
         time.sleep(2)
         registrars = self.source.processes("registrar")
@@ -292,7 +299,9 @@ class Trial:
 
 
 class FailoverOutcome(Enum):
-    """What becomes of the servers. Unless they move, the same processes must go on at h1."""
+    """What a fault does to the servers. Unless they move, the same processes must keep running on
+    h1.
+    """
 
     MOVES = auto()
     # They may be silent meanwhile.
@@ -304,7 +313,7 @@ class FailoverOutcome(Enum):
 @dataclass(frozen=True)
 class Kind:
     steps: tuple[Callable[[Trial], None], ...]
-    # With the gateway's fence, and with the majority's lease.
+    # The outcome with the gateway's fence, and with the majority's lease.
     outcomes: tuple[FailoverOutcome, FailoverOutcome] = (FailoverOutcome.MOVES, FailoverOutcome.MOVES)
     leaders: tuple[int, ...] = (0, 1, 2)
 
@@ -419,7 +428,7 @@ def play_and_report(trial: Trial, fault: Fault, logs: Path) -> None:
         try:
             play(trial, fault)
         finally:
-            # A server that is there twice also makes other checks fail, and is the better message.
+            # A server that runs twice also makes other checks fail, and is the more useful error.
             trial.watcher.judge()
     except Failure as failure:
         fault.failure = str(failure)

@@ -49,7 +49,7 @@ RINGS_WITHIN = 120
 CYCLE = 300
 # Seconds for which further mails are awaited: longer than any alert waits for the one that explains it.
 QUIET = 100
-# Good news, and the notice that a cluster without a dataset gets.
+# Mails that report no fault, and the notice that a cluster without a dataset gets.
 NO_ALARM = re.compile("Resolved|Servers Back After Takeover|Backups Lacking")
 
 

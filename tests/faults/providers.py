@@ -1,4 +1,4 @@
-"""What a hoster rents: hosts in subnets of their own, a router that speaks BGP, and an API that moves an address.
+"""What a provider rents: hosts in subnets of their own, a router that speaks BGP, and an API that moves an address.
 
     offices 198.51.100.0/24 ── this process: router ──subnet1── h1 192.0.2.18
                                                     ──subnet2── h2 192.0.2.34
@@ -117,7 +117,7 @@ def records(data: bytes, head: str) -> list[tuple[int, bytes]]:
 
 
 def announced(host: Host, family: socket.AddressFamily = socket.AF_INET) -> set[str]:
-    """The addresses in the table that BIRD reads. `ip` would be too slow for 50 looks a second."""
+    """The addresses in the table that BIRD reads. `ip` would be too slow for 50 polls a second."""
     found: set[str] = set()
     # A host without power has no namespace.
     with (contextlib.suppress(FileNotFoundError, ProcessLookupError, PermissionError), inside(host.init),

@@ -41,7 +41,7 @@ from lab import inside as inside  # noqa: PLC0414 (labs import it from here)
 Row = dict[str, Any]
 Found = TypeVar("Found")
 
-# Seconds for what must happen anyway. Only a defect uses them up.
+# The timeout in seconds for what must happen anyway. Only a defect reaches it.
 TIMEOUT = 180
 ATTEMPTS = 5
 # The default of `vps.lease_seconds`.
@@ -138,7 +138,7 @@ class Host:
         self.environment: list[str] = []
         self.gateway = GATEWAY
         self.mac = f"02:77:00:00:00:0{number}"
-        # What the machine starts before Palisade.
+        # The programs that the machine starts before Palisade.
         self.at_boot: list[Callable[[Host], None]] = []
 
     def setting(self, section: str, key: str) -> Path:
@@ -239,7 +239,7 @@ class Host:
         return [pid for pid in self.processes("engines" if is_agent else name) if ("--fence-agent" in command_of(pid)) == is_agent]
 
     def first_process(self, server: str) -> int:
-        """That of a container on this host, as the real machine numbers it."""
+        """The first process of a container on this host, as the real machine numbers it."""
         wanted = self.inside(server, "readlink", "/proc/self/ns/net").strip()
         for process in sorted(family(self.init)):
             with contextlib.suppress(OSError):
@@ -306,7 +306,9 @@ class Host:
             clock.write(f"{seconds_ahead:+09}\n")
 
     def get(self, path: str) -> Row | None:
-        """An answer of the API, or None. It is asked from the host, so no cut is in the way."""
+        """A response of the API, or None. The request starts on the host, so no cut link affects
+        it.
+        """
         try:
             return ask_api(self.init, self.address, path, data=self.data(), ca=self.setting("cluster", "ca"), seconds=5)
         except OSError:
@@ -380,7 +382,7 @@ class SplitHost(Host):
         super().power_off()
 
     def data(self) -> Path:
-        """As this process reaches it: only the host has the mount."""
+        """The data directory as this process reaches it: only the host has the mount."""
         return Path(f"/proc/{self.init}/root{super().data()}")
 
     @contextlib.contextmanager

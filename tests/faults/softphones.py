@@ -37,8 +37,10 @@ class Softphone:
 
     def __init__(self, folder: Path, site: Office | str, system: str, index: int = 0, transport: str = "udp",
                  registers_for: int = 3600) -> None:
-        """`site` is an office, or an address on the switch. Phones of one site differ in `place`,
-        which gives each its account and its ports."""
+        """`site` is an office, or an address on the switch.
+
+        Phones of one site differ in `index`, which gives each its account and its ports.
+        """
         if not shutil.which(self.program):
             raise SetupError(f"{self.program} is missing: run scripts/setup.sh test")
         self.office, self.address = (site, PHONES) if isinstance(site, Office) else (None, site)
@@ -145,7 +147,7 @@ class EchoingBaresip(Baresip):
             raise
 
     def await_consent(self, method: str, start: int) -> str:
-        """The 200 to a request, after this place in the log."""
+        """Waits for the 200 to a request, after this position in the log."""
         def answer() -> str | None:
             answers = re.findall(r"(?s)SIP/2.0 200 .*?\x1b", self.log.read_bytes()[start:].decode(errors="replace"))
             return next((response for response in answers if re.search(rf"CSeq: \d+ {method}", response)), None)

@@ -26,8 +26,11 @@ def send(processes: Iterable[int], number: signal.Signals) -> None:
 
 
 class CephClient(Host):
-    """The last process of a mount namespace unmounts its file systems. If that were the one which
-    serves an image through FUSE, it would wait for itself for ever. So a keeper outlives them all."""
+    """Keeps one process in the mount namespace that outlives all others.
+
+    The last process of a namespace unmounts its file systems. If that were the one which serves an
+    image through FUSE, it would wait for itself for ever.
+    """
 
     holder: subprocess.Popen[bytes] | None = None
 
@@ -46,7 +49,7 @@ class CephClient(Host):
 
 
 class Ceph:
-    """It has a machine of its own, which no fault of a host hits."""
+    """A Ceph on a machine of its own, which no fault of a host affects."""
 
     def __init__(self, rack: Rack, store: str = "memstore") -> None:
         self.host = Host(rack.program, rack.folder, NUMBER)
@@ -63,7 +66,7 @@ class Ceph:
         return self.host.run("timeout", TIMEOUT, *words, "--conf", self.configuration)
 
     def set_ratios(self, ratio: float) -> None:
-        """Declares the OSD full from this share of its room on."""
+        """Declares the OSD full once this share of its space is used."""
         for name in ("nearfull", "backfillfull", "full"):
             self.run("ceph", "osd", f"set-{name}-ratio", ratio)
 

@@ -59,7 +59,8 @@ done >>pjsip.conf
 """
 # Seconds that a phone on TCP or TLS may take to ring, once its server takes calls again.
 WAKES_WITHIN = 20
-# The same if nobody wakes it. Linphone's keep-alive then finds the dead connection, after two minutes of TCP's back-off at most.
+# The same if no host wakes the phone. Linphone's keep-alive then finds the dead connection, after
+# two minutes of TCP's back-off at most.
 NOTICES_WITHIN = 200
 # A shell script that makes the reference guest one customer's system.
 SET_UP = """set -e
@@ -193,7 +194,9 @@ class Carrier:
 
 
 class Customer:
-    """A partition with one server, one number at the carrier, and an office with a phone for each transport."""
+    """A customer with one server, one number at the carrier, and an office with a phone for each
+    transport.
+    """
 
     def __init__(self, rack: Rack, name: str, host: Host, guest: Path, transports: tuple[str, ...] = ("udp",)) -> None:
         index = len(rack.addresses)

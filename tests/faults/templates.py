@@ -40,7 +40,7 @@ def build(program: Path, template: str) -> None:
     with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as demo:
         output = ""
         try:
-            # It names its console once it has the archive.
+            # The demo prints its console's address once it has the archive.
             while line := demo.stdout.readline():
                 if line.startswith("console "):
                     return

@@ -50,7 +50,9 @@ NOT_FROM_HOSTS = (
 
 @dataclass
 class Span:
-    """Frames of a server from one link, with none from another in between. Times are the kernel's."""
+    """A run of a server's frames from one link, with none from another in between. Times are the
+    kernel's.
+    """
 
     link: str
     first: float
@@ -181,7 +183,7 @@ class Watcher:
             return Counter({name: self.rounds - self.answers[name] for name in self.spans})
 
     def speakers(self, within: float = 1) -> dict[str, str]:
-        """For each server that has just spoken, its link."""
+        """The link of each server that has just sent a frame."""
         with self.lock:
             return {name: spans[-1].link for name, spans in self.spans.items() if spans and time.time() - spans[-1].last < within}
 

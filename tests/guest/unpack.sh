@@ -3,7 +3,7 @@
 set -euo pipefail
 layout=$(dirname "$0")/../../target/tools/reference-guest
 
-# The files of the layout that a file of it names.
+# Prints the files of the layout that one of its files refers to.
 blobs_of() { grep -o 'sha256:[0-9a-f]*' "$1" | sed "s,sha256:,$layout/blobs/sha256/,"; }
 
 # A manifest names its configuration first, and then its layers.

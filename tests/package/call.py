@@ -21,7 +21,7 @@ PASSWORD = "Kx7-104-vQ"
 FRAME_SECONDS = 0.02
 SAMPLES = 160
 RTP_HEADER_BYTES = 12
-# So many packets make an echo.
+# This many packets count as an echo.
 AUDIBLE = 15
 TIMEOUT_SECONDS = 60
 REPEATS = 60

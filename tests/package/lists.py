@@ -1,4 +1,4 @@
-"""Compares what the lists of a host say at two times, while its jobs go on."""
+"""Compares the lists of a host at two times, while its jobs keep running."""
 
 import re
 from dataclasses import dataclass, field
@@ -7,7 +7,8 @@ from typing import Any
 
 Row = dict[str, Any]
 
-# What time, newer runs and a working guest change. A name stands for the end of a path.
+# The members that change with time, newer runs and a working guest. A name stands for the end of a
+# path.
 MOVING = (
     ".age_seconds",
     ".next_run_at",

@@ -59,7 +59,7 @@ class Switch(Namespace):
         return new
 
     def bridge(self, namespace: Namespace, name: str) -> None:
-        """Gives a namespace a bridge with a card on this switch."""
+        """Gives a namespace a bridge with a NIC on this switch."""
         port = f"port{namespace.holder.pid}"
         self.ip(f"link add {port} up master switch type veth peer name {name}-card netns {namespace.holder.pid}")
         namespace.ip(f"link add {name} up type bridge")
@@ -152,7 +152,9 @@ class Machine:
         return self.init
 
     def halt(self):
-        """In order, as before a reboot. The kernel outlives this machine, so its tables are flushed."""
+        """Shuts down cleanly, as before a reboot. The kernel outlives this machine, so its tables
+        are flushed.
+        """
         self.says("systemctl poweroff")
         self.process.wait(TIMEOUT)
         self.pull_the_plug()

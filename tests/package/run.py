@@ -104,7 +104,7 @@ class World:
         wait("all hosts have the same state", lambda: len(found := hashes()) == 1 and "" not in found)
 
     def reboot(self):
-        """All at once. The first host gets its address late."""
+        """Reboots all hosts at once. The first one gets its address late."""
         late = self.hosts[0]
         for host in self.hosts:
             host.halt()
@@ -256,7 +256,7 @@ def support(world):
 
 def support_is_closed(world):
     assert world.hosts[1].sh("palisade support show; ss -Htln 'sport 2244'") == "remote support is closed\n"
-    # And the purge this one.
+    # The purge must close this one.
     world.hosts[1].sh(manual("users.md", "Give temporary SSH access"))
 
 
@@ -282,7 +282,7 @@ def tarball(world):
 
 FIRST = [World.attack, World.fill]
 REBOOT = [World.reboot, World.expect_nothing_lost]
-# Each with its number of machines and its steps.
+# The stories, each with its number of machines and its steps.
 STORIES = {
     "install": (3, [install, inspect, engines, *FIRST, reload_and_rotate, renew_certificates, support, *REBOOT, support_is_closed, recover, World.purge]),
     "repository": (1, signatures.STEPS),

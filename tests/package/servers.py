@@ -38,11 +38,12 @@ JOBS = {"offsite": "replication", "geo": "replication", "minutely": "backup job"
 OUTSIDE_JOBS = ("geo", "to-restic")
 LISTS = ["server list", "replication list", "backup job list", "backup list", "backup dataset list", "network list", "storage list", "template list", "site list"]
 RESTIC_PASSWORD = "a password of the upgrade test"
-# A short call waits for so many echoes, which takes about five seconds.
+# A short call waits for this many echoes, which takes about five seconds.
 ECHOES = 16
 RESTART = "systemctl restart palisade-engines"
-# Debian asks this script before the package stops or restarts a service. It holds the first step, the stop of the host,
-# until the test lets it go on. The answer 101 forbids the restart of the engine service.
+# Debian asks this script before the package stops or restarts a service. It holds the first step,
+# the stop of the host, until the test releases it. The answer 101 forbids the restart of the engine
+# service.
 POLICY = """#!/bin/sh
 case "$*" in
 *palisade.service*stop*) touch /run/waits; read -r _ </run/go ;;
@@ -89,7 +90,7 @@ class Cluster:
         self.first_lists: dict[str, Row] = {}
         self.copies: Counter[str] = Counter()
         self.judged: set[str] = set()
-        # The run goes on after these, and fails at its end.
+        # The run continues after these faults, and fails at its end.
         self.faults: list[str] = []
         self.guest = ""
         self.lost = 0
@@ -170,7 +171,8 @@ class Cluster:
         self.guest_runs_on()
 
     def judge_copies(self, state: str, has_restarted: bool = False) -> None:
-        """Prints the copies that have ended since the last look. Only a restart may cut one."""
+        """Prints the copies that have ended since the last check. Only a restart may interrupt one.
+        """
         ended = [task for task in rows(self.hosts[0], "tasks --limit 200") if task["ended_at"] and task["id"] not in self.judged]
         self.judged |= {task["id"] for task in ended}
         lines: Counter[str] = Counter()
@@ -192,7 +194,7 @@ class Cluster:
 
     @contextmanager
     def without_copies(self) -> Iterator[None]:
-        """Four jobs leave a slow machine no gap of their own."""
+        """Pauses the jobs: on a slow machine, one of the four would always be running."""
         self.hosts[0].sh("\n".join(f"palisade {kind} pause {job}" for job, kind in self.jobs.items()))
         wait("no copy is at work", lambda: all(run["ended_at"] for job in self.jobs for run in self.runs(job)))
         yield
@@ -218,7 +220,7 @@ class Cluster:
 
 
 def lists_of(host: Machine) -> Row | None:
-    """By their commands; None if a copy was at work meanwhile."""
+    """The lists by their commands; None if a copy ran meanwhile."""
     tasks = rows(host, "tasks --limit 200")
     if any(not task["ended_at"] or task["cleaning_up"] for task in tasks):
         return None
@@ -226,7 +228,7 @@ def lists_of(host: Machine) -> Row | None:
     for name in (server["name"] for server in lists["server list"]):
         lists[f"server show {name}"] = document(host, f"server show {name}")
         lists[f"server points {name}"] = rows(host, f"server points {name}")
-    # The troubles of the working guest follow the sound of its last calls.
+    # The troubles of the working guest depend on the audio quality of its last calls.
     for row in (lists["server show pbx"], *(server for server in lists["server list"] if server["name"] == "pbx")):
         del row["troubles"]
     for kind in sorted(set(JOBS.values())):
@@ -294,7 +296,7 @@ def pair_the_site(cluster: Cluster) -> None:
 
 
 def add_a_restic_repository(cluster: Cluster) -> None:
-    """Over SFTP, on the machine of the site."""
+    """The repository is reached over SFTP, on the machine of the site."""
     one = cluster.hosts[0]
     site = cluster.site
     site.sh("apt-get install -y openssh-server; ssh-keygen -q -t ed25519 -N '' -f key; install -D -m 600 key.pub .ssh/authorized_keys")
@@ -305,7 +307,7 @@ def add_a_restic_repository(cluster: Cluster) -> None:
 
 
 def add_jobs(cluster: Cluster) -> None:
-    """They keep all that they make, so that no row may leave a list."""
+    """The jobs keep all their copies, so that no row may leave a list."""
     one = cluster.hosts[0]
     if not cluster.options.defaults:
         one.sh("palisade replication add offsite --to proc2 --every 1m --keep 64 --servers pbx --no-measure")
@@ -500,7 +502,7 @@ def find_the_choices_kept(cluster: Cluster) -> None:
 
 
 def await_the_defaults_of_a_new_cluster(cluster: Cluster) -> None:
-    """This run has chosen none."""
+    """This run has not overridden any default."""
     one = cluster.hosts[0]
     wait("blocks close all ports of the servers", lambda: document(one, "settings show")["block_scope"] == "servers")
     wait("the networks have the gateway's fence", lambda: all(row["fence"] == "gateway" for row in rows(one, "network list")))
@@ -523,7 +525,7 @@ def await_the_defaults(cluster: Cluster) -> None:
 
 
 def upgrade_by_apt(cluster: Cluster) -> None:
-    """The site too."""
+    """Upgrades the hosts and the site."""
     groups = [cluster.machines] if cluster.options.defaults == "at-once" else [[host] for host in cluster.machines]
     for host in cluster.machines:
         host.sh(manual("upgrade.md", "Upgrade from your own repository") + "apt-get update; apt-get install -y --download-only palisade")

@@ -45,7 +45,7 @@ def refuse_changes(world: "World") -> None:
 
 
 def refuse_a_foreign_key(world: "World") -> None:
-    """Even one that the machine trusts for other repositories."""
+    """The key is refused even if the machine trusts it for other repositories."""
     (host,) = world.hosts
     repository = world.repository
     run(["gpg", "--homedir", repository.keyring, "--output", host.root / "etc/apt/trusted.gpg.d/stranger.gpg", "--export", "stranger"])

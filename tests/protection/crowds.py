@@ -28,7 +28,7 @@ async def rows(trial, *words):
 
 
 async def is_spared(trial, line, account):
-    # The leader adds up what the sensors send twice a second, a second later.
+    # The leader adds up the sensors' reports twice a second, with a delay of a second.
     await asyncio.sleep(2)
     await trial.await_host(("udp",))
     is_listed = line.source[0] in {block["address"] for block in await trial.host.blocks()}

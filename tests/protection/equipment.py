@@ -33,7 +33,9 @@ class Port(Line):
             self.loop.add_reader(self.socket, self.take_all)
 
     def take_all(self) -> None:
-        """One answer for each turn of a busy loop would be too few for a gateway."""
+        """Reads all waiting responses: one for each iteration of a busy loop would be too few for a
+        gateway.
+        """
         with contextlib.suppress(BlockingIOError):
             while True:
                 self.take(self.socket.recv(65535))
@@ -83,7 +85,7 @@ class Phone:
     port: Port
     system: str
     registers: bool = True
-    # None is the right one.
+    # None stands for the right password.
     password: str | None = None
     # What goes wrong at the server when the password arrives.
     trouble: str = ""

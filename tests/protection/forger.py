@@ -47,7 +47,8 @@ class Forger:
         self.phone_port = phone_port
         self.prng = random.Random(case.number)
         self.fixed = sip.token()
-        # He asks from a new address each time, so that a block of his own does not stop him.
+        # The forger asks from a new address each time, so that a block of one address does not stop
+        # him.
         self.own_hosts = itertools.cycle(range(1, 255))
         self.challenge = None
         self.sent = 0

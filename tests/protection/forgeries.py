@@ -31,7 +31,8 @@ class Forgeries:
     choices = CHOICES
     useless = USELESS
     counted = "forged packets"
-    # It rations all new sources together, so the cases would keep each other's phones out.
+    # This rule rate-limits all unknown sources together, so the cases would keep each other's
+    # phones out.
     rules_off = ("flood",)
 
     def __init__(self, cases, _options):

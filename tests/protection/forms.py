@@ -87,6 +87,6 @@ class Outcome:
     group: str
     count: int = 0
     fault: str = ""
-    # Why the case shows nothing.
+    # The reason why the case proves nothing.
     empty: str = ""
     waited: float = 0

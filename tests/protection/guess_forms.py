@@ -66,7 +66,7 @@ ANY_RESPONSE = "0123456789abcdef" * 2
 
 
 def escaped(user, positions):
-    """The user's name with a percent escape for each bit of `places`."""
+    """The user's name with a percent escape for each bit of `positions`."""
     return "".join(f"%{ord(sign):02x}" if positions >> at & 1 else sign for at, sign in enumerate(user))
 
 

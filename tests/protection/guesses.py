@@ -8,7 +8,7 @@ first answer. A guesser whose budget is used up waits until the kernel drops his
 `--patience` seconds at most, and then goes on in either case. Run it on an idle machine: if the
 first drop comes late, a guesser with an account adds a few guesses at his own phone's port.
 
-One kind cannot be dropped: guesses of a source with standing that a blind forger could send in its
+One kind cannot be dropped: guesses of a known source that a blind forger could send in its
 name. Those must be reported as an attack instead. A guesser over TCP sends such guesses too, once
 three silences of a busy server have made him try UDP.
 """
@@ -29,7 +29,7 @@ KNOWN_SOURCE_BUDGET = 60
 MOST_GUESSES = 80
 # One guess for each account with an unknown nonce looks like an office that starts with old nonces.
 CROWD_BUDGET = 32
-# Registrations of many accounts look like a gateway whose first lines are dead.
+# Registrations of many accounts look like a gateway whose first accounts have stale credentials.
 GATEWAY_BUDGET = 2 * UNKNOWN_SOURCE_BUDGET
 # The first digit tells Kamailio how to refuse.
 TARGETS = {refusal: [f"{digit}{number:03}" for number in range(22)] for refusal, digit in (("401", 2), ("403", 3))}
@@ -38,7 +38,7 @@ REHEARSED = 21
 
 
 def could_be_forged(form):
-    """Whether a blind forger could send the same guesses in the name of a source with standing."""
+    """Whether a blind forger could send the same guesses in the name of a known source."""
     is_blind = (form["nonce"] in ("made-up", "from-other-address") or form["nonces"] == "shared"
                 or form["via"] == "maddr")
     return form["standing"] != "none" and is_udp(form) and is_blind

@@ -27,7 +27,7 @@ PROJECT = Path(__file__).resolve().parents[2]
 SYSTEM = "198.51.100.10"
 SECOND_SYSTEM = "198.51.100.11"
 JUDGE = "172.16.255.1"
-# Seconds for what must happen anyway. Only a fault uses them up.
+# The timeout in seconds for what must happen anyway. Only a fault reaches it.
 LONG = 60
 SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
 CLONE_NEWNET = 0x40000000
@@ -58,7 +58,9 @@ def inside(process):
 
 
 def ask_api(process, address, path, *, data, ca, seconds):
-    """The answer to a GET in the network of a process, or None. Waits use it, since a start of the CLI costs far more."""
+    """The response to a GET in the network of a process, or None. Waits use it, since a start of
+    the CLI costs far more.
+    """
     try:
         token = (data / "local-token").read_text().strip()
         tls = ssl.create_default_context(cafile=ca)
@@ -90,7 +92,7 @@ class Lab:
             run("ip", "netns", "add", name)
             undo.callback(run, "ip", "netns", "delete", name)
         self.connect()
-        # Before any socket or thread exists, so that no packet can start from another place.
+        # This precedes every socket and thread, so that no packet can start from another namespace.
         with open(f"/run/netns/{self.outside}") as space:
             if LIBC.setns(space.fileno(), 0):
                 raise SetupError(f"cannot enter {self.outside}")

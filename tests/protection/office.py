@@ -16,10 +16,10 @@ BASE = 4
 # Seconds between two tries of a failing account, which makes at most six in any minute.
 RETRY = 10.5
 UNANSWERED = 8
-# A try that is answered so many seconds after its time is no longer evenly spaced.
+# A try that is answered this many seconds late is no longer evenly spaced.
 LATE = 3
 PHONES_A_SECOND = 15
-# The failing accounts of an address that may not cost a phone its port.
+# The number of failing accounts at an address that must not cost a phone its port.
 STEADY_ACCOUNTS = 8
 REFUSALS = 12
 
@@ -29,7 +29,7 @@ def accounts_needed(form: dict) -> int:
 
 
 def connections_needed(form: dict) -> int:
-    """At most, with one for a guesser."""
+    """The most connections that the office needs, including one for a guesser."""
     ports = {"own": int(form["phones"]), "bases": int(form["phones"]) // BASE + 1, "gateway": 1}[form["ports"]]
     ports += CALLERS * (form["callers"] != "none")
     of_phones = {"udp": 0, "mixed": ports // 2 + 1, "tcp": ports}[form["transport"]]
@@ -166,7 +166,8 @@ class Office:
             due = began + interval
 
     def start_dead_lines(self) -> None:
-        """They go on until the office is closed."""
+        """Starts the devices with stale credentials, which keep trying until the office is closed.
+        """
         self.tasks += [asyncio.create_task(self.retry(line, index * 0.4, RETRY, float("inf")))
                        for index, line in enumerate(self.dead)]
 

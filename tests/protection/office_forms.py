@@ -8,7 +8,7 @@ def has_dead_lines(form: dict) -> bool:
 
 
 def has_outside_guesser(form: dict) -> bool:
-    """Whether somebody guesses from ports that no phone uses."""
+    """Whether a guesser sends from ports that no phone uses."""
     return form["guesser"] in ("one-port", "new-ports")
 
 

@@ -65,7 +65,7 @@ def pjsip_conf(accounts: list[str]) -> str:
 
 
 class OfficeAsterisk(Asterisk):
-    # It takes 1,021, among them those whose end a drop keeps from it.
+    # Asterisk takes 1,021 connections, including those whose close it misses because of a drop.
     most_connections = 750
 
     def __init__(self, lab: Lab, accounts: list[str]) -> None:

@@ -40,13 +40,14 @@ from office_servers import GUESSED, SERVERS, add_systems, set_silent
 from server import Server
 from wire import Line, send_raw
 
-# Asterisk starts slowly with more, so an office gets accounts that an earlier one has left.
+# Asterisk starts slowly with more accounts, so an office reuses those of an earlier one.
 MOST_ACCOUNTS = 3000
 # Phones of all offices together.
 STARTS_A_SECOND = 80
-# Phones of other customers, so that the shared systems serve somebody all the time.
+# Phones of other customers, so that the shared systems are always in use.
 RESIDENTS = [str(4000 + number) for number in range(40)]
-# Seconds by which dead lines are at a new address first: three use up a stranger's budget.
+# Seconds by which devices with stale credentials reach a new address first: three use up an unknown
+# source's budget.
 HEAD_START = 35
 # A soft block lasts less than five minutes.
 MINUTES = 300 + LONG
@@ -133,7 +134,7 @@ class Offices:
             office.start_dead_lines()
             await asyncio.sleep(HEAD_START)
             lost = await office.arrive(MINUTES)
-            # The end of a block makes an answer late, too, and must excuse nothing.
+            # The end of a block delays a response too, and that must not count as an exemption.
             office.is_late = False
         else:
             lost = await office.arrive(LONG)

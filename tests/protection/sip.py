@@ -1,4 +1,4 @@
-"""SIP messages and digest credentials, as much as the tests need."""
+"""The parts of SIP messages and digest credentials that the tests need."""
 
 import hashlib
 import re

@@ -1,4 +1,4 @@
-"""Ways to a telephone system: UDP, TCP, TLS, and IP packets that are put together here."""
+"""Transports to a telephone system: UDP, TCP, TLS, and raw IP packets."""
 
 import asyncio
 import contextlib
@@ -13,7 +13,7 @@ import sip
 
 PORTS = {"udp": 5060, "tcp": 5060, "tls": 5061}
 LARGEST_FRAGMENT = 1464
-# After so many other fragments of its sender, Linux gives up a packet.
+# After this many other fragments from its sender, Linux discards an incomplete packet.
 UNFINISHED = 64
 packet_ids = itertools.cycle(range(1, 65536))
 

@@ -21,7 +21,7 @@ def rows(command: str) -> list[dict[str, Any]]:
 
 
 def first_process(server: str) -> str:
-    """An expression of the shell for the id of a server's first process."""
+    """A shell expression for the id of a server's first process."""
     (row,) = (row for row in rows("server list") if row["name"] == server)
     return f"$(pgrep --oldest --parent $(cat {ENGINES}/servers/{row['id']}/pid))"
 
@@ -103,7 +103,8 @@ def priorities() -> None:
 
 
 def reboot() -> None:
-    """After `guest`. A small server in each loop pool shows that its data is back, too."""
+    """Runs after `guest`. A small server in each loop pool shows that the pool's data is back, too.
+    """
     for store in POOLS:
         sh(f"palisade server add small-{store} --pool {store} --memory 64M")
         sh(inside(f"small-{store}", "echo before the reboot >/root/mark"))

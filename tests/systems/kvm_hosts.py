@@ -29,7 +29,7 @@ cp -r "$kernel/modules" tree; install "$init" tree/init; install -m 644 "$kernel
 
 
 def has_nested_kvm() -> bool:
-    """A /dev/kvm of another module is software, and boots no kernel."""
+    """Only nested KVM counts: a /dev/kvm of another module is software, and boots no kernel."""
     switches = [Path(f"/sys/module/{module}/parameters/nested") for module in ("kvm_intel", "kvm_amd")]
     return Path("/dev/kvm").exists() and any(switch.exists() and switch.read_text().strip() in ("Y", "1") for switch in switches)
 

@@ -17,7 +17,7 @@ SOURCE = HERE.parent.parent
 BUILT = SOURCE / "target/tools/systems"
 # Longest wait for anything, in seconds: far more than a loaded machine needs.
 TIMEOUT = 3600
-# What only costs time under emulation.
+# These only cost time under emulation.
 MASKED = ["timers.target", "getty.target", "lxc-net.service", "systemd-firstboot.service", "ldconfig.service"]
 MASKED += ["lxc.service", "systemd-logind.service", "systemd-journal-catalog-update.service"]
 MASKED += ["ceph.target", "ceph-crash.service", "rbdmap.service"]
@@ -124,7 +124,7 @@ class Machine:
         raise Failure(f"the machine has ended; see {self.work / 'console.log'}")
 
     def sh(self, script: str) -> str:
-        """The same for a script that must succeed."""
+        """Like `attempt`, for a script that must succeed."""
         code, output = self.attempt(script)
         if code != 0:
             raise Failure(f"{script}\nended on {self.name} with exit code {code}:\n{output}")

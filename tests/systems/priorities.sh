@@ -77,7 +77,7 @@ back_up 'beside a job of 1,200 MiB'
 echo 1 >"$top/palisade.background/cgroup.kill"
 clean_up
 
-# A single host starts no agent, and one without orders ends after a while.
+# A single host starts no agent, and an agent without requests ends after a while.
 palisade engines --fence-agent --directory "$(mktemp -d -p /var/lib)" &
 agent=$!
 until [ "$(cgroup_of "$agent")" != "$(cgroup_of $$)" ]; do sleep 1; done

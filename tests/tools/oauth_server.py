@@ -77,7 +77,7 @@ class Tokens:
                 self.wfile.write(body)
 
         server = http.server.HTTPServer((address, 0), Handler, bind_and_activate=False)
-        # Its own way to bind looks up the address's name.
+        # The base class would look up the address's name when it binds.
         server.socket.bind((address, 0))
         server.server_activate()
         port = server.socket.getsockname()[1]

@@ -57,7 +57,9 @@ class Lab:
         return process
 
     def install_debian(self) -> Machine:
-        """The model of the hosts: a minimal system, with the network tool and the SSH of Debian's installer."""
+        """Installs the hosts' base system: a minimal Debian, with the network tool and the SSH of
+        its installer.
+        """
         base = root_of(self.suite)
         assert base, f"the mirror does not have {self.suite}"
         model = Machine("model", "192.0.2.10", base, self.folder, self.switch)
@@ -71,7 +73,9 @@ class Lab:
 
 
 class Host(Machine):
-    """Its card has no address at a boot, so that only its own files bring it onto the network."""
+    """A host whose NIC has no address at boot, so that only its own files bring it onto the
+    network.
+    """
 
     def __init__(self, lab: Lab, number: int, model: Machine) -> None:
         super().__init__(f"proc{number}", f"192.0.2.{10 + number}", model.root, lab.folder, lab.switch)
@@ -93,7 +97,8 @@ class Host(Machine):
         self.wait_until_reached()
 
     def cut_the_power(self) -> None:
-        # First, since the kernel would say goodbye on the connections of killed processes.
+        # This comes first, since the kernel would close the connections of killed processes
+        # cleanly.
         self.lab.switch.ip(f"link set {self.port()} down")
         self.pull_the_plug()
 
@@ -111,7 +116,7 @@ class Host(Machine):
         (self.root / "etc/network/interfaces").write_text(INTERFACES.format(address=self.address))
 
     def fingerprint(self) -> str:
-        """All that setup can change on a host."""
+        """Everything that setup can change on a host."""
         return self.sh(
             "find /etc -printf '%p %T@\\n' | sha256sum; wipefs /dev/sd?; cat /sys/class/net/br0/ifindex\n"
             "systemctl show -p InvocationID palisade palisade-engines; palisade cluster token list; palisade user list"
@@ -135,7 +140,7 @@ class Terminal:
         self.answered = 0
 
     def next_question(self) -> str | None:
-        """None at the command's end."""
+        """The next prompt, or None once the command has ended."""
         while not (asked := QUESTION.search(self.screen[self.answered :][-500:])):
             assert select.select([self.process.stdout], [], [], TIMEOUT)[0], f"it hangs:\n{self.screen}"
             if not (more := self.process.stdout.read(1 << 16)):

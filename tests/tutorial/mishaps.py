@@ -46,7 +46,7 @@ class Mishaps:
         self.host.switch_on()
 
     def configure(self, interfaces: str = "auto lo\niface lo inet loopback\n", networkd: str = "") -> None:
-        """Boots with this network, and as no host."""
+        """Boots with this network, and without a Palisade host."""
         self.host.sh("systemctl disable --now palisade; rm -rf /etc/palisade/* /var/lib/palisade/* /etc/systemd/network/*")
         self.host.sh("cat >/etc/network/interfaces", interfaces)
         self.host.sh("cat >/etc/systemd/network/10-lan.network", networkd)
@@ -146,7 +146,7 @@ class Mishaps:
         self.declines_and_keeps("systemd-networkd")
 
     def interrupted_runs_are_finished(self) -> None:
-        """By the command for scripts from the manual."""
+        """The runs are finished by the manual's command for scripts."""
         self.configure(INTERFACES.format(address=self.host.address))
         (command,) = commands((SOURCE / "docs/install.md").read_text().split("\n## Set up from a script\n")[1])
         keys = f"RESTIC_REST_USERNAME=pbx\nRESTIC_REST_PASSWORD={PASSWORD}\nRESTIC_PASSWORD=another {PASSWORD}\n"

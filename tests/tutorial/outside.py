@@ -146,7 +146,7 @@ class Phone:
         self.control.sendall(f"{len(text)}:{text},".encode())
 
     def rings(self) -> int:
-        """How often it has rung, once it has had no news for a second."""
+        """How often the phone has rung, once it has sent no event for a second."""
         self.control.settimeout(1)
         with contextlib.suppress(TimeoutError):
             while data := self.control.recv(1 << 16):

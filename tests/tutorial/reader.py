@@ -72,7 +72,7 @@ class Reader:
             self.browse("picture", str(SOURCE / "docs" / screenshot))
 
     def follow(self, sentence: str) -> int:
-        """Returns its clicks. A field takes one, and a list two."""
+        """Returns the number of clicks. A field takes one, and a list two."""
         if sentence == "Open your link":
             self.browse("open", re.findall(r"https://\S+#\S+", self.first_screen)[0])
         elif sentence == "Accept the browser's warning":

@@ -15,7 +15,7 @@ from mishaps import Mishaps
 from outside import Services
 from reader import MOST_COMMANDS, Reader
 
-# Each with its number of hosts.
+# The stories, each with its number of hosts.
 STORIES = {"tutorial": 3, "mishaps": 1, "disks": 3}
 
 

@@ -132,7 +132,7 @@ class Phone:
         received = []
         for sent in range(int(DEADLINE / PACKET_SECONDS)):
             self.rtp.sendto(struct.pack("!BBHII", 0x80, 0, sent, sent * 160, 7) + VOICE, peer)
-            # Nothing is watched here: the wait keeps the pace of real audio.
+            # This wait only keeps the pace of real audio.
             select.select([], [], [], PACKET_SECONDS)
             while select.select([self.rtp], [], [], 0)[0]:
                 received.append(self.rtp.recv(2048)[12:])
