@@ -24,19 +24,20 @@ use crate::policy::TFTP;
 
 /// Captured bytes of each frame: with libpcap's header, half a page.
 const SHORT: i32 = 1_900;
-/// Their buffer's sizes to try in turn, in MiB. The largest has 4,200 slots, so a host that is busy
-/// elsewhere for 10 ms loses nothing at 400,000 frames a second.
+/// Sizes of the buffer for short frames in MiB, tried in order. The largest has 4,200 slots, so a
+/// host that is busy elsewhere for 10 ms loses nothing at 400,000 frames a second.
 const SHORT_MIB: [i32; 3] = [8, 4, 2];
 /// Captured bytes of a long frame: with libpcap's header, four pages. Longer UDP messages come in
 /// fragments. Of TCP segments that the kernel has merged, the end is lost.
 const LONG: i32 = 16_256;
-/// The same for these: 256 slots.
+/// Sizes of the buffer for long frames in MiB, tried in order. The largest has 256 slots.
 const LONG_MIB: [i32; 2] = [4, 1];
 /// Longer frames go to both buffers. The kernel counts without the VLAN tag and the header that
 /// libpcap may add.
 const LONG_FROM: u32 = SHORT.unsigned_abs() - 32;
-/// The most port ranges in the kernel's filter, to try in turn. Each takes up to 2.5 KB of
-/// `net.core.optmem_max`, which is 20 KB before Linux 6.8. The rest of the filter takes 10 KB.
+/// Limits on the number of port ranges in the kernel's filter, tried in order. Each range takes up
+/// to 2.5 KB of `net.core.optmem_max`, which is 20 KB before Linux 6.8. The rest of the filter
+/// takes 10 KB.
 const MAX_RANGES: [usize; 5] = [16, 8, 5, 3, 1];
 /// How long [`LiveCapture::next`] waits for a frame.
 const WAIT: Timespec = Timespec { tv_sec: 0, tv_nsec: 50_000_000 };
@@ -48,35 +49,30 @@ pub enum OpenCapture {
     #[error("open capture on {device}")]
     Open {
         device: String,
-        /// The cause.
         source: pcap::Error,
     },
     /// libpcap rejects the filter.
     #[error("set capture filter on {device}")]
     Filter {
         device: String,
-        /// The cause.
         source: pcap::Error,
     },
     /// The kernel rejects even the smallest filter, so all frames are captured.
     #[error("the kernel refuses the capture filter on {device}")]
     Unfiltered {
         device: String,
-        /// The cause.
         source: std::io::Error,
     },
     /// The system cannot wait for packets.
     #[error("wait for packets on {device}")]
     Wait {
         device: String,
-        /// The cause.
         source: Errno,
     },
     /// The device was removed.
     #[error("read from {device}")]
     Read {
         device: String,
-        /// The cause.
         source: pcap::Error,
     },
 }
@@ -85,7 +81,7 @@ pub enum OpenCapture {
 pub struct LiveCapture {
     short: Capture<Active>,
     long: Capture<Active>,
-    /// Frames that were read from `long` ahead of their turn.
+    /// Frames that were read from `long` before their start appeared in the main buffer.
     ahead: LongFrames,
     device: String,
     link: LinkType,
@@ -100,7 +96,8 @@ pub struct LiveCapture {
 impl LiveCapture {
     /// Opens a device (`any` for all) for SIP on these ports.
     pub fn open(device: &str, ports: &[PortRange]) -> Result<Self, OpenCapture> {
-        // The kernel serves the newest capture first, so a long frame is there when its start is.
+        // The kernel serves the newest capture first. `long` is opened last, so a long frame is
+        // always there by the time its start is.
         let (short, short_mib) = activate(device, SHORT, &SHORT_MIB)?;
         let (long, long_mib) = activate(device, LONG, &LONG_MIB)?;
         let mut opened = Self {
@@ -134,7 +131,8 @@ impl LiveCapture {
         self.is_filtered = false;
         let mut source = std::io::ErrorKind::OutOfMemory.into();
         for program in programs {
-            // libpcap would hide a refusal. Other links have no VLANs, so their filter is a third as long.
+            // Ethernet's filter is attached directly, since libpcap would hide the kernel's
+            // refusal. Other links have no VLANs, so their filter is a third as long.
             if is_ethernet {
                 let compiled = self.short.compile(&program, true).map_err(failed)?;
                 if let Err(refusal) = marks::attach(&self.short, &compiled) {
@@ -190,7 +188,7 @@ impl LiveCapture {
         }
     }
 
-    /// A source has reached a limit or is near one: the next pauses stay short.
+    /// Keeps the next pauses short. Call it when a source has reached a limit or is near one.
     pub fn hurry(&mut self) {
         self.pace.hurry();
     }
@@ -220,7 +218,7 @@ impl LiveCapture {
     }
 }
 
-/// Opens a capture of so many bytes of each frame, with the first of these sizes that it can get.
+/// Opens a capture of `bytes` bytes of each frame, with the first buffer size that is available.
 fn activate(device: &str, bytes: i32, sizes_mib: &[i32]) -> Result<(Capture<Active>, i32), OpenCapture> {
     let mut refused = pcap::Error::InvalidString;
     for &mib in sizes_mib {
@@ -248,7 +246,7 @@ fn is_promiscuous(device: &str) -> bool {
     device != "any"
 }
 
-/// At most so many ranges that hold all these ports, and as few others as possible.
+/// Merges the ports into at most `most` ranges, which include as few other ports as possible.
 fn joined(ports: &[PortRange], most: usize) -> Vec<PortRange> {
     let mut ranges = ports.to_vec();
     ranges.sort_by_key(|range| range.first);
@@ -256,9 +254,9 @@ fn joined(ports: &[PortRange], most: usize) -> Vec<PortRange> {
         let gaps =
             ranges.iter().zip(ranges.iter().skip(1)).map(|(low, high)| high.first.saturating_sub(low.last));
         let nearest = gaps.zip(0_usize..).min().filter(|(gap, _)| *gap == 0 || most < ranges.len());
-        let Some((_, place)) = nearest else { return ranges };
-        let high = ranges.remove(place + 1);
-        ranges.get_mut(place).into_iter().for_each(|low| low.last = low.last.max(high.last));
+        let Some((_, index)) = nearest else { return ranges };
+        let high = ranges.remove(index + 1);
+        if let Some(low) = ranges.get_mut(index) { low.last = low.last.max(high.last); }
     }
 }
 
@@ -270,8 +268,8 @@ const RESPONSES: &str = "(udp[8:4] = 0x5349502f) or (tcp[(tcp[12] & 0xf0) >> 2:4
     or (ip6[6] = 17 and ip6[48:4] = 0x5349502f) \
     or (ip6[6] = 6 and ip6[40 + ((ip6[52] & 0xf0) >> 2):4] = 0x5349502f)";
 
-/// The addresses from which a host checks its servers. That crosses no bridge, but the device `any`
-/// has every port.
+/// The source addresses of a host's health checks. That traffic crosses no bridge, but the device
+/// `any` captures it on the servers' ports.
 const OWN_CHECKS: &str = "net 192.0.0.128/25 or net 2001:2::80/121";
 
 /// Builds the kernel's filter: these ports over UDP and TCP, fragments (which have no ports), and

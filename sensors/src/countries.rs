@@ -45,7 +45,7 @@ pub struct Countries {
     v4: Borders,
     v6: Borders,
     /// IPv6 networks whose next 32 bits are an IPv4 address, such as those of 6to4: the first
-    /// address of each, and the number of its open bits.
+    /// address of each, and the number of its host bits.
     aliases: Vec<(u128, u32)>,
     built_at: Timestamp,
 }
@@ -53,7 +53,6 @@ pub struct Countries {
 /// Ranges of addresses with both ends included, in order. They neither overlap nor touch.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Networks {
-    /// IPv4 ranges.
     pub v4: Vec<RangeInclusive<Ipv4Addr>>,
     /// IPv6 ranges, without IPv4-mapped addresses.
     pub v6: Vec<RangeInclusive<Ipv6Addr>>,
@@ -70,10 +69,10 @@ pub enum CountriesError {
     /// The file cannot be read.
     #[error("it is damaged or not in MaxMind's format (.mmdb)")]
     Unreadable(#[source] MaxMindDbError),
-    /// Its tree has loops.
+    /// The file's search tree has loops.
     #[error("it is damaged: its search tree has loops")]
     Endless,
-    /// It is not about countries, or nearly empty.
+    /// The file has no countries, or is nearly empty.
     #[error("it has a country for only {known} of {} well-known addresses; use a country database, such as DB-IP's", WELL_KNOWN.len())]
     NoCountries {
         /// The number of these addresses with a country.
@@ -103,7 +102,7 @@ impl Countries {
         let nodes = metadata.node_count;
         let record_bits = metadata.record_size;
         let tree = Tree { bytes, nodes, record_bits, has_v6: metadata.ip_version == 6 };
-        // By record: a few hundred for hundreds of thousands of networks.
+        // Countries are cached by record: a few hundred serve hundreds of thousands of networks.
         let mut known = BTreeMap::new();
         let mut country = |record, address| *known.entry(record).or_insert_with(|| look_up(reader, address));
         let [mut v4, mut v6] = [bytes.len() / 4; 2].map(Borders::with_room);
@@ -150,7 +149,7 @@ impl Countries {
     }
 }
 
-/// What the file says of an address.
+/// Looks up the country of an address in the file itself.
 fn look_up(reader: &Reader<&[u8]>, address: IpAddr) -> Option<Country> {
     let found = reader.lookup(address).ok()?;
     let read = |path: &[PathElement<'_>]| {
@@ -190,7 +189,7 @@ mod tests {
     /// half.
     fn database(lower: &[u8], upper: &[u8]) -> Vec<u8> {
         let data = [lower, upper].concat();
-        // One node. A record after the nodes is a place in the data, from 16 on.
+        // The tree has one node. A record beyond the nodes is an offset in the data, plus 16.
         let record = |index: usize| (1 + 16 + index as u32).to_be_bytes()[1..].to_vec();
         let tree = [record(0), record(lower.len())].concat();
         let metadata = map(&[
@@ -282,7 +281,7 @@ mod tests {
     #[test]
     fn an_address_of_6to4_has_the_country_of_the_ipv4_address_in_it() {
         let mut bytes = file(&[&NETWORKS[..], &[("2002::/16", "JP")]].concat());
-        // Where the record after so many bits of an address is.
+        // Where the record after this many bits of an address is.
         let record = |bytes: &[u8], address: u128, bits: u32| {
             let node = |at: usize| u32::from_be_bytes(*bytes[at..].first_chunk().unwrap()) as usize;
             (1..bits).fold(0, |at, bit| node(at) * 8 + (address >> (127 - bit) & 1) as usize * 4)

@@ -1,4 +1,4 @@
-//! The sources that a partition lets through to its own systems, whatever blocks them elsewhere.
+//! The sources that a customer lets through to its own systems, whatever blocks them elsewhere.
 
 use std::net::IpAddr;
 
@@ -7,18 +7,19 @@ use serde::{Deserialize, Serialize};
 /// The first and the last address of a range.
 type Range = (IpAddr, IpAddr);
 
-/// What all partitions let through.
+/// The exemptions of all customers.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CustomerPasses {
-    /// In order, each with its partition's place in `sources`.
+    /// Sorted ranges of systems, each with its customer's index in `sources`.
     systems: Vec<(Range, usize)>,
-    /// In order, each with whether it is allowed and not only unblocked.
+    /// Sorted ranges of sources for each customer. The flag is true if a range is allowlisted, and
+    /// false if it is only unblocked.
     sources: Vec<Vec<(Range, bool)>>,
 }
 
 impl CustomerPasses {
-    /// Takes the systems, the allowed sources and the unblocked sources of each partition. Neither
-    /// systems nor the sources of one partition overlap.
+    /// Takes the systems, the allowed sources and the unblocked sources of each customer. Neither
+    /// systems nor the sources of one customer overlap.
     pub fn new(customers: impl Iterator<Item = (Vec<Range>, Vec<Range>, Vec<IpAddr>)>) -> Self {
         let mut passes = Self::default();
         for (systems, allowed, unblocked) in customers {
@@ -39,7 +40,7 @@ impl CustomerPasses {
         self.find(source, system).is_some()
     }
 
-    /// Whether the source is on the allowlist of the system's partition.
+    /// Whether the source is on the allowlist of the system's customer.
     pub(crate) fn allows(&self, source: IpAddr, system: IpAddr) -> bool {
         self.find(source, system) == Some(true)
     }

@@ -17,15 +17,13 @@ const OPT: u16 = 41;
 pub struct Packet<'a> {
     /// The number that links query and response.
     pub id: u16,
-    /// Query or response.
     pub direction: Direction,
     /// 0 is an ordinary query.
     pub operation: u8,
     /// The first question. A refusal may omit it.
-    pub question: Option<PlainRequest<'a>>,
+    pub question: Option<Question<'a>>,
 }
 
-/// Query or response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Direction {
     Query {
@@ -44,9 +42,8 @@ pub enum Direction {
     },
 }
 
-/// A question.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct PlainRequest<'a> {
+pub struct Question<'a> {
     pub name: Name<'a>,
     /// QTYPE: 1 A, 16 TXT, 28 AAAA, 255 ANY.
     pub kind: u16,
@@ -54,7 +51,7 @@ pub struct PlainRequest<'a> {
     pub class: u16,
 }
 
-impl PlainRequest<'_> {
+impl Question<'_> {
     /// Whether the question asks for all records, which amplifies most.
     pub const fn is_any(&self) -> bool {
         self.kind == 255
@@ -91,7 +88,7 @@ impl<'a> Name<'a> {
             && let Some(after) = after.get(usize::from(*length)..)
         {
             rest = after;
-            skip = skip - 1;
+            skip -= 1;
         }
         Self(rest)
     }
@@ -100,7 +97,7 @@ impl<'a> Name<'a> {
 /// Why a datagram is not DNS.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ParseError {
-    /// It ends within the header or the question.
+    /// The datagram ends within the header or the question.
     #[error("dns message ends after {0} bytes")]
     Short(usize),
     /// A label of the first question is longer than 63 bytes or a pointer, or the name is too long.
@@ -124,7 +121,7 @@ pub fn parse(payload: &[u8]) -> Result<Packet<'_>, ParseError> {
     let direction = if flags & 0x80 == 0 {
         // A query has no other records before the additional ones. If it does, they are not read.
         let is_plain = count(q0, q1) == 1 && answers == 0 && count(n0, n1) == 0;
-        let udp_size = is_plain.then(|| find_udp_size(rest, count(d0, d1))).flatten();
+        let udp_size = if is_plain { find_udp_size(rest, count(d0, d1)) } else { None };
         Direction::Query { is_recursive: flags & 1 != 0, udp_size }
     } else {
         Direction::Response { code: more & 0x0f, is_truncated: flags & 2 != 0, answers }
@@ -132,7 +129,7 @@ pub fn parse(payload: &[u8]) -> Result<Packet<'_>, ParseError> {
     Ok(Packet { id: count(i0, i1), direction, operation: flags >> 3 & 0x0f, question })
 }
 
-fn read_question(bytes: &[u8], total: usize) -> Result<(PlainRequest<'_>, &[u8]), ParseError> {
+fn read_question(bytes: &[u8], total: usize) -> Result<(Question<'_>, &[u8]), ParseError> {
     let short = ParseError::Short(total);
     let mut length = 0;
     loop {
@@ -149,7 +146,7 @@ fn read_question(bytes: &[u8], total: usize) -> Result<(PlainRequest<'_>, &[u8])
     let (name, rest) = bytes.split_at_checked(length).ok_or(short)?;
     let (kind, rest) = take_u16(rest).ok_or(short)?;
     let (class, rest) = take_u16(rest).ok_or(short)?;
-    Ok((PlainRequest { name: Name(name), kind, class }, rest))
+    Ok((Question { name: Name(name), kind, class }, rest))
 }
 
 /// The class of the OPT record (RFC 6891, 6.1.2).

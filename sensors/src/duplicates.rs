@@ -1,4 +1,4 @@
-//! Counts once what several sensors of a host have seen: a message on a card and on its bridge,
+//! Counts once what several sensors of a host have seen: a message on a NIC and on its bridge,
 //! before and after its address is translated, and again in a telephone system's report.
 
 use std::collections::BTreeMap;
@@ -15,12 +15,13 @@ use crate::keyed::{Hashed, Key};
 use crate::observation::Finding;
 use crate::table::Table;
 
-/// How far apart two sensors report the same thing at most.
+/// The maximum time between two sensors' reports of the same thing.
 const APART: Duration = Duration::from_secs(10);
-/// Maximum number of reports held: those of two seconds, when all strikes of a sensor wait.
+/// The maximum number of remembered reports: two seconds' worth, if a sensor's queue of failed
+/// authentications is full.
 const CAPACITY: usize = 32_768;
 
-/// What the sensors of one host have reported lately. They are told apart by a number.
+/// What the sensors of one host have reported lately. Sensors are identified by a number.
 pub struct Duplicates {
     key: Key,
     /// The sensor that was first, and when.
@@ -52,7 +53,7 @@ impl Duplicates {
     }
 
     /// Sums the rejections that no other sensor has reported, ordered by source. If there are more
-    /// sources than one event holds, the proven ones come first. Two weak strikes make one.
+    /// sources than one event holds, the proven ones come first. Two weak failures count as one.
     pub fn sum(&mut self, sensor: usize, rejections: &[Rejection], now: Timestamp) -> Vec<AuthFailureDelta> {
         let mut sums: BTreeMap<IpAddr, (u32, u32)> = BTreeMap::new();
         for Rejection { source, message, strength } in rejections {

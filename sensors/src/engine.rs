@@ -1,10 +1,14 @@
-//! The engine: from frames to findings.
+//! The engine: from frames to findings. [`Engine`] owns the counters of all rules, and the files of
+//! this folder each handle one kind of input.
+//!
+//! A rule that reaches its limit raises a *detection*. What is known about the source then decides
+//! whether it becomes a *verdict* with a sanction, a *note* without one, or nothing.
 //!
 //! ```text
 //! frame ─decode─> packet ─┬─ fragments, streams ─> message ─┬─ request ─┐
 //!                         ├─ TFTP, DNS ─────────────┐       └─ answer ──┤
 //!                         └─ other ─────────────────┤                   v
-//!                                                   └────────────────> charge ─> verdict or note
+//!                                                   └────────────────> detection ─> verdict or note
 //! ```
 
 mod answer;
@@ -120,7 +124,8 @@ pub struct Engine {
     suspicions: VecDeque<Suspicion>,
     /// The engine for messages between servers; `None` without servers.
     neighbours: Option<Box<Neighbours>>,
-    /// Whether this is that engine. Any of its sources may be a partner, and none is a system.
+    /// Whether this engine is the one for messages between servers. There, any source may be a
+    /// partner, and none is one of our systems.
     is_between_servers: bool,
     tftp: TftpRule,
     dns: DnsFlood,
@@ -144,7 +149,7 @@ pub struct Engine {
     sender: u64,
 }
 
-/// A message and the way it came.
+/// A message with its path and transport.
 #[derive(Clone, Copy)]
 struct CapturedMessage<'m, 'b> {
     message: &'m Message<'b>,
@@ -165,18 +170,18 @@ struct PacketContext {
     /// The frame's number.
     packet: u64,
     /// The packet came through a tunnel. An attacker can forge both sides of such a conversation,
-    /// so it proves nothing and excuses nothing.
+    /// so it neither proves nor exempts anything.
     is_tunnelled: bool,
     /// The capture holds only the beginning of the frame.
     is_cut: bool,
-    /// A guest of the watched bridge sends it to another machine.
+    /// A guest of the watched bridge sends the packet to another machine.
     leaves_guest: bool,
-    /// The virtual server's card whose MAC address the frame has as its source.
+    /// The server's NIC whose MAC address the frame has as its source.
     nic: Option<NicId>,
 }
 
 impl PacketContext {
-    /// For a finding that no frame of its own shows.
+    /// The context of a finding that a timer triggers instead of a frame.
     const fn later(now: Timestamp, at: Timestamp, packet: u64) -> Self {
         Self { now, at, packet, is_tunnelled: false, is_cut: false, leaves_guest: false, nic: None }
     }
@@ -293,7 +298,7 @@ impl Engine {
         PacketContext { now, at: frame.at, packet: frame.number, is_tunnelled: false, is_cut, leaves_guest, nic }
     }
 
-    /// Whether a server's card has sent a packet with these addresses, and may not use the first.
+    /// Whether a server's NIC has sent a packet with these addresses, and may not use the first.
     #[inline(always)]
     fn is_forged(&self, ends: (IpAddr, IpAddr), seen: PacketContext) -> bool {
         seen.nic.is_some_and(|nic| self.servers.is_forged(nic, ends))
@@ -305,13 +310,15 @@ impl Engine {
         self.blocked.set_enforcing(is_enforced);
     }
 
-    /// The kernel drops all packets of the source until `until`, by a clock that shows `at` now.
+    /// Records that the kernel drops all packets of the source until `until`, by a clock that shows
+    /// `at` now.
     pub fn mark_blocked(&mut self, source: IpAddr, at: Timestamp, until: Timestamp) {
         let now = self.timeline.at(at);
         self.blocked.block(source.to_canonical(), now, now.after(until.since(at)));
     }
 
-    /// The source's block ended or was removed. The source starts again with clean counters.
+    /// Records that the source's block ended or was removed. The source starts again with clean
+    /// counters.
     #[cold]
     pub fn mark_unblocked(&mut self, source: IpAddr) {
         let source = source.to_canonical();
@@ -328,8 +335,8 @@ impl Engine {
         self.checks.retain(|check| !check.is_about(source));
     }
 
-    /// The kernel drops only part of what the source sends, such as SIP. The rest is analysed, and
-    /// the source keeps its counters.
+    /// Records that the kernel drops only part of what the source sends, such as SIP. The rest is
+    /// analysed, and the source keeps its counters.
     pub fn mark_partly_blocked(&mut self, source: IpAddr) {
         self.blocked.unblock(source.to_canonical());
     }
@@ -339,7 +346,7 @@ impl Engine {
         self.blocked.retain(is_held);
     }
 
-    /// It is unknown what the kernel drops, so all packets are analysed again.
+    /// Analyses all packets again. Call it when it is unknown what the kernel drops.
     pub fn mark_all_unblocked(&mut self) {
         self.blocked.unblock_all();
     }
@@ -544,7 +551,8 @@ impl Engine {
                     let mut method = message.method().unwrap_or_default();
                     if is_fatal(message) {
                         self.malformed(datagram, origin, seen, findings);
-                        // The response, by which a guess is found, has the method of CSeq.
+                        // A guess is recognised by its response, and that carries the method of
+                        // CSeq.
                         method = message.cseq().map_or(method, |cseq| cseq.method);
                     } else if self.service.is_on() {
                         self.follow_service(message, datagram, origin, seen);
@@ -612,8 +620,8 @@ impl Engine {
         }
     }
 
-    /// Sources that are never blamed: our own, guests that ask the outside, and addresses that no
-    /// packet from outside can have.
+    /// Whether the source is never blamed: our own addresses, guests that send requests to the
+    /// outside, and addresses that no packet from outside can have.
     #[inline(always)]
     fn is_exempt(&self, path: Path) -> bool {
         let source = path.source;
@@ -664,7 +672,7 @@ fn is_fatal(message: &Message<'_>) -> bool {
     defects.has(Defect::MissingHeader) || defects.has(Defect::ContentLength) || is_mismatched()
 }
 
-/// Whether a datagram from the port of DNS is SIP all the same. Its sender chooses that port.
+/// Whether a datagram from the DNS port is SIP after all. A sender can choose any source port.
 #[cold]
 fn reads_as_sip(payload: &[u8]) -> bool {
     sip::parse(payload).is_ok()

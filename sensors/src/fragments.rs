@@ -25,8 +25,8 @@ use crate::tunnel::Tunnel;
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum number of incomplete packets: as many as a thousand hosts send at once.
 const MAX_UNDER_WAY: usize = 1_024;
-/// A packet is dropped when its next fragment is not among so many of its sender, as with Linux's
-/// `ipfrag_max_dist`. That also bounds the incomplete packets of one sender.
+/// A packet is dropped when its sender has sent this many other fragments without continuing it, as
+/// with Linux's `ipfrag_max_dist`. That also bounds the incomplete packets of one sender.
 const MAX_DISTANCE: u32 = 64;
 /// Maximum total size of incomplete packets.
 const MAX_BYTES: usize = 4 << 20;
@@ -35,7 +35,6 @@ const MAX_LENGTH: usize = 65_535;
 /// The length of all fragments but the last is a multiple of this (RFC 791; RFC 8200, 4.5).
 const UNIT: usize = 8;
 
-/// A fragment of a packet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Fragment<'a> {
     pub(crate) source: IpAddr,
@@ -79,7 +78,8 @@ pub(crate) struct Fragments {
 #[derive(Default)]
 struct Sender {
     fragments: u32,
-    /// Its incomplete packets, each with the number of its last fragment; the earliest first.
+    /// The sender's incomplete packets, each with the number of its last fragment; the earliest
+    /// first.
     packets: Vec<(Name, u32)>,
 }
 
@@ -216,11 +216,11 @@ impl Partial {
         }
         self.length = self.length.max(end);
         self.has_last = self.has_last || fragment.is_last;
-        let place = self.parts.partition_point(|(_, known)| *known <= begin);
-        match self.parts.get(place) {
+        let index = self.parts.partition_point(|(_, known)| *known <= begin);
+        match self.parts.get(index) {
             Some((from, to)) if *from <= begin && end <= *to => return Added::Incomplete,
             Some((from, _)) if *from < end => return Added::Contradictory,
-            Some(_) => self.parts.insert(place, (begin, end)),
+            Some(_) => self.parts.insert(index, (begin, end)),
             None => match self.parts.last_mut() {
                 Some((_, to)) if *to == begin => *to = end,
                 Some(_) | None => self.parts.push((begin, end)),
@@ -229,8 +229,8 @@ impl Partial {
         if self.bytes.len() < end {
             self.bytes.resize(end, 0);
         }
-        if let Some(place) = self.bytes.get_mut(begin..end) {
-            place.copy_from_slice(bytes);
+        if let Some(target) = self.bytes.get_mut(begin..end) {
+            target.copy_from_slice(bytes);
         }
         self.held += bytes.len();
         if self.has_last && self.held == self.length { Added::Complete } else { Added::Incomplete }

@@ -2,14 +2,11 @@
 
 use log_format::time::Timestamp;
 
-/// A frame as it was captured.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Frame<'a> {
     /// The capture time, in nanoseconds if the source provides them.
     pub at: Timestamp,
-    /// The type of its first header.
     pub link: LinkType,
-    /// The captured bytes.
     pub bytes: &'a [u8],
     /// The length on the wire.
     pub original_length: u32,
@@ -20,11 +17,10 @@ pub struct Frame<'a> {
 /// The type of a frame's first header.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LinkType {
-    /// An Ethernet header.
     Ethernet,
     /// The header of Linux's `any` device, version 1.
     LinuxCooked,
-    /// The same, version 2.
+    /// The header of Linux's `any` device, version 2.
     LinuxCooked2,
     /// An IP header.
     RawIp,

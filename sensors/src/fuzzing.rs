@@ -83,8 +83,8 @@ pub fn records(bytes: &[u8]) {
             }
         }
     };
-    let place = usize::from(bytes.last().copied().unwrap_or_default());
-    let (one, two) = bytes.split_at_checked(place).unwrap_or((bytes, &[]));
+    let position = usize::from(bytes.last().copied().unwrap_or_default());
+    let (one, two) = bytes.split_at_checked(position).unwrap_or((bytes, &[]));
     let whole = read(bytes, &[]);
     check(whole == read(one, two), "a short read changes nothing");
     if let Some((found, Next::End)) = whole {
@@ -93,11 +93,11 @@ pub fn records(bytes: &[u8]) {
     }
 }
 
-/// Fragments: four bytes each give the packet, the place and the length, and the fragment follows.
+/// Fragments: four bytes each give the packet, the offset and the length, and the fragment follows.
 pub fn reassembly(bytes: &[u8]) {
     let mut fragments = Fragments::new(KEY);
     let mut rest = bytes;
-    while let Some(([name, place, flags, length], after)) = rest.split_first_chunk() {
+    while let Some(([name, position, flags, length], after)) = rest.split_first_chunk() {
         let (piece, after) = after.split_at_checked(usize::from(*length)).unwrap_or((after, &[]));
         rest = after;
         let source = IpAddr::from([192, 0, 2, *name]);
@@ -107,7 +107,7 @@ pub fn reassembly(bytes: &[u8]) {
             destination,
             protocol: [4, 17, 41, 47].get(usize::from(*flags >> 1 & 3)).copied().unwrap_or(17),
             identification: u32::from(*flags >> 3 & 1),
-            offset: usize::from(*place) * 8,
+            offset: usize::from(*position) * 8,
             is_last: flags & 1 != 0,
             bytes: piece,
             tunnel: None,
@@ -128,8 +128,8 @@ pub fn websocket(bytes: &[u8]) {
         }
         steps
     };
-    let place = usize::from(bytes.first().copied().unwrap_or_default()).min(bytes.len());
-    let (one, two) = bytes.split_at_checked(place).unwrap_or((bytes, &[]));
+    let position = usize::from(bytes.first().copied().unwrap_or_default()).min(bytes.len());
+    let (one, two) = bytes.split_at_checked(position).unwrap_or((bytes, &[]));
     check(read([bytes, &[]]) == read([one, two]), "a cut changes nothing");
     std::hint::black_box((websocket::request(bytes), websocket::response(bytes)));
 }
@@ -190,8 +190,8 @@ fn items<'a>(port: u16, pieces: impl IntoIterator<Item = (usize, &'a [u8])>) -> 
             items.push(item);
         }
     };
-    for (place, payload) in pieces {
-        let sequence = 101_u32.wrapping_add(u32::try_from(place).unwrap_or_default());
+    for (position, payload) in pieces {
+        let sequence = 101_u32.wrapping_add(u32::try_from(position).unwrap_or_default());
         end = end.wrapping_add(u32::try_from(payload.len()).unwrap_or_default());
         feed(Segment { sequence, acknowledged: 5_001, flags: 0x10, payload, ..forth });
     }

@@ -24,11 +24,8 @@ pub struct Report<'a> {
     /// The sender. Unspecified if the reporter does not know its own address, but never for both
     /// ends.
     pub source: IpAddr,
-    /// The sender's port.
     pub source_port: u16,
-    /// The receiver.
     pub destination: IpAddr,
-    /// The receiver's port.
     pub destination_port: u16,
     pub transport: Transport,
     /// The time by the reporter's clock, which may be wrong.
@@ -39,7 +36,7 @@ pub struct Report<'a> {
     pub key: &'a [u8],
     /// An identifier that messages of one call share, usually the Call-ID.
     pub correlation: &'a [u8],
-    /// The message.
+    /// The SIP message.
     pub payload: &'a [u8],
 }
 
@@ -87,16 +84,16 @@ impl Transport {
 /// Why a datagram is no report of a SIP message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ParseError {
-    /// It does not begin with "HEP3". Versions 1 and 2 are not supported because they have no key.
+    /// The datagram does not begin with "HEP3". Versions 1 and 2 are not supported because they
+    /// have no key.
     #[error("not HEP version 3; set hep_version 3 at the sender")]
     Version,
-    /// It is shorter than its length field says.
+    /// The datagram is shorter than its length field says.
     #[error("hep datagram ends after {0} bytes, before its length")]
     Short(usize),
     /// The length of a chunk does not fit its type or the remaining bytes.
     #[error("hep chunk {kind:#06x} at byte {at} has a wrong length")]
     Chunk {
-        /// The chunk's type.
         kind: u16,
         /// The chunk's offset.
         at: usize,
@@ -104,7 +101,7 @@ pub enum ParseError {
     /// A required chunk is missing.
     #[error("hep datagram has no chunk {0:#06x}")]
     Missing(u16),
-    /// It reports another protocol than SIP.
+    /// The datagram reports another protocol than SIP.
     #[error("hep datagram reports protocol {0}, not SIP")]
     NotSip(u8),
     /// The message is compressed. Reporters do that only if configured.

@@ -33,7 +33,7 @@ impl Key {
         Hash(Folded { state: self.first ^ ((purpose as u64) << 32), factor: self.factor })
     }
 
-    /// Starts a hash for a proof.
+    /// Starts a SipHash, for proof that a source received a packet.
     #[inline]
     pub(crate) fn seal(&self, purpose: Purpose) -> Hash<SipHash> {
         Hash(SipHash::new(*self)).long(purpose as u64)
@@ -301,13 +301,11 @@ impl<S: State> Hash<S> {
         }
     }
 
-    /// Adds a number.
     #[inline]
     pub(crate) fn number(self, number: u32) -> Self {
         self.long(number as u64)
     }
 
-    /// Adds a long number.
     #[inline]
     pub(crate) fn long(self, number: u64) -> Self {
         Self(self.0.word(number))
@@ -379,7 +377,7 @@ mod tests {
                     taken[(hash(&key, number) >> shift) as usize % PLACES] = true;
                 }
                 let free = taken.iter().filter(|is_taken| !**is_taken).count();
-                // One part in e stays free: 24,109, plus or minus some hundred.
+                // A fraction of 1/e of the slots stays free: 24,109, plus or minus some hundred.
                 assert!((23_500..24_700).contains(&free), "kind {kind}, shift {shift}: {free}");
             }
         }
@@ -389,12 +387,12 @@ mod tests {
         #[test]
         fn whole_words_give_what_siphash_1_3_gives(secret: [u8; 16], words: Vec<u64>) {
             let mut reference = SipHasher13::new_with_key(&secret);
-            let mut own = SipHash::new(Key::new(secret));
+            let mut ours = SipHash::new(Key::new(secret));
             for word in &words {
                 reference.write(&word.to_le_bytes());
-                own = own.word(*word);
+                ours = ours.word(*word);
             }
-            prop_assert_eq!(own.end(), reference.finish());
+            prop_assert_eq!(ours.end(), reference.finish());
         }
 
         #[test]

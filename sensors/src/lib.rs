@@ -1,15 +1,16 @@
 //! Detects SIP attacks in captured packets.
 //!
 //! Entry point: [`Engine`]. It takes [`Frame`]s in the order of their capture and returns
-//! [`Finding`]s. Frames come from [`LiveCapture`] or [`PcapFile`], the two shells of this crate.
-//! Everything else is pure: the time is that of the frame, and the secret of the hashes is an
-//! argument.
+//! [`Finding`]s. Frames come from [`LiveCapture`] or [`PcapFile`], the only parts of this crate
+//! that do I/O. Everything else is pure: the time is that of the frame, and the secret of the
+//! hashes is an argument.
 //!
 //! The crate does not know what follows from a finding, nor what other hosts see.
 //!
 //! Invariants: only the source address of the IP header is blamed, whatever the packet says. A
-//! plain challenge is never a strike. Unproven evidence leads to a soft block at most. Every table
-//! is bounded and makes room in constant time. No packet, however malformed, stops the engine.
+//! plain challenge is never a failed authentication. Evidence that could have been forged leads to
+//! a soft block at most. Every table is bounded and evicts in constant time. No packet, however
+//! malformed, stops the engine.
 //!
 //! Tests: beside the modules for rules and tables; `tests/` runs whole captures from `corpus/`.
 

@@ -20,9 +20,9 @@ pub struct Verdict {
     pub observed: AttackObserved,
     /// Duration of the sanction in seconds; 0 without a sanction.
     pub seconds: u64,
-    /// Source and victim are virtual servers, so the sanction applies to this pair only.
+    /// Source and victim are servers, so the sanction applies to this pair only.
     pub is_between_servers: bool,
-    /// The working phones that a drop goes around.
+    /// The working phones that the block spares.
     pub spared: Vec<SocketAddr>,
     /// Number of the triggering frame in its capture.
     pub packet: u64,
@@ -33,7 +33,6 @@ pub struct Verdict {
 /// Information that leads to no block.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Note {
-    /// The observation.
     pub observed: NoteObserved,
     /// Number of the frame in its capture.
     pub packet: u64,

@@ -26,7 +26,7 @@ pub(crate) enum Packet<'a> {
     Udp(Datagram<'a>),
     Tcp(Segment<'a>),
     Fragment(Fragment<'a>),
-    /// An ICMP error: the receiver of this packet cannot be reached. No source is charged with the
+    /// An ICMP error: the receiver of this packet cannot be reached. No source is blamed for the
     /// quoted packet.
     Unreachable(Path),
     /// IP with another protocol.
@@ -50,7 +50,6 @@ impl Packet<'_> {
     }
 }
 
-/// A UDP datagram.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Datagram<'a> {
     pub(crate) source: IpAddr,
@@ -81,8 +80,8 @@ pub(crate) enum Carried<'a> {
     Tunnelled { protocol: u8, addresses: (IpAddr, IpAddr), bytes: &'a [u8] },
 }
 
-/// Decodes what nearly all frames are: a whole UDP datagram over IPv4 without tags or options.
-/// [`decode`] gives the same for these, and reads all others.
+/// Fast path for nearly all frames: a whole UDP datagram over IPv4 without tags or options.
+/// [`decode`] gives the same result for these, and reads all others.
 #[inline(always)]
 pub(crate) fn usual<'a>(frame: &Frame<'a>) -> Option<Datagram<'a>> {
     let (ether_type, ip) = match frame.link {
@@ -244,7 +243,7 @@ pub(crate) fn read_ipv4(bytes: &[u8]) -> Option<Carried<'_>> {
     let [first, _, length_high, length_low, id_high, id_low, flags, offset, _, protocol, ..] = *header;
     let [.., s0, s1, s2, s3, d0, d1, d2, d3] = *header;
     let header_length = usize::from(first & 0x0f) * 4;
-    // With segmentation offload, the length is zero until the network card sets it.
+    // With segmentation offload, the length is zero until the NIC sets it.
     let length = match usize::from(u16::from_be_bytes([length_high, length_low])) {
         0 => bytes.len(),
         length => length.min(bytes.len()),
@@ -342,7 +341,7 @@ fn read_transport(protocol: u8, addresses: (IpAddr, IpAddr), bytes: &[u8]) -> Op
 
 /// Reads "destination unreachable" (RFC 792; RFC 4443, 3.1) about a UDP or TCP packet. Both begin
 /// with their ports. The quoted packet is not decoded further. A real error goes to its sender; a
-/// scanner might forge others to excuse itself.
+/// scanner might forge others to exempt itself.
 fn read_icmp(protocol: u8, receiver: IpAddr, bytes: &[u8]) -> Option<Packet<'static>> {
     let kind = *bytes.first()?;
     let quote = bytes.get(8..)?;

@@ -28,7 +28,7 @@ impl<T: Copy + Default, const N: usize> Paged<T, N> {
     #[inline]
     pub(crate) fn prefetch(&self, at: usize) {
         let page = self.pages.get(at / N).and_then(Option::as_ref);
-        page.and_then(|page| page.get(at % N)).into_iter().for_each(crate::prefetch::value);
+        if let Some(element) = page.and_then(|page| page.get(at % N)) { crate::prefetch::value(element); }
     }
 
     /// An element for writing; `None` after the end.

@@ -15,19 +15,15 @@ pub enum ReadCapture {
     /// The file is missing, unreadable or no capture.
     #[error("open capture file {path}")]
     Open {
-        /// The file.
         path: PathBuf,
-        /// The cause.
         source: pcap::Error,
     },
     /// A packet is incomplete or damaged.
     #[error("read packet {number} of capture file {path}")]
     Read {
-        /// The file.
         path: PathBuf,
         /// Number of the packet, from 1.
         number: u64,
-        /// The cause.
         source: pcap::Error,
     },
 }
@@ -83,7 +79,7 @@ impl PcapFile {
             Some(Next::Odd) => self.records = None,
             None => {}
         }
-        // libpcap cannot seek, so it reads up to the odd record.
+        // libpcap cannot seek, so it has to read all records before the unusual one.
         let skipped = (self.passed..self.count).try_for_each(|_| self.capture.next_packet().map(drop));
         self.passed = self.count;
         match skipped.and_then(|()| self.capture.next_packet()) {

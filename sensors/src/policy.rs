@@ -307,9 +307,9 @@ impl Policy {
 
     /// The mode of a rule for attacks on this system.
     pub fn mode_for(&self, rule: Rule, victim: IpAddr) -> Mode {
-        let own =
+        let system_mode =
             self.systems.get(&victim).and_then(|system| system.modes.iter().find(|(other_rule, _)| *other_rule == rule));
-        own.map_or(self.modes.of(rule), |(_, mode)| *mode)
+        system_mode.map_or(self.modes.of(rule), |(_, mode)| *mode)
     }
 }
 

@@ -42,18 +42,20 @@ const MAX_KICKS: usize = 128;
 /// Digits of the constant part of a tag by SER and its descendants.
 const CONSTANT_DIGITS: usize = 32;
 
-/// A shorter text may be part of another by chance.
-const TELLING: usize = 4;
+/// The minimum length of a repeated text. A shorter one may be part of another by chance.
+const MIN_REPEATED: usize = 4;
 /// Bytes that a nonce must have beside what it repeats of the request.
 const UNKNOWN_BYTES: usize = 8;
 
-/// Places for the latest victims, and for the latest nonces. Entries with the same place evict each
-/// other.
-const PLACES: usize = 1_024;
+/// The number of slots for the latest victims, and for the latest nonces. Entries with the same
+/// slot evict each other.
+const LATEST_SLOTS: usize = 1_024;
 
-/// Words of the marks for shared nonces: one page. Kamailio shares 300 nonces in a generation.
+/// The size of the bitmap of shared nonces in words: one page. Kamailio shares 300 nonces in a
+/// generation.
 const SHARED_WORDS: usize = 512;
-/// Words of the marks for all sent nonces. 50,000 nonces in a generation set a sixth of the bits.
+/// The size of the bitmap of all sent nonces in words. 50,000 nonces in a generation set a sixth of
+/// the bits.
 const SENT_WORDS: usize = 4_096;
 
 type Bucket = [u32; SLOTS];
@@ -63,16 +65,16 @@ type Bucket = [u32; SLOTS];
 pub(crate) enum Echo {
     /// Nothing: the victim did not send this nonce to this source lately.
     Nothing,
-    /// The victim sent it to this source and to others.
+    /// The victim sent the nonce to this source and to others.
     Shared,
-    /// The victim sent it to this source only, which received it.
+    /// The victim sent the nonce to this source only, so the source has received it.
     Own,
 }
 
 /// A nonce that was sent.
 #[derive(Clone, Copy)]
 struct Given {
-    /// Its hash.
+    /// The nonce's hash.
     nonce: u64,
     by: Subject,
     to: Subject,
@@ -86,20 +88,20 @@ struct LatestNonces {
 
 impl LatestNonces {
     fn new() -> Self {
-        Self { by_nonce: Paged::new(PLACES), by_victim: Paged::new(PLACES) }
+        Self { by_nonce: Paged::new(LATEST_SLOTS), by_victim: Paged::new(LATEST_SLOTS) }
     }
 
     /// Notes a sent nonce. Returns whether another source was sent the same one just before, with
     /// no other nonce of that sender in between. A proxy that forwards a nonce was sent it too,
     /// before this packet or, for a retransmission, after it. Only our own systems are compared
-    /// with each other: an attacker could repeat his nonce in a challenge of his own, to void its
-    /// proof.
+    /// with each other: an attacker could repeat its nonce in a challenge of its own, to make the
+    /// nonce useless as proof.
     fn is_shared(&mut self, given: Given, is_ours: bool) -> bool {
         let Given { nonce, by, to } = given;
         let elsewhere = self.by_nonce.get_mut(index(nonce)).and_then(|index| index.replace(given));
-        let elsewhere = elsewhere.filter(|_| is_ours);
+        let elsewhere = if is_ours { elsewhere } else { None };
         let elsewhere = elsewhere.filter(|before| self.latest(before.by) == Some(nonce));
-        let here = self.by_victim.get_mut(place_of(by)).and_then(|index| index.replace(given));
+        let here = self.by_victim.get_mut(slot_of(by)).and_then(|index| index.replace(given));
         let here = here.filter(|before| before.by == by);
         [here, elsewhere]
             .into_iter()
@@ -108,18 +110,18 @@ impl LatestNonces {
     }
 
     fn latest(&self, victim: Subject) -> Option<u64> {
-        let latest = self.by_victim.get(place_of(victim));
+        let latest = self.by_victim.get(slot_of(victim));
         latest.filter(|latest| latest.by == victim).map(|latest| latest.nonce)
     }
 }
 
 fn index(hash: u64) -> usize {
-    hash as usize % PLACES
+    hash as usize % LATEST_SLOTS
 }
 
 /// Attackers cannot choose the victims' addresses, so this hash needs no secret.
-fn place_of(victim: Subject) -> usize {
-    (victim.number().wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32) as usize % PLACES
+fn slot_of(victim: Subject) -> usize {
+    (victim.number().wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32) as usize % LATEST_SLOTS
 }
 
 /// The number of nonces in a generation.
@@ -129,7 +131,7 @@ pub struct FilterSize {
 }
 
 impl FilterSize {
-    /// Room for this many nonces in 300 seconds, at most 16 million (64 MiB for each generation).
+    /// A size for this many nonces in 300 seconds, at most 16 million (64 MiB for each generation).
     /// Memory is allocated as nonces arrive, so an idle host needs none.
     pub fn for_nonces(nonces: usize) -> Self {
         // Full filters lose nonces, so a tenth stays free.
@@ -157,7 +159,7 @@ pub(crate) enum TagOrigin {
     Refused,
     /// An answered call.
     Answered,
-    /// Either, but the tag is predictable and proves nothing.
+    /// A refusal or an answered call, but the tag is predictable and proves nothing.
     Predictable,
 }
 
@@ -379,26 +381,27 @@ impl NonceEcho {
 
 /// Whether a tag repeats one of these fields of the request, or a part of it.
 pub(crate) fn tag_follows(tag: &[u8], fields: [&[u8]; 3]) -> bool {
-    let is_in = |part: &[u8], whole: &[u8]| part == whole || (TELLING <= part.len() && contains(whole, part));
+    let is_in = |part: &[u8], whole: &[u8]| part == whole || (MIN_REPEATED <= part.len() && contains(whole, part));
     fields.into_iter().any(|field| is_in(tag, field) || is_in(field, tag))
 }
 
 /// Whether a nonce is nearly all taken from one of these fields of the request. A smaller part must
-/// not count: a guesser could choose fields that void his own proof, such as the time in the nonce.
+/// not count: a guesser could choose fields that void the proof against it, such as the time in the
+/// nonce.
 #[inline]
 pub(crate) fn nonce_follows(nonce: &[u8], fields: [&[u8]; 2]) -> bool {
     fields.into_iter().any(|field| {
         if nonce.len() <= field.len() {
-            TELLING <= nonce.len() && contains(field, nonce)
+            MIN_REPEATED <= nonce.len() && contains(field, nonce)
         } else {
-            TELLING <= field.len() && nonce.len() < field.len() + UNKNOWN_BYTES && contains(nonce, field)
+            MIN_REPEATED <= field.len() && nonce.len() < field.len() + UNKNOWN_BYTES && contains(nonce, field)
         }
     })
 }
 
 #[inline]
 fn contains(whole: &[u8], part: &[u8]) -> bool {
-    let Some(start) = part.first_chunk::<TELLING>() else { return false };
+    let Some(start) = part.first_chunk::<MIN_REPEATED>() else { return false };
     whole.windows(part.len()).any(|window| window.starts_with(start) && window == part)
 }
 
@@ -431,7 +434,7 @@ enum Inserted {
 struct Filter {
     /// In pages of 4 KiB.
     buckets: Paged<Bucket, 256>,
-    /// They spare most nonces a second lookup.
+    /// These bitmaps save most nonces a second lookup.
     shared: Marks<SHARED_WORDS>,
     sent: Marks<SENT_WORDS>,
 }

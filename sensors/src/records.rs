@@ -28,7 +28,7 @@ pub(crate) struct Records<R> {
     unread: Range<usize>,
     /// Nanoseconds in a unit of a record's fraction of a second.
     unit: u64,
-    /// Most bytes of a packet.
+    /// The maximum length of a packet in bytes.
     longest: usize,
 }
 

@@ -1,5 +1,4 @@
-//! The cluster's virtual servers: which server has an address, and which source addresses each
-//! network card may use.
+//! The cluster's servers: which server has an address, and which source addresses each NIC may use.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -11,28 +10,27 @@ use serde::{Deserialize, Serialize};
 use crate::frame::{Frame, LinkType};
 use crate::keyed::Key;
 
-/// A virtual server of the cluster, on any host.
+/// A server of the cluster, on any host.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct VirtualServer {
-    /// The partition that owns the server.
+    /// The customer that owns the server.
     #[serde(rename = "partition")]
     pub customer: String,
     /// The server's addresses, the primary one first. No other server has them.
     pub addresses: Vec<IpAddr>,
     /// The further source addresses that the server may use, such as those behind a router.
     pub allowed: Vec<IpNet>,
-    /// The server's network cards.
     #[serde(rename = "cards")]
     pub nics: Vec<GuestNic>,
 }
 
-/// A network card of a virtual server.
+/// A NIC of a server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GuestNic {
-    /// The card's MAC address.
     pub mac: [u8; 6],
-    /// If the customer may choose that address: the card's networks. Only frames to them are then
-    /// checked, or a card with the router's address would hide all attacks from outside.
+    /// The NIC's networks, if the customer may choose its MAC address. Only frames to these
+    /// networks are then checked; otherwise a NIC with the router's MAC address would hide all
+    /// attacks from outside.
     pub only_to: Option<Vec<IpNet>>,
 }
 
@@ -41,20 +39,19 @@ pub struct GuestNic {
 pub struct ForwardedPorts {
     /// The outside address, or the server's.
     pub address: IpAddr,
-    /// The forward's protocol.
     pub protocol: Protocol,
     /// The ports at that address.
     pub ports: PortRange,
 }
 
-/// The number of a card in [`Servers`].
+/// The number of a NIC in [`Servers`].
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct NicId(u16);
 
-/// The virtual servers, prepared for lookups.
+/// The servers, prepared for lookups.
 pub(crate) struct ServerLookup {
     all: Vec<VirtualServer>,
-    /// Each card, with the index of its server.
+    /// Each NIC, with the index of its server.
     nics: Vec<(GuestNic, usize)>,
     by_mac: HashMap<u64, NicId, Key>,
     by_address: HashMap<IpAddr, usize, Key>,
@@ -84,12 +81,12 @@ impl ServerLookup {
         server(one).is_some_and(|one| server(other).is_some_and(|other| one != other))
     }
 
-    /// The partition of the server that has this address.
+    /// The customer of the server that has this address.
     pub(crate) fn customer_of(&self, address: IpAddr) -> Option<&str> {
         Some(&self.all.get(*self.by_address.get(&address)?)?.customer)
     }
 
-    /// The card whose MAC address is the frame's source.
+    /// The NIC whose MAC address is the frame's source.
     #[inline(always)]
     pub(crate) fn nic_of(&self, frame: &Frame<'_>) -> Option<NicId> {
         if self.nics.is_empty() {
@@ -98,7 +95,7 @@ impl ServerLookup {
         self.by_mac.get(&sender_of(frame)?).copied()
     }
 
-    /// Whether the card has sent a packet with a source address that its server may not use.
+    /// Whether the NIC has sent a packet with a source address that its server may not use.
     #[inline]
     pub(crate) fn is_forged(&self, nic: NicId, (source, destination): (IpAddr, IpAddr)) -> bool {
         let holds =
@@ -110,7 +107,7 @@ impl ServerLookup {
         })
     }
 
-    /// The addresses of the card's server, the primary one first.
+    /// The addresses of the NIC's server, the primary one first.
     pub(crate) fn addresses_of(&self, nic: NicId) -> &[IpAddr] {
         self.nic(nic).map_or(&[], |(_, server)| server.addresses.as_slice())
     }

@@ -2,6 +2,11 @@
 //!
 //! A sensor's engine turns messages into [`Activity`]. The host gives the activity of all its
 //! sensors to one [`Tracker`], which outlives them.
+//!
+//! A *run* is the time from a system's start to its stop. A phone has *lapsed* if its registration
+//! ran out without unregistering, and is *awaited* if it has not been seen since the system
+//! restarted. An *office* is the phones behind one address. A *gap* is a time in which no sensor
+//! watched.
 
 mod activity;
 mod bindings;
@@ -43,18 +48,18 @@ pub struct Phone {
     pub account: Text,
     /// Where its last REGISTER came from.
     pub address: SocketAddr,
-    /// Empty if it has named none.
+    /// Empty if the phone has named none.
     pub user_agent: Text,
-    /// The end of its registration. In the past: it has lapsed without unregistering.
+    /// The end of the registration. If it is in the past, the phone has lapsed without
+    /// unregistering.
     pub until: Timestamp,
-    /// It is registered, but no longer answers the system, or its connection is closed.
+    /// The phone is registered, but no longer answers the system, or its connection is closed.
     pub is_unreachable: bool,
 }
 
 /// What the protection needs to know of a registered phone.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Registered {
-    /// The telephone system.
     pub system: IpAddr,
     /// Where its last REGISTER came from.
     pub address: SocketAddr,
@@ -86,20 +91,20 @@ pub struct Trunk {
     pub state: TrunkState,
     /// When that state began.
     pub since: Timestamp,
-    /// When the system has last sent a REGISTER that is settled by now.
+    /// When the system last sent a REGISTER whose outcome is known.
     pub tried_at: Option<Timestamp>,
 }
 
 /// What became of a trunk's REGISTER.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TrunkState {
-    /// The carrier has accepted it.
+    /// The carrier has accepted the registration.
     Registered,
-    /// The carrier has refused it with this status.
+    /// The carrier has refused the registration with this status.
     Refused(u16),
     /// The carrier has sent no final response.
     Unanswered,
-    /// It has run out, and the system has not tried to renew it.
+    /// The registration has run out, and the system has not tried to renew it.
     Expired,
 }
 
@@ -108,13 +113,13 @@ pub enum TrunkState {
 pub struct Summary {
     /// Registered phones.
     pub phones: Option<u32>,
-    /// The registered phones that are known, also while there may be more.
+    /// The number of registered phones seen so far, even while there may be more.
     pub known_phones: u32,
-    /// Those of them that no longer answer the system, or whose connection is closed.
+    /// The known phones that no longer answer the system, or whose connection is closed.
     pub unreachable: u32,
     /// Distinct IP addresses of these phones.
     pub addresses: Option<u32>,
-    /// The longest registration that it has granted to one of the known phones, in seconds.
+    /// The longest registration that the system has granted to a known phone, in seconds.
     pub longest_registration: Option<u32>,
     /// How many phones are back, for two hours after a start that has interrupted some.
     pub back: Option<PhonesBack>,
@@ -122,13 +127,13 @@ pub struct Summary {
     pub calls: Option<u32>,
     /// Of the calls that ended in the last 15 minutes, those that the system or a carrier failed.
     pub failed_percent: Option<u8>,
-    /// Its registrations at carriers.
+    /// The system's registrations at carriers.
     pub trunks: Vec<Trunk>,
     /// Where registered and lapsed phones send from, without repeats.
     pub sources: Vec<SocketAddr>,
-    /// When it last answered a SIP request or reported, and on which port.
+    /// When the system last answered a SIP request or sent a report, and on which port.
     pub served: Option<(Timestamp, u16)>,
-    /// What works and what fails. It is judged also while the counts are unknown.
+    /// What works and what fails. This is judged even while the counts are unknown.
     pub outcomes: Outcomes,
 }
 

@@ -1,5 +1,7 @@
-//! The SIP messages of phones and trunks, read and blanked for the records of calls. The host gets
-//! their fields, so that it parses nothing that a stranger has written.
+//! The SIP messages of phones and trunks, read and blanked for call records. The main type is
+//! [`Signal`]. The host gets the parsed fields, so that it never parses untrusted bytes.
+//!
+//! To *blank* a message is to overwrite its passwords, keys, texts and DTMF digits.
 
 mod blank;
 mod dialog;
@@ -18,41 +20,37 @@ pub use dialog::Dialog;
 pub use sdp::{Codec, Media};
 pub use tap::{Tap, Tapped};
 
-/// The most bytes that are kept of a user, a host, a tag or a reason.
+/// The maximum number of bytes that are kept of a user, a host, a tag or a reason.
 const MAX_NAME: usize = 64;
-/// The most targets of one redirect that are kept.
+/// The maximum number of targets of one redirect that are kept.
 const MAX_DIVERSIONS: usize = 8;
 
 /// How a message has travelled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Transport {
-    /// In a datagram.
     Udp,
-    /// In a connection.
     Tcp,
-    /// The system has reported it.
+    /// The system has reported the message over HEP.
     Reported,
 }
 
 /// When and where a message has passed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hop {
-    /// The time of its capture.
+    /// The time of the capture.
     pub at: Timestamp,
     /// The telephone system's end.
     pub system: SocketAddr,
     /// The other end.
     pub peer: SocketAddr,
-    /// Whether the system has sent it.
+    /// Whether the system is the sender.
     pub is_sent: bool,
-    /// How it has travelled.
     pub transport: Transport,
 }
 
 /// One SIP message. Its names are safe to show, and have no control characters.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Signal {
-    /// When and where it has passed.
     pub hop: Hop,
     /// Whether nothing has ever worked between the peer and the system.
     #[serde(rename = "is_stranger")]
@@ -83,7 +81,7 @@ pub struct Signal {
     pub peer_host: String,
     /// The user name of its credentials.
     pub user_name: Option<String>,
-    /// Whether it is a challenge that only asks for a new nonce.
+    /// Whether the message is a challenge that only asks for a new nonce.
     pub is_stale: bool,
     /// Its User-Agent or Server.
     pub user_agent: String,
@@ -100,7 +98,7 @@ pub struct Signal {
 pub struct Signals {
     /// The messages, those of each Call-ID in their order.
     pub signals: Vec<Signal>,
-    /// How many messages of each system were beyond its budget.
+    /// How many messages of each system were skipped because they exceeded its budget.
     pub skipped: Vec<(IpAddr, u64)>,
 }
 
@@ -135,13 +133,13 @@ impl Signal {
                 StartLine::Response { .. } => String::new(),
             },
             diverted_to: if hop.is_sent { diversions(message) } else { Vec::new() },
-            reason: (message.method() == Some(b"BYE")).then(|| reason(message)).flatten(),
+            reason: if message.method() == Some(b"BYE") { reason(message) } else { None },
             has_to_tag: to.tag().is_some(),
             peer_host: name(Uri::read(if is_peers_request { from.uri } else { to.uri }).host),
             user_name: message.credentials().and_then(|credentials| credentials.username).map(name),
             is_stale: message.challenge().is_some_and(|challenge| challenge.stale),
             user_agent: name(message.user_agents.first().or(message.server()).unwrap_or_default()),
-            media: may_have_sdp.then(|| sdp::read(message.body())).flatten(),
+            media: if may_have_sdp { sdp::read(message.body()) } else { None },
             dialog: Dialog::of(message, hop),
             text: blank::blanked(bytes, may_have_sdp),
         })
@@ -192,7 +190,7 @@ fn reason(message: &Message<'_>) -> Option<u16> {
     })
 }
 
-/// Without its parameters, and without the digits that are dialled after a pause.
+/// A user part without its parameters, and without the digits that are dialled after a pause.
 fn user(bytes: &[u8]) -> String {
     name(bytes.split(|byte| b";,".contains(byte)).next().unwrap_or_default())
 }

@@ -40,7 +40,7 @@ pub struct Statistics {
     pub passed_over: u64,
     /// Requests with credentials without a final response in time.
     pub unanswered: u64,
-    /// Entries that a full table dropped too early. Includes strikes and nonces without room,
-    /// incomplete fragments, and dropped streams and gaps in them.
+    /// Entries that a full table dropped too early. Includes failed authentications and nonces
+    /// without room, incomplete fragments, and dropped streams and gaps in them.
     pub evicted: u64,
 }

@@ -42,7 +42,7 @@ const MAX_SETTLED_OF_A_SOURCE: u32 = 1_024;
 /// Maximum number of buffered bytes of all proven connections. The longest silent ones are dropped
 /// first.
 const MAX_SETTLED_BYTES: usize = 8 << 20;
-/// The same for all other connections.
+/// Maximum number of buffered bytes of all other connections.
 const MAX_UNSETTLED_BYTES: usize = 2 << 20;
 /// Maximum number of buffered bytes of one source's proven connections: sixteen half-received
 /// messages of maximum length.
@@ -307,7 +307,8 @@ impl Streams {
         }
     }
 
-    /// A segment that acknowledges a number which only the other end could tell proves its sender.
+    /// Notes an acknowledgement. A segment proves its sender's address if it acknowledges a number
+    /// that only the other end could have revealed.
     fn note_acknowledged(&mut self, ends: &Ends, side: Side, segment: &Segment<'_>) {
         let Segment { sequence, acknowledged, .. } = *segment;
         if let Some(half_open) = self.half_open.get(ends).copied()
@@ -324,16 +325,16 @@ impl Streams {
             return;
         }
         let Some(connection) = self.connection_mut(ends) else { return };
-        let (own, other) = connection.halves_mut(side);
+        let (sender, other) = connection.halves_mut(side);
         let has_sent = other.order.has_sent_before(acknowledged);
         let has_heard = other.opened.is_some_and(|opened| other.order.has_sent_since(opened, acknowledged));
-        let is_news = has_sent && !other.is_proven || has_heard && !own.is_proven;
+        let is_news = has_sent && !other.is_proven || has_heard && !sender.is_proven;
         other.is_proven |= has_sent;
-        own.is_proven |= has_heard;
+        sender.is_proven |= has_heard;
         // The sender received more than the sensor saw: the capture lost segments.
-        let is_behind = own.is_proven
+        let is_behind = sender.is_proven
             && other.is_proven
-            && own.order.is_near(sequence)
+            && sender.order.is_near(sequence)
             && other.order.is_behind(acknowledged);
         if is_behind {
             let before = connection.held();
@@ -398,7 +399,7 @@ impl Streams {
 
     fn opened(&self, ends: &Ends, half_open: HalfOpen) -> Connection {
         let mut connection = self.picked_up(ends, half_open.client);
-        // The client chooses its own port, so only the server's tells the service.
+        // The client chooses its own port, so only the server's identifies the service.
         let server = if half_open.client == Side::Low { ends.1 } else { ends.0 };
         let service = self.service(&(server, server));
         let numbers =
@@ -435,8 +436,8 @@ impl Streams {
     /// Ends this direction, or the whole connection, once all of it was read.
     fn conclude(&mut self, ends: &Ends, side: Side) -> Option<TlsEnded> {
         let connection = self.connection_mut(ends)?;
-        let (own, other) = connection.halves_mut(side);
-        if !own.order.is_over() {
+        let (sender, other) = connection.halves_mut(side);
+        if !sender.order.is_over() {
             return None;
         }
         let is_over = other.order.is_over() || other.order.is_unseen();
@@ -486,8 +487,8 @@ impl Streams {
         self.unsettled_bytes = self.unsettled_bytes.saturating_sub(held);
         self.settled_bytes += held;
         let share = self.shares.entry(source).or_default();
-        share.connections = share.connections + 1;
-        share.bytes = share.bytes + held;
+        share.connections += 1;
+        share.bytes += held;
         connection.is_settled = true;
         self.settled.insert(*ends, connection);
     }

@@ -69,7 +69,6 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
         self.indexes.len()
     }
 
-    /// How full it is.
     pub(crate) fn fill(&self) -> Fill {
         Fill { held: self.len(), capacity: self.capacity }
     }
@@ -139,7 +138,7 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
     /// Inserts a key that is not in the table.
     fn insert_new(&mut self, key: K, value: V) {
         if self.slots.capacity() == 0 {
-            // This reserves address space, not memory, and prevents moves later. The map of places
+            // This reserves address space, not memory, and prevents moves later. The map of indexes
             // grows as needed, because a sparse one would cost a cache miss for each lookup.
             self.slots.reserve_exact(self.capacity);
         }
@@ -177,7 +176,7 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
         }
     }
 
-    /// The value of a key, new if need be. A full table evicts the entry that was unused for
+    /// The value of a key, created if necessary. A full table evicts the entry that was unused for
     /// longest. Using an entry only sets a mark and does not move it.
     pub(crate) fn entry(&mut self, key: K) -> Option<&mut V>
     where
@@ -213,7 +212,6 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
         Some((&slot.key, slot.value.as_ref()?))
     }
 
-    /// Removes an entry.
     pub(crate) fn remove(&mut self, key: &K) -> Option<V> {
         let slots = &self.slots;
         let is_held = |index: &u32| slots.get(*index as usize).is_some_and(|slot| slot.key == *key);

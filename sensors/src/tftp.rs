@@ -64,7 +64,7 @@ pub enum Mode {
 /// Why a datagram is not TFTP.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ParseError {
-    /// It ends within its header.
+    /// The datagram ends within its header.
     #[error("tftp packet ends after {0} bytes")]
     Short(usize),
     /// The operation is unknown.
@@ -132,9 +132,11 @@ pub fn mac_of(name: &[u8]) -> Option<[u8; 6]> {
     {
         let length = rest.iter().take_while(|byte| byte.is_ascii_alphanumeric()).count();
         let token = rest.get(..length)?;
-        let found = digits_of(token)
-            .filter(|_| !is_end_of_uuid(name, begin))
-            .and_then(mac_from)
+        let found = match digits_of(token) {
+            Some(digits) if !is_end_of_uuid(name, begin) => mac_from(digits),
+            _ => None,
+        };
+        let found = found
             .or_else(|| mac_in_pairs(name, begin));
         if found.is_some_and(|mac| mac != [0; 6]) {
             return found;
@@ -193,7 +195,8 @@ fn mac_in_pairs(name: &[u8], begin: usize) -> Option<[u8; 6]> {
         let mut mac = [0; 6];
         for (octet, part) in mac.iter_mut().zip(bytes.chunks(3)) {
             let is_parted = part.get(2).is_none_or(|byte| *byte == separator);
-            *octet = octet_from(part).filter(|_| is_parted)?;
+            if !is_parted { return None; }
+            *octet = octet_from(part)?;
         }
         Some((mac, is_after_pair))
     };

@@ -8,7 +8,7 @@
 const MAX_RECORD: usize = 16_384 + 2_048;
 /// An encrypted TLS 1.3 record up to this length may be an alert: two bytes, the type and the tag.
 const MAX_ENCRYPTED_ALERT: usize = 24;
-/// The usual length of one with its header. A keep-alive of SIP is two bytes longer.
+/// The usual length of an encrypted alert with its header. A SIP keep-alive is two bytes longer.
 const WHOLE_ALERT: usize = 24;
 /// A ClientHello is never shorter, and a Finished never longer.
 const MIN_CLIENT_HELLO: usize = 72;
@@ -73,8 +73,8 @@ impl Records {
             self.left -= passed;
             bytes = bytes.get(passed..).unwrap_or_default();
             if let Some((byte, rest)) = bytes.split_first() {
-                if let Some(place) = self.header.get_mut(usize::from(self.held)) {
-                    *place = *byte;
+                if let Some(slot) = self.header.get_mut(usize::from(self.held)) {
+                    *slot = *byte;
                 }
                 self.held += 1;
                 bytes = rest;

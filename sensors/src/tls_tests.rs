@@ -83,7 +83,7 @@ proptest! {
         let whole = read(std::slice::from_ref(&bytes));
         prop_assert_eq!((split.has_data(), split.has_fatal_alert()), whole);
         let mut every_byte = Records::default();
-        bytes.iter().for_each(|byte| every_byte.feed(&[*byte]));
+        for byte in bytes.iter() { every_byte.feed(&[*byte]); }
         prop_assert_eq!((every_byte.has_data(), every_byte.has_fatal_alert()), whole);
     }
 }

@@ -24,7 +24,8 @@ const TIME_TO_LIVE: Duration = Duration::from_secs(32);
 const CALL_TIME_TO_LIVE: Duration = Duration::from_secs(200);
 /// A server repeats its response for 32 s (Timer J). Its timer may fire this much later.
 const LATE_TIMER: Duration = Duration::from_secs(2);
-/// A registration that is answered this late shows that a server is overloaded, for that long.
+/// A registration that is answered after the first duration marks its server as overloaded for the
+/// second.
 const OVERLOADED: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(60));
 /// Maximum number of expired attempts that wait to be counted, which the next frame does.
 const MAX_EXPIRED: usize = 64;
@@ -178,7 +179,7 @@ impl Transactions {
     /// Notes a provisional response to a call, which servers send after their check.
     pub(crate) fn tried(&mut self, path: Path, response: Request<'_, '_>) {
         let key = self.transaction(path, AttackKind::Invite, response);
-        self.get(key).into_iter().for_each(|transaction| transaction.attempt.is_watched = false);
+        if let Some(transaction) = self.get(key) { transaction.attempt.is_watched = false; }
     }
 
     /// Whether some server has lately been slow to answer.
@@ -265,8 +266,8 @@ impl Transactions {
         self.requests.expired + self.calls.expired
     }
 
-    /// The requests of a kind, less at most two that have expired. That is enough, since one is
-    /// added at a time.
+    /// The requests of a kind, after removing at most two that have expired. That is enough, since
+    /// one is added at a time.
     fn expire(&mut self, kind: AttackKind, now: Timestamp) -> &mut Waiting {
         let waiting = if matches!(kind, AttackKind::Invite) { &mut self.calls } else { &mut self.requests };
         for _ in 0..2 {
@@ -276,7 +277,7 @@ impl Transactions {
             }
             if !oldest.has_response {
                 waiting.expired += u64::from(oldest.pending);
-                self.expired.extend(oldest.unanswered().filter(|_| self.expired.len() < MAX_EXPIRED));
+                if self.expired.len() < MAX_EXPIRED && let Some(unanswered) = oldest.unanswered() { self.expired.push(unanswered); }
             }
             waiting.table.pop_oldest();
         }

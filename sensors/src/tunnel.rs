@@ -19,9 +19,8 @@ const MAX_DEPTH: u8 = 3;
 /// The outermost tunnel of a packet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct Tunnel {
-    /// Its start, by the outer header, which may be forged.
+    /// The tunnel's start according to the outer header, which may be forged.
     pub(crate) source: IpAddr,
-    /// Its end.
     pub(crate) destination: IpAddr,
     /// Number of nested tunnels.
     depth: u8,
@@ -41,8 +40,8 @@ impl Tunnel {
 pub(crate) fn read(protocol: u8, bytes: &[u8]) -> Option<Carried<'_>> {
     let version = bytes.first()? >> 4;
     match protocol {
-        IPV4 => read_ipv4(bytes).filter(|_| version == 4),
-        IPV6 => read_ipv6(bytes).filter(|_| version == 6),
+        IPV4 => if version == 4 { read_ipv4(bytes) } else { None },
+        IPV6 => if version == 6 { read_ipv6(bytes) } else { None },
         GRE => read_gre(bytes),
         _ => Some(Carried::Packet(Packet::OtherIp)),
     }

@@ -55,7 +55,7 @@ impl Shown {
         );
     }
 
-    /// The engine's statistics match the input.
+    /// Checks that the engine's statistics match the input.
     fn check(&self, statistics: &Statistics, findings: &[Finding]) {
         assert_eq!(statistics.packets, self.datagrams);
         assert_eq!(statistics.datagrams, self.datagrams, "every datagram is on a SIP port");

@@ -5,9 +5,9 @@ use crate::scan;
 /// The address of a From, To or Contact header.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct NameAddr<'a> {
-    /// The display name as it stands, with its quotes.
+    /// The display name as written, with its quotes.
     pub display_name: &'a [u8],
-    /// As it stands, without the angle brackets.
+    /// The URI as written, without the angle brackets.
     pub uri: &'a [u8],
     /// The text after the URI, from before the first semicolon on.
     rest: &'a [u8],
@@ -89,7 +89,6 @@ impl<'a> NameAddr<'a> {
         Uri::user_of(self.uri)
     }
 
-    /// The parts of the URI.
     pub fn parts(&self) -> Uri<'a> {
         Uri::read(self.uri)
     }
@@ -100,11 +99,11 @@ impl<'a> NameAddr<'a> {
 pub struct Uri<'a> {
     /// `sip`, `sips`, `tel` or another.
     pub scheme: &'a [u8],
-    /// Before the `@`, as it stands, without a password.
+    /// The text before the `@`, as written, without a password.
     pub user: &'a [u8],
     /// Name or address; an IPv6 address keeps its brackets.
     pub host: &'a [u8],
-    /// As it stands.
+    /// The port as written, which may not be a number.
     pub port: &'a [u8],
 }
 
@@ -130,23 +129,23 @@ impl<'a> Uri<'a> {
         let colon = scan::find(uri, b':').unwrap_or(0);
         let (scheme, rest) = if colon == 0 { (&[][..], uri) } else { scan::split_around(uri, colon) };
         let at = scan::find(rest, b'@');
-        let (user_info, place) = at.map_or((&[][..], rest), |at| scan::split_around(rest, at));
+        let (user_info, authority) = at.map_or((&[][..], rest), |at| scan::split_around(rest, at));
         let user_end = scan::find(user_info, b':').unwrap_or(user_info.len());
-        let place_end = scan::find_any(place, [b';', b'?', b'>']).unwrap_or(place.len());
-        let (host, port) = host_and_port(scan::trim(scan::split(place, place_end).0));
+        let authority_end = scan::find_any(authority, [b';', b'?', b'>']).unwrap_or(authority.len());
+        let (host, port) = host_and_port(scan::trim(scan::split(authority, authority_end).0));
         Self { scheme: scan::trim(scheme), user: scan::trim(scan::split(user_info, user_end).0), host, port }
     }
 }
 
-fn host_and_port(place: &[u8]) -> (&[u8], &[u8]) {
-    let bracket = match place.first() {
-        Some(b'[') => scan::find(place, b']').unwrap_or(0),
+fn host_and_port(authority: &[u8]) -> (&[u8], &[u8]) {
+    let bracket = match authority.first() {
+        Some(b'[') => scan::find(authority, b']').unwrap_or(0),
         Some(_) | None => 0,
     };
-    let (_, rest) = scan::split(place, bracket);
+    let (_, rest) = scan::split(authority, bracket);
     match scan::find(rest, b':') {
-        Some(colon) => scan::split_around(place, bracket + colon),
-        None => (place, &[]),
+        Some(colon) => scan::split_around(authority, bracket + colon),
+        None => (authority, &[]),
     }
 }
 

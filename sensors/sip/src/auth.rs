@@ -99,8 +99,8 @@ enum Name {
 }
 
 impl Name {
-    /// The known name at the start, and its length with the equals sign, if it is in the RFC's
-    /// spelling like nearly all.
+    /// Fast path: recognises a leading name in the RFC's spelling. Returns the name and its length,
+    /// including the equals sign.
     #[inline(always)]
     fn usual(parameter: &[u8]) -> Option<(Self, usize)> {
         let is = |name: &[u8]| parameter.starts_with(name);
@@ -210,7 +210,7 @@ fn usual_parameter(text: &[u8]) -> Option<Parameter<'_>> {
 fn any_parameter(text: &[u8]) -> Option<Parameter<'_>> {
     let rest = scan::trim_start(text);
     let (mut name, rest) = scan::split_around(rest, scan::find(rest, b'=')?);
-    // Words without a value.
+    // Skip words that have no value.
     while let Some(comma) = scan::find(name, b',') {
         name = scan::split_around(name, comma).1;
     }

@@ -13,7 +13,6 @@ pub struct Request {
 }
 
 impl Request {
-    /// Starts a request.
     pub fn new(method: &str, uri: &str) -> Self {
         Self { bytes: format!("{method} {uri} SIP/2.0\r\n").into_bytes(), body: Vec::new() }
     }
@@ -32,7 +31,6 @@ impl Request {
         self
     }
 
-    /// The message.
     pub fn build(self) -> Vec<u8> {
         finish(self.bytes, &self.body)
     }
@@ -85,14 +83,12 @@ impl Response {
         self
     }
 
-    /// Sets the body.
     #[must_use]
     pub fn body(mut self, bytes: impl AsRef<[u8]>) -> Self {
         self.body = bytes.as_ref().to_vec();
         self
     }
 
-    /// The message.
     pub fn build(self) -> Vec<u8> {
         finish(self.bytes, &self.body)
     }

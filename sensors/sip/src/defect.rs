@@ -5,7 +5,6 @@ use std::fmt;
 /// Why a datagram cannot be read as SIP, and where.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ParseError {
-    /// What is wrong.
     pub kind: ErrorKind,
     /// The offset in the datagram where it shows.
     pub offset: usize,
@@ -58,7 +57,7 @@ pub enum Defect {
     ContentLength = 1 << 6,
 }
 
-/// All defects of a message, and the place of the first.
+/// All defects of a message, and the offset of the first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Defects {
     seen: u16,
@@ -76,12 +75,10 @@ impl Defects {
         self.first = self.first.or(Some((defect, offset)));
     }
 
-    /// Whether this defect was seen.
     pub const fn has(self, defect: Defect) -> bool {
         self.seen & defect as u16 != 0
     }
 
-    /// Whether nothing is wrong.
     pub const fn is_empty(self) -> bool {
         self.seen == 0
     }

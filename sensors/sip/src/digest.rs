@@ -8,10 +8,8 @@ use crate::auth::{Challenge, Credentials, unescaped};
 /// The client's part of a digest response.
 #[derive(Debug, Clone, Copy)]
 pub struct Answer<'a> {
-    /// The account.
     pub username: &'a str,
     pub password: &'a str,
-    /// The request's method.
     pub method: &'a str,
     /// The digest URI, usually the Request-URI.
     pub uri: &'a str,

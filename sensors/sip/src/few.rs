@@ -13,7 +13,7 @@ pub struct HeaderValues<'a> {
 }
 
 impl<'a> HeaderValues<'a> {
-    /// All of them, in order.
+    /// Iterates over all values in order of appearance.
     #[inline]
     pub fn iter(&self) -> impl Iterator<Item = &'a [u8]> + use<'a> {
         let mut first = self.first;
@@ -26,7 +26,6 @@ impl<'a> HeaderValues<'a> {
         self.first
     }
 
-    /// Whether there was none.
     pub const fn is_empty(&self) -> bool {
         self.first.is_none()
     }

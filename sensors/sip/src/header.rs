@@ -19,7 +19,6 @@ pub enum HeaderName {
     ProxyAuthenticate,
     Expires,
     ContentLength,
-    /// Any other.
     Other,
 }
 
@@ -83,7 +82,7 @@ impl HeaderName {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Header<'a> {
-    /// As it stands, without blanks.
+    /// The name as written, without blanks.
     pub name: &'a [u8],
     /// Without blanks around it. A folded value keeps its line ends, which count as blanks.
     pub value: &'a [u8],

@@ -30,7 +30,6 @@ const MANDATORY: u16 = HeaderName::Via.bit()
 /// A request or a response. Its headers are parsed when they are asked for.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Message<'a> {
-    /// The first line.
     pub start: StartLine<'a>,
     pub defects: Defects,
     /// Every User-Agent header.
@@ -57,7 +56,8 @@ pub struct CSeq<'a> {
 /// Reads one datagram.
 #[inline]
 pub fn parse(datagram: &[u8]) -> Result<Message<'_>, ParseError> {
-    // A test shows with this that a host survives a defect here. A release does not have it.
+    // A test uses this panic to show that a host survives a bug in the parser. Release builds omit
+    // it.
     #[cfg(not(fuzzing))]
     debug_assert!(!datagram.starts_with(b"OPTIONS sip:planted-panic@"), "a planted panic");
     let (scanned, beyond) = scan::split(datagram, MAX_SCANNED);
@@ -69,7 +69,7 @@ pub fn parse(datagram: &[u8]) -> Result<Message<'_>, ParseError> {
     let (line, block) = scan::split(text, line_end);
     let start = start_line::parse(line).map_err(|kind| ParseError { kind, offset: blank })?;
 
-    // Filled in its final place: a copy would wait for the many small writes.
+    // The message is filled in place, since copying it would stall on the many small writes.
     let mut parsed = Ok(Message::new(start, block));
     if let Ok(message) = &mut parsed {
         let version = start.version();
@@ -123,7 +123,7 @@ impl<'a> Message<'a> {
                         line => header::read(line).map(|(name, value)| (name.kind(), end - value.len()))?,
                     },
                 };
-                // Other headers all write to one spare place, which spares a branch.
+                // All unknown headers write to one spare slot, which saves a branch.
                 let bit = kind.bit() & !HeaderName::Other.bit();
                 if present & bit == 0 {
                     *self.value_ranges.get_mut(kind as usize)? = (value as u16, end as u16);
@@ -157,9 +157,9 @@ impl<'a> Message<'a> {
             }
             if present & kind.bit() != 0 {
                 self.repeat(kind, block_offset + offset);
-            } else if let Some(place) = self.value_ranges.get_mut(kind as usize) {
+            } else if let Some(range) = self.value_ranges.get_mut(kind as usize) {
                 let end = offset + lines.len();
-                *place = ((end - value.len()) as u16, end as u16);
+                *range = ((end - value.len()) as u16, end as u16);
                 present |= kind.bit();
             }
         }
@@ -200,7 +200,8 @@ impl<'a> Message<'a> {
     /// The first value of a kind, with its blanks and its line end.
     #[inline]
     fn untrimmed(&self, kind: HeaderName) -> Option<&'a [u8]> {
-        let (start, end) = *self.value_ranges.get(kind as usize).filter(|_| self.present & kind.bit() != 0)?;
+        if self.present & kind.bit() == 0 { return None; }
+        let (start, end) = *self.value_ranges.get(kind as usize)?;
         self.block.get(usize::from(start)..usize::from(end))
     }
 
@@ -216,7 +217,8 @@ impl<'a> Message<'a> {
     /// All values of a kind.
     #[inline(always)]
     fn values(&self, kind: HeaderName) -> HeaderValues<'a> {
-        let first = self.value_ranges.get(kind as usize).filter(|_| self.repeated & kind.bit() != 0);
+        let is_repeated = self.repeated & kind.bit() != 0;
+        let first = if is_repeated { self.value_ranges.get(kind as usize) } else { None };
         let others = first.map_or(&[][..], |(_, end)| scan::split(self.block, usize::from(*end)).1);
         HeaderValues { first: self.value(kind), others, name: kind }
     }
@@ -247,7 +249,7 @@ impl<'a> Message<'a> {
         self.checked_branch().value
     }
 
-    /// The same, and whether the hop is odd.
+    /// The branch of the first hop, and whether that hop may divert or disguise the response.
     pub fn checked_branch(&self) -> Branch<'a> {
         self.value(HeaderName::Via).map(Via::branch_of).unwrap_or_default()
     }
@@ -289,7 +291,8 @@ impl<'a> Message<'a> {
         headers.flat_map(|header| {
             let mut rest = header.value;
             std::iter::from_fn(move || {
-                let (first, others) = (!rest.is_empty()).then(|| scan::split_unquoted(rest, b','))?;
+                if rest.is_empty() { return None; }
+                let (first, others) = scan::split_unquoted(rest, b',');
                 rest = others;
                 Some(NameAddr::read(scan::trim(first)))
             })
@@ -362,11 +365,11 @@ impl<'a> Message<'a> {
 fn usual_cseq(value: &[u8]) -> Option<CSeq<'_>> {
     const DIGITS: usize = 9;
     let mut number = 0;
-    for (place, byte) in value.iter().take(DIGITS + 1).enumerate() {
+    for (index, byte) in value.iter().take(DIGITS + 1).enumerate() {
         match byte {
-            b'0'..=b'9' if place < DIGITS => number = number * 10 + u32::from(byte - b'0'),
-            b' ' if 0 < place => {
-                let method = value.get(place + 1..)?;
+            b'0'..=b'9' if index < DIGITS => number = number * 10 + u32::from(byte - b'0'),
+            b' ' if 0 < index => {
+                let method = value.get(index + 1..)?;
                 return method.first().is_some_and(|first| b' ' < *first).then_some(CSeq { number, method });
             }
             _ => return None,

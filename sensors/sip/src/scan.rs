@@ -18,7 +18,7 @@ fn step(_count: usize) {
 /// Bytes read at once.
 pub(crate) const BLOCK: usize = 64;
 
-/// The places of all line feeds, in order. Reads 64 bytes at a time, only as needed.
+/// Iterates over the indexes of all line feeds. Reads 64 bytes at a time, only as needed.
 #[derive(Debug, Clone)]
 pub(crate) struct LineFeeds<'a> {
     bytes: &'a [u8],
@@ -61,7 +61,7 @@ pub(crate) fn feeds_from(bytes: &[u8], start: usize) -> u64 {
     if let Some(block) = rest.first_chunk() {
         return feeds_of_block(block);
     }
-    // The last block overlaps the one before, which spares a copy.
+    // The last block overlaps the one before, which saves a copy.
     match bytes.last_chunk() {
         Some(last) => feeds_of_block(last).unbounded_shr((BLOCK - rest.len()) as u32),
         None => feeds_of_short(rest),
@@ -71,7 +71,7 @@ pub(crate) fn feeds_from(bytes: &[u8], start: usize) -> u64 {
 #[cold]
 fn feeds_of_short(bytes: &[u8]) -> u64 {
     let mut padded = [0; BLOCK];
-    padded.iter_mut().zip(bytes).for_each(|(to, from)| *to = *from);
+    for (to, from) in padded.iter_mut().zip(bytes) { *to = *from; }
     feeds_of_block(&padded)
 }
 
@@ -85,22 +85,22 @@ fn feeds_of_block(block: &[u8; BLOCK]) -> u64 {
         .fold(0, |marks, part| marks << 16 | u64::from(u8x16::new(*part).simd_eq(feed).to_bitmask()))
 }
 
-/// The place of the first `needle`.
+/// The index of the first `needle`.
 #[inline(always)]
 pub(crate) fn find(haystack: &[u8], needle: u8) -> Option<usize> {
     find_any(haystack, [needle])
 }
 
-/// The place of the first byte that is one of two.
+/// The index of the first byte that is `one` or `other`.
 #[inline(always)]
 pub(crate) fn find_either(haystack: &[u8], one: u8, other: u8) -> Option<usize> {
     find_any(haystack, [one, other])
 }
 
-/// The place of the first byte that is one of `needles`. Reads 16 bytes at a time.
+/// The index of the first byte that is one of `needles`. Reads 16 bytes at a time.
 ///
 /// Values have a few dozen bytes, so a call of `memchr` would cost more than the search. The last
-/// read overlaps the one before, which spares a loop over single bytes.
+/// read overlaps the one before, which saves a loop over single bytes.
 #[inline(always)]
 pub(crate) fn find_any<const N: usize>(haystack: &[u8], needles: [u8; N]) -> Option<usize> {
     let found = match haystack.last_chunk::<16>() {
@@ -122,7 +122,8 @@ pub(crate) fn find_any<const N: usize>(haystack: &[u8], needles: [u8; N]) -> Opt
 /// which is one of `others`.
 #[inline(always)]
 pub(crate) fn marks_alone<const N: usize>(haystack: &[u8], needle: u8, others: [u8; N]) -> Option<u128> {
-    let last = haystack.last_chunk::<16>().filter(|_| haystack.len() <= 128)?;
+    if haystack.len() > 128 { return None; }
+    let last = haystack.last_chunk::<16>()?;
     step(haystack.len());
     let mut found = u8x16::ZERO;
     let mut marks_of = |part: &[u8; 16]| {
@@ -144,7 +145,7 @@ fn find_in_short<const N: usize>(haystack: &[u8], needles: [u8; N]) -> Option<us
         if let (Some(first), Some(last)) = (haystack.first_chunk(), haystack.last_chunk()) {
             (u64::from_le_bytes(*first), u64::from_le_bytes(*last), 8)
         } else if let (Some(first), Some(last)) = (haystack.first_chunk(), haystack.last_chunk()) {
-            // No needle is zero, so the filling matches none.
+            // No needle is zero, so none matches the zero padding.
             (u32::from_le_bytes(*first).into(), u32::from_le_bytes(*last).into(), 4)
         } else {
             return haystack.iter().position(|byte| needles.iter().any(|needle| needle == byte));
@@ -161,7 +162,7 @@ fn first_of<const N: usize>(part: [u8; 16], needles: [u8; N]) -> Option<usize> {
     (marks != 0).then(|| marks.trailing_zeros() as usize)
 }
 
-/// The place of the first byte that `wanted` accepts.
+/// The index of the first byte that `wanted` accepts.
 #[inline]
 pub(crate) fn find_where(haystack: &[u8], mut wanted: impl FnMut(u8) -> bool) -> Option<usize> {
     let found = haystack.iter().position(|byte| wanted(*byte));
@@ -169,7 +170,7 @@ pub(crate) fn find_where(haystack: &[u8], mut wanted: impl FnMut(u8) -> bool) ->
     found
 }
 
-/// The place of the last byte that `wanted` accepts.
+/// The index of the last byte that `wanted` accepts.
 #[inline]
 pub(crate) fn find_last_where(haystack: &[u8], wanted: impl Fn(u8) -> bool) -> Option<usize> {
     let found = haystack.iter().rposition(|byte| wanted(*byte));
@@ -177,7 +178,7 @@ pub(crate) fn find_last_where(haystack: &[u8], wanted: impl Fn(u8) -> bool) -> O
     found
 }
 
-/// The place of the last byte that is one of three.
+/// The index of the last byte that is one of `wanted`.
 #[inline]
 pub(crate) fn find_last_of_three(haystack: &[u8], wanted: [u8; 3]) -> Option<usize> {
     let [one, two, three] = wanted;
@@ -186,14 +187,14 @@ pub(crate) fn find_last_of_three(haystack: &[u8], wanted: [u8; 3]) -> Option<usi
     found
 }
 
-/// The place of the first `wanted` outside quoted strings. An unterminated string ends with the
+/// The index of the first `wanted` outside quoted strings. An unterminated string ends with the
 /// input.
 #[inline]
 pub(crate) fn find_unquoted(haystack: &[u8], wanted: u8) -> Option<usize> {
     find_unquoted_either(haystack, wanted, wanted)
 }
 
-/// The same for one of two bytes.
+/// Like [`find_unquoted`], but finds either of two bytes.
 #[inline]
 pub(crate) fn find_unquoted_either(haystack: &[u8], one: u8, other: u8) -> Option<usize> {
     let mut seen = 0;
@@ -212,13 +213,13 @@ pub(crate) fn find_unquoted_either(haystack: &[u8], one: u8, other: u8) -> Optio
     }
 }
 
-/// The place of the closing quotation mark. The opening one is already taken.
+/// The index of the closing quotation mark. `quoted` begins after the opening one.
 #[inline]
 pub(crate) fn find_end_quote(quoted: &[u8]) -> Option<usize> {
     let mut seen = 0;
     loop {
         let (_, unseen) = split(quoted, seen);
-        // No search for an escape or an end that follows at once.
+        // Skip the search if the very next byte is an escape or the closing quote.
         let index = match unseen {
             [b'"' | b'\\', ..] => 0,
             _ => find_either(unseen, b'"', b'\\')?,

@@ -1,4 +1,4 @@
-//! A quick look at a datagram on a SIP port before it is parsed.
+//! Classifies a datagram on a SIP port cheaply, before it is parsed.
 
 /// The kind of a datagram on a SIP port.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -28,7 +28,7 @@ const NAMES: [(&str, HeaderName); 21] = [
     ("Record-Route", HeaderName::Other),
     ("Event", HeaderName::Other),
 ];
-/// With these two numbers, each name has a place of its own.
+/// The size and the multiplier of a perfect hash table: each name gets a slot of its own.
 const PLACES: usize = 64;
 const STRIDE: usize = 13;
 
@@ -39,7 +39,7 @@ static SPELLINGS: [Spelling; PLACES] = spellings();
 #[repr(align(32))]
 pub(crate) struct Spelling {
     text: [u8; 16],
-    /// A bit for each byte of the text. A free place has more bits than can match.
+    /// A bit for each byte of the text. An empty slot has more bits than can match.
     bytes: u32,
     pub(crate) length: u16,
     pub(crate) name: HeaderName,

@@ -15,9 +15,8 @@ pub struct Via<'a> {
 /// What is needed of the first hop to find the response to a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Branch<'a> {
-    /// The branch, if there is one.
     pub value: Option<&'a [u8]>,
-    /// The hop may divert the response, or have a server change the branch in it.
+    /// Whether the hop may divert the response, or make a server change the branch in it.
     pub is_odd: bool,
 }
 
@@ -117,7 +116,8 @@ mod tests {
     proptest::proptest! {
         #[test]
         fn the_branch_alone_is_the_branch_of_the_hop(value in "(SIP/2.0/UDP a.example)?([;, =%\"\\\\]|;branch=|branch|;rport|;maddr|B|x{1,40}){0,9}") {
-            let (value, is_odd) = (value.as_bytes(), Via::is_odd(value.as_bytes()));
+            let value = value.as_bytes();
+            let is_odd = Via::is_odd(value);
             proptest::prop_assert_eq!(Via::branch_of(value), Branch { value: Via::read(value).branch, is_odd });
         }
     }

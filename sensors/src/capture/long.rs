@@ -9,9 +9,10 @@ use log_format::time::Timestamp;
 
 use crate::frame::Frame;
 
-/// Frames that wait for their turn at most.
+/// The maximum number of long frames that are kept until their start appears.
 const MAX_AHEAD: usize = 16;
-/// Frames that one search reads at most: what the buffer holds on a device that merges segments.
+/// The maximum number of frames that one search reads. The buffer holds this many on a device that
+/// merges segments.
 const MAX_READ: usize = 256;
 
 /// A frame from the buffer for long ones.
@@ -30,7 +31,7 @@ impl From<Frame<'_>> for LongFrame {
 #[derive(Default)]
 pub(super) struct LongFrames {
     ahead: VecDeque<LongFrame>,
-    /// The last one found.
+    /// The bytes of the frame that was last completed.
     found: Vec<u8>,
 }
 
@@ -45,13 +46,14 @@ impl LongFrames {
         let is_it = |long: &LongFrame| {
             long.original_length == start.original_length && long.bytes.starts_with(start.bytes)
         };
-        let mut found = self.ahead.iter().position(is_it).and_then(|place| self.ahead.remove(place));
+        let mut found = self.ahead.iter().position(is_it).and_then(|index| self.ahead.remove(index));
         for _ in 0..MAX_READ {
             if found.is_some() {
                 break;
             }
             if self.ahead.len() == MAX_AHEAD {
-                // One that came before this start will not be asked for any more; later ones will.
+                // A frame older than this start is no longer needed and can be dropped. Later ones
+                // are.
                 self.ahead.pop_front_if(|oldest| oldest.at <= start.at)?;
             }
             match read()? {
@@ -69,7 +71,7 @@ mod tests {
     use super::*;
     use crate::frame::LinkType;
 
-    /// Which of these frames are completed, if the buffer for long ones has those.
+    /// Returns those of `starts` that are completed when the buffer for long frames holds `long`.
     fn completed(starts: &[u8], long: &[u8]) -> Vec<u8> {
         let frame = |number: u8, bytes| Frame {
             at: Timestamp::from_seconds(number.into()),

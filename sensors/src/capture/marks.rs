@@ -1,4 +1,4 @@
-//! Shows the sensor which frames the port filter of a virtual server has marked as forged.
+//! Shows the sensor which frames the port filter of a server has marked as forged.
 //!
 //! A capture does not carry a packet's mark, and libpcap's language cannot read it. But the
 //! kernel's filter can, and it decides how many bytes are captured. So a few instructions behind
@@ -14,7 +14,8 @@ use crate::frame::Frame;
 
 /// The bit that the port filter sets in the mark of a forged packet.
 const FORGED: u32 = 0x0010_0000;
-/// The most bytes that are captured of a marked frame. A shorter one loses its last byte.
+/// The maximum number of bytes that are captured of a marked frame. A shorter one loses its last
+/// byte.
 const CUT: u32 = 1_800;
 /// Bytes of a VLAN tag, which libpcap puts back after the cut.
 const TAG: u32 = 4;
@@ -32,7 +33,7 @@ const IF_GREATER: u16 = 0x25;
 const IF_BITS: u16 = 0x45;
 const LOAD_LENGTH: u16 = 0x80;
 
-/// What follows for a frame that libpcap's program accepts.
+/// The instructions that run after libpcap's program has accepted a frame.
 const TAIL: [SockFilter; 8] = [
     SockFilter::new(LOAD_WORD, 0, 0, MARK),
     SockFilter::new(IF_BITS, 0, 5, FORGED),

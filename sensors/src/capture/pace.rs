@@ -10,17 +10,21 @@ use log_format::time::Timestamp;
 
 /// Frames are counted for this long.
 const WINDOW: Duration = Duration::from_millis(1);
-/// Frames in one window from which on there is load: more than one registration with its challenge.
+/// The number of frames in one window that counts as load: more than one registration with its
+/// challenge.
 const BUSY: u32 = 6;
 /// The pause at the start of a load.
 const SHORT_PAUSE: Duration = Duration::from_micros(500);
-/// The pause in a lasting one: it delays a block by half a millisecond on average.
+/// The pause under lasting load. It delays a block by half a millisecond on average.
 const LONG_PAUSE: Duration = Duration::from_millis(1);
-/// The longest pause in a calm one. With it, any attacker is dropped within 3 ms.
+/// The longest pause under calm load, in which no source is near a limit. Any attacker is still
+/// dropped within 3 ms.
 const CALM_PAUSE: Duration = Duration::from_millis(2);
-/// How long a load is not calm after an alarm: the slowest guesser's time to the limit of a minute.
+/// How long load does not count as calm after an alarm. The slowest guesser needs this long to
+/// reach the limit per minute.
 const ALARMED: Duration = Duration::from_secs(60);
-/// Frames for which a calm pause waits: a small part of the buffer, in case the load leaps.
+/// The number of frames that a calm pause aims to collect. It is a small part of the buffer, in
+/// case the load jumps.
 const BATCH: u32 = 256;
 /// Pauses in a row after which a load is lasting, and after which it is calm.
 const LASTING: u32 = 100;
@@ -56,7 +60,7 @@ impl Pace {
         self.news = self.news.saturating_add(1);
     }
 
-    /// A source has reached a limit or is near one, so the load is not calm.
+    /// Keeps the next pauses short, because a source has reached a limit or is near one.
     pub(super) fn hurry(&mut self) {
         self.alarmed = Some(self.since);
     }
@@ -84,7 +88,8 @@ impl Pace {
 mod tests {
     use super::*;
 
-    /// Wake-ups in a second with a frame each so many microseconds, and the longest pause.
+    /// Simulates a frame every `every` microseconds. Returns the wake-ups in a second and the
+    /// longest pause.
     fn wake_ups(every: u64, has_alarms: bool) -> (u32, Duration) {
         let mut pace = Pace::default();
         let mut wake_ups = 0;
@@ -126,7 +131,7 @@ mod tests {
     #[test]
     fn a_pause_without_a_frame_ends_the_load() {
         let mut pace = Pace::default();
-        (0..BUSY).for_each(|_| pace.note(Timestamp::from_seconds(9)));
+        for _ in 0..BUSY { pace.note(Timestamp::from_seconds(9)); }
         assert_eq!([pace.pause(), pace.pause()], [Some(SHORT_PAUSE), None]);
     }
 }

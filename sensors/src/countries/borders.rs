@@ -9,12 +9,12 @@
 
 use log_format::event::Country;
 
-/// Borders between two that can be found directly. A lookup reads half as many on average.
+/// The number of borders between two indexed ones. A lookup reads half as many on average.
 const RUN: usize = 32;
 /// The bytes in which a distance may be stored.
 const WIDTHS: [usize; 4] = [1, 2, 4, 16];
 const LETTERS: u16 = 26;
-/// The number of no country.
+/// The number that stands for "no country".
 const NOWHERE: u16 = LETTERS * LETTERS;
 
 /// The first address of a stretch as a number, and the country up to the next border.
@@ -31,7 +31,8 @@ pub(super) struct Borders {
 }
 
 impl Borders {
-    /// Room that is not used takes no memory; a buffer that grows leaves its earlier sizes behind.
+    /// Reserves all capacity at once. Unused capacity takes no memory, whereas a growing buffer
+    /// leaves its earlier allocations behind.
     pub(super) fn with_room(bytes: usize) -> Self {
         Self { bytes: Vec::with_capacity(bytes), ..Self::default() }
     }
@@ -52,7 +53,7 @@ impl Borders {
         let (index, width) = (0..).zip(WIDTHS).find(|(_, width)| needed <= *width).unwrap_or((3, 16));
         let head = number_of(country) << 6 | (zeros as u16) << 2 | index;
         self.bytes.extend(head.to_le_bytes().into_iter().chain(digits.to_le_bytes().into_iter().take(width)));
-        self.count = self.count + 1;
+        self.count += 1;
         self.last = Some((first, country));
     }
 
@@ -127,7 +128,7 @@ mod tests {
             plain in proptest::collection::btree_map(address(), country(), 0..200),
         ) {
             let mut borders = Borders::default();
-            plain.iter().for_each(|(first, country)| borders.push(*first, *country));
+            for (first, country) in plain.iter() { borders.push(*first, *country); }
             let expected = |plain: &BTreeMap<u128, _>, address| *plain.range(..=address).next_back()?.1;
             let is_wanted = |country| Some(country) != Country::read("DE");
             let stretches = borders.stretches(u128::MAX, is_wanted);

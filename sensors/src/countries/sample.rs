@@ -35,7 +35,7 @@ pub fn database(networks: &[(IpNet, &str)], built_at: Timestamp) -> Vec<u8> {
         Record::Node(node) => *node,
         Record::Data(index) => count + number(SEPARATOR.len()) + index,
     };
-    let tree = nodes.iter().flatten().flat_map(|each| record(each).to_be_bytes());
+    let tree = nodes.iter().flatten().flat_map(|target| record(target).to_be_bytes());
     let metadata = map(&[
         ("node_count", [&[0xc4][..], &count.to_be_bytes()].concat()),
         ("record_size", vec![0xa1, 32]),
@@ -74,12 +74,12 @@ fn enter(nodes: &mut Vec<[Record; 2]>, network: &IpNet, data: Record) {
                 *record = data;
                 return;
             }
-            Record::Node(node) => place(node),
+            Record::Node(node) => to_index(node),
             // The rest of the wider network keeps its data.
             Record::Nothing | Record::Data(_) => {
                 *record = Record::Node(next);
                 nodes.push([before; 2]);
-                place(next)
+                to_index(next)
             }
         };
     }
@@ -89,7 +89,7 @@ fn number(length: usize) -> u32 {
     u32::try_from(length).unwrap_or(u32::MAX)
 }
 
-fn place(number: u32) -> usize {
+fn to_index(number: u32) -> usize {
     usize::try_from(number).unwrap_or(usize::MAX)
 }
 

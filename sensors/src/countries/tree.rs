@@ -44,7 +44,8 @@ impl Tree<'_> {
         self.each(Part { record: self.v4(), first: 0, open: u32::BITS }, None, each)
     }
 
-    /// The same for IPv6. A network that contains all of IPv4 comes as one, whose record is a node.
+    /// Calls `each` for every IPv6 network in order. A network that contains all of IPv4 is passed
+    /// as a whole, and its record is a node.
     pub(super) fn each_v6(&self, each: impl FnMut(Part)) -> Result<(), Endless> {
         if !self.has_v6 {
             return Ok(());
@@ -62,7 +63,8 @@ impl Tree<'_> {
                 continue;
             }
             steps += 1;
-            let open = open.checked_sub(1).filter(|_| steps <= MAX_STEPS).ok_or(Endless)?;
+            if steps > MAX_STEPS { return Err(Endless); }
+            let open = open.checked_sub(1).ok_or(Endless)?;
             let [zero, one] = self.node(record);
             ahead.push(Part { record: one, first: first | (1 << open), open });
             ahead.push(Part { record: zero, first, open });

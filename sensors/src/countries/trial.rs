@@ -28,26 +28,23 @@ const REGIONS: [u16; 5] = [0x2400, 0x2600, 0x2800, 0x2a00, 0x2c0f];
 /// Why a database cannot replace the current one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum Unsuitable {
-    /// It has too few countries.
+    /// The database has too few countries.
     #[error(
         "it has only {countries} countries in a sample of {SAMPLE} addresses; use a database of the whole world"
     )]
     FewCountries {
-        /// The number of its countries.
         countries: usize,
     },
-    /// Its build time is in the future.
+    /// The database's build time is in the future.
     #[error(
         "it was built at {built_at}, which is in the future; check this host's clock or use another file"
     )]
     FromFuture {
-        /// Its build time.
         built_at: Timestamp,
     },
     /// The current database is newer.
     #[error("it was built at {built_at}, before the current one of {current}; use a newer file")]
     Older {
-        /// Its build time.
         built_at: Timestamp,
         /// The build time of the current database.
         current: Timestamp,
@@ -57,14 +54,13 @@ pub enum Unsuitable {
         "{percent} % of a sample of addresses would change their country, but one or two are usual within a month; confirm the file if this is right"
     )]
     Changed {
-        /// Their percentage.
         percent: usize,
     },
 }
 
 impl Countries {
-    /// Compares this database with the current one, if there is one. [`Unfit::Changed`] comes last,
-    /// because an administrator can override it.
+    /// Compares this database with the current one, if there is one. [`Unsuitable::Changed`] is
+    /// checked last, because an administrator can override it.
     pub fn examine(&self, current: Option<&Self>, now: Timestamp) -> Result<(), Unsuitable> {
         let built_at = self.built_at();
         if now.after(AHEAD) < built_at {
@@ -95,12 +91,12 @@ impl Countries {
     }
 }
 
-/// The same evenly spread addresses on every host.
+/// Evenly spread IPv4 addresses, which are the same on every host.
 fn sample_v4() -> impl Iterator<Item = IpAddr> {
     (0..SAMPLE).map(|number| Ipv4Addr::from_bits(number.wrapping_mul(GOLDEN)).into())
 }
 
-/// The same for the assigned part of IPv6.
+/// Like [`sample_v4`], for the assigned part of IPv6.
 fn sample_v6() -> impl Iterator<Item = IpAddr> {
     (0..SAMPLE).zip(REGIONS.into_iter().cycle()).map(|(number, region)| {
         let [high, low] = [16, 0].map(|bits| (number.wrapping_mul(GOLDEN) >> bits) & 0xffff);

@@ -1,8 +1,8 @@
 //! Accounts that many sources attack, each with few tries.
 //!
 //! The account itself is never locked: attackers would use that to lock out its owner. Instead, a
-//! source that never succeeded here gets fewer tries. Only proven strikes count, so that forged
-//! packets cannot make suspects of others.
+//! source that never succeeded here gets fewer tries. Only proven failed authentications count, so
+//! that forged packets cannot make suspects of others.
 
 use std::time::Duration;
 
@@ -48,11 +48,11 @@ impl Accounts {
         }
         let count = usize::from(known.count);
         let is_listed = known.sources.iter().take(count).any(|other| *other == short(source));
-        let Some(place) = known.sources.get_mut(count) else { return false };
+        let Some(slot) = known.sources.get_mut(count) else { return false };
         if is_listed {
             return false;
         }
-        *place = short(source);
+        *slot = short(source);
         known.count += 1;
         u32::from(known.count) == limit.count.clamp(1, SOURCES as u32)
     }
@@ -63,8 +63,8 @@ impl Accounts {
         known.succeeded = now;
         let mut kept = Account { sources: [0; SOURCES], count: 0, ..*known };
         let others = known.sources.iter().take(usize::from(known.count));
-        for (place, other) in kept.sources.iter_mut().zip(others.filter(|other| **other != short(source))) {
-            *place = *other;
+        for (slot, other) in kept.sources.iter_mut().zip(others.filter(|other| **other != short(source))) {
+            *slot = *other;
             kept.count += 1;
         }
         *known = kept;
@@ -85,7 +85,6 @@ impl Accounts {
         known.is_some_and(|known| known.succeeded != Timestamp::ZERO && now.since(known.succeeded) < IN_USE)
     }
 
-    /// Fill level.
     pub(crate) fn fill(&self) -> Fill {
         self.table.fill()
     }

@@ -26,7 +26,6 @@ impl Agents {
         Self { key, names: Vec::new(), ids: HashMap::with_hasher(Hashed) }
     }
 
-    /// Fill level.
     pub(crate) fn fill(&self) -> Fill {
         Fill { held: self.names.len(), capacity: MOST }
     }
@@ -47,8 +46,8 @@ impl Agents {
     }
 
     pub(crate) fn name(&self, id: AgentId) -> Text {
-        let place = usize::from(id.0).checked_sub(1);
-        place.and_then(|place| self.names.get(place)).cloned().unwrap_or_default()
+        let index = usize::from(id.0).checked_sub(1);
+        index.and_then(|index| self.names.get(index)).cloned().unwrap_or_default()
     }
 }
 

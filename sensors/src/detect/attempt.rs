@@ -1,4 +1,4 @@
-//! The truth table: which response to which request is a strike.
+//! Decides which response to which request is a failed authentication.
 
 use log_format::event::AttackKind;
 use serde::{Deserialize, Serialize};
@@ -16,10 +16,10 @@ pub(crate) struct Attempt {
     /// Hash of the address of record and the digest user name, which is the account whose password
     /// is tried.
     pub(crate) account: u64,
-    /// The same account, however it is spelled.
+    /// The account in a form that ignores its spelling.
     pub(crate) name: Name,
-    /// Hash of the users that the request names. The victim treats requests with the same ones
-    /// alike, so a success of one shows that the other was honest.
+    /// Hash of the users that the request names. The victim treats requests for the same users
+    /// alike, so if one succeeds, the other was honest too.
     pub(crate) users: u32,
     /// Hash of the first nonce; 0 where the victim's responses are seen, because they say more.
     pub(crate) nonce: u32,
@@ -34,23 +34,23 @@ pub(crate) struct Attempt {
     pub(crate) is_reused: bool,
     /// The victim may have sent the nonce lately, to this source or to another.
     pub(crate) may_have_valid_nonce: bool,
-    /// The victim challenged such a request of this sender before, so it checks the credentials.
+    /// The victim has challenged such a request from this sender before, so it checks credentials.
     pub(crate) is_challenged: bool,
-    /// It counts as rejected unless the victim shows that it has got past the check.
+    /// The request counts as rejected unless the victim shows that it passed authentication.
     pub(crate) is_watched: bool,
     /// What the sender has done to hide the response.
     pub(crate) masking: Masking,
-    /// It is a call of a named user to a foreign number.
+    /// The request is a call from a named user to a foreign number.
     pub(crate) calls_abroad: bool,
     pub(crate) agent: AgentId,
 }
 
-/// Why the response to an attempt may not tell what became of it.
+/// Why the response to an attempt may not reveal its outcome.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Masking {
     None,
-    /// It counts as rejected until it succeeds: the response is overdue, or its Via is such that
-    /// the response may not be found.
+    /// The attempt counts as rejected until it succeeds, because its response is overdue or its Via
+    /// may keep the response from being matched.
     Counted,
     /// A request for another account waits with the same branch, so a success may be that one's.
     SameBranch,
@@ -59,11 +59,11 @@ pub(crate) enum Masking {
 /// An account as servers compare it: hashes of the letters and digits of its two names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Name {
-    /// Of the digest user name; 0 if the request has several.
+    /// Hash of the digest user name; 0 if the request has several.
     pub(crate) user: u32,
-    /// Of the user in the address of record.
+    /// Hash of the user in the address of record.
     pub(crate) owner: u32,
-    /// Of the exact user name with its realm; 0 if the request has several credentials.
+    /// Hash of the exact user name with its realm; 0 if the request has several credentials.
     pub(crate) login: u16,
 }
 
@@ -72,19 +72,20 @@ pub(crate) struct Name {
 pub(crate) enum Realms {
     /// One realm twice, or two.
     Few([u32; 2]),
-    /// More than that, which may be any.
+    /// More than two realms, which may be any.
     Many,
 }
 
 impl Attempt {
-    /// The weight of its rejection. A datagram can be forged; a message over a connection cannot.
+    /// The weight of this attempt's rejection. A datagram can be forged; a message over a
+    /// connection cannot.
     pub(crate) fn strength(&self) -> Strength {
         let is_proven = self.is_proven || self.credentials == CredentialState::Echoed;
         if is_proven { Strength::Proven } else { Strength::Unproven }
     }
 
-    /// The one attempt that stands for this and an earlier one with the same branch. A response may
-    /// be to either, so nothing that would excuse one of them is kept: a guesser would send his own
+    /// Merges this attempt with an earlier one that has the same branch. A response may belong to
+    /// either, so nothing that would exempt one of them is kept: a guesser would send its own valid
     /// registration last.
     #[cold]
     pub(crate) fn beside(self, before: &Self, key: Key) -> Self {
@@ -101,7 +102,7 @@ impl Attempt {
         }
     }
 
-    /// Whether it is no REGISTER, and its nonce is not the victim's.
+    /// Whether this is a request other than REGISTER with a nonce that the victim did not issue.
     pub(crate) fn is_invented(&self) -> bool {
         self.kind != AttackKind::Register && self.credentials == CredentialState::Unknown
     }
@@ -160,7 +161,7 @@ pub(crate) struct Answer {
 /// What a response means for the source.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum AttemptOutcome {
-    /// Nothing.
+    /// The response counts neither for nor against the source.
     Neutral,
     /// The victim checked the credentials, and they were right.
     Success,
@@ -170,19 +171,19 @@ pub(crate) enum AttemptOutcome {
     AuthFailure(Strength, Ambiguity),
 }
 
-/// Weight of a strike.
+/// Weight of a failed authentication.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Strength {
     /// The source echoed the victim's nonce.
     Proven,
     /// The source address may be forged.
     Unproven,
-    /// Half a strike: the rejection was inferred and not seen.
+    /// Half a failed authentication: the rejection was inferred and not seen.
     Weak,
 }
 
-/// Why a rejection may not have been about the password. The sender chooses most of these, so none
-/// of them excuses a guess: they only delay the verdict, or spare a working account.
+/// Why a rejection may not have been about the password. The sender controls most of these, so none
+/// of them exempts a guess: they only delay the verdict, or exempt a working account.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Ambiguity {
     None,
@@ -192,14 +193,15 @@ pub(crate) enum Ambiguity {
     OtherRealm,
     /// The response may be about the called number, or about a nonce that was used up.
     Call,
-    /// The same, and the source's earlier strikes look like the barred calls of one person.
+    /// Like `Call`, and the source's earlier failures look like the barred calls of one person.
     Barred,
     /// The victim has answered with an error or not at all, so it may be out of order.
     Unsaid,
 }
 
-/// Judges an attempt by its response. A plain challenge is never a strike, because every honest
-/// registration begins with one. `realm` gives the hash of the first challenge's realm.
+/// Judges an attempt by its response. A plain challenge is never a failed authentication, because
+/// every honest registration begins with one. `realm` gives the hash of the first challenge's
+/// realm.
 ///
 /// Outside REGISTER, only a request that the victim challenged can succeed. A PBX answers any
 /// OPTIONS, and calls to its public numbers, with 200 whatever the credentials are.
@@ -223,7 +225,7 @@ pub(crate) fn judge(attempt: &Attempt, answer: Answer, realm: impl Fn() -> u32) 
         300..=399 | 423 if is_registration => return AttemptOutcome::Neutral,
         400.. if is_registration && attempt.is_watched => Ambiguity::Unsaid,
         400 | 500..=599 | 603 if attempt.is_watched => Ambiguity::Unsaid,
-        // What a server answers after its check. Other errors may come before it.
+        // A server sends these only after authentication. Other errors may come before it.
         200..=399 | 404 | 408 | 410 | 480 | 484..=489 | 503 | 600..=606 if !is_registration => {
             return AttemptOutcome::Passed;
         }

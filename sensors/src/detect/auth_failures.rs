@@ -1,4 +1,5 @@
-//! The strikes of one source: each of the last minute, and their sums by account over a day.
+//! The failed authentications of one source: each one of the last minute, and their sums by account
+//! over a day.
 
 use std::collections::VecDeque;
 use std::net::IpAddr;
@@ -11,27 +12,28 @@ use log_format::time::Timestamp;
 use super::meter::Sliding;
 use super::{Ambiguity, Strength, Subject};
 
-/// Initial room for strikes, enough for a mistyped password.
+/// Initial capacity for failures, enough for a mistyped password.
 const FEW_AUTH_FAILURES: usize = 4;
-/// Accounts of a source that are counted by themselves, and so may be forgotten lines. Further ones
-/// are counted together.
+/// The maximum number of accounts of a source that are counted separately, and so can be recognised
+/// as stale devices. Further accounts are counted together.
 pub(super) const MAX_TRACKED_ACCOUNTS: usize = 8;
-/// Different accounts of an hour that are told apart.
+/// The maximum number of different accounts that are distinguished within an hour.
 pub(super) const NAMES: usize = 32;
-/// Number of addresses of an IPv6 /64 with strikes from which on the whole /64 is charged.
+/// The whole IPv6 /64 is blamed once this many of its addresses have failed.
 const HOSTS: usize = 4;
-/// Mean gap of a forgotten line: 10 s for six tries a minute, less a little for network jitter.
+/// Mean gap of a stale device: 10 s for six tries a minute, less a little for network jitter.
 pub(super) const STEADY_GAP: Duration = Duration::from_millis(9_500);
 /// The shortest time after which a phone or a person tries again when a request was refused.
 pub(super) const RETRY_GAP: Duration = Duration::from_millis(1_500);
-/// How late a slow server or lost packets may make a line's first try, which shortens the gap to
+/// How long a slow server or lost packets may delay a device's first try, which shortens the gap to
 /// its second.
 const LATE_TRY: Duration = Duration::from_secs(2);
-/// A gap of so many times the mean is a pause, such as a drop of ours, and no part of the rhythm.
+/// A gap of this many times the mean is a pause, such as a temporary block, and no part of the
+/// rhythm.
 const PAUSE_FACTOR: u32 = 4;
-/// Most of its tries within a minute.
+/// The maximum number of tries of a stale device within a minute.
 const STEADY_PER_MINUTE: usize = 7;
-/// Tries that show how even they are.
+/// The number of tries that is needed to judge whether they are evenly spaced.
 pub(super) const STEADY_TRIES: u32 = 5;
 /// Mean gap of a telephone system that registers again after each rejection.
 const TRUNK_GAP: Duration = Duration::from_millis(1_900);
@@ -40,21 +42,22 @@ const MOST_GAPS: u32 = 1_000;
 const LONGEST_GAP_MILLIS: u32 = 3_600_000;
 const _: () = assert!(MOST_GAPS as u64 * LONGEST_GAP_MILLIS as u64 <= u32::MAX as u64);
 
-/// A source with strikes.
+/// A source with failed authentications.
 #[derive(Default, Clone)]
 pub(super) struct Striker {
-    /// Strikes within the minute, oldest first.
+    /// Failed authentications within the minute, oldest first.
     auth_failures: VecDeque<AuthFailure>,
-    /// At most [`LINES`], and one for all further accounts.
+    /// At most [`MAX_TRACKED_ACCOUNTS`] entries, and one for all further accounts.
     by_account: Vec<AccountFailures>,
     /// The different accounts whose password was wrong since `named_at`, at most [`NAMES`].
     names: Vec<u32>,
     named_at: Timestamp,
     hosts: Vec<u64>,
-    /// When the strikes began that have followed each other within a minute, and their number.
+    /// The start and the length of the current run: failures that follow each other within a
+    /// minute.
     run_since: Timestamp,
     run: u32,
-    /// Those of them whose nonce may have been valid.
+    /// The failures of the run whose nonce may have been valid.
     valid_nonces: u32,
 }
 
@@ -64,23 +67,24 @@ pub(crate) struct AuthFailure {
     pub(crate) at: Timestamp,
     pub(crate) account: u32,
     pub(crate) users: u32,
-    /// Of the request. It stays the same when the destination is translated.
+    /// Hash of the request. It stays the same when the destination is translated.
     pub(crate) message: u32,
     pub(crate) name: u32,
     pub(crate) port: u16,
     pub(crate) strength: Strength,
     pub(crate) ambiguity: Ambiguity,
-    /// It came over a connection. A phone may open a new one, from another port, for each try.
+    /// The request came over a connection. A phone may open a new one, from another port, because
+    /// each try.
     pub(crate) is_connected: bool,
-    /// A phone or a trunk works at its port.
+    /// A phone or a trunk works at the source port.
     pub(crate) is_at_phone: bool,
     /// Some source succeeded with the account lately.
     pub(crate) is_in_use: bool,
-    /// The other strikes of the account within the minute; set when the strike is added.
+    /// The number of other failures of the account within the minute; set when this one is added.
     pub(crate) earlier: u8,
 }
 
-/// A source may have hundreds of them.
+/// The size matters, since a source may have hundreds of failures.
 const _: () = assert!(size_of::<AuthFailure>() == 32);
 
 /// The time over which a rule counts.
@@ -106,31 +110,31 @@ impl Span {
 pub(super) enum Pace {
     /// Fast, uneven, or from changing ports.
     Guessing,
-    /// There was only one.
+    /// There was only one try.
     First,
-    /// Those of a forgotten line, as far as a few can show.
+    /// The tries look like a stale device's, but there are too few to be sure.
     Slow,
-    /// Those of a forgotten line: one port or a connection for each try, a few a minute, and either
-    /// evenly spaced or with an account in use.
+    /// The tries are a stale device's: from one port or over a connection each, a few a minute, and
+    /// either evenly spaced or with an account in use.
     Steady,
 }
 
-/// A number of strikes, in halves.
+/// A number of failures, counted in halves, since a doubtful failure weighs half.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Sum {
     halves: u32,
     proven_halves: u32,
 }
 
-/// Strikes with one account over hours.
+/// Failed authentications with one account over hours.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct AccountFailures {
-    /// `None`: all accounts that have no line of their own.
+    /// `None` stands for all accounts that have no entry of their own.
     account: Option<u32>,
-    /// The port of all strikes, if it is always the same.
+    /// The port of all failed authentications, if it is always the same.
     pub(super) port: Option<NonZeroU16>,
     is_at_phone: bool,
-    /// All strikes came over connections.
+    /// All failed authentications came over connections.
     is_connected: bool,
     pub(super) pace: Pace,
     /// For the hour and the day: all halves, and the proven ones.
@@ -152,17 +156,19 @@ impl AuthFailure {
         0 < self.earlier
     }
 
-    /// Whether it is what an honest phone gets on its way to a success.
+    /// Whether an honest phone may get this rejection as a step on its way to a success.
     pub(super) const fn is_step(&self) -> bool {
         matches!(self.ambiguity, Ambiguity::OldNonce | Ambiguity::OtherRealm) && !self.is_repeated()
     }
 
-    /// Whether a success may still follow it: it is such a step, or the response may be late.
+    /// Whether a success may still follow: the rejection is such a step, or the response may be
+    /// late.
     pub(super) fn may_pass(&self) -> bool {
         self.is_step() || (self.ambiguity == Ambiguity::Unsaid && !self.is_repeated())
     }
 
-    /// Its weight. An old nonce counts half while it may be such a step, and so does a barred call.
+    /// The failure's weight. An old nonce counts half while it may be a step to a success, and so
+    /// does a barred call.
     fn weight(&self, may_be_step: bool) -> Sum {
         match self.strength {
             Strength::Proven if self.ambiguity == Ambiguity::Barred => Sum { halves: 1, proven_halves: 1 },
@@ -188,9 +194,9 @@ impl Sum {
 }
 
 impl Striker {
-    /// Adds a strike and returns it; `None` if it is the last one again, seen at the address to
-    /// which it was translated. At most `room` strikes are held. If `keeps_proven`, unproven ones
-    /// cannot push the others out.
+    /// Adds a failure and returns it; `None` if it repeats the last one, seen again after address
+    /// translation. At most `room` failures are kept. If `keeps_proven`, unproven ones cannot evict
+    /// proven ones.
     pub(super) fn add(&mut self, mut auth_failure: AuthFailure, room: usize, keeps_proven: bool) -> Option<AuthFailure> {
         let is_seen =
             |known: &&mut AuthFailure| known.message == auth_failure.message && known.account != auth_failure.account;
@@ -214,7 +220,7 @@ impl Striker {
             self.auth_failures.remove(self.auth_failures.iter().position(is_spare).unwrap_or(0))?;
         }
         if self.auth_failures.len() == self.auth_failures.capacity() {
-            // Doubles the room, up to the maximum.
+            // Double the capacity, up to the maximum.
             self.auth_failures.reserve_exact(self.auth_failures.len().max(FEW_AUTH_FAILURES).min(room - self.auth_failures.len()));
         }
         // A phone with an old nonce behind a proxy with a realm of its own takes both steps.
@@ -227,13 +233,14 @@ impl Striker {
         let index = self.index_for(auth_failure)?;
         let tracked = self.by_account.get_mut(index)?;
         if tracked.last == Timestamp::ZERO {
-            // An account that gets its line late must not look as if it had just begun. At a phone's
-            // port, where new ones are spared, another spelling does not make it new either.
+            // An account that gets its entry late must not look as if it had just begun to fail.
+            // New accounts are exempt at a phone's port, so there a different spelling does not
+            // count as new either.
             let is_same = |known: &&AuthFailure| {
                 known.account == auth_failure.account
                     || (auth_failure.is_at_phone && known.name == auth_failure.name && known.port != auth_failure.port)
             };
-            self.auth_failures.iter().filter(is_same).for_each(|known| tracked.follow(known));
+            for known in self.auth_failures.iter().filter(is_same) { tracked.follow(known); }
         }
         tracked.add(auth_failure, self.auth_failures.iter().filter(|known| known.account == auth_failure.account).count() + 1);
         self.auth_failures.push_back(auth_failure);
@@ -241,8 +248,8 @@ impl Striker {
         Some(auth_failure)
     }
 
-    /// Whether a strike may be a barred call of an account that has not been seen to work: the only
-    /// account that fails is refused once more, at the pace of a person.
+    /// Whether a failed authentication may be a barred call of an account that has not been seen to
+    /// work: the only account that fails is refused once more, at the pace of a person.
     fn may_be_barred(&self, auth_failure: &AuthFailure) -> bool {
         let is_paced =
             |tracked: &AccountFailures| tracked.account == Some(auth_failure.account) && RETRY_GAP <= auth_failure.at.since(tracked.last);
@@ -252,7 +259,8 @@ impl Striker {
             && self.auth_failures.iter().all(|known| known.account == auth_failure.account)
     }
 
-    /// When the strikes began that have followed each other within a minute, and their number.
+    /// The start and the length of the current run: failures that follow each other within a
+    /// minute.
     pub(super) const fn run(&self) -> (Timestamp, u32) {
         (self.run_since, self.run)
     }
@@ -261,14 +269,15 @@ impl Striker {
         self.valid_nonces = self.valid_nonces.saturating_add(1);
     }
 
-    /// The strikes of the present run whose nonce may have been valid.
+    /// The failed authentications of the present run whose nonce may have been valid.
     pub(super) const fn valid_nonces(&self) -> u32 {
         self.valid_nonces
     }
 
-    /// The place of the line that a strike counts for, new if need be. One that has been silent for an
-    /// hour makes room, and any other for a line at a phone's port. It then counts on with the
-    /// further accounts.
+    /// The index of the entry in which a failure is counted, which is created if necessary. If all
+    /// entries are taken, one that has been silent for an hour is evicted; for a failure at a
+    /// phone's port, any other entry may be. An evicted entry is merged into that of the further
+    /// accounts.
     fn index_for(&mut self, auth_failure: AuthFailure) -> Option<usize> {
         let account = Some(auth_failure.account);
         let named = self.by_account.iter().enumerate().filter(|(_, tracked)| tracked.account.is_some());
@@ -284,12 +293,12 @@ impl Striker {
         let gone = self.by_account.swap_remove(index);
         let others = self.enter(AccountFailures { port: gone.port, ..AccountFailures::new(None, auth_failure) });
         let others = self.by_account.get_mut(others)?;
-        others.port = others.port.filter(|_| others.port == gone.port);
+        if others.port != gone.port { others.port = None; }
         others.count([Span::Hour, Span::Day].map(|span| gone.sum(span, auth_failure.at)), auth_failure.at);
         Some(self.enter(AccountFailures::new(account, auth_failure)))
     }
 
-    /// The place of the line with the account of this one, which is added if there is none.
+    /// The index of the entry for the account of `new`, which is added if there is none.
     fn enter(&mut self, new: AccountFailures) -> usize {
         let index =
             self.by_account.iter().position(|tracked| tracked.account == new.account).unwrap_or(self.by_account.len());
@@ -300,7 +309,7 @@ impl Striker {
         index
     }
 
-    /// The place of the line that counts the strikes of an account.
+    /// The index of the entry that counts the failures of an account.
     fn index(by_account: &[AccountFailures], account: u32) -> Option<usize> {
         let find = |account| by_account.iter().position(|tracked| tracked.account == account);
         find(Some(account)).or_else(|| find(None))
@@ -330,17 +339,16 @@ impl Striker {
         }
     }
 
-    /// Clears the strikes of requests for these users after one of them got through; after a
-    /// registration also all others of its account. Returns whether there were any.
-    pub(super) fn clear(&mut self, (account, users): (u32, u32), is_registered: bool) -> bool {
+    /// Clears the failed authentications of requests for these users after one of them got through;
+    /// after a registration also all others of its account. Returns whether there were any.
+    pub(super) fn clear(&mut self, account: u32, users: u32, is_registered: bool) -> bool {
         let before = self.auth_failures.len();
         let by_account = &mut self.by_account;
         self.auth_failures.retain(|auth_failure| {
             let is_of_account = auth_failure.account == account;
             let is_cleared = (auth_failure.users == users && (is_of_account || auth_failure.ambiguity == Ambiguity::OtherRealm))
                 || (is_registered && is_of_account);
-            let index = Self::index(by_account, auth_failure.account).filter(|_| is_cleared);
-            index.and_then(|index| by_account.get_mut(index)).into_iter().for_each(|tracked| tracked.take_back(auth_failure));
+            if is_cleared && let Some(index) = Self::index(by_account, auth_failure.account) && let Some(tracked) = by_account.get_mut(index) { tracked.take_back(auth_failure); }
             !is_cleared
         });
         self.by_account.retain(|tracked| !is_registered || tracked.account != Some(account));
@@ -351,24 +359,25 @@ impl Striker {
         self.auth_failures.is_empty() && self.by_account.is_empty()
     }
 
-    /// The strikes of the last minute.
+    /// The failed authentications of the last minute.
     pub(super) fn recent(&self) -> impl Iterator<Item = &AuthFailure> + Clone {
         self.auth_failures.iter()
     }
 
-    /// The lines with a strike within this time.
+    /// The accounts with a failure within `span`.
     pub(super) fn by_account(&self, span: Span, now: Timestamp) -> impl Iterator<Item = &AccountFailures> + Clone {
         self.by_account.iter().filter(move |tracked| tracked.is_within(span, now))
     }
 
-    /// The strikes of the last minute that `is_wanted`.
+    /// Sums the failures of the last minute that `is_wanted` accepts.
     pub(super) fn sum_of(&self, is_wanted: impl Fn(&AuthFailure) -> bool) -> Sum {
         let are_steps = self.auth_failures.iter().all(AuthFailure::is_step);
         let wanted = self.auth_failures.iter().filter(|auth_failure| is_wanted(auth_failure));
         wanted.fold(Sum::default(), |sum, auth_failure| sum.and(auth_failure.weight(are_steps)))
     }
 
-    /// The strikes of lines up to this pace. With a port, those that are known to come from there.
+    /// Sums the failures of accounts up to this pace. With a port, only those that are known to
+    /// come from it count.
     pub(super) fn sum(&self, (port, pace): (Option<u16>, Pace), span: Span, now: Timestamp) -> Sum {
         if span == Span::Minute {
             let counts = |auth_failure: &AuthFailure| pace == Pace::Steady || self.pace(auth_failure.account) <= pace;
@@ -425,7 +434,7 @@ impl AccountFailures {
         now.since(self.last) < span.length()
     }
 
-    /// Notes from where and when a strike came.
+    /// Notes from where and when a failed authentication came.
     fn follow(&mut self, auth_failure: &AuthFailure) {
         self.port = self.port.filter(|port| port.get() == auth_failure.port);
         self.is_connected &= auth_failure.is_connected;
@@ -435,7 +444,8 @@ impl AccountFailures {
         self.last = auth_failure.at;
     }
 
-    /// Adds a strike, with which the account has had `recent` within the minute.
+    /// Adds a failure. `recent` is the account's number of failures within the minute, including
+    /// this one.
     fn add(&mut self, auth_failure: AuthFailure, recent: usize) {
         self.count([auth_failure.weight(true); 2], auth_failure.at);
         self.follow(&auth_failure);
@@ -474,7 +484,7 @@ impl AccountFailures {
     fn sum(&self, span: Span, now: Timestamp) -> Sum {
         let [hour, day] = self.sums;
         let [halves, proven_halves] =
-            if span == Span::Day { day } else { hour }.map(|it| it.sum(span.length(), now));
+            if span == Span::Day { day } else { hour }.map(|window| window.sum(span.length(), now));
         Sum { halves, proven_halves }
     }
 }
@@ -493,7 +503,7 @@ impl Gaps {
         self.squares += u64::from(millis) * u64::from(millis);
     }
 
-    /// Whether their mean is at least this long, if their sum is longer by `slack`.
+    /// Whether the mean gap is at least `gap`, after `slack` is added to their sum.
     fn are_over(&self, gap: Duration, slack: Duration) -> bool {
         gap * self.count <= Duration::from_millis(self.sum.into()) + slack
     }

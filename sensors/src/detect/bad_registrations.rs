@@ -1,7 +1,7 @@
 //! Counts rejected passwords by source, and weighs them against the [budgets](super::budgets).
 //!
-//! A success clears the strikes of its own account only. Sources with a proven address have their
-//! own table, which forged addresses cannot fill.
+//! A success clears the failed authentications of its own account only. Sources with a proven
+//! address have their own table, which forged addresses cannot fill.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -20,18 +20,19 @@ use crate::keyed::Key;
 use crate::policy::{Policy, SystemRules};
 use crate::table::{Fill, Table};
 
-/// Maximum number of strangers with proven strikes, which cannot be forged.
+/// Maximum number of unknown sources with proven failed authentications, which cannot be forged.
 const PROVEN_CAPACITY: usize = 16_384;
-/// Maximum number of strangers with unproven strikes only. Forged addresses fill this table and no
-/// other.
+/// Maximum number of unknown sources with unproven failed authentications only. Forged addresses
+/// fill this table and no other.
 const UNPROVEN_CAPACITY: usize = 8_192;
-/// Maximum number of pairs of a source with standing and its victim.
+/// Maximum number of pairs of a known source and its victim.
 const KNOWN_CAPACITY: usize = 4_096;
-/// Maximum number of IPv6 networks with proven strikes.
+/// Maximum number of IPv6 networks with proven failed authentications.
 const NETWORK_CAPACITY: usize = 16_384;
-/// The IPv6 networks that have a budget: their length, and the factor on a stranger's.
+/// The IPv6 networks that have a budget: their prefix length, and their budget as a multiple of an
+/// unknown source's.
 const NETWORKS: [(u8, u32); 2] = [(56, 3), (48, 10)];
-/// Accounts that a report names, and the bytes of each.
+/// The maximum number of accounts in a report, and the maximum length of each in bytes.
 const NAMED: (usize, usize) = (8, 28);
 
 /// The rules and their counters.
@@ -43,40 +44,40 @@ pub(crate) struct BadRegistrations {
     known: Table<(Subject, Subject, bool), Known>,
     networks: Table<(Subject, u8), [Sliding; 3]>,
     deltas: Deltas,
-    /// The limit of the next strike's system, if it has its own.
+    /// The limit of the next failed authentication's system, if it has its own.
     own_limit: Option<u32>,
-    /// Whether the next strike adds up with those of other hosts.
+    /// Whether the next failed authentication adds up with those of other hosts.
     is_shared: bool,
 }
 
-/// A source with standing and strikes at one victim.
+/// A known source and failed authentications at one victim.
 #[derive(Default)]
 struct Known {
     striker: Striker,
-    /// The users of its last strikes, the newest last.
+    /// The users of the last failures, the newest last.
     users: Vec<Text>,
 }
 
-/// Result of a strike.
+/// Result of a failed authentication.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Outcome {
     pub(crate) triggered: Option<Triggered>,
-    /// The ports of the other forgotten lines that have used up a stranger's budget.
+    /// The ports of the other stale devices that have used up an unknown source's budget.
     pub(crate) other_ports: BTreeSet<u16>,
-    /// The strike was not counted before, at the address to which it was translated.
+    /// The failure was not already counted on the other side of an address translation.
     pub(crate) is_new: bool,
-    /// The strikes may be those of phones that start together. The verdict should wait for a
-    /// success beside them.
+    /// The failed authentications may be those of phones that start together. The verdict should
+    /// wait for a success beside them.
     pub(crate) waits: bool,
-    /// A source with standing has as many unproven strikes as a stranger may have.
+    /// A known source has as many unproven failed authentications as an unknown source may have.
     pub(crate) may_be_forged: bool,
-    /// The account is a forgotten line.
+    /// The account is a stale device.
     pub(crate) is_stale: bool,
     /// Rejected passwords of the source within a day.
     pub(crate) failures: u32,
     /// No account has failed twice within the minute.
     pub(crate) are_first: bool,
-    /// The source has a quarter of the strikes that a minute allows.
+    /// The source has used a quarter of its budget for a minute.
     pub(crate) is_near: bool,
 }
 
@@ -98,8 +99,8 @@ impl BadRegistrations {
         self.limits = Limits::of(policy);
     }
 
-    /// Takes the rules of the system at which the next strike happens. The cluster sums strikes by
-    /// its own limit, so those at a system that judges them otherwise stay on this host.
+    /// Selects the rules of the system at which the next failure happens. The cluster sums failures
+    /// by its own limit, so those at a system with other rules stay on this host.
     pub(crate) fn use_rules_of(&mut self, system: Option<&SystemRules>) {
         self.own_limit =
             system.and_then(|rules| rules.bad_registrations_per_minute).map(|limit| limit.clamp(1, MAX_LIMIT));
@@ -108,7 +109,7 @@ impl BadRegistrations {
         self.is_shared = self.own_limit.is_none() && !has_mode;
     }
 
-    /// Counts a strike of a source at a victim.
+    /// Counts a failed authentication of a source at a victim.
     pub(crate) fn auth_failure(
         &mut self,
         (source, victim): (IpAddr, IpAddr),
@@ -135,8 +136,8 @@ impl BadRegistrations {
         let pace = striker.pace(auth_failure.account);
         let recent = facts.is_known.then(|| striker.sum_of(|_| true));
         let closes_stale_ports =
-            !facts.is_known && triggered.is_some_and(|it| matches!(it.scope, Scope::AddressPort(_)));
-        let others = striker.recent().filter(|it| closes_stale_ports && it.port != auth_failure.port && !it.may_pass());
+            !facts.is_known && triggered.is_some_and(|triggered| matches!(triggered.scope, Scope::AddressPort(_)));
+        let others = striker.recent().filter(|other| closes_stale_ports && other.port != auth_failure.port && !other.may_pass());
         let mut outcome = Outcome {
             triggered,
             other_ports: others.map(|other| other.port).collect(),
@@ -148,8 +149,8 @@ impl BadRegistrations {
             are_first: striker.recent().all(|auth_failure| !auth_failure.is_repeated()),
             is_near: limits.minute as usize <= 4 * striker.recent().count(),
         };
-        // The leader's sum and the budgets of networks block whole addresses, so they get only
-        // strikes that could here.
+        // The leader's sum and the budgets of networks block whole addresses, so they only get
+        // failures that could block the whole address here too.
         if facts.is_known || !is_new || outcome.waits || budget_check.are_stale_devices(Span::Minute) {
             return Some(outcome);
         }
@@ -161,12 +162,13 @@ impl BadRegistrations {
         }
         if source.is_ipv6() && triggered.is_none() && auth_failure.strength == Strength::Proven && !auth_failure.is_step()
         {
-            outcome.triggered = self.auth_failure_networks(source, limits, auth_failure.at).filter(|it| is_on(it.rule));
+            outcome.triggered = self.auth_failure_networks(source, limits, auth_failure.at).filter(|triggered| is_on(triggered.rule));
         }
         Some(outcome)
     }
 
-    /// Counts a strike for the networks around its source, up to the first whose budget is used up.
+    /// Counts a failed authentication for the networks around its source, up to the first whose
+    /// budget is used up.
     fn auth_failure_networks(&mut self, source: IpAddr, limits: Limits, now: Timestamp) -> Option<Triggered> {
         NETWORKS.into_iter().find_map(|(length, factor)| {
             let sums = self.networks.entry((Subject::around(source, length), length))?;
@@ -182,36 +184,36 @@ impl BadRegistrations {
         })
     }
 
-    /// Notes the user of a strike of a source with standing. Returns the last users that it has
-    /// tried.
+    /// Notes the user of a failed authentication of a known source. Returns the last users that it
+    /// has tried.
     pub(crate) fn note_user(&mut self, ends: (IpAddr, IpAddr), facts: SourceFacts, user: &[u8]) -> &[Text] {
         let Some(Known { users, .. }) = self.known_at(ends, facts) else { return &[] };
         let user = Text::new(user.get(..NAMED.1).unwrap_or(user));
         users.retain(|other| *other != user);
-        users.extend((!user.is_empty()).then_some(user));
+        if !user.is_empty() { users.push(user); }
         users.drain(..users.len().saturating_sub(NAMED.0));
         users
     }
 
-    /// Clears strikes as [`Striker::clear`] does. Returns whether there were any.
+    /// Clears failed authentications as [`Striker::clear`] does. Returns whether there were any.
     pub(crate) fn clear(
         &mut self,
         (source, victim): (IpAddr, IpAddr),
-        request: (u32, u32),
+        account: u32, users: u32,
         is_registered: bool,
     ) -> bool {
         let mut is_cleared = false;
         let subject = Subject::of(source);
         for table in [&mut self.proven, &mut self.unproven] {
             let Some(striker) = table.get_mut(&subject) else { continue };
-            is_cleared |= striker.clear(request, is_registered);
+            is_cleared |= striker.clear(account, users, is_registered);
             if striker.is_empty() {
                 table.remove(&subject);
             }
         }
         for pair in [false, true].map(|is_shared| (subject, Subject::of(victim), is_shared)) {
             let Some(Known { striker, .. }) = self.known.get_mut(&pair) else { continue };
-            is_cleared |= striker.clear(request, is_registered);
+            is_cleared |= striker.clear(account, users, is_registered);
             if striker.is_empty() {
                 self.known.remove(&pair);
             }
@@ -234,18 +236,18 @@ impl BadRegistrations {
         self.deltas.forget(address);
     }
 
-    /// New strikes of strangers since the last call, each with its victim.
+    /// New failed authentications of unknown sources since the last call, each with its victim.
     pub(crate) fn drain(&mut self, now: Timestamp) -> Vec<(Rejection, IpAddr)> {
         self.deltas.drain(now)
     }
 
-    /// Number of sources with strikes.
+    /// Number of sources with failed authentications.
     pub(crate) fn sources(&self) -> usize {
         self.proven.len() + self.unproven.len() + self.known.len()
     }
 
-    /// Fill levels: strangers with proven strikes and without, sources with standing, and strikes
-    /// that wait to be sent.
+    /// Fill levels: unknown sources with proven failed authentications and without, known sources,
+    /// and failed authentications that wait to be sent.
     pub(crate) fn fill(&self) -> [Fill; 4] {
         [self.proven.fill(), self.unproven.fill(), self.known.fill(), self.deltas.fill()]
     }
@@ -255,13 +257,13 @@ impl BadRegistrations {
         self.proven.evicted() + self.unproven.evicted() + self.known.evicted()
     }
 
-    /// Strikes that were dropped before they were sent.
+    /// Failed authentications that were dropped before they were sent.
     pub(crate) const fn unreported(&self) -> u64 {
         self.deltas.dropped()
     }
 
-    /// Returns the entry of a stranger, new if need be. The first proven strike moves it to the
-    /// proven sources.
+    /// Returns the entry of an unknown source, created if necessary. The first proven failed
+    /// authentication moves it to the proven sources.
     fn unknown_source(&mut self, source: IpAddr, strength: Strength) -> Option<&mut Striker> {
         let subject = Subject::of(source);
         if self.proven.get(&subject).is_some() {
@@ -275,8 +277,8 @@ impl BadRegistrations {
         self.proven.get_mut(&subject)
     }
 
-    /// Returns the entry of a source with standing. A new one starts with the strikes that the
-    /// source got as a stranger.
+    /// Returns the entry of a known source. A new one starts with the failed authentications that
+    /// the source got as an unknown source.
     fn known_at(&mut self, (source, victim): (IpAddr, IpAddr), facts: SourceFacts) -> Option<&mut Known> {
         let pair = (Subject::of(source), Subject::of(victim), facts.neighbours.port == Port::Shared);
         if self.known.get(&pair).is_none() {

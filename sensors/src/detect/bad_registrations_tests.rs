@@ -18,7 +18,7 @@ const UNKNOWN_SOURCE: SourceFacts = SourceFacts {
     may_be_ours: false,
 };
 
-/// A source with standing, at a port with this use.
+/// A known source, at a port with this use.
 const fn known(port: Port) -> SourceFacts {
     SourceFacts { is_known: true, neighbours: Neighbours { port, ..UNKNOWN_SOURCE.neighbours }, ..UNKNOWN_SOURCE }
 }
@@ -53,8 +53,8 @@ fn outcome(rule: &mut BadRegistrations, auth_failure: AuthFailure, facts: Source
     rule.auth_failure((SOURCE, VICTIM), auth_failure, facts, |_| true).unwrap()
 }
 
-/// Plays strikes. Returns each verdict that does not wait and differs from all before it, with the
-/// number of its strike from 1.
+/// Plays failed authentications. Returns each verdict that does not wait and differs from all
+/// before it, with the number of its failed authentication from 1.
 fn verdicts(facts: SourceFacts, auth_failures: impl IntoIterator<Item = AuthFailure>) -> Vec<(u32, Triggered)> {
     let mut rule = rule();
     let mut all = Vec::<(u32, Triggered)>::new();
@@ -68,13 +68,13 @@ fn verdicts(facts: SourceFacts, auth_failures: impl IntoIterator<Item = AuthFail
     all
 }
 
-/// The same as what is dropped; `None` if the attack is only reported.
+/// Like [`verdicts`], but returns what is dropped; `None` if the attack is only reported.
 fn drops(facts: SourceFacts, auth_failures: impl IntoIterator<Item = AuthFailure>) -> Vec<(u32, Option<Scope>)> {
     let dropped = |triggered: Triggered| (triggered.most != Sanction::Observe).then_some(triggered.scope);
     verdicts(facts, auth_failures).into_iter().map(|(number, triggered)| (number, dropped(triggered))).collect()
 }
 
-/// The evidence of strikes of these strengths, a second apart.
+/// The evidence of failed authentications of these strengths, a second apart.
 fn evidences(strengths: &[Strength]) -> Vec<(u32, Evidence)> {
     let auth_failures =
         strengths.iter().zip(0..).map(|(kind, iteration)| AuthFailure { strength: *kind, ..wrong(1, iteration * 1_000) });
@@ -116,8 +116,8 @@ fn auth_failures_older_than_a_minute_do_not_count() {
 fn a_success_clears_its_own_account_only() {
     for (account, is_registered, left) in [(1, true, 0), (1, false, 0), (2, true, 9), (2, false, 9)] {
         let mut rule = rule();
-        (0..9).for_each(|number| _ = outcome(&mut rule, wrong(1, number), UNKNOWN_SOURCE));
-        rule.clear((SOURCE, VICTIM), (account, account), is_registered);
+        for number in 0..9 { let _ = outcome(&mut rule, wrong(1, number), UNKNOWN_SOURCE); }
+        rule.clear((SOURCE, VICTIM), account, account, is_registered);
         assert_eq!(
             outcome(&mut rule, wrong(1, 10), UNKNOWN_SOURCE).failures,
             left + 1,
@@ -129,7 +129,7 @@ fn a_success_clears_its_own_account_only() {
 #[test]
 fn forged_sources_evict_no_proven_one() {
     let mut rule = rule();
-    (0..9).for_each(|number| _ = outcome(&mut rule, wrong(1, number), UNKNOWN_SOURCE));
+    for number in 0..9 { let _ = outcome(&mut rule, wrong(1, number), UNKNOWN_SOURCE); }
     for number in 0..(UNPROVEN_CAPACITY as u32 + 1_000) {
         let forged = AuthFailure { strength: Strength::Unproven, ..wrong(1, 20) };
         rule.auth_failure((Ipv4Addr::from_bits(number).into(), VICTIM), forged, UNKNOWN_SOURCE, |_| true);
@@ -138,7 +138,8 @@ fn forged_sources_evict_no_proven_one() {
     assert!(outcome(&mut rule, wrong(1, 21), UNKNOWN_SOURCE).triggered.is_some());
 }
 
-/// Plays 200 strikes with this gap in seconds. Returns the first that triggers a rule.
+/// Plays 200 failed authentications with this gap in seconds. Returns the first that triggers a
+/// rule.
 fn slow(gap: u64, accounts: u64, is_in_use: bool) -> Option<(u32, Rule, Scope)> {
     // Uneven, like the pauses of a tool.
     let auth_failures =
@@ -201,9 +202,9 @@ fn unproven_auth_failures_drop_no_source_with_known_source_and_hide_no_proven_on
 }
 
 #[test]
-fn the_auth_failures_of_a_source_with_known_source_never_reach_the_leader() {
+fn the_auth_failures_of_a_known_source_never_reach_the_leader() {
     let mut rule = rule();
-    (0..40).for_each(|number| _ = outcome(&mut rule, wrong(number, number), known(Port::Idle)));
+    for number in 0..40 { let _ = outcome(&mut rule, wrong(number, number), known(Port::Idle)); }
     assert_eq!(rule.drain(at(10_000)), []);
 }
 
@@ -229,7 +230,7 @@ fn a_message_counts_once_before_and_after_its_destination_is_translated() {
 
 #[test]
 fn unknown_sources_have_few_tries_at_an_account_under_attack() {
-    // The owner may mistype too, and strangers always try such accounts.
+    // The owner may mistype too, and unknown sources always try such accounts.
     let auth_failures = || [1, 1, 1, 1, 2, 1].into_iter().zip(0..).map(|(account, iteration)| wrong(account, iteration));
     let triggered = verdicts(SourceFacts { is_account_attacked: true, ..UNKNOWN_SOURCE }, auth_failures());
     let first = triggered.first().map(|(number, triggered)| (*number, triggered.rule, triggered.count));

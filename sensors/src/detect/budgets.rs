@@ -3,12 +3,12 @@
 //!
 //! | source | budget | what is dropped then |
 //! |---|---|---|
-//! | a stranger, at all systems together | the limit | the address; of forgotten lines, their ports |
-//! | one port of a source with standing | the limit | the port |
+//! | an unknown source, at all systems together | the limit | the address; of stale devices, their ports |
+//! | one port of a known source | the limit | the port |
 //! | all its ports | limit x factor | the port; after a minute's, all at which nothing works |
 //! | a port that several accounts share | the limit | nothing: the attack is reported |
 //!
-//! Unproven strikes never drop a source with standing, because anybody can forge them.
+//! Unproven failed authentications never drop a known source, because anybody can forge them.
 
 use std::num::NonZeroU16;
 
@@ -22,12 +22,13 @@ use crate::policy::Policy;
 
 /// Highest limit of the first rule.
 pub(super) const MAX_LIMIT: u32 = 1_000;
-/// Factor on the budget of a source with a proven address that cannot be told from a guesser yet.
+/// The factor on the budget of a source whose address is proven, but which cannot be distinguished
+/// from a guesser yet.
 pub(crate) const LENIENCE: u32 = 2;
-/// Past the shared budget, so many accounts may begin to fail at the port of a working phone,
-/// beside its second line.
+/// Once the shared budget is used up, this many accounts may still begin to fail at the port of a
+/// working phone, besides its second line.
 const FEW_NEW_ACCOUNTS: usize = 7;
-/// The strikes of every port and line.
+/// Selects the failures of every port and account.
 pub(super) const ALL: (Option<u16>, Pace) = (None, Pace::Steady);
 
 #[derive(Clone, Copy)]
@@ -36,7 +37,7 @@ pub(super) struct Limits {
     pub(super) hour: u32,
     pub(super) day: u32,
     pub(super) account_tries: u32,
-    /// On the limits of a source with standing.
+    /// The factor on the limits of a known source.
     pub(super) factor: u32,
 }
 
@@ -51,8 +52,8 @@ impl Limits {
         }
     }
 
-    /// Phones do not try one account after the other, so half as many accounts as strikes are
-    /// enough.
+    /// Phones do not try one account after the other, so half as many accounts as failed
+    /// authentications are enough.
     pub(super) fn accounts_of_hour(self) -> u32 {
         self.hour.div_ceil(2).clamp(2, NAMES as u32)
     }
@@ -66,43 +67,42 @@ impl Limits {
     }
 }
 
-/// Facts about the source and the account besides the strikes.
+/// Facts about the source and the account besides the failed authentications.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct SourceFacts {
-    /// The source has standing at this victim.
+    /// The source is known at this victim.
     pub(crate) is_known: bool,
-    /// That comes from answered calls alone, which anybody can make. It raises no budget.
+    /// The source is known only from answered calls, which anybody can make. That raises no budget.
     pub(crate) is_only_caller: bool,
     pub(crate) neighbours: Neighbours,
     /// Many sources are rejected with this account.
     pub(crate) is_account_attacked: bool,
-    /// The strike came from a SIP port with the name of a trunk, and the victim serves nobody else:
-    /// the source may be one of our systems, and the victim its carrier.
+    /// The failed authentication came from a SIP port with the name of a trunk, and the victim
+    /// serves nobody else: the source may be one of our systems, and the victim its carrier.
     pub(crate) may_be_ours: bool,
-    /// The strike came from a SIP port, as those of a gateway do.
+    /// The failed authentication came from a SIP port, as those of a gateway do.
     pub(crate) is_from_sip_port: bool,
     pub(crate) is_registration: bool,
     /// The sensor has seen no phone work at the victim yet.
     pub(crate) is_system_new: bool,
-    /// The victim would have said so if only the nonce had been wrong.
+    /// The victim would have marked its challenge as stale if only the nonce had been wrong.
     pub(crate) checks_old_nonces: bool,
     /// The victim may have accepted the nonce, and so checked the password.
     pub(crate) may_have_valid_nonce: bool,
 }
 
-/// A rule that was triggered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Triggered {
     pub(crate) rule: Rule,
     pub(crate) evidence: Evidence,
-    /// Strikes within the rule's window.
+    /// Failed authentications within the rule's window.
     pub(crate) count: u32,
     pub(crate) scope: Scope,
     /// The highest sanction: none where it would hit working phones.
     pub(crate) most: Sanction,
 }
 
-/// The strikes of a source after a new one, against its budget.
+/// Compares the failures of a source with its budget, after a new one was added.
 pub(super) struct BudgetCheck<'a> {
     pub(super) striker: &'a Striker,
     pub(super) auth_failure: AuthFailure,
@@ -118,25 +118,26 @@ impl BudgetCheck<'_> {
         let rules = self.limits.rules().into_iter();
         let rules = rules.filter(|(rule, span, _)| is_on(*rule) && (*span != Span::Day || is_guessing));
         if self.facts.is_known {
-            let cost = |it: &Triggered| (it.most, !matches!(it.scope, Scope::AddressPort(_)), it.evidence);
-            return rules.filter_map(|rule| self.weigh_known(rule)).rev().max_by_key(cost);
+            let cost = |triggered: &Triggered| (triggered.most, !matches!(triggered.scope, Scope::AddressPort(_)), triggered.evidence);
+            return rules.filter_map(|(rule, span, limit)| self.weigh_known(rule, span, limit)).rev().max_by_key(cost);
         }
-        let mut triggered = rules.filter_map(|rule| self.weigh_unknown_source(rule)).peekable();
-        let attacked = || is_on(Rule::AccountUnderAttack).then(|| self.weigh_attacked()).flatten();
+        let mut triggered = rules.filter_map(|(rule, span, limit)| self.weigh_unknown_source(rule, span, limit)).peekable();
+        let attacked = || if is_on(Rule::AccountUnderAttack) { self.weigh_attacked() } else { None };
         triggered
             .next_if(|first| first.rule == Rule::BadRegistrations)
             .or_else(attacked)
             .or_else(|| triggered.next())
     }
 
-    /// Whether all strikes within this time seem to come from a few devices with old passwords.
+    /// Whether all failed authentications within this time seem to come from a few devices with old
+    /// passwords.
     pub(super) fn are_stale_devices(&self, span: Span) -> bool {
         let paces = self.striker.by_account(span, self.auth_failure.at).map(|tracked| tracked.pace);
         (Some(Pace::First) <= paces.clone().min() && Some(Pace::Slow) <= paces.max())
             || (self.facts.may_be_ours && self.striker.is_like_trunk())
     }
 
-    fn weigh_unknown_source(&self, (rule, span, limit): (Rule, Span, u32)) -> Option<Triggered> {
+    fn weigh_unknown_source(&self, rule: Rule, span: Span, limit: u32) -> Option<Triggered> {
         let Self { striker, auth_failure, .. } = *self;
         let sum = striker.sum(ALL, span, auth_failure.at);
         let names = self.limits.accounts_of_hour();
@@ -149,8 +150,8 @@ impl BudgetCheck<'_> {
             true if striker.by_account(span, auth_failure.at).all(|tracked| tracked.port.is_some()) => {
                 (Scope::AddressPort(auth_failure.port), Sanction::Permanent)
             }
-            // Lines with a connection for each try have no port to close, and the address may be
-            // that of an office whose phones are still to come.
+            // Devices that use a new connection for each try have no port to close, and the address
+            // may be that of an office whose phones have yet to register.
             true if is_lenient => return None,
             true => (striker.whole(), Sanction::SoftBlock),
             false if span == Span::Minute && (auth_failure.ambiguity == Ambiguity::Unsaid || self.may_be_gateway()) => {
@@ -161,7 +162,7 @@ impl BudgetCheck<'_> {
         Some(Triggered { rule, evidence, count, scope, most })
     }
 
-    /// Whether the strikes are the first ones of many registrations at one SIP port.
+    /// Whether the failed authentications are the first ones of many registrations at one SIP port.
     fn may_be_gateway(&self) -> bool {
         let is_first_here = |auth_failure: &AuthFailure| {
             !auth_failure.is_repeated() && auth_failure.port == self.auth_failure.port && auth_failure.ambiguity == Ambiguity::None
@@ -169,21 +170,22 @@ impl BudgetCheck<'_> {
         self.facts.is_from_sip_port && self.striker.recent().all(is_first_here)
     }
 
-    /// A stranger has few tries at an account that many others have failed with.
+    /// An unknown source gets few tries at an account with which many other sources have failed.
     fn weigh_attacked(&self) -> Option<Triggered> {
         let sum = self.striker.sum_of(|other| other.account == self.auth_failure.account);
         let limit = self.limits.account_tries.min(self.limits.minute);
-        let evidence = evidence(sum, limit).filter(|_| self.facts.is_account_attacked)?;
+        let evidence = evidence(sum, limit)?;
+        if !self.facts.is_account_attacked { return None; }
         let scope = self.striker.whole();
         let most = Sanction::Permanent;
         Some(Triggered { rule: Rule::AccountUnderAttack, evidence, count: sum.all(), scope, most })
     }
 
-    fn weigh_known(&self, (rule, span, limit): (Rule, Span, u32)) -> Option<Triggered> {
+    fn weigh_known(&self, rule: Rule, span: Span, limit: u32) -> Option<Triggered> {
         let Self { striker, auth_failure, facts, .. } = *self;
         let Neighbours { port, is_unsure, .. } = facts.neighbours;
         let is_minute = span == Span::Minute;
-        // Forgotten lines count for the shared budget of a minute, and at ports where nothing works.
+        // Stale devices count for the shared budget of a minute, and at ports where nothing works.
         let all = striker.sum((None, if is_minute { Pace::Steady } else { Pace::Slow }), span, auth_failure.at);
         let is_idle = port == Port::Idle && (is_minute || !is_unsure);
         let counted = if is_idle { Pace::Steady } else { Pace::Guessing };
@@ -227,16 +229,16 @@ impl BudgetCheck<'_> {
         })
     }
 
-    /// The budget of all ports of a source with standing.
+    /// The budget of all ports of a known source.
     pub(super) const fn shared_budget(&self, limit: u32) -> u32 {
         if self.facts.is_only_caller { limit } else { limit.saturating_mul(self.limits.factor) }
     }
 }
 
-/// The evidence with which a stranger's strikes reach a limit. For proof, proven strikes must
-/// nearly reach it and be at least half of all. Otherwise a forger could convict an address with
-/// unproven or a few replayed ones. Tools often invent the nonce of their first guesses, so three
-/// strikes of ten may be unproven.
+/// The evidence with which an unknown source's failed authentications reach a limit. For proof,
+/// proven failed authentications must nearly reach it and be at least half of all. Otherwise a
+/// forger could convict an address with unproven or a few replayed ones. Tools often invent the
+/// nonce of their first guesses, so three failed authentications of ten may be unproven.
 fn evidence(sum: Sum, limit: u32) -> Option<Evidence> {
     let is_proven =
         limit.saturating_mul(7) <= sum.proven().saturating_mul(10) && sum.all() <= sum.proven() * 2;

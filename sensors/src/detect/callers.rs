@@ -2,7 +2,7 @@
 //!
 //! Answered calls prove less than a password ([`super::protected`]): unproven evidence against such
 //! a source is ignored, and it may send more requests. A caller is added when it acknowledges an
-//! answered call, which a forger cannot do, and only if it has not been charged before.
+//! answered call, which a forger cannot do, and only if no rule has detected it before.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -15,16 +15,17 @@ use crate::table::{Fill, Table};
 
 /// How long an answered call counts, the same as a success.
 const LASTS: Duration = Duration::from_secs(24 * 3_600);
-/// Answered calls that make a trunk. A stranger who reaches one or two extensions is none.
+/// The number of answered calls that make a source a trunk. Reaching one or two extensions is not
+/// enough.
 const CALLS: u8 = 3;
 /// Maximum number of pairs of caller and victim. A victim has few trunks.
 const CAPACITY: usize = 8_192;
 
 #[derive(Debug, Clone, Copy, Default)]
 struct Caller {
-    /// When its calls cease to count.
+    /// When the source's answered calls stop counting.
     until: Timestamp,
-    /// When to report it again.
+    /// When to report the source again.
     due_at: Timestamp,
     calls: u8,
 }
@@ -90,7 +91,6 @@ impl Callers {
         known.is_some_and(|caller| now < caller.until)
     }
 
-    /// Fill level.
     pub(crate) fn fill(&self) -> Fill {
         self.table.fill()
     }

@@ -17,8 +17,8 @@ impl Challenged {
 
     pub(crate) fn note(&mut self, request: u64) {
         if let Some(bucket) = self.0.get_mut((request >> 32) as usize % BUCKETS) {
-            let place = bucket.iter().position(|known| *known == request as u32).unwrap_or(HASHES - 1);
-            bucket.copy_within(..place, 1);
+            let index = bucket.iter().position(|known| *known == request as u32).unwrap_or(HASHES - 1);
+            bucket.copy_within(..index, 1);
             bucket[0] = request as u32;
         }
     }
@@ -37,7 +37,7 @@ mod tests {
     fn two_thousand_challenges_at_once_are_all_kept() {
         let hash = |number| Key::new([1; 16]).hash(Purpose::Challenged).number(number).finish();
         let mut challenged = Challenged::new();
-        (0..2_000).chain([7; 100]).for_each(|number| challenged.note(hash(number)));
+        for number in (0..2_000).chain([7; 100]) { challenged.note(hash(number)); }
         assert!((0..4_000).all(|number| challenged.has(hash(number)) == (number < 2_000)));
     }
 }

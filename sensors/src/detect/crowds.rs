@@ -2,9 +2,9 @@
 //!
 //! The first lines of a gateway may be dead, and a whole office may bring old nonces. Until a right
 //! password comes, that looks like a guesser who tries many accounts. So each account has a small
-//! ration, and the source a bound:
+//! allowance, and the source a bound:
 //!
-//! | strikes | of one account in a minute | of the source |
+//! | failed authentications | of one account in a minute | of the source |
 //! |---|---|---|
 //! | proven registrations | 2 | twice the limit |
 //! | steps to a success, such as an old nonce | 1 | three times the limit; more in one round trip |
@@ -18,16 +18,17 @@ use super::budgets::{ALL, LENIENCE, BudgetCheck};
 use super::auth_failures::{NAMES, Pace, Span, AuthFailure};
 use super::{Ambiguity, Strength};
 
-/// So many failures of different accounts may be those of phones that start together.
+/// This many failures of different accounts may come from phones that start together.
 const CROWD: usize = 5;
-/// Such phones may wait for a success with this many times the limit.
+/// While the verdict waits for a success, such phones may fail this many times the limit.
 pub(super) const TOGETHER: u32 = 3;
 /// The longest time from a challenge to a phone's answer, also over a satellite.
 const ROUND_TRIP: Duration = Duration::from_secs(1);
-/// Factor on the limit for the steps within that time.
+/// The factor on the limit for steps to a success within one [`ROUND_TRIP`].
 const AT_ONCE: u32 = TOGETHER * LENIENCE;
-/// The same where the accounts are in use, or the sensor cannot know that yet. It is only for
-/// expired nonces: a system refuses those whatever the password is, so they tell a guesser nothing.
+/// Replaces [`AT_ONCE`] where the accounts are in use, or the sensor cannot know that yet. It
+/// applies only to expired nonces: a system refuses those whatever the password is, so a guesser
+/// learns nothing from them.
 const OFFICE_AT_ONCE: u32 = 50;
 
 impl BudgetCheck<'_> {
@@ -48,14 +49,15 @@ impl BudgetCheck<'_> {
     /// Whether no account has failed more often than a phone does at its start.
     fn is_within_allowances(&self) -> bool {
         let mut auth_failures = self.striker.recent();
-        // Forgotten lines that are known as such lose their own ports, which needs no wait.
+        // Recognised stale devices lose only their own ports, so there is no need to wait.
         if !self.facts.is_registration || self.are_stale_devices(Span::Minute) {
             return auth_failures.all(|auth_failure| !auth_failure.is_repeated());
         }
         auth_failures.all(|auth_failure| auth_failure.earlier <= u8::from(auth_failure.strength == Strength::Proven))
     }
 
-    /// Whether a stranger's strikes, apart from steps to a success, are within their bound.
+    /// Whether an unknown source's failed authentications, apart from steps to a success, are
+    /// within their bound.
     fn has_few_failures(&self) -> bool {
         let limit = self.limits.minute as usize;
         let failures = self.striker.recent().filter(|auth_failure| !auth_failure.is_step());

@@ -1,4 +1,4 @@
-//! Strikes on their way to the cluster, which sums them over all hosts.
+//! Failed authentications on their way to the cluster, which sums them over all hosts.
 
 use std::collections::VecDeque;
 use std::net::IpAddr;
@@ -10,13 +10,13 @@ use serde::{Deserialize, Serialize};
 use super::{Strength, Subject};
 use crate::table::Fill;
 
-/// How long a strike waits before it is sent, because a sent one cannot be taken back. An honest
-/// client with an old nonce succeeds within a round trip after the rejection.
+/// How long a failed authentication waits before it is sent, because a sent one cannot be taken
+/// back. An honest client with an old nonce succeeds within a round trip after the rejection.
 const GRACE: Duration = Duration::from_secs(1);
-/// Maximum number of waiting strikes. Unproven ones take at most half of the room.
+/// Maximum number of waiting failed authentications. Unproven ones take at most half of the room.
 const CAPACITY: usize = 16_384;
 
-/// A rejected password of a source without standing.
+/// A rejected password of an unknown source.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rejection {
     pub(crate) source: IpAddr,
@@ -25,7 +25,7 @@ pub struct Rejection {
     pub(crate) strength: Strength,
 }
 
-/// Strikes that wait to be sent.
+/// Failed authentications that wait to be sent.
 #[derive(Default)]
 pub(crate) struct Deltas {
     waiting: VecDeque<Waiting>,
@@ -40,7 +40,6 @@ struct Waiting {
 }
 
 impl Deltas {
-    /// Fill level.
     pub(crate) fn fill(&self) -> Fill {
         Fill { held: self.waiting.len(), capacity: CAPACITY }
     }
@@ -54,7 +53,7 @@ impl Deltas {
         }
     }
 
-    /// Removes the waiting strikes of a source, such as an unblocked one.
+    /// Removes the waiting failed authentications of a source, such as an unblocked one.
     pub(crate) fn forget(&mut self, source: IpAddr) {
         let subject = Subject::of(source);
         for waiting in &mut self.waiting {
@@ -62,14 +61,14 @@ impl Deltas {
         }
     }
 
-    /// The strikes that have waited long enough, each with its victim.
+    /// The failed authentications that have waited long enough, each with its victim.
     pub(crate) fn drain(&mut self, now: Timestamp) -> Vec<(Rejection, IpAddr)> {
         let ripe = self.waiting.partition_point(|waiting| now.since(waiting.at) >= GRACE);
         let ripe = self.waiting.drain(..ripe).filter(|waiting| !waiting.is_cleared);
         ripe.map(|waiting| (waiting.rejection, waiting.victim)).collect()
     }
 
-    /// Strikes that will never be sent.
+    /// The number of failures that will never be sent.
     pub(crate) const fn dropped(&self) -> u64 {
         self.dropped
     }
@@ -87,7 +86,7 @@ mod tests {
     #[test]
     fn auth_failures_are_sent_once_after_the_grace_time_unless_they_are_forgotten() {
         let mut deltas = Deltas::default();
-        (1..=3).for_each(|last| push(&mut deltas, last, Strength::Proven));
+        for last in 1..=3 { push(&mut deltas, last, Strength::Proven); }
         deltas.forget(IpAddr::from([192, 0, 2, 2]));
         assert_eq!([10, 11, 12].map(|second| deltas.drain(Timestamp::from_seconds(second)).len()), [0, 2, 0]);
     }
@@ -95,7 +94,7 @@ mod tests {
     #[test]
     fn unproven_auth_failures_leave_room_for_proven_ones() {
         let mut deltas = Deltas::default();
-        (0..CAPACITY).for_each(|_| push(&mut deltas, 1, Strength::Unproven));
+        for _ in 0..CAPACITY { push(&mut deltas, 1, Strength::Unproven); }
         push(&mut deltas, 1, Strength::Proven);
         assert_eq!((deltas.dropped(), deltas.fill().held), (CAPACITY as u64 / 2, CAPACITY / 2 + 1));
     }

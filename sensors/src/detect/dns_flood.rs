@@ -20,8 +20,8 @@ use super::meter::{Meter, Sliding};
 const CAPACITY: usize = 16_384;
 /// Window in which queries and answers are compared.
 const COMPARED: Duration = Duration::from_secs(60);
-/// More answers to each query cannot have been asked for. Resolvers repeat themselves, but not that
-/// often.
+/// A client that gets more answers than this for each query has not asked for them. Resolvers
+/// repeat themselves, but not that often.
 const ANSWERS_A_QUERY: u32 = 10;
 
 #[derive(Debug, Clone, Copy, Default)]
@@ -85,7 +85,6 @@ impl DnsFlood {
         }
     }
 
-    /// Fill level.
     pub(crate) fn fill(&self) -> Fill {
         self.networks.fill()
     }

@@ -1,7 +1,8 @@
 //! Admits only returning sources to a crowded table.
 //!
 //! A flood from forged addresses uses each address once. A Bloom filter with two generations
-//! remembers them at a few bits each. A wrong answer costs a place in a table and blames no source.
+//! remembers them at a few bits each. A false positive costs an entry in a table and blames no
+//! source.
 
 use std::time::Duration;
 
@@ -42,25 +43,25 @@ impl Doorkeeper {
         }
     }
 
-    /// Whether the source was seen within the last minutes. Adds it.
+    /// Records the source, and returns whether it was already seen within the last minutes.
     pub(crate) fn knows(&mut self, subject: Subject, now: Timestamp) -> bool {
         if GENERATION <= now.since(self.started) || FULL <= self.taken {
             self.rotate(now);
         }
         let hash = self.key.hash(Purpose::Source).long(subject.number()).finish();
         let step = (hash >> 32) | 1;
-        let mut place = hash;
+        let mut position = hash;
         let mut is_new = false;
         let mut was_known = true;
         for _ in 0..HASHES {
-            let bit = place as usize % BITS;
+            let bit = position as usize % BITS;
             let mask = 1_u64 << (bit % 64);
             if let Some(word) = self.current.get_mut(bit / 64) {
                 is_new |= *word & mask == 0;
                 *word |= mask;
             }
             was_known &= self.previous.get(bit / 64) & mask != 0;
-            place = place.wrapping_add(step);
+            position = position.wrapping_add(step);
         }
         self.taken += usize::from(is_new);
         !is_new || was_known

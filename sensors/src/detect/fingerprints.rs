@@ -1,7 +1,7 @@
-//! Marks that a tool leaves in its messages under any name.
+//! Fingerprints that an attack tool leaves in its messages, whatever user agent it claims.
 //!
-//! Only what no honest stack writes can be a mark. Decimal Call-IDs and branches without the magic
-//! cookie are none, because old equipment has both.
+//! Only something that no honest stack writes can be a fingerprint. Decimal Call-IDs and branches
+//! without the magic cookie do not qualify, because old equipment has both.
 
 use sip::Message;
 

@@ -16,7 +16,7 @@ use crate::table::{Fill, Table};
 
 /// How long after a request its responses may come: a phone may ring for three minutes.
 const LASTS: Duration = Duration::from_secs(200);
-/// Maximum number of pairs. A guest asks its carriers and each of its phones.
+/// Maximum number of pairs. A guest sends requests to its carriers and to each of its phones.
 const CAPACITY: usize = 16_384;
 
 /// Pairs of source and destination for which a guest has lately sent a packet.
@@ -42,14 +42,13 @@ impl Outbound {
             && self.pairs.get(&(guest, destination)).is_some_and(|at| now.since(*at) < LASTS)
     }
 
-    /// Fill level.
     pub(crate) fn fill(&self) -> Fill {
         self.pairs.fill()
     }
 }
 
-/// Whether the frame goes from one of these guests, which are sorted, to another machine. A guest
-/// that is a router passes on the packets of others: they have lost some of their usual hops.
+/// Whether the frame goes from one of these guests, which are sorted, to another machine. Packets
+/// that a guest forwards as a router do not count; they are recognised by their reduced hop limit.
 #[inline(never)]
 pub(crate) fn leaves(frame: &Frame<'_>, guests: &[[u8; 6]]) -> bool {
     let is_guest = |mac: &[u8; 6]| guests.binary_search_by_key(&number(*mac), |guest| number(*guest)).is_ok();

@@ -9,7 +9,7 @@ pub(crate) fn is_injection(user: &[u8]) -> bool {
     user.iter().any(is_suspect) && has_code(user)
 }
 
-/// The bytes without which a user part is harmless.
+/// A user part that contains none of these bytes is harmless.
 #[expect(clippy::indexing_slicing, reason = "runs at compile time")]
 static SUSPECT: [bool; 256] = {
     let mut suspect = [false; 256];
@@ -39,7 +39,7 @@ fn has_code(user: &[u8]) -> bool {
     1 < quotes
 }
 
-/// Room for the longest mark.
+/// The size of the search window, which fits the longest of [`MARKS`].
 const WINDOW: usize = 16;
 /// Sequences that end a string and begin a command, in lower case.
 const MARKS: [&[u8]; 12] = [

@@ -28,7 +28,6 @@ impl Leaks {
         Self { key, sent: Table::new(CAPACITY, Hashed) }
     }
 
-    /// Fill level.
     pub(crate) fn fill(&self) -> Fill {
         self.sent.fill()
     }

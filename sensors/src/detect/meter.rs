@@ -105,7 +105,7 @@ mod tests {
     fn a_meter_lets_a_burst_through_and_then_the_rate() {
         let rate = Rate { every: Duration::from_secs(6), burst: 10 };
         let mut meter = Meter::default();
-        let passed = (0..20).filter(|_| meter.take(rate, at(0))).count();
+        let passed: u32 = (0..20).map(|_| u32::from(meter.take(rate, at(0)))).sum();
         assert_eq!(passed, 10);
         assert!(!meter.take(rate, at(5)));
         assert!(meter.take(rate, at(6)));

@@ -1,4 +1,15 @@
-//! The detection rules.
+//! The detection rules and their counters. Each rule keeps bounded tables, and the
+//! [`Engine`](crate::Engine) feeds it with messages and turns its detections into findings.
+//!
+//! The *victim* is the telephone system that receives a request. Evidence is *proven* if the
+//! source's address cannot have been forged: the source uses a connection, or echoes something that
+//! only it received. Unproven evidence never drops a *known source*, one from which accounts or a
+//! trunk work.
+//!
+//! An *office* is the set of phones and trunks behind one address. A working phone is *spared* when
+//! a block of its address leaves its port open. A phone's *second line* is another account that
+//! fails at the same port. A *step* is a rejection that an honest phone gets on its way to a
+//! success, such as that of an expired nonce. A *note* is a finding without a sanction.
 
 pub(crate) mod accounts;
 pub(crate) mod agents;

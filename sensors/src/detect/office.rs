@@ -16,13 +16,13 @@ const FAILS_FOR: u32 = 30 * LASTS;
 const HOUR: u32 = 3_600;
 /// Ports held for one account. A further one replaces the oldest, and inherits from it.
 const PORTS_OF_ACCOUNT: usize = 16;
-/// The pace of a forgotten line. Some phones try twice each time.
+/// The pace of a device with stale credentials. Some phones try twice each time.
 const SLOW: Rate = Rate { every: STEADY_GAP, burst: 2 };
 
 /// The lower half of an IPv6 address, or 0, and a port.
 pub(super) type Socket = (u64, u16);
 
-/// What works at a port, the least first.
+/// What works at a port, in ascending order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub(crate) enum Port {
     #[default]
@@ -40,7 +40,7 @@ pub(crate) enum Port {
 pub(super) enum Kind {
     Datagram,
     Connection,
-    /// The host has told of it, with its user only.
+    /// The host has reported the phone, with its user only.
     Restored,
     Trunk,
 }
@@ -50,25 +50,26 @@ pub(super) struct Phone {
     port: u16,
     kind: Kind,
     name: Name,
-    /// Its last success, in seconds.
+    /// The time of the last success, in seconds.
     at: u32,
-    /// When it ended its connection after that; 0 if it has not.
+    /// When the phone ended its connection after that success; 0 if it has not.
     ended_at: u32,
     failures: Option<Box<Failures>>,
 }
 
 #[derive(Default)]
 struct Failures {
-    own: Tries,
+    first: Tries,
     /// Another account that fails at the same port, and its hash.
     second: Tries,
     second_account: u32,
-    /// That line is inherited, and belongs to the port of the account at which it fails next.
+    /// The second line was inherited from a replaced phone, and moves to whichever port of the
+    /// account it fails at next.
     is_inherited: bool,
-    /// When its registration was last refused, and when its port was closed.
+    /// When the phone's registration was last refused.
     refused_at: Timestamp,
     closed_at: u32,
-    /// When the last of the ports that it has replaced was closed.
+    /// When a port that this phone has replaced was last closed.
     replaced_closed_at: u32,
     returns: Returns,
 }
@@ -86,8 +87,9 @@ impl Failures {
         (now.saturating_sub(self.second.at) < HOUR).then_some(self.second_account)
     }
 
-    /// What passes to the phone that replaces this one. An account has one second line, one closed
-    /// port and one ration of returns to spare, and registering from new ports must not renew them.
+    /// The state that passes to the phone that replaces this one. An account has one second line,
+    /// one closed port and one allowance of [`Returns`], and registering from new ports must not
+    /// renew them.
     fn inheritance(self, now: u32) -> Option<Box<Self>> {
         let replaced_closed_at = self.closed_at.max(self.replaced_closed_at);
         let is_recent = self.second_line_account(now).is_some()
@@ -125,7 +127,7 @@ impl Phone {
     }
 
     fn is_kept(&self, now: u32) -> bool {
-        let fails = self.failures.as_ref().is_some_and(|it| now.saturating_sub(it.own.at) < LASTS);
+        let fails = self.failures.as_ref().is_some_and(|failures| now.saturating_sub(failures.first.at) < LASTS);
         self.works(now) || (fails && now.saturating_sub(self.at) < FAILS_FOR)
     }
 
@@ -134,24 +136,24 @@ impl Phone {
         self.name.user == name.user || self.name.owner == name.owner
     }
 
-    /// Whether these are its own credentials.
+    /// Whether these credentials are this phone's.
     fn has_login(&self, name: Name) -> bool {
         let is_told = self.kind == Kind::Restored && (name.user, name.owner) == (self.name.user, self.name.user);
         name.login != 0 && (is_told || (name.user, name.login) == (self.name.user, self.name.login))
     }
 
-    /// Notes a refused registration. Returns whether it is the first since that time.
+    /// Notes a refused registration. Returns whether it is the first after `since`.
     pub(super) fn refused(&mut self, since: Timestamp, now: Timestamp) -> bool {
         std::mem::replace(&mut self.failures.get_or_insert_default().refused_at, now) < since
     }
 
-    /// Counts a failure of its own account, as [`Tries::take`] does.
+    /// Counts a failure of the phone's own account, as [`Tries::take`] does.
     pub(super) fn failed(&mut self, now: Timestamp) -> Option<bool> {
-        self.failures.get_or_insert_default().own.take(now)
+        self.failures.get_or_insert_default().first.take(now)
     }
 }
 
-/// Sorted by socket and user.
+/// The phones and trunks behind one address, sorted by socket and user.
 #[derive(Default)]
 pub(super) struct Office {
     phones: Vec<Phone>,
@@ -175,7 +177,7 @@ impl Office {
                 known.kind = kind;
             }
             known.ended_at = 0;
-            known.failures.iter_mut().for_each(|failures| failures.own = Tries::default());
+            if let Some(failures) = &mut known.failures { failures.first = Tries::default(); }
             return LASTS <= now.saturating_sub(std::mem::replace(&mut known.at, now));
         }
         let is_twin = |known: &Phone| known.socket() == socket && known.name.owner == name.owner;
@@ -214,11 +216,11 @@ impl Office {
         self.phones.retain(|known| known.is_kept(now));
     }
 
-    /// What works at a socket, each with its place.
+    /// The phones and trunks that work at a socket, each with its index.
     fn at(&self, socket: Socket, now: u32) -> impl Iterator<Item = (usize, &Phone)> + Clone {
         let first = self.phones.partition_point(|known| known.socket() < socket);
         let there = self.phones.iter().enumerate().skip(first);
-        there.take_while(move |(_, known)| known.socket() == socket).filter(move |(_, it)| it.works(now))
+        there.take_while(move |(_, known)| known.socket() == socket).filter(move |(_, phone)| phone.works(now))
     }
 
     pub(super) fn port(&self, socket: Socket, now: u32) -> Port {
@@ -231,20 +233,20 @@ impl Office {
         }
     }
 
-    /// Different accounts that work, at most [`Standing::MAX_ACCOUNTS`].
+    /// Different accounts that work, at most [`KnownSource::MAX_ACCOUNTS`].
     pub(super) fn accounts(&self, now: u32) -> u8 {
         count_accounts(self.phones.iter().filter(|known| known.works(now)), KnownSource::MAX_ACCOUNTS)
     }
 
     /// The sockets that work, without repeats.
     pub(super) fn sockets(&self, now: u32) -> Vec<Socket> {
-        let mut all = Vec::from_iter(self.phones.iter().filter(|it| it.works(now)).map(Phone::socket));
+        let mut all = Vec::from_iter(self.phones.iter().filter(|phone| phone.works(now)).map(Phone::socket));
         all.dedup();
         all
     }
 
     /// The phone at this socket whose own credentials these are.
-    pub(super) fn own(&mut self, socket: Socket, name: Name, now: u32) -> Option<&mut Phone> {
+    pub(super) fn phone_at(&mut self, socket: Socket, name: Name, now: u32) -> Option<&mut Phone> {
         let index = self.index(socket, name.user).ok()?;
         self.phones.get_mut(index).filter(|known| known.has_login(name) && known.is_kept(now))
     }
@@ -264,7 +266,7 @@ impl Office {
     }
 
     /// Notes that the credentials of a phone were refused at another port. Returns whether that is
-    /// within the ration of its [`Returns`].
+    /// within the allowance of its [`Returns`].
     pub(super) fn spares_return(&mut self, socket: Socket, name: Name, now: Timestamp) -> bool {
         let failures =
             self.phones.iter().filter(|known| known.has_login(name)).flat_map(|known| &known.failures);
@@ -291,7 +293,7 @@ impl Office {
         let has_line = |known: &&mut Phone| known.has_account(name) && line_of(known).is_some();
         if is_new && let Some(holder) = self.phones.iter_mut().find(has_line) {
             let held =
-                holder.failures.as_mut().filter(|it| it.is_inherited && it.second_account == account)?;
+                holder.failures.as_mut().filter(|failures| failures.is_inherited && failures.second_account == account)?;
             tries = std::mem::take(&mut held.second);
         }
         let failures = self.phones.get_mut(index)?.failures.get_or_insert_default();
@@ -310,23 +312,21 @@ impl Office {
         else {
             return Vec::new();
         };
-        self.phones
-            .get_mut(index)
-            .into_iter()
-            .for_each(|it| it.failures.get_or_insert_default().closed_at = now);
+        if let Some(phone) = self.phones.get_mut(index) { phone.failures.get_or_insert_default().closed_at = now; }
         let others = self.phones.iter().filter(|known| known.socket() != socket && known.has_account(name));
         let is_recent = |at: u32| now.saturating_sub(at) < HOUR;
         let mut of_account = self.phones.iter().filter(|known| known.has_account(name));
         let is_second = of_account.any(|known| {
-            known.failures.as_ref().is_some_and(|it| {
-                is_recent(it.replaced_closed_at) || (known.socket() != socket && is_recent(it.closed_at))
+            known.failures.as_ref().is_some_and(|failures| {
+                is_recent(failures.replaced_closed_at) || (known.socket() != socket && is_recent(failures.closed_at))
             })
         });
         let sockets = others.map(Phone::socket).filter(|other| self.port(*other, now) == Port::Phone);
         if is_second { sockets.collect() } else { Vec::new() }
     }
 
-    /// Notes a closed port. Returns whether those of this hour exceed the phones by `spare`.
+    /// Notes a closed port. Returns whether the ports closed in this hour exceed the number of
+    /// phones by `spare`.
     pub(super) fn close(&mut self, socket: Socket, spare: usize, now: u32) -> bool {
         if HOUR <= now.saturating_sub(self.closed_since) {
             self.closed = Vec::new();
@@ -350,10 +350,10 @@ fn count_accounts<'a>(phones: impl Iterator<Item = &'a Phone>, most: u8) -> u8 {
     for phone in phones.filter(|phone| phone.kind != Kind::Trunk) {
         has_any = true;
         let is_new =
-            phone.name.user != 0 && !names.iter().take(count.into()).any(|it| phone.has_account(*it));
-        if let Some(index) = names.get_mut(usize::from(count)).filter(|_| is_new) {
-            *index = phone.name;
-            count = count + 1;
+            phone.name.user != 0 && !names.iter().take(count.into()).any(|name| phone.has_account(*name));
+        if is_new && let Some(slot) = names.get_mut(usize::from(count)) {
+        *slot = phone.name;
+            count += 1;
         }
         if most <= count {
             break;

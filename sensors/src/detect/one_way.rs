@@ -17,8 +17,8 @@ use crate::table::{Fill, Table};
 
 /// How long a challenge may be repeated: Timer F (RFC 3261, 17.1.2.2).
 const REPEAT: Duration = Duration::from_secs(32);
-/// Credentials within this time are no refresh. The shortest registration that registrars grant
-/// lasts a minute and is refreshed after half of it.
+/// Credentials that are repeated within this time are not a refresh. The shortest registration that
+/// registrars grant lasts a minute and is refreshed after half of it.
 const IN_A_ROW: Duration = Duration::from_secs(20);
 /// Credentials in a row that an honest phone sends: with its old nonce, and with the new one.
 const HONEST_ROW: u16 = 2;
@@ -44,11 +44,11 @@ struct Call {
 /// What credentials show if the victim's responses are not seen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Sent {
-    /// Nothing: every phone sends this many.
+    /// Nothing: every phone sends its credentials this often.
     Once,
-    /// They are repeated.
+    /// The credentials are repeated.
     Again,
-    /// They are repeated with another nonce, so the previous ones were rejected.
+    /// The credentials are repeated with another nonce, so the previous ones were rejected.
     Rejected,
 }
 
@@ -89,7 +89,7 @@ impl OneWay {
         &mut self,
         source: IpAddr,
         call: u64,
-        (cseq, status, is_stale): (u32, u16, bool),
+        cseq: u32, status: u16, is_stale: bool,
         now: Timestamp,
     ) -> Inferred {
         match status {
@@ -165,7 +165,7 @@ mod tests {
     fn responses_alone_show_rejections_and_challenges() {
         let mut one_way = OneWay::new(Key::new([1; 16]));
         let mut answer =
-            |call, cseq, status, stale| one_way.answered(SOURCE, call, (cseq, status, stale), at(0));
+            |call, cseq, status, stale| one_way.answered(SOURCE, call, cseq, status, stale, at(0));
         assert_eq!(answer(1, 1, 401, false), Inferred::Nothing);
         assert_eq!(answer(1, 2, 401, false), Inferred::Rejected);
         assert_eq!(answer(1, 3, 401, false), Inferred::Nothing);

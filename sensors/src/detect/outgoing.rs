@@ -1,8 +1,8 @@
-//! Attacks that a virtual server sends to the outside.
+//! Attacks that a hosted server sends to the outside.
 //!
-//! A telephone system does much that would convict a stranger: it checks hundreds of phones, dials
-//! wrong numbers all day, and retries dead trunks. So these rules have limits of their own, and
-//! count only what no such system does.
+//! A telephone system does much for which an unknown source would be blocked: it checks hundreds of
+//! phones, dials wrong numbers all day, and retries dead trunks. So these rules have limits of
+//! their own, and count only what no such system does.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -19,11 +19,11 @@ use crate::policy::Limit;
 use crate::table::Table;
 use crate::transaction::Path;
 
-/// The most senders whose offences are counted: more than one host runs servers.
+/// The maximum number of senders whose offences are counted. One host runs fewer servers.
 const MAX_SENDERS: usize = 4_096;
-/// The most requests that wait for a response.
+/// The maximum number of requests that wait for a response.
 const MAX_REQUESTS: usize = 4_096;
-/// The most entries in each table of destinations and of users.
+/// The maximum number of entries in each table of destinations and of users.
 const MAX_REMEMBERED: usize = 16_384;
 /// A device with a wrong password waits at least this long before it tries again.
 const RETRY: Duration = Duration::from_secs(10);
@@ -31,7 +31,7 @@ const RETRY: Duration = Duration::from_secs(10);
 const USER_LASTS: Duration = Duration::from_secs(3_600);
 /// How long a system that has accepted a server counts as its carrier.
 const ACCEPTED_LASTS: Duration = Duration::from_secs(7 * 86_400);
-/// How long after reaching its limit an offence has been checked.
+/// The time after reaching its limit by which an offence has been checked.
 const CHECKED: Duration = GRACE.saturating_mul(2);
 /// The minimum time between two reports of the same offence of a sender.
 const REPORT_EVERY: Duration = Duration::from_secs(3_600);
@@ -46,11 +46,11 @@ pub(crate) struct Sender {
 /// What ties a packet to a server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum Origin {
-    /// The packet has the server's address and comes from its card.
+    /// The packet has the server's address and comes from its NIC.
     Own,
     /// The packet has the server's address, and has passed a router or is forged.
     AddressOnly,
-    /// The packet comes from the server's card with a foreign address: it is relayed or forged.
+    /// The packet comes from the server's NIC with a foreign address: it is relayed or forged.
     NicOnly,
 }
 
@@ -160,7 +160,7 @@ impl Outgoing {
         if (200..300).contains(&answer.status) && (is_registration || has_credentials) {
             self.accepted.insert(pair, now);
         }
-        // A dialler asks for many numbers, and repeats the password of its trunk with each call.
+        // A dialler calls many numbers, and repeats the password of its trunk with each call.
         let names_account = has_credentials || is_registration || kind == AttackKind::Options;
         let is_refused = matches!(answer.status, 401 | 403 | 404 | 407) && !answer.is_stale;
         if !is_refused || !names_account || self.is_accepted(path, now) {
@@ -219,7 +219,8 @@ impl Outgoing {
         is_due
     }
 
-    /// Notes the refusal of a user or of its password. Returns whether the last one was so recent.
+    /// Notes the refusal of a user or of its password. Returns whether the previous refusal was
+    /// within the given time.
     fn repeats(
         &mut self,
         path: Path,

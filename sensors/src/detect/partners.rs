@@ -24,14 +24,15 @@ use crate::table::{Fill, Table};
 const LASTS: Duration = Duration::from_secs(30 * 86_400);
 /// Minimum time between two reports of the same partner to the cluster.
 const REPORT_EVERY: Duration = Duration::from_secs(86_400);
-/// Time after which a partner that was not reported is offered again. The first packets do not show
-/// yet that its system is one.
+/// Time after which a partner that was not reported is offered again. The first packets do not yet
+/// show that their sender is a telephone system.
 const OFFER_EVERY: Duration = Duration::from_secs(300);
 /// How long a response may take. A phone may ring for three minutes.
 const ANSWER: Duration = Duration::from_secs(200);
 /// Maximum number of requests without a response. Forged sources fill this table and no other.
 const ASKED: usize = 4_096;
-/// Maximum number of partners. A system has a few carriers, and also asks each of its phones.
+/// Maximum number of partners. A system has a few carriers, and also sends OPTIONS to each of its
+/// phones.
 const CAPACITY: usize = 16_384;
 /// Maximum number of networks in which a system has a carrier.
 const NETWORKS: usize = 4_096;
@@ -44,7 +45,7 @@ type Pair = (Subject, Subject);
 #[derive(Debug, Clone, Copy, Default)]
 struct Partner {
     answered_at: Timestamp,
-    /// When to offer it for a report again.
+    /// When to offer the partner for a report again.
     due_at: Timestamp,
 }
 
@@ -92,7 +93,7 @@ impl Partners {
     pub(crate) fn answered(
         &mut self,
         system: IpAddr, address: IpAddr,
-        (branch, is_carrier): (u32, bool),
+        branch: u32, is_carrier: bool,
         now: Timestamp,
     ) -> bool {
         let pair = (Subject::of_system(system, self.key), Subject::of(address));
@@ -135,7 +136,6 @@ impl Partners {
         answered_at.is_some_and(|answered_at| now.since(*answered_at) < LASTS)
     }
 
-    /// Fill level of the partners.
     pub(crate) fn fill(&self) -> Fill {
         self.partners.fill()
     }
@@ -160,14 +160,14 @@ mod tests {
     #[test]
     fn an_address_becomes_a_partner_when_it_answers_a_request() {
         let mut partners = Partners::new(Key::new([1; 16]));
-        assert!(!partners.answered(address(1), address(2), (7, false), at(0)), "there was no request");
+        assert!(!partners.answered(address(1), address(2), 7, false, at(0)), "there was no request");
         partners.asked(address(1), address(2), 7, at(0));
         assert!(!partners.has(address(1), address(2), at(0)), "there is no response yet");
         assert!(
-            !partners.answered(address(1), address(2), (8, false), at(1)),
+            !partners.answered(address(1), address(2), 8, false, at(1)),
             "it answers another request"
         );
-        assert!(partners.answered(address(1), address(2), (7, false), at(100)));
+        assert!(partners.answered(address(1), address(2), 7, false, at(100)));
         assert!(partners.has(address(1), address(2), at(100)));
         assert!(!partners.has(address(2), address(1), at(100)), "a request alone makes no partner");
         assert!(!partners.has(address(1), address(2), at(100).after(LASTS)));
@@ -179,7 +179,7 @@ mod tests {
         let [one, other, partner]: [IpAddr; 3] =
             ["fd77::2", "fd77::3", "2001:db8::1"].map(|text| text.parse().unwrap());
         partners.asked(one, partner, 7, at(0));
-        assert!(partners.answered(one, partner, (7, false), at(0)));
+        assert!(partners.answered(one, partner, 7, false, at(0)));
         assert!(partners.has(one, partner, at(0)) && !partners.has(other, partner, at(0)));
     }
 
@@ -189,7 +189,7 @@ mod tests {
         let reported = (0..48).filter(|hour| {
             let now = at(hour * 3_600);
             partners.asked(address(1), address(2), 7, now);
-            let is_due = partners.answered(address(1), address(2), (7, false), now);
+            let is_due = partners.answered(address(1), address(2), 7, false, now);
             if is_due {
                 partners.reported(address(1), address(2), now);
             }

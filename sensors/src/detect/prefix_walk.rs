@@ -21,7 +21,7 @@ const LONGEST: usize = 32;
 const CAPACITY: usize = 32_768;
 /// Prefixes held for each number.
 const PREFIXES: usize = 8;
-/// Forms of a number that a person tries, and the seconds that each takes at least.
+/// The number of forms of a number that a person tries by hand, and the minimum seconds for each.
 const BY_HAND: (u8, u64) = (5, 60);
 
 #[derive(Debug, Clone, Copy, Default)]
@@ -84,16 +84,16 @@ impl PrefixWalk {
             *walk = Walk { began: now, ..Walk::default() };
         }
         let known = walk.prefixes.iter().take(usize::from(walk.count)).position(|known| *known == prefix);
-        let place = known.or_else(|| {
-            let place = usize::from(walk.count);
-            *walk.prefixes.get_mut(place)? = prefix;
+        let index = known.or_else(|| {
+            let index = usize::from(walk.count);
+            *walk.prefixes.get_mut(index)? = prefix;
             walk.count += 1;
             let is_quick = now.since(std::mem::replace(&mut walk.last, now)).as_secs() < BY_HAND.1;
             walk.is_by_tool |= is_quick || BY_HAND.0 < walk.count || !number.is_usual();
-            Some(place)
+            Some(index)
         });
-        if let (true, Some(place)) = (is_proven, place) {
-            walk.proven |= 1 << place;
+        if let (true, Some(index)) = (is_proven, index) {
+            walk.proven |= 1 << index;
         }
         walk.is_by_tool |= is_forbidden;
         let limit = limit.count.clamp(1, PREFIXES as u32);
@@ -102,7 +102,6 @@ impl PrefixWalk {
             .then(|| Walked { prefixes, is_proven: is_proven && limit <= walk.proven.count_ones() })
     }
 
-    /// Fill level.
     pub(crate) fn fill(&self) -> Fill {
         self.walks.fill()
     }

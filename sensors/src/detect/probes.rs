@@ -1,16 +1,17 @@
-//! Tells monitoring from scanning. Monitoring asks the same few systems again, slowly, and most of
-//! them answer. A scan asks ever new addresses, or several times a second.
+//! Distinguishes monitoring from scanning. Monitoring probes the same few systems again, slowly,
+//! and most of them answer. A scan probes ever new addresses, or several times a second.
 
 /// Seconds within which monitoring asks the same system again.
 pub(crate) const COMES_BACK: u32 = 600;
 /// Requests that monitoring may send at once, beyond one a second.
 const AT_ONCE: u32 = 16;
-/// Different addresses from which on a source that has not come back is scanning. About 40 set so
-/// many of 64 bits.
+/// A source that has not come back is scanning once this many of its 64 address bits are set, which
+/// takes about 40 different addresses.
 const MANY: u32 = 30;
-/// Silent addresses that make a scan if they are the majority: asked at once, or slowly.
+/// The number of silent addresses that make a scan if they are the majority: when probed at once,
+/// and when probed slowly.
 const SILENT: (usize, usize) = (3, 6);
-/// Seconds between the checks of a trunk at most.
+/// The maximum number of seconds between the checks of a trunk.
 const STEADY_GAP: u32 = 300;
 
 /// The requests of a source that may be monitoring: OPTIONS, and REGISTER without credentials.
@@ -18,7 +19,7 @@ const STEADY_GAP: u32 = 300;
 pub(crate) struct Probes {
     /// A bit for each address, by its hash.
     addresses: [u32; 2],
-    /// In seconds.
+    /// The time of the first request, in seconds.
     first: u32,
     last: u32,
     count: u16,
@@ -28,7 +29,7 @@ pub(crate) struct Probes {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Monitoring {
     No,
-    /// If it comes back.
+    /// The source is monitoring if it comes back to the same addresses.
     Perhaps,
     Yes,
 }

@@ -1,8 +1,11 @@
 //! The list of phones: which accounts and trunks work at which telephone system, from which address
 //! and port.
 //!
-//! The sensor adds what it sees. The host tells it the phones that were registered before it
-//! started, or on another host, and the log tells it which addresses have standing.
+//! The sensor adds the successes that it sees. The host restores the phones that registered before
+//! the sensor started, or on another host, and the cluster's log restores the known sources.
+//!
+//! Times of type `u32` are whole seconds since 1970, which keeps the entries small. A time of 0
+//! means "never" and so lies before every real time.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -22,48 +25,58 @@ use crate::transaction::Path;
 /// Seconds between two reports of the same source to the firewall. Phones register again within
 /// that time.
 const HOUR: u32 = 3_600;
-/// Seconds after which the cluster's log is told again of a standing that has not grown, and after
-/// which old phones are removed.
+/// Seconds after which an unchanged known source is recorded in the cluster's log again, and
+/// between two removals of old phones.
 const RECORD_EVERY: u32 = 12 * HOUR;
 /// Maximum number of sources that wait to be reported. Further ones are reported at their next
 /// success.
 const MAX_UNREPORTED: usize = 4_096;
-/// Maximum number of pairs of source and system, and the places for phones that each takes at
-/// least.
+/// The maximum number of pairs of source and system.
 const CAPACITY: usize = 65_536;
-const PLACES: usize = 4;
-/// Maximum number of phones. What goes beyond seven eighths of it is removed when it is reached.
-const MAX_PHONES: usize = CAPACITY * PLACES;
-/// Ports from which a trunk may work before it is seen there. A drop goes around them too.
+/// The minimum number of phone slots that each pair takes.
+const MIN_SLOTS: usize = 4;
+/// The maximum number of phones. When it is reached, the list is cut back to seven eighths.
+const MAX_PHONES: usize = CAPACITY * MIN_SLOTS;
+/// The number of ports from which a trunk may work before it is seen there. A block spares them
+/// too.
 pub(crate) const TRUNK_PORTS: usize = 8;
-/// Single ports that are closed in an hour, beyond one for each phone.
+/// How many single ports of a source may be closed in an hour, beyond one for each phone.
 const SPARE_PORTS: usize = 8;
-/// A system is to blame if it has refused so many phones since its last success, or half of all.
+/// A system counts as faulty if it has refused this many phones since its last success, or half of
+/// all its phones.
 const REFUSED: usize = 10;
+/// In `unsure_until`: the hour of uncertainty starts only when this sensor first sees the pair.
+const UNTIL_FIRST_SEEN: u32 = u32::MAX;
+/// In place of a time: so long ago that every interval has passed.
+const NEVER: u32 = 0;
 
 /// What a telephone system has accepted from one source.
 #[derive(Default)]
 #[repr(C)]
 struct Successes {
-    /// The last one, in seconds, and a hash of its account and socket.
+    /// The time of the last success.
     at: u32,
+    /// A hash of the last success's account and socket.
     last: u32,
-    /// When that phone was last looked up in `office`; 0 if the next success must be.
-    met_at: u32,
+    /// When the last phone was looked up in `office`. [`NEVER`] forces a lookup at the next
+    /// success.
+    looked_up_at: u32,
+    /// When the source was last reported to the firewall.
     reported_at: u32,
-    /// Since when the log knows `recorded` accounts.
+    /// When the number of accounts in `recorded` was sent to the cluster's log.
     recorded_at: u32,
-    /// Until when the `restored` accounts count, which others have seen.
+    /// When the `restored` accounts, which other sensors have seen, stop counting.
     restored_until: u32,
-    /// Until when the ports of those may be unknown: an hour after this sensor first sees the pair.
+    /// Until when the ports of restored accounts may be unknown: an hour after this sensor first
+    /// sees the pair, or [`UNTIL_FIRST_SEEN`] before that.
     unsure_until: u32,
     recorded: u8,
     restored: u8,
     /// A port from which several accounts succeeded, as behind a border controller; 0 if none.
     shared_port: u16,
-    /// The host has told of its phones.
+    /// The host has restored this source's phones.
     has_restored_phones: bool,
-    /// It passes on the connections of others, each from a new port.
+    /// The source is a load balancer: it forwards the connections of others, each from a new port.
     is_balancer: bool,
     office: Office,
 }
@@ -72,10 +85,10 @@ struct Successes {
 struct System {
     address: Option<IpAddr>,
     phones: usize,
-    /// The phones that it has refused since its last success, and when that began.
+    /// The number of phones that the system has refused since its last success.
     refused: usize,
     refuses_since: Timestamp,
-    /// Until when phones may be missing, because there was no room.
+    /// Until when phones may be missing, because they were evicted from a full list.
     unsure_until: u32,
 }
 
@@ -83,18 +96,18 @@ struct System {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Neighbours {
     pub(crate) port: Port,
-    /// Different accounts, at most [`Standing::MAX_ACCOUNTS`].
+    /// The number of different accounts, at most [`KnownSource::MAX_ACCOUNTS`].
     pub(crate) accounts: u8,
     /// Phones may work at ports that seem idle.
     pub(crate) is_unsure: bool,
 }
 
-/// Why a rejection is no guess.
+/// Why a rejection does not count as a password guess.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Exemption {
     /// The password was probably right.
     NotThePassword,
-    /// The same, unless it is somebody else behind the same port.
+    /// The password was probably right, unless another client shares the port.
     Perhaps,
     /// A phone's own account, or its second line, fails slowly.
     Slow { is_steady: bool },
@@ -106,14 +119,15 @@ pub(crate) struct Protected {
     systems: Table<Subject, System>,
     /// Until when a source has phones or a trunk at any system; for IPv6 also its /56 and its /48.
     networks: Table<(Subject, u8), u32>,
-    /// The places for phones that are taken, and when they were counted.
+    /// The number of phone slots in use, which was last recounted at `counted_at`.
     held: usize,
     counted_at: u32,
-    /// The system whose phones have just made room, and all sources that ever did.
+    /// The system whose phones were last evicted, until the engine takes it.
     crowded: Option<IpAddr>,
+    /// The total number of evicted sources.
     removed: u64,
     unreported: Vec<IpAddr>,
-    /// Pairs of source and victim whose standing the log should learn.
+    /// Pairs of source and victim that wait to be recorded in the log as known sources.
     unrecorded: Vec<(IpAddr, IpAddr)>,
     /// Trunks, which have answered calls instead of registrations.
     pub(crate) callers: Callers,
@@ -147,19 +161,19 @@ impl Protected {
     }
 
     /// Notes a success. Only one that cannot be forged goes into the log. Returns whether it is the
-    /// first one, or that of another phone than the last.
+    /// source's first success, or comes from another phone than the last.
     pub(crate) fn succeeded(&mut self, path: Path, attempt: &Attempt, now: Timestamp) -> bool {
         let Path { source, victim, .. } = path;
         let now = seconds(now);
         let pair = self.pair(source, victim);
         let socket = socket(source, attempt.source_port);
-        self.systems.get_mut(&pair.1).into_iter().for_each(|system| system.refused = 0);
+        if let Some(system) = self.systems.get_mut(&pair.1) { system.refused = 0; }
         let last = (attempt.account ^ socket.0 ^ socket.0 >> 32) as u32
             ^ u32::from(socket.1)
             ^ u32::from(attempt.name.login) << 16;
         if let Some(known) = self.table.get_mut(&pair)
             && known.last == last
-            && now.saturating_sub(known.met_at) < HOUR
+            && now.saturating_sub(known.looked_up_at) < HOUR
         {
             known.at = now;
             return false;
@@ -170,7 +184,7 @@ impl Protected {
         let is_proven = attempt.is_proven || attempt.credentials != CredentialState::Unknown;
         known.at = now;
         known.last = last;
-        known.met_at = if is_proven { now } else { 0 };
+        known.looked_up_at = if is_proven { now } else { NEVER };
         known.unsure_until = known.unsure_until.min(now + HOUR);
         let is_shared = is_new && known.office.port(socket, now) == Port::Shared;
         let is_first_shared = is_shared && std::mem::replace(&mut known.shared_port, socket.1) == 0;
@@ -184,34 +198,34 @@ impl Protected {
             }
         }
         if HOUR <= now.saturating_sub(known.reported_at) {
-            known.reported_at = if self.unreported.len() < MAX_UNREPORTED { now } else { 0 };
+            known.reported_at = if self.unreported.len() < MAX_UNREPORTED { now } else { NEVER };
             self.report_address(source);
             self.note_networks(source, now + HOUR + LASTS);
         }
         true
     }
 
-    /// Lists a phone. Returns whether it is new.
+    /// Adds a phone to the list. Returns whether it is new.
     fn add_phone(&mut self, ends: (IpAddr, IpAddr), socket: Socket, name: Name, kind: Kind, now: u32) -> bool {
         let Some(Successes { office, .. }) = self.enter(ends, now) else { return false };
         let before = office.len();
         let is_new = office.add_phone(socket, name, kind, now);
         let after = office.len();
-        self.held = (self.held + after.max(PLACES)).saturating_sub(before.max(PLACES));
+        self.held = (self.held + after.max(MIN_SLOTS)).saturating_sub(before.max(MIN_SLOTS));
         if is_new && let Some(system) = self.systems.entry(Subject::of_system(ends.1, self.key)) {
             system.phones = (system.phones + after).saturating_sub(before);
         }
         is_new
     }
 
-    /// The entry of a source at a system, new if need be.
+    /// The entry of a source at a system, created if necessary.
     fn enter(&mut self, (source, victim): (IpAddr, IpAddr), now: u32) -> Option<&mut Successes> {
-        if MAX_PHONES < self.held + PLACES || RECORD_EVERY <= now.saturating_sub(self.counted_at) {
-            self.make_room(now);
+        if MAX_PHONES < self.held + MIN_SLOTS || RECORD_EVERY <= now.saturating_sub(self.counted_at) {
+            self.evict(now);
         }
         let pair = self.pair(source, victim);
         if self.table.get_mut(&pair).is_none() {
-            self.held += PLACES;
+            self.held += MIN_SLOTS;
             self.systems.entry(pair.1)?.address = Some(victim);
         }
         self.table.entry(pair)
@@ -220,8 +234,8 @@ impl Protected {
     /// Removes old phones. If the list is still full, the system that holds most of it loses its
     /// oldest sources.
     #[cold]
-    fn make_room(&mut self, now: u32) {
-        let is_full = MAX_PHONES < self.held + PLACES;
+    fn evict(&mut self, now: u32) {
+        let is_full = MAX_PHONES < self.held + MIN_SLOTS;
         let mut shares = BTreeMap::<Subject, (usize, usize)>::new();
         for pair in Vec::from_iter(self.table.keys()) {
             let Some(known) = self.table.get_mut(&pair) else { continue };
@@ -231,13 +245,13 @@ impl Protected {
             if phones == 0 && !known.has(now) {
                 self.table.remove(&pair);
             } else {
-                *share = (share.0 + phones.max(PLACES), share.1 + phones);
+                *share = (share.0 + phones.max(MIN_SLOTS), share.1 + phones);
             }
         }
         for (system, (_, phones)) in &shares {
-            self.systems.get_mut(system).into_iter().for_each(|system| system.phones = *phones);
+            if let Some(system) = self.systems.get_mut(system) { system.phones = *phones; }
         }
-        self.held = shares.values().map(|(places, _)| places).sum();
+        self.held = shares.values().map(|(slots, _)| slots).sum();
         self.counted_at = now;
         let largest = shares.into_iter().max_by_key(|(_, share)| *share).map(|(system, _)| system);
         let pairs = Vec::from_iter(self.table.keys().filter(|pair| is_full && Some(pair.1) == largest));
@@ -245,7 +259,7 @@ impl Protected {
             if self.held <= MAX_PHONES / 8 * 7 {
                 break;
             }
-            self.held -= self.table.remove(&pair).map_or(0, |known| known.office.len().max(PLACES));
+            self.held -= self.table.remove(&pair).map_or(0, |known| known.office.len().max(MIN_SLOTS));
             self.removed += 1;
             if let Some(system) = self.systems.get_mut(&pair.1) {
                 self.crowded = system.address;
@@ -254,7 +268,7 @@ impl Protected {
         }
     }
 
-    /// The system whose phones have had to make room since the last call.
+    /// The system whose phones were evicted since the last call.
     #[inline]
     pub(crate) const fn take_crowded(&mut self) -> Option<IpAddr> {
         self.crowded.take()
@@ -263,7 +277,7 @@ impl Protected {
     fn note_networks(&mut self, source: IpAddr, until: u32) {
         for length in Subject::lengths(source) {
             let held = self.networks.entry((Subject::around(source, *length), *length));
-            held.into_iter().for_each(|held| *held = until.max(*held));
+            if let Some(held) = held { *held = until.max(*held); }
         }
     }
 
@@ -275,24 +289,24 @@ impl Protected {
             .is_some_and(|until| seconds(now) < *until)
     }
 
-    /// Lists the port of a trunk or a partner.
+    /// Adds the port of a trunk or a partner to the list.
     pub(crate) fn trunk_works(&mut self, source: IpAddr, port: u16, system: IpAddr, now: Timestamp) {
         self.add_phone((source, system), socket(source, port), Name::default(), Kind::Trunk, seconds(now));
         self.note_networks(source, seconds(now) + LASTS);
     }
 
-    /// Lists a phone that the host knows. That gives no standing, since it may need no password.
+    /// Adds a phone that the host has reported. This does not make its address a known source,
+    /// since the phone may need no password.
     pub(crate) fn restore_phone(&mut self, phone: SocketAddr, system: IpAddr, user: u32, now: Timestamp) {
         let source = phone.ip();
         let name = Name { user, owner: user, login: 0 };
         self.add_phone((source, system), socket(source, phone.port()), name, Kind::Restored, seconds(now));
-        self.table.get_mut(&self.pair(source, system)).into_iter().for_each(|known| known.has_restored_phones = true);
+        if let Some(known) = self.table.get_mut(&self.pair(source, system)) { known.has_restored_phones = true; }
     }
 
-    /// Notes that the source passes on the connections of others.
-    pub(crate) fn balances(&mut self, path: Path) {
-        let known = self.table.get_mut(&self.pair(path.source, path.victim));
-        known.into_iter().for_each(|known| known.is_balancer = true);
+    /// Notes that the source forwards the connections of others.
+    pub(crate) fn mark_as_balancer(&mut self, path: Path) {
+        if let Some(known) = self.table.get_mut(&self.pair(path.source, path.victim)) { known.is_balancer = true; }
     }
 
     /// Notes that the source has ended its connection from this port.
@@ -315,7 +329,7 @@ impl Protected {
         self.systems.get(&Subject::of_system(system, self.key)).is_some()
     }
 
-    /// Reports an address with other business here like a source that registered.
+    /// Queues an address for the firewall, like a source that has registered.
     pub(crate) fn report_address(&mut self, source: IpAddr) {
         if self.unreported.len() < MAX_UNREPORTED {
             self.unreported.push(source);
@@ -330,7 +344,7 @@ impl Protected {
         }
     }
 
-    /// Takes over a standing that another sensor saw, or this one before a restart.
+    /// Restores a known source that another sensor saw, or this one before a restart.
     pub(crate) fn restore(&mut self, known_source: &KnownSource, lasts: Duration, now: Timestamp) {
         let KnownSource { source, system, accounts, shared_port, is_trunk } = *known_source;
         let until = now.after(lasts);
@@ -341,9 +355,10 @@ impl Protected {
         if is_trunk || 0 < accounts {
             self.note_networks(source, seconds(until));
         }
-        let Some(known) = (0 < accounts).then(|| self.enter((source, system), now)).flatten() else { return };
+        if accounts == 0 { return; }
+        let Some(known) = self.enter((source, system), now) else { return };
         if known.office.accounts(now) < accounts {
-            known.unsure_until = u32::MAX;
+            known.unsure_until = UNTIL_FIRST_SEEN;
             known.has_restored_phones = false;
         }
         if known.restored(now) <= accounts {
@@ -357,7 +372,7 @@ impl Protected {
         }
     }
 
-    /// Forgets the standing of a source at all victims.
+    /// Forgets a known source at all victims.
     pub(crate) fn withdraw(&mut self, source: IpAddr) {
         let subject = Subject::of(source);
         for pair in Vec::from_iter(self.table.keys().filter(|(known, _)| *known == subject)) {
@@ -388,7 +403,7 @@ impl Protected {
 
     /// Whether a system has phones or trunks, and does not refuse them.
     pub(crate) fn serves(&self, system: IpAddr) -> bool {
-        self.systems.get(&Subject::of_system(system, self.key)).is_some_and(|system| !system.is_to_blame())
+        self.systems.get(&Subject::of_system(system, self.key)).is_some_and(|system| !system.is_faulty())
     }
 
     /// Whether these credentials work from this port.
@@ -397,11 +412,12 @@ impl Protected {
         let socket = socket(path.source, attempt.source_port);
         self.table
             .get_mut(&pair)
-            .is_some_and(|known| known.office.own(socket, attempt.name, seconds(now)).is_some())
+            .is_some_and(|known| known.office.phone_at(socket, attempt.name, seconds(now)).is_some())
     }
 
-    /// Notes a rejection at a port with this use. Returns why it is no guess, if it is none.
-    pub(crate) fn exemption(
+    /// Counts a rejection against the system and the phone. Returns the exemption that applies, or
+    /// `None` if the rejection counts as a guess. `port` says what works at the source's port.
+    pub(crate) fn record_rejection(
         &mut self,
         path: Path, port: Port,
         attempt: &Attempt, ambiguity: Ambiguity,
@@ -415,25 +431,26 @@ impl Protected {
         let mut known = self.table.get_mut(&pair);
         let is_refusal =
             attempt.kind == AttackKind::Register && attempt.credentials != CredentialState::Unknown;
-        let own = known.as_mut().and_then(|known| known.office.own(socket, attempt.name, seconds(now)));
-        if let Some(phone) = own.filter(|_| is_refusal) {
+        let phone = known.as_mut().and_then(|known| known.office.phone_at(socket, attempt.name, seconds(now)));
+        if is_refusal && let Some(phone) = phone {
             system.refuses_since = if system.refused == 0 { now } else { system.refuses_since };
             system.refused += usize::from(phone.refused(system.refuses_since, now));
         }
         let mut has_worked =
             || known.as_mut().is_some_and(|known| known.office.with_login(attempt.name).is_some());
-        if system.is_to_blame() && (ambiguity == Ambiguity::Unsaid || has_worked()) {
+        if system.is_faulty() && (ambiguity == Ambiguity::Unsaid || has_worked()) {
             return Some(Exemption::NotThePassword);
         }
         let known = known?;
-        known.met_at = 0;
+        known.looked_up_at = NEVER;
         known.unsure_until = known.unsure_until.min(seconds(now) + HOUR);
-        let is_steady = match (known.office.own(socket, attempt.name, seconds(now)), port) {
+        let is_steady = match (known.office.phone_at(socket, attempt.name, seconds(now)), port) {
             (Some(_), Port::Shared) if ambiguity != Ambiguity::None => return Some(Exemption::Perhaps),
             (Some(_), _) if ambiguity != Ambiguity::None => return Some(Exemption::NotThePassword),
             (_, Port::Shared) => None,
             (Some(phone), _) => phone.failed(now),
-            // After a power cut an office comes from new ports, and may overload its system.
+            // After a power cut, an office's phones come from new ports and may overload their
+            // system.
             (None, Port::Idle) if ambiguity == Ambiguity::Unsaid => {
                 known.office.with_login(attempt.name)?.failed(now).map(|_| false)
             }
@@ -442,8 +459,8 @@ impl Protected {
         is_steady.map(|is_steady| Exemption::Slow { is_steady })
     }
 
-    /// The source's working phones at the victim; `None` if they are too many for a drop to go
-    /// around them.
+    /// The source's working phones at the victim; `None` if there are too many for a block to spare
+    /// them.
     pub(crate) fn spared(&self, path: Path, now: Timestamp) -> Option<Vec<SocketAddr>> {
         let known = self.table.get(&self.pair(path.source, path.victim));
         let sockets = known.map(|known| known.office.sockets(seconds(now))).unwrap_or_default();
@@ -468,7 +485,8 @@ impl Protected {
         std::mem::take(&mut self.unreported)
     }
 
-    /// Standings that have grown since the last call, or that are due again.
+    /// Takes the known sources that have gained accounts since the last call, or are due to be
+    /// recorded again.
     pub(crate) fn drain_known_sources(&mut self, now: Timestamp) -> Vec<KnownSource> {
         let mut pairs = std::mem::take(&mut self.unrecorded);
         pairs.sort_unstable();
@@ -498,7 +516,7 @@ impl Protected {
         self.has(source, victim, now) || self.callers.has(source, victim, now)
     }
 
-    /// Fill levels of the sources, and of the places for phones.
+    /// Fill levels of the sources and of the phone slots.
     pub(crate) fn fill(&self) -> [Fill; 2] {
         [self.table.fill(), Fill { held: self.held, capacity: MAX_PHONES }]
     }
@@ -509,7 +527,7 @@ impl Protected {
 }
 
 impl System {
-    fn is_to_blame(&self) -> bool {
+    fn is_faulty(&self) -> bool {
         self.phones.div_ceil(2).clamp(2, REFUSED) <= self.refused
     }
 }

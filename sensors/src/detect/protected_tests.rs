@@ -104,12 +104,12 @@ fn an_app_that_connects_again_and_again_does_not_push_out_the_desk_phone() {
 #[test]
 fn phones_of_one_64_share_no_port() {
     let mut protected = list();
-    let paths = ["2001:db8::1", "2001:db8::2"].map(|it| Path { source: it.parse().unwrap(), ..PATH });
+    let paths = ["2001:db8::1", "2001:db8::2"].map(|address| Path { source: address.parse().unwrap(), ..PATH });
     for (path, user) in paths.into_iter().zip(1..) {
         protected.succeeded(path, &attempt(5060, (user, user)), at(0));
     }
     assert_eq!(protected.neighbours(paths[0], 5060, at(0)).port, Port::Phone);
-    assert_eq!(protected.spared(paths[0], at(0)).unwrap(), paths.map(|it| SocketAddr::new(it.source, 5060)));
+    assert_eq!(protected.spared(paths[0], at(0)).unwrap(), paths.map(|path| SocketAddr::new(path.source, 5060)));
 }
 
 #[test]

@@ -29,7 +29,7 @@ const ALL: Rate = Rate { every: Duration::from_millis(2), burst: 2_000 };
 const NOTES: Rate = Rate { every: Duration::from_millis(100), burst: 100 };
 /// Minimum time between two equal notes about a source.
 const NOTE_AGAIN: Duration = Duration::from_secs(3_600);
-/// Number of windows with unproven offences from which on soft blocks get longer.
+/// Soft blocks get longer once a source has had unproven offences in this many windows.
 const WINDOWS: u32 = 3;
 const WINDOW: Duration = Duration::from_secs(600);
 /// Maximum length of a soft block, in seconds.
@@ -64,13 +64,13 @@ pub(crate) enum VerdictScope {
     Network(u8),
     /// One port of the source at one system; 0: all at which nothing works.
     At(IpAddr, u16),
-    /// An allowlisted source, which is not sanctioned. After the end of the allowance, the next
-    /// verdict counts.
+    /// An allowlisted source, which is not sanctioned. Once it leaves the allowlist, the next
+    /// verdict is reported.
     Exempted,
 }
 
 impl VerdictScope {
-    /// The place of a verdict with this scope, about an attack on this system.
+    /// The scope under which a verdict about an attack on this system is remembered.
     pub(crate) const fn of(scope: Scope, system: IpAddr, is_exempted: bool) -> Self {
         match scope {
             _ if is_exempted => Self::Exempted,
@@ -133,25 +133,25 @@ impl Reports {
     /// Whether a verdict about a source would be new.
     pub(crate) fn should_report(
         &self,
-        (subject, place): (Subject, VerdictScope),
+        subject: Subject, scope: VerdictScope,
         rule: Rule,
         evidence: Evidence,
         now: Timestamp,
     ) -> bool {
-        let known = self.known(subject, place, rule);
+        let known = self.known(subject, scope, rule);
         known.is_none_or(|known| known.should_report(evidence, now))
     }
 
     /// Notes a verdict. Returns its duration in seconds, or `None` if it is not to be reported.
     pub(crate) fn verdict(
         &mut self,
-        subject: Subject, place: VerdictScope,
+        subject: Subject, scope: VerdictScope,
         rule: Rule,
-        (evidence, seconds): (Evidence, u64),
+        evidence: Evidence, seconds: u64,
         now: Timestamp,
     ) -> Option<u64> {
-        let topic = (subject, place.number(), Topic::Verdict(rule));
-        let known = self.known(subject, place, rule).copied();
+        let topic = (subject, scope.number(), Topic::Verdict(rule));
+        let known = self.known(subject, scope, rule).copied();
         if known.is_some_and(|known| !known.should_report(evidence, now)) {
             return None;
         }
@@ -169,13 +169,13 @@ impl Reports {
     }
 
     /// The last verdict, unless the source was unblocked since.
-    fn known(&self, subject: Subject, place: VerdictScope, rule: Rule) -> Option<&Reported> {
-        let known = self.table.get(&(subject, place.number(), Topic::Verdict(rule)))?;
+    fn known(&self, subject: Subject, scope: VerdictScope, rule: Rule) -> Option<&Reported> {
+        let known = self.table.get(&(subject, scope.number(), Topic::Verdict(rule)))?;
         let released = self.released.get(&subject);
         released.is_none_or(|released| *released < known.at).then_some(known)
     }
 
-    /// Notes a note. Returns whether to report it.
+    /// Records a note. Returns whether to report it.
     pub(crate) fn note(&mut self, subject: Subject, about: u64, kind: u8, now: Timestamp) -> bool {
         let topic = (subject, about, Topic::Note(kind));
         if self.table.get(&topic).is_some_and(|known| now < known.until) {
@@ -191,7 +191,6 @@ impl Reports {
         true
     }
 
-    /// Fill level.
     pub(crate) fn fill(&self) -> Fill {
         self.table.fill()
     }
@@ -232,7 +231,7 @@ mod tests {
     fn a_verdict_repeats_after_half_its_time_or_with_better_evidence() {
         let mut reports = Reports::new(Key::new([1; 16]));
         let mut report = |evidence, second| {
-            reports.verdict(subject(1), VerdictScope::Whole, Rule::Sweep, (evidence, 300), at(second)).is_some()
+            reports.verdict(subject(1), VerdictScope::Whole, Rule::Sweep, evidence, 300, at(second)).is_some()
         };
         let reported: Vec<bool> =
             [0, 1, 149, 150, 151].map(|second| report(Evidence::Unproven, second)).to_vec();
@@ -245,8 +244,7 @@ mod tests {
     fn an_unblocked_source_is_reported_like_a_new_one() {
         let mut reports = Reports::new(Key::new([1; 16]));
         let report = |reports: &mut Reports, second| {
-            let proven = (Evidence::Proven, 3_600);
-            reports.verdict(subject(1), VerdictScope::Whole, Rule::BadRegistrations, proven, at(second)).is_some()
+            reports.verdict(subject(1), VerdictScope::Whole, Rule::BadRegistrations, Evidence::Proven, 3_600, at(second)).is_some()
         };
         assert!(report(&mut reports, 0) && !report(&mut reports, 10));
         reports.release(subject(1), at(20));
@@ -258,8 +256,7 @@ mod tests {
         let mut reports = Reports::new(Key::new([1; 16]));
         let seconds: Vec<Option<u64>> = (0..7)
             .map(|round| {
-                let verdict = (Evidence::Unproven, 300);
-                reports.verdict(subject(1), VerdictScope::Whole, Rule::Sweep, verdict, at(round * 4_000))
+                reports.verdict(subject(1), VerdictScope::Whole, Rule::Sweep, Evidence::Unproven, 300, at(round * 4_000))
             })
             .collect();
         assert_eq!(seconds, [300, 300, 600, 1_200, 2_400, 3_600, 3_600].map(Some));
@@ -270,16 +267,14 @@ mod tests {
         let mut reports = Reports::new(Key::new([1; 16]));
         let mut reported = (0, 0);
         for number in 0..10_000 {
-            let unproven = (Evidence::Unproven, 300);
             reported.0 += u32::from(
-                reports.verdict(subject(number), VerdictScope::Whole, Rule::Sweep, unproven, at(0)).is_some(),
+                reports.verdict(subject(number), VerdictScope::Whole, Rule::Sweep, Evidence::Unproven, 300, at(0)).is_some(),
             );
         }
         for number in 0..300 {
-            let proven = (Evidence::Proven, 3_600);
             let subject = subject(100_000 + number);
             reported.1 +=
-                u32::from(reports.verdict(subject, VerdictScope::Whole, Rule::Sweep, proven, at(0)).is_some());
+                u32::from(reports.verdict(subject, VerdictScope::Whole, Rule::Sweep, Evidence::Proven, 3_600, at(0)).is_some());
         }
         assert_eq!(reported, (300, 300));
         assert_eq!(reports.suppressed(), 9_700);

@@ -1,8 +1,10 @@
-//! The ration of an account that works from an address, and is refused at another port of it.
+//! The allowance of refusals for an account that works from an address, and is refused at another
+//! port of that address.
 //!
-//! A system that allows one contact refuses the right password while the old contact stands, as
-//! after the reload of a browser phone. Other systems refuse a wrong password in the same way. A
-//! guesser in the office cannot end his colleague's connection, though.
+//! A system that allows one contact refuses the right password while the old contact is still
+//! registered, as after the reload of a browser phone. Other systems refuse a wrong password in the
+//! same way. But a guesser in the office cannot end a colleague's connection, which tells the two
+//! apart.
 
 use std::time::Duration;
 
@@ -14,12 +16,13 @@ use super::auth_failures::RETRY_GAP;
 
 /// Seconds after the end of its connection within which a phone comes back.
 const COMES_BACK: u32 = 60;
-/// The shortest time between its tries then: a second, less a little for network jitter.
+/// The shortest time between the tries of a returning phone: a second, less a little for network
+/// jitter.
 const EAGER_GAP: Duration = Duration::from_millis(900);
-/// Seconds for which its old contact may stand: the usual expiry of browser phones.
+/// Seconds for which the old contact may stay registered: the usual expiry of browser phones.
 const CONTACT_STANDS: u32 = 600;
-/// Refusals of an account that are spared in a day, at all its connections together: twice the
-/// default budget of a port, and one every five seconds while the old contact stands.
+/// The number of refusals of an account that are exempt in a day, over all its connections: twice
+/// the default budget of a port, and one every five seconds while the old contact is registered.
 pub(super) const ALLOWANCE: u32 = 120;
 
 /// The refusals of a phone's account at other ports.
@@ -27,23 +30,23 @@ pub(super) const ALLOWANCE: u32 = 120;
 pub(super) struct Returns {
     last: Timestamp,
     spared: u32,
-    /// The socket of the last spared one, and how many in a row came from there.
+    /// The socket of the last exempt refusal, and how many in a row came from there.
     socket: Socket,
     from_socket: u32,
-    /// One came soon after the end of the phone's connection.
+    /// A refusal came soon after the end of the phone's connection.
     has_come_back: bool,
-    /// The last one counted, so the next does not.
+    /// The last refusal counted, so the next one does not.
     has_counted: bool,
 }
 
 impl Returns {
-    /// How much of the account's ration these have used.
+    /// How much of the account's allowance these refusals have used.
     pub(super) fn used(&self, now: u32) -> u32 {
         if now.saturating_sub(seconds(self.last)) < LASTS { self.spared } else { 0 }
     }
 
     /// Notes a success of the account at a new socket. If that is the one that was refused, the
-    /// password was right all along, and those refusals use none of the ration.
+    /// password was right all along, and those refusals use none of the allowance.
     pub(super) fn succeed(&mut self, socket: Socket) {
         self.has_come_back = false;
         if socket == self.socket {

@@ -26,16 +26,25 @@ const CAPACITY: usize = 45_056;
 const USERS: usize = 16;
 /// Protected addresses held for each source, more than the default limit of an hour.
 const VICTIMS: usize = 8;
-/// Registrars that a phone tries in turn at most.
+/// The maximum number of registrars that a phone tries in turn.
 const FALLBACKS: u8 = 6;
 /// Stands for the user where it does not matter.
 const ANY_USER: u32 = 0;
-/// Seconds for which the longest of these counts lasts.
+/// Seconds for which forgeable evidence matters: the longest window of these counts.
 const FORGEABLE_FOR: u32 = 3_600;
 /// How long a phone may take from a challenge to its credentials.
 pub(crate) const GRACE: Duration = Duration::from_secs(3);
 
 /// The last step of a request for a user.
+///
+/// ```text
+/// None ─ request ─> Asked or AskedUnseen ─┬─ challenge ─> Challenged ─ receipt ─> ChallengedProven
+///                                         ├─ challenge ─> ChallengedOwn
+///                                         ├─ response ──> Answered
+///                                         └─ refusal ───> Refused ──── receipt ─> RefusedProven
+///
+/// A receipt is proof that the source got the response. Credentials for the user free the entry.
+/// ```
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 enum Step {
     /// Free entry.
@@ -77,9 +86,9 @@ struct Victim {
     last: u32,
     /// 16-bit hash of the first requested user at this address.
     user: u16,
-    /// The source has business there.
+    /// The source has a legitimate relationship with this address.
     has_relationship: bool,
-    /// It has responded, to this source or another.
+    /// The address has responded, to this source or another.
     is_heard: bool,
 }
 
@@ -109,35 +118,35 @@ impl Step {
 pub(crate) struct Source {
     requests: Meter,
     next_user: u8,
-    /// Users with an open request, and victims without business. While they are few, there is
-    /// nothing to judge.
+    /// The numbers of users with an open request, and of victims without a relationship. While they
+    /// are small, there is nothing to judge.
     open_users: u8,
     open_victims: u8,
-    /// It sent a request to a decoy.
+    /// The source sent a request to a decoy.
     pub(crate) is_decoyed: bool,
-    /// It was charged with an offence that is sanctioned.
+    /// A rule with a sanction has detected the source.
     pub(crate) is_detected: bool,
     /// A delayed check is scheduled.
     has_check: bool,
-    /// Its address is proven.
+    /// The source's address is proven.
     pub(crate) has_proved: bool,
-    /// It is counted in the statistics.
+    /// The source is counted in the statistics.
     pub(crate) is_counted: bool,
-    /// It has used a TLS session, so that a later failure is an accident.
+    /// The source has used a TLS session, so a later failure is an accident.
     pub(crate) uses_tls: bool,
     /// The capture cut off some of its requests, which may have had credentials.
     pub(crate) is_truncated: bool,
-    /// It sent REGISTER without credentials, as some monitoring does.
+    /// The source sent REGISTER without credentials, as some monitoring does.
     has_register: bool,
-    /// It sent something that monitoring does not.
+    /// The source sent something that monitoring does not.
     has_other: bool,
-    /// It waits to show whether it comes back, as monitoring does.
+    /// The verdict waits to see whether the source comes back, as monitoring does.
     pub(crate) is_awaited: bool,
-    /// One of its calls was answered, and it is no trunk yet.
+    /// One of the source's calls was answered, but it is not a trunk yet.
     pub(crate) has_called: bool,
-    /// While it asked for many users in vain, it named another user agent than at first.
+    /// The source changed its user agent during unsuccessful requests for many users.
     pub(crate) has_changed_agent: bool,
-    /// Users that it asked for and that exist.
+    /// The number of requested users that exist.
     found: u8,
     /// When something that may have been forged last counted against it, in seconds.
     forgeable_at: u32,
@@ -151,7 +160,7 @@ pub(crate) struct Source {
     protected_requests: Meter,
     /// Points of single offences within a window.
     points: Window,
-    /// The part of them whose responses the source received.
+    /// The part of `points` whose responses the source is proven to have received.
     points_proven: Window,
     malformed: Window,
     malformed_tcp: Window,
@@ -254,8 +263,8 @@ impl Sources {
         self.table.get_mut(&Subject::of(address))
     }
 
-    /// The entry of a source, new if need be. When the table is full, only returning sources get a
-    /// new one.
+    /// The entry of a source, created if necessary. When the table is full, only returning sources
+    /// get a new one.
     #[inline]
     pub(crate) fn enter(&mut self, address: IpAddr, now: Timestamp) -> Option<&mut Source> {
         let subject = Subject::of(address);
@@ -301,7 +310,6 @@ impl Sources {
         self.last_victim.1
     }
 
-    /// Fill level.
     pub(crate) fn fill(&self) -> Fill {
         self.table.fill()
     }
@@ -377,14 +385,14 @@ impl Source {
         self.probes.judge(asked.count(), silent, !self.has_register)
     }
 
-    /// Whether it may be a phone that tries a few registrars in turn, of which at most one has ever
-    /// responded. Such a phone asks each of them again, as monitoring does.
+    /// Whether the source may be a phone that tries a few registrars in turn, of which at most one
+    /// has ever responded. Such a phone retries each of them, as monitoring does.
     pub(crate) fn seeks_registrar(&self) -> bool {
         let heard = self.victims.iter().filter(|victim| victim.is_heard).count();
         self.has_register && self.open_victims <= FALLBACKS && heard <= 1
     }
 
-    /// Whether at least so many users were refused, and a further one can be held.
+    /// Whether at least `count` users were refused, and there is a slot for another.
     pub(crate) fn has_room_after_refusals(&self, count: u32) -> bool {
         let refused = self.users.iter().filter(|user| Step::Refused <= user.step).count();
         (count as usize..USERS).contains(&refused)
@@ -401,7 +409,7 @@ impl Source {
         is_challenged
     }
 
-    /// Whether it has long sent OPTIONS at a steady pace.
+    /// Whether the source has long sent OPTIONS at a steady pace.
     pub(crate) fn is_steady(&self) -> bool {
         self.probes.are_steady()
     }
@@ -424,8 +432,8 @@ impl Source {
         self.note_victim(victim, ANY_USER, true, limits, seconds(now));
     }
 
-    /// Clears the request for this user because its credentials came, and perhaps the one to the
-    /// victim.
+    /// Clears the open request for this user because its credentials came, and the one to `victim`
+    /// if given.
     pub(crate) fn answer_challenge(&mut self, user: u32, victim: Option<u32>) {
         if let Some(known) = self.user(user) {
             *known = User::default();
@@ -447,7 +455,6 @@ impl Source {
         }
     }
 
-    /// Notes a refusal.
     pub(crate) fn refused(&mut self, callee: Callee, is_proven: bool, limits: &Limits, now: Timestamp) {
         let step = if is_proven { Step::RefusedProven } else { Step::Refused };
         self.note_user(User::new(callee, step, now), limits.users);
@@ -489,10 +496,10 @@ impl Source {
         })
     }
 
-    /// Users requested without success at one address, if they reach the limit. The limit is
-    /// doubled where the victim's responses are not seen, or by as many users that exist. A
-    /// telephone system also asks for many users, but each at its phone's address. `has_registered`
-    /// tells whether a user's credentials came from another address.
+    /// The number of users requested without success at one address, if it reaches the limit. The
+    /// limit is doubled where the victim's responses are not seen, or if as many requested users
+    /// exist. A telephone system also sends requests for many users, but each to its phone's
+    /// address. `has_registered` returns whether a user's credentials came from another address.
     pub(crate) fn unsuccessful_users(
         &self,
         victim: u32,
@@ -532,14 +539,14 @@ impl Source {
         }
         let more = if is_unseen { limit.count } else { limit.count.min(u32::from(self.found)) };
         let limit = limit.count.saturating_add(more);
-        // No more than this can be counted.
+        // The source's entry holds no more users than this.
         let limit = limit.clamp(1, USERS as u32);
         (limit <= amount.0).then_some(Amount { count: amount.0, is_proven: limit <= amount.1 })
     }
 
-    /// Protected addresses where the source has no business, if they reach a limit. A scanner asks
-    /// for the same user at each, or asks registrars. A telephone system that checks its phones
-    /// asks for another user at each.
+    /// The number of protected addresses with which the source has no relationship, if it reaches a
+    /// limit. A scanner requests the same user at each, or targets registrars. A telephone system
+    /// that checks its phones requests another user at each.
     pub(crate) fn unsuccessful_victims(&self, limits: &Limits, now: Timestamp) -> Option<u32> {
         let now = seconds(now);
         let among = |limit: Limit| {
@@ -558,7 +565,6 @@ impl Source {
         if is_known { None } else { among(limits.victims).or_else(|| among(limits.victims_slow)) }
     }
 
-    /// Whether there is enough to judge.
     #[inline]
     pub(crate) fn has_enough_to_judge(&self, limits: &Limits) -> bool {
         let least = |limit: u32| u8::try_from(limit.max(1)).unwrap_or(u8::MAX);
@@ -585,7 +591,7 @@ impl Source {
     #[inline]
     pub(crate) fn may_ask(
         &mut self,
-        (rate, protected_rate): (Rate, Rate),
+        rate: Rate, protected_rate: Rate,
         is_protected: impl FnOnce() -> bool,
         now: Timestamp,
     ) -> bool {
@@ -643,7 +649,7 @@ impl Source {
             }
             return;
         }
-        let Some(chosen) = self.place_for(&asked, limit) else { return };
+        let Some(chosen) = self.slot_for(&asked, limit) else { return };
         self.next_user = u8::try_from(chosen.saturating_add(1) % USERS).unwrap_or_default();
         if let Some(index) = self.users.get_mut(chosen) {
             self.open_users += u8::from(index.step == Step::None);
@@ -654,9 +660,9 @@ impl Source {
     /// The entry for one more user: a free one, or the oldest of those with the lowest weight.
     /// Challenges count only after the grace time, so they are kept. Otherwise a fast source would
     /// evict each one before it counts.
-    fn place_for(&self, asked: &User, limit: Limit) -> Option<usize> {
+    fn slot_for(&self, asked: &User, limit: Limit) -> Option<usize> {
         if self.open_users == 0 {
-            // The first entry again, since it is in the cache.
+            // Reuse the first entry, since it is in the cache.
             return Some(0);
         }
         let weight = |user: &User| {

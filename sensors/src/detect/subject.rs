@@ -23,7 +23,7 @@ impl Subject {
     }
 
     /// The subject of a telephone system, which is its whole address. The systems of many customers
-    /// share a /64, and standing at one of them must not count at the others.
+    /// share a /64, and a source that is known at one of them must not be known at the others.
     #[inline]
     pub(crate) fn of_system(address: IpAddr, key: Key) -> Self {
         match address {

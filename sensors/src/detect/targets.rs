@@ -1,7 +1,7 @@
 //! Attacks of many sources on one telephone system, where each source does little.
 //!
-//! - **Guessing**: some strangers always fail at passwords. When more of them fail within an hour
-//!   than usual, the second failure of each counts.
+//! - **Guessing**: some unknown sources always fail at passwords. When more of them fail within an
+//!   hour than usual, the second failure of each counts.
 //! - **Floods**: requests come from more new addresses than a system can have new callers. Most
 //!   such addresses are forged, so none is blocked; the firewall limits their total rate.
 
@@ -22,9 +22,9 @@ const CAPACITY: usize = 4_096;
 const NETWORKS: usize = 16_384;
 /// Failing hosts of one network that raise the level.
 const HOSTS: u32 = 4;
-/// Factor over the usual number of failing strangers that means an attack.
+/// Factor over the usual number of failing unknown sources that means an attack.
 const FACTOR: u32 = 3;
-/// Highest number of failing strangers that the first hour can set as usual.
+/// Highest number of failing unknown sources that the first hour can set as usual.
 const FIRST_HOUR: u32 = 10;
 /// If at least one of this many new sources is proven, it is a busy hour and no flood.
 const PROVEN_PART: u32 = 10;
@@ -54,7 +54,7 @@ struct Target {
     /// Number of the current hour, or of the limit's window if it differs.
     hour: u64,
     unknown_sources: Distinct,
-    /// Failing strangers in a usual hour, in eighths.
+    /// Failing unknown sources in a usual hour, in eighths.
     usual: u32,
     /// At least one hour was seen.
     is_known: bool,
@@ -72,12 +72,12 @@ struct Network {
     hosts: Distinct,
 }
 
-/// Level of strangers' failures at a system.
+/// How many unknown sources fail at a system, compared with its usual hour.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Level {
     /// As usual.
     Usual,
-    /// More strangers fail than usual. `is_news` is set once an hour.
+    /// More unknown sources fail than usual. `is_news` is set once an hour.
     Raised { sources: u32, is_news: bool },
 }
 
@@ -100,7 +100,7 @@ impl Targets {
         Self { key, systems, networks, flooded: Vec::new() }
     }
 
-    /// Notes that a stranger was rejected at the system.
+    /// Notes that an unknown source was rejected at the system.
     pub(crate) fn failed(&mut self, source: IpAddr, system: IpAddr, limit: Limit, now: Timestamp) -> Level {
         let hash = self.key.hash(Purpose::Source).address(source).finish();
         let hour = now.nanos() / u64::try_from(limit.within.as_nanos()).unwrap_or(u64::MAX).max(1);
@@ -151,12 +151,10 @@ impl Targets {
         }
     }
 
-    /// Whether the system is flooded.
     pub(crate) fn is_flooded(&self, system: IpAddr, now: Timestamp) -> bool {
         !self.flooded.is_empty() && is_flooded(&self.systems, system, now)
     }
 
-    /// The flooded systems.
     pub(crate) fn flooded(&mut self, now: Timestamp) -> impl Iterator<Item = IpAddr> {
         self.flooded.retain(|system| is_flooded(&self.systems, *system, now));
         self.flooded.iter().copied()

@@ -140,23 +140,24 @@ impl TftpRule {
     pub(crate) fn transferred(
         &mut self,
         ((source, port), server): ((IpAddr, u16), (IpAddr, u16)),
-        (is_from_source, payload): (bool, &[u8]),
+        is_from_source: bool, payload: &[u8],
         limits: &Limits,
         now: Timestamp,
     ) -> Option<TftpFinding> {
         let server = self.key.hash(Purpose::Name).address(server.0).number(u32::from(server.1)).finish();
         let server = (server as u32).max(1);
         let known = self.sources.get_mut(&Subject::of(source))?;
-        let place = known.transfers.iter_mut().find(|transfer| {
+        let slot = known.transfers.iter_mut().find(|transfer| {
             transfer.port == port && transfer.at != Timestamp::ZERO && now.since(transfer.at) < KNOWN
         })?;
         if !is_from_source {
-            place.server = server;
+            slot.server = server;
         }
-        let name = known.names.iter_mut().find(|name| name.hash == place.name);
+        let name = known.names.iter_mut().find(|name| name.hash == slot.name);
         match (tftp::parse(payload).ok()?, is_from_source) {
-            // The phone exists. Many phones that start at once behind one address are no harvest.
-            (Packet::Data { .. }, false) if place.is_phone => {
+            // The phone exists. Many phones that start at once behind one address are not
+            // harvesting files.
+            (Packet::Data { .. }, false) if slot.is_phone => {
                 known.is_phone = true;
                 let name = name?;
                 if std::mem::replace(&mut name.is_missing, false) {
@@ -164,7 +165,7 @@ impl TftpRule {
                 }
                 if !std::mem::replace(&mut name.is_common, true) {
                     known.fresh.give_back(limits.tftp);
-                    (0..FILES_OF_A_PHONE).for_each(|_| known.all.give_back(limits.tftp_all));
+                    for _ in 0..FILES_OF_A_PHONE { known.all.give_back(limits.tftp_all); }
                 }
                 None
             }
@@ -176,8 +177,8 @@ impl TftpRule {
                 }
                 None
             }
-            (Packet::Error { code: 1 }, false) if place.is_phone && !place.is_answered => {
-                place.is_answered = true;
+            (Packet::Error { code: 1 }, false) if slot.is_phone && !slot.is_answered => {
+                slot.is_answered = true;
                 let is_news =
                     |name: &mut Name| !name.is_common && !std::mem::replace(&mut name.is_missing, true);
                 if !name.is_some_and(is_news) {
@@ -191,11 +192,11 @@ impl TftpRule {
                 }
                 (limits.tftp_phones.count.max(1) <= phones).then_some(TftpFinding::Unsuccessful { phones })
             }
-            (Packet::Acknowledgement { .. }, true) if !place.is_answered && place.server == server => {
-                place.is_answered = true;
+            (Packet::Acknowledgement { .. }, true) if !slot.is_answered && slot.server == server => {
+                slot.is_answered = true;
                 let is_news = |name: &mut Name| !std::mem::replace(&mut name.is_received, true);
                 known.received = known.received.saturating_add(1);
-                if !place.is_phone && name.is_some_and(|name| !name.is_common && is_news(name)) {
+                if !slot.is_phone && name.is_some_and(|name| !name.is_common && is_news(name)) {
                     known.proven.add(1, limits.tftp_proven.within, now);
                 }
                 None
@@ -209,7 +210,6 @@ impl TftpRule {
         self.sources.remove(&Subject::of(address));
     }
 
-    /// Fill level.
     pub(crate) fn fill(&self) -> Fill {
         self.sources.fill()
     }
@@ -261,16 +261,16 @@ mod tests {
         [b"\x00\x01", name.as_bytes(), b"\x00octet\x00"].concat()
     }
 
-    /// Sends requests at these times, each from another port. Returns the places of those over the
+    /// Sends requests at these times, each from another port. Returns the indexes of those over the
     /// limit.
     fn too_many(names: impl IntoIterator<Item = (u64, String)>) -> Vec<usize> {
         let mut tftp = TftpRule::new(Key::new([1; 16]));
         let limits = Limits::default();
         (0..)
             .zip(names)
-            .filter_map(|(place, (second, name))| {
-                let port = 1_024 + u16::try_from(place).unwrap();
-                tftp.asked((SOURCE, port), &request(&name), &limits, at(second)).map(|_| place)
+            .filter_map(|(index, (second, name))| {
+                let port = 1_024 + u16::try_from(index).unwrap();
+                tftp.asked((SOURCE, port), &request(&name), &limits, at(second)).map(|_| index)
             })
             .collect()
     }
@@ -309,7 +309,7 @@ mod tests {
             assert_eq!(tftp.asked((SOURCE, port), &request(&name), &limits, at(second)), None);
             reported.push(tftp.transferred(
                 ((SOURCE, port), (SERVER, 40_000)),
-                (false, missing),
+                false, missing,
                 &limits,
                 at(second),
             ));
@@ -332,8 +332,8 @@ mod tests {
             let packets =
                 [(server, (false, &b"\x00\x03\x00\x01data"[..])), (to(number), (true, b"\x00\x04\x00\x01"))];
             let order = if is_early { [1, 0] } else { [0, 1] };
-            for (server, packet) in order.map(|place| packets[place]) {
-                tftp.transferred((client, server), packet, &limits, now);
+            for (server, (is_from_source, payload)) in order.map(|index| packets[index]) {
+                tftp.transferred((client, server), is_from_source, payload, &limits, now);
             }
         }
         last
@@ -363,9 +363,9 @@ mod tests {
     fn a_computer_that_starts_over_the_network_looks_for_one_configuration() {
         let address = "C0A8025B";
         let shorter = (1..=8).rev().map(|length| &address[..length]);
-        let own = ["b8945908-d6a6-41a9-611d-74a6ab80b83d", "01-88-99-aa-bb-cc-dd"];
+        let machine_names = ["b8945908-d6a6-41a9-611d-74a6ab80b83d", "01-88-99-aa-bb-cc-dd"];
         let names =
-            own.into_iter().chain(shorter).chain(["default"]).map(|name| format!("pxelinux.cfg/{name}"));
+            machine_names.into_iter().chain(shorter).chain(["default"]).map(|name| format!("pxelinux.cfg/{name}"));
         let files = ["pxelinux.0", "ldlinux.c32", "vmlinuz", "initrd.img"].map(str::to_owned);
         assert_eq!(too_many(names.chain(files).map(|name| (0, name))), [0; 0]);
     }
@@ -382,8 +382,8 @@ mod tests {
             let client = (SOURCE, port);
             let server = (SERVER, 40_000);
             assert_eq!(tftp.asked(client, &request(&name), &limits, at(0)), None, "{name}");
-            tftp.transferred((client, server), (false, b"\x00\x03\x00\x01data"), &limits, at(0));
-            tftp.transferred((client, server), (true, b"\x00\x04\x00\x01"), &limits, at(0));
+            tftp.transferred((client, server), false, b"\x00\x03\x00\x01data", &limits, at(0));
+            tftp.transferred((client, server), true, b"\x00\x04\x00\x01", &limits, at(0));
         }
     }
 
@@ -397,8 +397,8 @@ mod tests {
             let server = (SERVER, 40_000 + number);
             let name = format!("0004f20000{:02x}-{number}.cfg", number % 6);
             last = tftp.asked(client, &request(&name), &limits, at(0)).or(last);
-            tftp.transferred((client, server), (false, b"\x00\x03\x00\x01data"), &limits, at(0));
-            tftp.transferred((client, server), (true, b"\x00\x04\x00\x01"), &limits, at(0));
+            tftp.transferred((client, server), false, b"\x00\x03\x00\x01data", &limits, at(0));
+            tftp.transferred((client, server), true, b"\x00\x04\x00\x01", &limits, at(0));
         }
         assert_eq!(last, Some(TftpFinding::TooMany));
     }

@@ -48,7 +48,6 @@ pub(crate) enum Claim<'a> {
     Known(&'a [u8]),
 }
 
-/// The rule.
 pub(crate) struct UserAgents {
     blocked: Vec<Text>,
     /// For each first byte of a name, a bit for each second byte. Excludes nearly all agents with

@@ -9,12 +9,12 @@ use log_format::time::Timestamp;
 use super::Subject;
 use crate::keyed::{Key, Purpose};
 
-/// Number of places for victims, and how many of them one victim can have.
-const PLACES: usize = 16_384;
+/// The number of slots for victims, and how many of them a victim's hash can choose from.
+const SLOTS: usize = 16_384;
 const CHOICES: usize = 16;
 /// A direction that is silent for this long counts as not seen.
 const SILENCE: Duration = Duration::from_secs(60);
-/// Unanswered requests that are worth a report.
+/// The number of unanswered requests that is worth a report.
 const ALARMING: u32 = 20;
 /// Number and time of unanswered requests after which a victim counts as down.
 const DOWN: (u32, Duration) = (5, Duration::from_secs(5));
@@ -30,13 +30,13 @@ struct Victim {
     silent_since: Timestamp,
     unanswered: u32,
     is_reported: bool,
-    /// It answers REGISTER.
+    /// The victim answers REGISTER.
     is_registrar: bool,
     /// The port of its last response.
     port: u16,
-    /// A bit for each client that sent it a request, until enough of them were answered.
+    /// A bit for each client that sent the victim a request, until enough of them were answered.
     asking: u64,
-    /// The same for each of these clients that it answered.
+    /// A bit for each of these clients that the victim has answered.
     answered_clients: u64,
     /// When a router or its own kernel last reported it unreachable.
     refused: Timestamp,
@@ -55,9 +55,9 @@ const IN_USE: Duration = Duration::from_secs(86_400);
 /// What the sensor sees of each victim.
 pub(crate) struct Visibility {
     key: Key,
-    /// For each place, the number of its victim from 1 on; 0 if it never had one.
+    /// For each slot, the index of its victim plus one; 0 if it never had one.
     indexes: Vec<u16>,
-    /// Grows with the places in use, which are few on most hosts.
+    /// Grows with the slots in use, which are few on most hosts.
     victims: Vec<Victim>,
     /// Index of the last victim noted, since most packets go to the same few.
     last: usize,
@@ -72,15 +72,15 @@ pub(crate) struct Seen {
 
 impl Visibility {
     pub(crate) fn new(key: Key) -> Self {
-        Self { key, indexes: vec![0; PLACES], victims: Vec::new(), last: 0 }
+        Self { key, indexes: vec![0; SLOTS], victims: Vec::new(), last: 0 }
     }
 
     /// Notes a request to the victim. `client` is its source, if the request shows that it is a
     /// client. Returns true once when the victim has stopped responding.
     pub(crate) fn asked(&mut self, victim: IpAddr, client: Option<IpAddr>, now: Timestamp) -> bool {
-        let Some(known) = self.place(victim) else { return false };
+        let Some(known) = self.entry(victim) else { return false };
         known.asked = now;
-        if let Some(client) = client.filter(|_| !known.has_clients()) {
+        if !known.has_clients() && let Some(client) = client {
             known.asking |= bit_of(client);
         }
         if known.unanswered == 0 {
@@ -97,7 +97,7 @@ impl Visibility {
 
     /// Notes a response of the victim from this port to a source.
     pub(crate) fn answered(&mut self, victim: IpAddr, port: u16, source: IpAddr, now: Timestamp) {
-        if let Some(known) = self.place(victim) {
+        if let Some(known) = self.entry(victim) {
             known.answered = now;
             known.unanswered = 0;
             known.is_reported = false;
@@ -116,13 +116,13 @@ impl Visibility {
         self.known(address).is_some_and(Victim::is_system)
     }
 
-    /// Whether it has answered several clients. One request of a rented server makes an attacker a
-    /// registrar, but not this.
+    /// Whether the address has answered several clients. An attacker can pass as a registrar with
+    /// one request from a rented server, but cannot pass this test that way.
     pub(crate) fn has_clients(&self, address: IpAddr) -> bool {
         self.known(address).is_some_and(Victim::has_clients)
     }
 
-    /// Whether it has answered no more than one client.
+    /// Whether the address has answered no more than one client.
     pub(crate) fn has_one_client(&self, address: IpAddr) -> bool {
         self.known(address).is_none_or(|known| known.answered_clients.count_ones() <= 1)
     }
@@ -136,28 +136,28 @@ impl Visibility {
 
     /// Notes that the victim cannot be reached.
     pub(crate) fn refused(&mut self, victim: IpAddr, now: Timestamp) {
-        if let Some(known) = self.place(victim) {
+        if let Some(known) = self.entry(victim) {
             known.refused = now;
         }
     }
 
-    /// Notes that a TLS client refused the victim's certificate. Returns the number of clients from
-    /// a minimum on.
+    /// Notes that a TLS client refused the victim's certificate. Returns the number of such clients
+    /// once it reaches [`REFUSALS`].
     pub(crate) fn certificate_refused(&mut self, victim: IpAddr) -> Option<u32> {
-        let known = self.place(victim)?;
+        let known = self.entry(victim)?;
         known.certificate_refused = known.certificate_refused.saturating_add(1);
         (REFUSALS <= known.certificate_refused).then_some(known.certificate_refused)
     }
 
     /// Whether the victim is down: it responded before and does not now, or it cannot be reached. A
-    /// source that keeps asking it is no scanner.
+    /// source that keeps retrying it is not a scanner.
     pub(crate) fn is_down(&self, victim: IpAddr, now: Timestamp) -> bool {
         self.known(victim).is_some_and(|known| known.is_down(now))
     }
 
     /// All that the rules need to know about the victim of a request, in one lookup.
     #[inline]
-    pub(crate) fn known_source(&self, victim: IpAddr, now: Timestamp) -> VictimState {
+    pub(crate) fn state_of(&self, victim: IpAddr, now: Timestamp) -> VictimState {
         self.known(victim).map_or(VictimState::default(), |known| VictimState {
             has_responded: known.answered != Timestamp::ZERO,
             is_down: known.is_down(now),
@@ -179,7 +179,7 @@ impl Visibility {
     /// requests are no attacks. Outside addresses do not get here unless one of our systems
     /// registers with them.
     pub(crate) fn registers(&mut self, victim: IpAddr) {
-        if let Some(known) = self.place(victim) {
+        if let Some(known) = self.entry(victim) {
             known.is_registrar = true;
         }
     }
@@ -201,29 +201,30 @@ impl Visibility {
         self.rivals(victim).map(|(_, held)| held).find(|held| held.address == victim)
     }
 
-    /// Those at a victim's places up to the first free one, each with its index.
+    /// The victims in this victim's slots up to the first free one, each with its index.
     fn rivals(&self, victim: IpAddr) -> impl Iterator<Item = (usize, &Victim)> {
-        self.places_of(victim).map_while(|place| {
-            let index = usize::from(*self.indexes.get(place)?).checked_sub(1)?;
+        self.slots_of(victim).map_while(|slot| {
+            let index = usize::from(*self.indexes.get(slot)?).checked_sub(1)?;
             Some((index, self.victims.get(index)?))
         })
     }
 
     #[inline]
-    fn place(&mut self, victim: IpAddr) -> Option<&mut Victim> {
+    fn entry(&mut self, victim: IpAddr) -> Option<&mut Victim> {
         if self.victims.get(self.last).is_none_or(|last| last.address != victim) {
             self.last = self.enter(victim)?;
         }
         self.victims.get_mut(self.last)
     }
 
-    /// The index of a victim. If none of its places is free, it evicts the least useful one there.
+    /// The index of a victim. If none of its slots is free, the least useful victim in them is
+    /// evicted.
     #[inline(never)]
     fn enter(&mut self, victim: IpAddr) -> Option<usize> {
         if let Some((index, _)) = self.rivals(victim).find(|(_, held)| held.address == victim) {
             return Some(index);
         }
-        if let Some(free) = self.places_of(victim).find(|place| self.indexes.get(*place) == Some(&0)) {
+        if let Some(free) = self.slots_of(victim).find(|slot| self.indexes.get(*slot) == Some(&0)) {
             self.victims.push(Victim::new(victim));
             *self.indexes.get_mut(free)? = u16::try_from(self.victims.len()).ok()?;
             return Some(self.victims.len() - 1);
@@ -234,9 +235,9 @@ impl Visibility {
         Some(index)
     }
 
-    fn places_of(&self, victim: IpAddr) -> impl Iterator<Item = usize> + use<> {
-        let first = self.key.hash(Purpose::Source).address(victim).finish() as usize % PLACES;
-        (0..CHOICES).map(move |step| (first + step * step) % PLACES)
+    fn slots_of(&self, victim: IpAddr) -> impl Iterator<Item = usize> + use<> {
+        let first = self.key.hash(Purpose::Source).address(victim).finish() as usize % SLOTS;
+        (0..CHOICES).map(move |step| (first + step * step) % SLOTS)
     }
 }
 
@@ -313,8 +314,8 @@ mod tests {
         let mut visibility = Visibility::new(Key::new([1; 16]));
         let addresses =
             |numbers: std::ops::Range<u32>| numbers.map(|number| IpAddr::from(number.to_be_bytes()));
-        addresses(0..3_000).for_each(|system| visibility.answered(system, 5060, SOURCE, at(0)));
-        addresses(3_000..100_000).for_each(|unused| _ = visibility.asked(unused, Some(SOURCE), at(1)));
+        for system in addresses(0..3_000) { visibility.answered(system, 5060, SOURCE, at(0)); }
+        for unused in addresses(3_000..100_000) { visibility.asked(unused, Some(SOURCE), at(1)); }
         assert!(addresses(0..3_000).all(|system| visibility.has_responded(system)));
     }
 

@@ -1,5 +1,5 @@
-//! The bound for sources whose refused requests are excused one by one: a hundred different users
-//! that do not exist are an enumeration, also from a source with standing or a new trunk.
+//! An upper bound for sources whose refused requests are each exempt: a hundred different users
+//! that do not exist are an enumeration, even from a known source or a new trunk.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -28,7 +28,7 @@ struct Walk {
     /// The port of the last request, and how many in a row came from it.
     port: u16,
     row: u8,
-    /// The codes of the countries that it has called; 0 is a free place.
+    /// The codes of the countries that the source has called; 0 is a free slot.
     countries: [u32; COUNTRIES],
 }
 
@@ -45,7 +45,7 @@ impl Walk {
 /// A source that has reached the bound.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Walked {
-    /// Most of them were asked for from one port.
+    /// Most of the users were requested from one port.
     pub(crate) keeps_port: bool,
 }
 
@@ -58,7 +58,7 @@ impl Walks {
         Self { table: Table::new(CAPACITY, key) }
     }
 
-    /// Notes that the victim told the source that a user does not exist.
+    /// Notes the victim's response that a user does not exist.
     pub(crate) fn refused(
         &mut self,
         source: IpAddr, port: u16,
@@ -73,8 +73,8 @@ impl Walks {
         is_reached.then_some(Walked { keeps_port: BITS <= u32::from(walk.row) })
     }
 
-    /// Notes that the victim told the source that a number does not exist, with its country if it
-    /// names one. Returns whether a trunk might still deliver such a call.
+    /// Notes the victim's response that a number does not exist, with the number's country if it
+    /// has one. Returns whether a trunk might still deliver such a call.
     pub(crate) fn spares_call(
         &mut self,
         ends: (IpAddr, IpAddr),
@@ -83,10 +83,10 @@ impl Walks {
     ) -> bool {
         let Some(walk) = self.enter(ends, now) else { return false };
         if let Some(country) = country {
-            let Some(place) = walk.countries.iter_mut().find(|known| [0, country].contains(*known)) else {
+            let Some(slot) = walk.countries.iter_mut().find(|known| [0, country].contains(*known)) else {
                 return false;
             };
-            *place = country;
+            *slot = country;
         }
         !walk.add(number)
     }
@@ -107,7 +107,6 @@ impl Walks {
         }
     }
 
-    /// Fill level.
     pub(crate) fn fill(&self) -> Fill {
         self.table.fill()
     }

@@ -19,7 +19,8 @@ use crate::observation::Finding;
 use crate::proof::{self, Echo, TagOrigin};
 use crate::transaction::Answered;
 
-/// Challenges that are read of one response. Servers send one for each algorithm.
+/// The maximum number of challenges that are read from one response. Servers send one for each
+/// algorithm.
 const MAX_CHALLENGES: usize = 4;
 /// Points of a refused call to a foreign number.
 pub(super) const FOREIGN_CALL: u16 = 2;
@@ -31,10 +32,10 @@ const ANSWERED_CALL: u16 = 2 * FOREIGN_CALL;
 /// The fields of a response's challenges, each read once.
 #[derive(Default)]
 struct Challenges<'a> {
-    /// Of the first challenge.
+    /// The realm of the first challenge.
     realm: Option<&'a [u8]>,
     is_stale: bool,
-    /// Of each challenge; empty if it has none.
+    /// The nonce of each challenge; empty if it has none.
     nonces: [&'a [u8]; MAX_CHALLENGES],
 }
 
@@ -44,8 +45,8 @@ impl<'a> Challenges<'a> {
         for (challenge, nonce) in message.all_challenges().zip(0..MAX_CHALLENGES) {
             all.realm = all.realm.or(Some(challenge.realm));
             all.is_stale |= challenge.stale;
-            if let Some(place) = all.nonces.get_mut(nonce) {
-                *place = challenge.nonce;
+            if let Some(slot) = all.nonces.get_mut(nonce) {
+                *slot = challenge.nonce;
             }
         }
         all
@@ -106,8 +107,8 @@ impl Engine {
             Answered::Unknown => self.answer_to_question(captured, kind, answer, findings),
             Answered::Again => {}
         }
-        // Only after the judgement: the source did not have this nonce yet when it sent the
-        // request.
+        // The nonce is recorded only after the attempt is judged, since the source did not have it
+        // yet when it sent the request.
         if is_challenge && !seen.is_tunnelled {
             self.note_challenges(captured, kind, branch, has_clients, &challenges);
         }
@@ -129,10 +130,11 @@ impl Engine {
         let is_ours = has_clients
             || self.prepared.is_protected(path.victim)
             || (self.visibility.seen(path.victim, seen.now).requests && !self.is_own_system(path.source));
-        // A forger can have the nonce of another address sent to his own.
+        // A forger can divert the nonce for another address to its own.
         let is_diverted = is_ours && branch.is_odd;
         for nonce in challenges.nonces.iter().filter(|nonce| !nonce.is_empty()) {
-            // A guesser may also repeat a nonce that he has got, to void its proof.
+            // A guesser may also repeat a nonce that it has received, to make that nonce useless as
+            // proof.
             let follows = proof::nonce_follows(nonce, fields)
                 && self.proofs.proves(self.proofs.repeated(path.source, path.victim, nonce), seen.now)
                     == Echo::Nothing;
@@ -170,17 +172,17 @@ impl Engine {
     ) {
         let CapturedMessage { message, path, seen, .. } = *captured;
         let pair = (path.source, path.victim);
-        let request = (attempt.account as u32, attempt.users);
+        let account = attempt.account as u32;
         let is_registration = attempt.kind == AttackKind::Register;
         match attempt_outcome {
             AttemptOutcome::Neutral => {}
             AttemptOutcome::AuthFailure(..) if attempt.masking == Masking::Counted => {}
             AttemptOutcome::Success | AttemptOutcome::Passed if seen.is_tunnelled || attempt.is_tunnelled => {}
             AttemptOutcome::Passed => {
-                self.bad_registrations.clear(pair, request, false);
+                self.bad_registrations.clear(pair, account, attempt.users, false);
             }
             AttemptOutcome::Success => {
-                let had_failed = self.bad_registrations.clear(pair, request, is_registration);
+                let had_failed = self.bad_registrations.clear(pair, account, attempt.users, is_registration);
                 let is_unknown = attempt.credentials == CredentialState::Unknown;
                 if self.protected.succeeded(path, attempt, seen.now) || had_failed {
                     self.accounts.succeeded(attempt.account, Subject::of(path.source), seen.now);
@@ -229,7 +231,7 @@ impl Engine {
         self.answer_about_user(captured, kind, answer, findings);
     }
 
-    /// A response that tells the source whether the user it asked for exists.
+    /// Handles a response that reveals whether the requested user exists.
     #[inline(always)]
     fn answer_about_user(
         &mut self,
@@ -308,7 +310,7 @@ impl Engine {
     }
 
     /// Whether a call to an unknown number may be one that a new trunk delivers: both numbers are
-    /// written as carriers do, and the source has not used up its ration of such calls.
+    /// written as carriers do, and the source has not used up its allowance of such calls.
     #[cold]
     fn is_misdialled(&mut self, captured: &CapturedMessage<'_, '_>, asked: &[u8], user: u32) -> bool {
         let CapturedMessage { message, path, seen, .. } = *captured;
@@ -319,7 +321,8 @@ impl Engine {
             && self.walks.spares_call((path.source, path.victim), user, country_called(asked), seen.now)
     }
 
-    /// The victim accepted a request without credentials, so the source has business there.
+    /// Handles a request that the victim accepted without credentials, which shows that the source
+    /// has a relationship with it.
     fn accepted(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
@@ -417,8 +420,7 @@ impl Engine {
         let CapturedMessage { message, path, seen, .. } = *captured;
         let call = self.key.hash(Purpose::Transaction).bytes(message.call_id().unwrap_or_default()).finish();
         let cseq = message.cseq().map_or(0, |cseq| cseq.number);
-        let response = (cseq, answer.status, answer.is_stale);
-        let inferred = self.one_way.answered(path.source, call, response, seen.now);
+        let inferred = self.one_way.answered(path.source, call, cseq, answer.status, answer.is_stale, seen.now);
         let attempt = self.attempt_unseen(captured);
         match inferred {
             Inferred::Nothing => {}
@@ -458,7 +460,8 @@ impl Engine {
         }
     }
 
-    /// A peer challenges a request of the victim, perhaps to get a hash of its password.
+    /// Handles a peer's challenge to a request of the victim, which may be an attempt to get a hash
+    /// of its password.
     pub(super) fn challenge_of_victim(&mut self, captured: &CapturedMessage<'_, '_>, findings: &mut Vec<Finding>) {
         let CapturedMessage { message, path, seen, .. } = *captured;
         let is_bye = message.cseq().is_some_and(|cseq| cseq.method == b"BYE");

@@ -19,8 +19,8 @@ use crate::keyed::Purpose;
 use crate::observation::Finding;
 use crate::transaction::Path;
 
-/// Wrong passwords that an account's owner may need away from home while others guess at the same
-/// system.
+/// The number of wrong passwords that an account's owner may need from an unknown address while
+/// others guess at the same system.
 const TRIES_OF_OWNERS: u32 = 4;
 /// The longest name of an extension. Carriers name their accounts by a whole number, or the like.
 const EXTENSION: usize = 6;
@@ -67,7 +67,7 @@ impl<'a, 'b> Rejected<'a, 'b> {
 }
 
 impl Engine {
-    /// Counts a rejected password, unless it has an excuse.
+    /// Counts a rejected password, unless an exemption applies.
     #[inline(never)]
     pub(super) fn auth_failure(
         &mut self,
@@ -79,7 +79,7 @@ impl Engine {
         let mut facts = self.facts(rejected);
         let may_return =
             facts.neighbours.port == Port::Idle && (ambiguity == Ambiguity::Unsaid || rejected.is_forbidden());
-        match self.protected.exemption(path, facts.neighbours.port, attempt, ambiguity, seen.now) {
+        match self.protected.record_rejection(path, facts.neighbours.port, attempt, ambiguity, seen.now) {
             Some(Exemption::Slow { is_steady: true }) => return self.note_stale_device(rejected, findings),
             Some(Exemption::NotThePassword | Exemption::Slow { is_steady: false }) => return,
             Some(Exemption::Perhaps) => strength = Strength::Weak,
@@ -159,7 +159,7 @@ impl Engine {
         }
     }
 
-    /// Reports a forgotten line by its account.
+    /// Reports a device with stale credentials by its account.
     fn note_stale_device(&mut self, rejected: &Rejected<'_, '_>, findings: &mut Vec<Finding>) {
         if rejected.message.is_some() {
             let detection = self.detection_of(rejected, Rule::SlowGuessing);
@@ -168,7 +168,7 @@ impl Engine {
         }
     }
 
-    /// Charges a source whose budget is used up.
+    /// Raises a detection against a source whose budget is used up.
     fn act_on(
         &mut self,
         rejected: &Rejected<'_, '_>,
@@ -185,13 +185,13 @@ impl Engine {
         if let Scope::Prefix(length @ ..Subject::OWN) = scope
             && self.protected.has_within(path.source, length, seen.now)
         {
-            // A network with phones stays open, but its strangers have only one try.
+            // A network with phones stays open, but its unknown sources have only one try.
             scope = if 1 < outcome.failures { Scope::Prefix(Subject::OWN) } else { return };
         }
-        // Further guesses of a reported attack must not cost a quotation.
+        // Do not build a quotation for each further guess of an attack that is already reported.
         let is_exempted = most == Sanction::Observe || self.is_exempted(path);
         let about = VerdictScope::of(self.scope_for(path, scope, most, seen), path.victim, is_exempted);
-        let is_news = self.reports.should_report((Subject::of(path.source), about), rule, evidence, seen.now);
+        let is_news = self.reports.should_report(Subject::of(path.source), about, rule, evidence, seen.now);
         if !is_news || (is_in_flood && evidence == Evidence::Unproven) {
             return;
         }
@@ -210,18 +210,18 @@ impl Engine {
         if facts.neighbours.port == Port::Phone && scope == Scope::AddressPort(flow.1) {
             others.extend(self.protected.close_phone(path, flow.1, seen.now));
         }
-        self.detection(flow, detection.clone(), seen, findings);
+        self.handle_detection(flow, detection.clone(), seen, findings);
         for other in others {
             let detection = Detection {
                 scope: Scope::AddressPort(other.port()),
                 account: Text::default(),
                 ..detection.clone()
             };
-            self.detection((Path { source: other.ip(), ..path }, other.port()), detection, seen, findings);
+            self.handle_detection((Path { source: other.ip(), ..path }, other.port()), detection, seen, findings);
         }
     }
 
-    /// The standing of an attempt's source.
+    /// Collects what is known about an attempt's source.
     fn facts(&self, rejected: &Rejected<'_, '_>) -> SourceFacts {
         let Rejected { path, seen, attempt, .. } = *rejected;
         let is_known = self.has_relationship(path, seen);
@@ -245,8 +245,9 @@ impl Engine {
         }
     }
 
-    /// An unknown source was rejected. If more of them fail than usual, each has only one try.
-    /// The dead lines of an office may come just before its phones, so a few wait for a success.
+    /// Handles the rejection of an unknown source. If more of them fail than usual, each has only
+    /// one try. An office's stale devices may come just before its working phones, so a few
+    /// verdicts wait for a success.
     fn unknown_sources_failed(
         &mut self,
         rejected: &Rejected<'_, '_>,
@@ -274,7 +275,7 @@ impl Engine {
             return self.await_success(rejected.flow(), detection, seen, findings);
         }
         let seen = self.stop_waiting(path, detection.rule, seen);
-        self.detection(rejected.flow(), detection, seen, findings);
+        self.handle_detection(rejected.flow(), detection, seen, findings);
     }
 
     fn detection_of(&self, rejected: &Rejected<'_, '_>, rule: Rule) -> Detection {

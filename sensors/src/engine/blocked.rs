@@ -20,7 +20,6 @@ const CAPACITY: usize = 65_536;
 /// entry above.
 const VERDICTS: usize = 16_384;
 
-/// A blocked source.
 #[derive(Default)]
 struct Blocked {
     since: Timestamp,
@@ -68,8 +67,8 @@ impl BlockedSources {
         self.switch = if is_enforced { Switch::On } else { Switch::Off };
     }
 
-    /// The kernel drops this source until `until`. A source that is blocked already gets the new
-    /// end.
+    /// Records that the kernel drops this source until `until`. A source that is blocked already
+    /// gets the new end.
     pub(super) fn block(&mut self, source: IpAddr, now: Timestamp, until: Timestamp) {
         let Some(blocked) = self.table.entry(source) else { return };
         if blocked.until <= now {
@@ -88,7 +87,6 @@ impl BlockedSources {
         }
     }
 
-    /// Removes a source.
     pub(super) fn unblock(&mut self, source: IpAddr) {
         self.table.remove(&source);
         self.verdicts.remove(&source);
@@ -97,10 +95,9 @@ impl BlockedSources {
     /// Keeps only the sources that the kernel blocks.
     pub(super) fn retain(&mut self, is_held: impl Fn(IpAddr) -> bool) {
         let gone: Vec<IpAddr> = self.table.keys().filter(|source| !is_held(*source)).collect();
-        gone.into_iter().for_each(|source| self.unblock(source));
+        for source in gone { self.unblock(source); }
     }
 
-    /// Removes all sources.
     pub(super) fn unblock_all(&mut self) {
         while self.table.pop_oldest().is_some() {}
         while self.verdicts.pop_oldest().is_some() {}

@@ -20,14 +20,14 @@ use crate::tls;
 /// too, but does not listen there.
 pub(super) const EPHEMERAL: u16 = 32_768;
 
-/// A clue about how much of a telephone system's traffic the rules see.
+/// A hint about how much of a telephone system's traffic the rules see.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Coverage {
     /// A client sent data in a TLS session to this port of one of our systems.
     Encrypted(SocketAddr),
     /// One of our systems sent a SIP response over UDP from this port, which is not watched.
     UnwatchedUdp(SocketAddr),
-    /// The same over TCP.
+    /// Like `UnwatchedUdp`, over TCP.
     UnwatchedTcp(SocketAddr),
     /// A report has a request that reached this address over a connection. The address is
     /// unspecified if the reporter does not know its own.
@@ -37,22 +37,21 @@ pub enum Coverage {
 }
 
 impl Coverage {
-    /// Maximum number of clues between two calls of [`Engine::drain_coverage`]. Traffic repeats, so
+    /// Maximum number of hints between two calls of [`Engine::drain_coverage`]. Traffic repeats, so
     /// further ones come later.
     pub const MOST: usize = 256;
 }
 
-/// Where the machine of a sensor is.
+/// The addresses and networks of the machine on which the sensor runs.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct LocalNetworks {
-    /// Its own addresses.
     pub addresses: Vec<IpAddr>,
-    /// Networks that it reaches without a gateway. A telephone system with several clients there is
-    /// ours; one elsewhere may be a carrier.
+    /// The networks that the machine reaches without a gateway. A telephone system with several
+    /// clients there is ours; one elsewhere may be a carrier.
     pub networks: Vec<IpNet>,
 }
 
-/// The clues since the last drain.
+/// The hints since the last drain.
 #[derive(Default)]
 pub(super) struct CoverageHints(BTreeSet<Coverage>);
 
@@ -65,7 +64,7 @@ impl CoverageHints {
 }
 
 impl Engine {
-    /// The clues since the last call, each once.
+    /// The hints since the last call, each once.
     pub fn drain_coverage(&mut self) -> Vec<Coverage> {
         std::mem::take(&mut self.coverage_hints.0).into_iter().collect()
     }

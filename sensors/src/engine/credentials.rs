@@ -19,7 +19,7 @@ use crate::proof::Repeated;
 use crate::transaction::Path;
 
 impl Engine {
-    /// A request with credentials, to be judged by its response.
+    /// Handles a request with credentials, which is judged by its response.
     pub(super) fn credentials(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
@@ -34,8 +34,8 @@ impl Engine {
         let mut previous = 0;
         if let Some(source) = self.sources.get(path.source) {
             previous = source.attempt;
-            // Invented credentials do not count as business. They can be recognised only where
-            // responses are seen.
+            // Invented credentials do not count as a relationship. They can be recognised only
+            // where responses are seen.
             let has_relationship = !is_heard || attempt.credentials != CredentialState::Unknown;
             source.note_credentials();
             source.answer_challenge(user, has_relationship.then_some(victim));
@@ -59,9 +59,9 @@ impl Engine {
             }
         }
         let attempt = Attempt { is_watched: is_heard && self.watches(captured, &attempt), ..attempt };
-        let unanswered = (previous != 0).then(|| self.transactions.unanswered_attempt(previous)).flatten();
+        let unanswered = if previous == 0 { None } else { self.transactions.unanswered_attempt(previous) };
         let Some(key) = self.await_response(captured, &attempt, findings) else { return };
-        self.sources.get(path.source).into_iter().for_each(|source| source.attempt = key);
+        if let Some(source) = self.sources.get(path.source) { source.attempt = key; }
         if let Some(unanswered) = unanswered {
             self.goes_on(captured, &attempt, unanswered, previous, previous == key, findings);
         }
@@ -83,7 +83,8 @@ impl Engine {
         let attempt =
             &Attempt { masking: if branch.is_odd { Masking::Counted } else { Masking::None }, ..*attempt };
         let key = self.transactions.asked(path, (message, branch.value), *attempt, seen.now)?;
-        // Where no success is seen, nothing could take the strike back. An ACK has no response.
+        // Where no success is seen, nothing could take the failed authentication back. An ACK has
+        // no response.
         if branch.is_odd
             && self.visibility.has_responded(path.victim)
             && !matches!(message.method(), Some(b"ACK" | b"CANCEL"))
@@ -93,7 +94,7 @@ impl Engine {
         Some(key)
     }
 
-    /// Credentials for a victim whose responses are not seen.
+    /// Handles credentials for a victim whose responses are not seen.
     #[cold]
     fn request_only(&mut self, captured: &CapturedMessage<'_, '_>, attempt: &Attempt, findings: &mut Vec<Finding>) {
         let CapturedMessage { path, seen, .. } = *captured;
@@ -214,13 +215,13 @@ impl Engine {
         users.bytes(parties.called).bytes(method).number(parties.tag.is_some().into()).finish() as u32
     }
 
-    /// Hash of the fact that the victim challenges such requests of this sender. Servers tell by
-    /// From and To whether they want a password. They may write From in another way in their
-    /// response: Asterisk leaves the port out.
+    /// Hash of the fact that the victim challenges such requests of this sender. Servers decide by
+    /// From and To whether they want a password. They may write From differently in their response:
+    /// Asterisk leaves the port out.
     pub(super) fn challenge_of(&self, message: &Message<'_>, path: Path, kind: AttackKind) -> u64 {
         let from = message.from().map(|from| from.parts()).unwrap_or_default();
         let hash = self.key.hash(Purpose::Challenged).address(path.source).address(path.victim);
-        let method = message.cseq().filter(|_| kind == AttackKind::Other).map(|cseq| cseq.method);
+        let method = if kind == AttackKind::Other { message.cseq().map(|cseq| cseq.method) } else { None };
         let hash = hash.bytes(message.to().map(|to| to.user()).unwrap_or_default());
         hash.number(kind as u32)
             .bytes(method.unwrap_or_default())

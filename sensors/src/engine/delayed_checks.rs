@@ -14,7 +14,8 @@ use crate::detect::sources::GRACE;
 use crate::observation::Finding;
 use crate::transaction::Path;
 
-/// Sources that wait for a check. More at once are a flood, which other rules detect.
+/// The maximum number of sources that wait for a check. More at once are a flood, which other rules
+/// detect.
 pub(super) const MAX_CHECKS: usize = 4_096;
 /// Part of the grace time that is waived at the end of a recording: phones answer within a second,
 /// and a recording of a tool often ends with its run.
@@ -49,7 +50,7 @@ impl Engine {
     pub(super) fn schedule_check(&mut self, captured: &CapturedMessage<'_, '_>, attack: AttackKind) {
         let CapturedMessage { message, path, source_port, is_proven, seen } = *captured;
         if MAX_CHECKS <= self.checks.len() {
-            // Its next request may schedule a check again.
+            // The source's next request may schedule a check again.
             if let Some(source) = self.sources.get(path.source) {
                 source.check_done();
             }
@@ -122,7 +123,7 @@ impl Engine {
                 line: line.clone(),
                 ..Detection::new(rule, attack, is_heard || (is_proven && self.is_answered(rule, path)), count)
             };
-            self.detection((path, source_port), detection, seen, findings);
+            self.handle_detection((path, source_port), detection, seen, findings);
         }
     }
 

@@ -1,13 +1,13 @@
-//! From a charge to a verdict: which sources may be blamed, for what, and the highest sanction.
+//! From a detection to a verdict: which sources may be blamed, for what, and the highest sanction.
 //!
 //! ```text
-//! charge ─ rule off? ─> nothing
-//!        ─ rule observes? ─> note
-//!        ─ allowlisted? ─> verdict without a sanction
-//!        ─ unproven, and the address has business here? ─> note
-//!        ─ phones work from the address? ─> at this system only, and around them
-//!        ─ reported already? ─> nothing
-//!        ─ otherwise ─> verdict, capped by its evidence
+//! detection ─ rule off? ─> nothing
+//!           ─ rule observes? ─> note
+//!           ─ allowlisted? ─> verdict without a sanction
+//!           ─ unproven, and the address has a relationship with the victim? ─> note
+//!           ─ phones work from the address? ─> at this system only, and around them
+//!           ─ reported already? ─> nothing
+//!           ─ otherwise ─> verdict, capped by its evidence
 //! ```
 
 use std::net::{IpAddr, SocketAddr};
@@ -28,7 +28,7 @@ use crate::transaction::Path;
 /// An attack that cannot be dropped is reported again after half of this time.
 const REPORT_SECONDS: u64 = 3_600;
 
-/// An accusation of a source by a rule.
+/// What a rule has detected about a source, before the verdict is decided.
 #[derive(Debug, Clone)]
 pub(super) struct Detection {
     pub(super) rule: Rule,
@@ -39,11 +39,11 @@ pub(super) struct Detection {
     pub(super) agent: Text,
     pub(super) account: Text,
     pub(super) line: Text,
-    /// The source has used up a budget that took its standing into account, which therefore
-    /// excuses nothing more.
+    /// The source has used up a budget that already allowed for its being known, so being known
+    /// exempts it no further.
     pub(super) is_over_budget: bool,
-    /// The highest sanction of the rule. Where the source address is often forged, the limit is
-    /// fewer answers.
+    /// The highest sanction of the rule. Where the source address is often forged, that is
+    /// rate-limiting the answers.
     pub(super) most: Sanction,
 }
 
@@ -84,7 +84,7 @@ impl Detection {
 }
 
 impl Engine {
-    /// Charges the source of a message.
+    /// Raises a detection against the source of a message.
     pub(super) fn detect_in_message(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
@@ -94,7 +94,8 @@ impl Engine {
         self.detect_quoting(captured, detection, None, findings);
     }
 
-    /// Charges the source of a message with `agent`, if the message has several user agents.
+    /// Raises a detection against the source of a message, quoting `agent` if the message has
+    /// several user agents.
     #[cold]
     pub(super) fn detect_quoting(
         &mut self,
@@ -103,12 +104,12 @@ impl Engine {
         findings: &mut Vec<Finding>,
     ) {
         self.corroborate(captured.path.source, &mut detection);
-        // Repeated packets of a reported attack must not cost a quotation each.
+        // Do not build a quotation for each further packet of an attack that is already reported.
         let source = captured.path.source;
         let is_exempted = detection.most == Sanction::Observe || self.is_exempted(captured.path);
-        let flow = if is_exempted { VerdictScope::Exempted } else { VerdictScope::Whole };
-        let subject = (Subject::of(source), flow);
-        let is_news = || self.reports.should_report(subject, detection.rule, detection.evidence, captured.seen.now);
+        let scope = if is_exempted { VerdictScope::Exempted } else { VerdictScope::Whole };
+        let subject = Subject::of(source);
+        let is_news = || self.reports.should_report(subject, scope, detection.rule, detection.evidence, captured.seen.now);
         if self.prepared.policy.is_on_for(detection.rule, captured.path.victim) && is_news() {
             let mut detection = detection.quoting(captured);
             if let Some(agent) = agent {
@@ -119,13 +120,13 @@ impl Engine {
             {
                 detection.agent = self.agents.name(source.agent);
             }
-            self.detection((captured.path, captured.source_port), detection, captured.seen, findings);
+            self.handle_detection((captured.path, captured.source_port), detection, captured.seen, findings);
         }
     }
 
-    /// Charges a source, after a wait if it may be a gateway that starts.
+    /// Handles a detection. It is delayed if the source may be a gateway that is starting up.
     #[cold]
-    pub(super) fn detection(
+    pub(super) fn handle_detection(
         &mut self,
         flow: (Path, u16),
         detection: Detection,
@@ -141,7 +142,7 @@ impl Engine {
         self.apply_without_waiting(flow, detection, seen, findings);
     }
 
-    /// Charges a source as the rule's mode says.
+    /// Handles a detection at once, according to the rule's mode.
     pub(super) fn apply_without_waiting(
         &mut self,
         (path, source_port): (Path, u16),
@@ -166,7 +167,7 @@ impl Engine {
         self.apply_detection((path, source_port), detection, seen, findings);
     }
 
-    /// Lets a charge take effect, as far as the source's standing allows.
+    /// Turns a detection into a verdict or a note, depending on what is known about the source.
     pub(super) fn apply_detection(
         &mut self,
         (path, source_port): (Path, u16),
@@ -185,13 +186,12 @@ impl Engine {
         self.corroborate(path.source, &mut detection);
         let spared = self.narrow(path, &mut detection, seen);
         let (sanction, seconds) = self.sanction_for(path, &detection);
-        let flow = VerdictScope::of(detection.scope, path.victim, sanction == Sanction::Observe);
+        let scope = VerdictScope::of(detection.scope, path.victim, sanction == Sanction::Observe);
         let subject = Subject::around(
             path.source,
-            if let VerdictScope::Network(length) = flow { length } else { Subject::OWN },
+            if let VerdictScope::Network(length) = scope { length } else { Subject::OWN },
         );
-        let evidence = (detection.evidence, seconds);
-        let Some(seconds) = self.reports.verdict(subject, flow, detection.rule, evidence, seen.now) else {
+        let Some(seconds) = self.reports.verdict(subject, scope, detection.rule, detection.evidence, seconds, seen.now) else {
             return;
         };
         self.statistics.attacks += 1;
@@ -208,7 +208,8 @@ impl Engine {
         }
     }
 
-    /// The scope that a drop may have. One at an address with phones holds at the victim only.
+    /// The scope that a block may have. A block of an address with phones applies at the victim
+    /// only.
     pub(super) fn scope_for(&self, path: Path, scope: Scope, most: Sanction, seen: PacketContext) -> Scope {
         let drops = Sanction::SoftBlock <= most && !self.is_exempted(path) && !self.is_between_servers;
         // A system's report may name an address that no packet on the wire has.
@@ -220,14 +221,16 @@ impl Engine {
         }
     }
 
-    /// Gives a charge that scope. Returns the phones that its drop goes around.
+    /// Narrows the scope of a detection with [`Self::scope_for`]. Returns the phones that its block
+    /// spares.
     fn narrow(&self, path: Path, detection: &mut Detection, seen: PacketContext) -> Vec<SocketAddr> {
         detection.scope = self.scope_for(path, detection.scope, detection.most, seen);
         if detection.scope != Scope::AroundPhones {
             return Vec::new();
         }
         let is_unsure = self.has_relationship(path, seen) && self.neighbours((path, 0), seen).is_unsure;
-        let Some(mut spared) = self.protected.spared(path, seen.now).filter(|_| !is_unsure) else {
+        let spared = if is_unsure { None } else { self.protected.spared(path, seen.now) };
+        let Some(mut spared) = spared else {
             detection.scope = Scope::Address;
             detection.most = Sanction::Observe;
             detection.is_over_budget = true;
@@ -239,7 +242,7 @@ impl Engine {
         spared
     }
 
-    /// Notes a verdict. If it closes one port too many, returns the charge against all ports at
+    /// Notes a verdict. If it closes one port too many, returns a detection against all ports at
     /// which nothing works.
     fn port_closed(&mut self, path: Path, detection: &Detection, seen: PacketContext) -> Option<Detection> {
         let (Scope::PortAtSystem(port) | Scope::AddressPort(port)) = detection.scope else { return None };
@@ -327,7 +330,7 @@ impl Engine {
         findings.push(Finding::Note(Note { observed, packet: seen.packet, at: seen.at }));
     }
 
-    /// Whether source and victim have business with each other. Unproven evidence against such a
+    /// Whether source and victim have a legitimate relationship. Unproven evidence against such a
     /// source may be forged.
     pub(super) fn has_relationship(&self, path: Path, seen: PacketContext) -> bool {
         self.protected.knows(path.source, path.victim, seen.now) || self.is_partner(path, seen.now)
@@ -357,7 +360,7 @@ impl Engine {
         }
     }
 
-    /// The sanction for a charge, and its duration in seconds.
+    /// The sanction for a detection, and its duration in seconds.
     fn sanction_for(&self, path: Path, detection: &Detection) -> (Sanction, u64) {
         let policy = &self.prepared.policy;
         let (sanction, seconds) = match (detection.evidence, detection.rule) {
@@ -366,7 +369,7 @@ impl Engine {
             }
             (Evidence::Unproven, _) => (Sanction::SoftBlock, policy.soft_block_seconds),
             (Evidence::Proven | Evidence::Corroborated, _) => match detection.scope {
-                // The cluster prolongs it for repeated offences.
+                // The cluster prolongs the block for repeated offences.
                 Scope::AddressPort(_) | Scope::PortAtSystem(_) | Scope::AroundPhones => {
                     (Sanction::Block, policy.soft_block_seconds)
                 }

@@ -1,9 +1,10 @@
-//! Proves blocks by their effect: a telephone system that answers a blocked source is unprotected,
-//! whatever the kernel's table holds.
+//! Verifies blocks by their effect: a telephone system that answers a blocked source is
+//! unprotected, whatever the kernel's table holds.
 //!
 //! Only responses are read, since the fast path hides the requests of a blocked source. A system
 //! may still owe responses to requests from before the block, and repeats some. So each transaction
-//! counts once, and a block has failed once it has more of them than the source had lately begun.
+//! counts once, and a block has failed once more transactions are answered than the source had
+//! recently begun.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::net::{IpAddr, SocketAddr};
@@ -19,30 +20,34 @@ use crate::detect::Subject;
 use crate::keyed::{Key, Purpose};
 use crate::table::Table;
 
-/// The most blocks of one address or one IPv6 /64 that are checked.
+/// The maximum number of blocks of one address or one IPv6 /64 that are checked.
 const MAX_BLOCKS_OF_ONE: usize = 512;
-/// The most spared phones: as many as the kernel's two sets hold.
+/// The maximum number of spared phones: as many as the kernel's two sets hold.
 const MAX_SPARED: usize = 262_144;
-/// The most transactions that are remembered, so that a repeated response does not count.
+/// The maximum number of transactions that are remembered, so that a repeated response does not
+/// count.
 const MAX_COUNTED: usize = 16_384;
-/// The most systems that are remembered as answering blocked sources.
+/// The maximum number of systems that are remembered as answering blocked sources.
 const MAX_SYSTEMS: usize = 256;
 /// Sources share 2 ^ 12 counters of requests. Sharing only makes a proof take longer.
 const SLOT_BITS: u32 = 12;
-/// A request is counted for at least so long, which is more than a response is repeated (64 x T1).
+/// A request is counted for at least this long, which is more than a response is repeated (64 x
+/// T1).
 const PERIOD: Duration = Duration::from_secs(40);
 /// Responses beyond the counted requests that prove nothing, since a capture can lose a frame.
 const SLACK: u32 = 3;
-/// From this age of a block on no earlier request is open, and so many responses are proof.
+/// Once a block is this old, no earlier request is still open, and a fixed number of responses
+/// proves its failure.
 const SETTLED_AFTER: Duration = Duration::from_secs(60);
 const SETTLED_ANSWERS: u32 = 2;
-/// A system reports a request when it reads it, which may be so long after its arrival.
+/// A system reports a request when it reads it, which may be this long after its arrival.
 const REPORTS_LAG: Duration = Duration::from_secs(2);
-/// The kernel may end a block so much earlier than the sensor expects.
+/// The kernel may end a block this much earlier than the sensor expects.
 const END_MARGIN: Duration = Duration::from_secs(10);
-/// A sensor learns of a release or an allowance after the kernel, so a proof waits for that news.
+/// A sensor learns of an unblocked or allowlisted address later than the kernel, so the proof of a
+/// failed block waits this long.
 const CONFIRMED_AFTER: Duration = Duration::from_secs(3);
-/// How long blocked sources are read because of a proof that is not confirmed.
+/// How long the packets of blocked sources are analysed after an unconfirmed proof.
 const DOUBT_LASTS: Duration = Duration::from_secs(30);
 
 /// Which packets of its source a block drops.
@@ -50,13 +55,13 @@ const DOUBT_LASTS: Duration = Duration::from_secs(30);
 pub enum Reach {
     /// All signalling.
     Signalling,
-    /// The same, by the denylist.
+    /// All signalling, because the source is on the denylist.
     Denied,
-    /// The signalling of its whole IPv6 /64.
+    /// The signalling of the source's whole IPv6 /64.
     Network,
     /// What goes to the cluster's SIP ports.
     Sip,
-    /// What one port sends to those.
+    /// What one source port sends to the cluster's SIP ports.
     Port(u16),
     /// What one port sends to this system.
     PortAtSystem(u16, IpAddr),
@@ -67,20 +72,20 @@ pub enum Reach {
 /// A change of what the kernel drops.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BlockChange {
-    /// It drops a source for so long from now on.
+    /// The kernel drops a source for this long from now on.
     Began(IpAddr, Reach, Duration),
-    /// It no longer does.
+    /// The kernel no longer drops the source.
     Ended(IpAddr, Reach),
-    /// It drops no single port of this source any more.
+    /// The kernel no longer drops any single port of this source.
     PortsEnded(IpAddr),
     /// A phone passes the blocks at a system.
     Spared(SocketAddr, IpAddr),
-    /// It no longer does.
+    /// The phone no longer passes the blocks at the system.
     NotSpared(SocketAddr, IpAddr),
 }
 
 impl BlockChange {
-    /// The most blocks that a sensor checks. Further ones are not proven.
+    /// The maximum number of blocks that a sensor verifies. Further ones are not verified.
     pub const MOST: usize = 65_536;
     /// How long a sensor remembers that a system has answered a blocked source.
     pub const PROOF_LASTS: Duration = Duration::from_secs(3_600);
@@ -117,7 +122,7 @@ impl Block {
     }
 }
 
-/// What all sources with one hash have in common. It spares other traffic any lookup.
+/// The state that all sources with one hash share. It saves other traffic any lookup.
 #[derive(Clone, Copy, Default)]
 struct Slot {
     requests: u16,
@@ -125,7 +130,7 @@ struct Slot {
     has_block: bool,
 }
 
-/// The kernel's blocks, and the responses that their sources have got all the same.
+/// The kernel's blocks, and the responses that their sources have received in spite of them.
 pub(super) struct Effects {
     key: Key,
     slots: Box<[Slot]>,
@@ -138,7 +143,8 @@ pub(super) struct Effects {
     waiting: BTreeMap<SocketAddr, (Answer, Timestamp)>,
     /// The systems that answer blocked sources, each with the time until which that is assumed.
     answering: BTreeMap<IpAddr, Timestamp>,
-    /// For how long the fast path should pause, by the proofs since the host was last told.
+    /// For how long the fast path should pause, according to the proofs since the host last fetched
+    /// this.
     pause: Option<Duration>,
 }
 
@@ -225,20 +231,20 @@ impl Effects {
         }
     }
 
-    /// A block that stays keeps its age and its counts.
+    /// Replaces all blocks. A block that stays keeps its age and its counts.
     fn replace(&mut self, all: &[BlockChange], now: Timestamp) {
         let mut before = std::mem::replace(&mut self.blocks, HashMap::with_hasher(self.key));
         self.held = 0;
         self.spared.clear();
-        self.slots.iter_mut().for_each(|slot| slot.has_block = false);
+        for slot in self.slots.iter_mut() { slot.has_block = false; }
         for change in all {
             if let BlockChange::Began(source, reach, _) = *change
                 && self.held < BlockChange::MOST
                 && let Some(earlier) = before.get_mut(&Subject::of(source))
-                && let Some(place) = earlier.iter().position(|block| block.source == source && block.reach == reach)
+                && let Some(index) = earlier.iter().position(|block| block.source == source && block.reach == reach)
             {
                 let blocks = self.blocks.entry(Subject::of(source)).or_insert_with(|| Vec::with_capacity(1));
-                blocks.push(earlier.swap_remove(place));
+                blocks.push(earlier.swap_remove(index));
                 self.held += 1;
             }
             self.follow(*change, now);
@@ -281,7 +287,7 @@ impl Effects {
         self.answering.retain(|_, until| now < *until);
         if PERIOD <= now.since(self.period_began) {
             self.period_began = now;
-            self.slots.iter_mut().for_each(|slot| slot.earlier_requests = std::mem::take(&mut slot.requests));
+            for slot in self.slots.iter_mut() { slot.earlier_requests = std::mem::take(&mut slot.requests); }
         }
     }
 }
@@ -290,10 +296,10 @@ impl Engine {
     /// Follows changes that the kernel has taken, by a clock that shows `at` now.
     pub fn follow_blocks(&mut self, changes: &[BlockChange], at: Timestamp) {
         let now = self.timeline.at(at);
-        changes.iter().for_each(|change| self.effects.follow(*change, now));
+        for change in changes { self.effects.follow(*change, now); }
     }
 
-    /// The kernel holds these blocks and spared phones, and no others.
+    /// Replaces all blocks and spared phones with those that the kernel holds.
     pub fn replace_blocks(&mut self, all: &[BlockChange], at: Timestamp) {
         let now = self.timeline.at(at);
         self.effects.replace(all, now);
@@ -331,7 +337,7 @@ impl Engine {
         }
     }
 
-    /// Has the packets of blocked sources to this system analysed for some time.
+    /// Analyses the packets of blocked sources to this system for some time.
     fn read_blocked_sources(&mut self, system: IpAddr, lasts: Duration, now: Timestamp) {
         if self.effects.answering.len() < MAX_SYSTEMS || self.effects.is_reached(system) {
             let until = self.effects.answering.entry(system).or_insert(now);

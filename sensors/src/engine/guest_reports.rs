@@ -1,4 +1,4 @@
-//! Reports of virtual servers about their own TLS traffic.
+//! Reports of servers about their own TLS traffic.
 //!
 //! A server's root is a customer and may lie, while a verdict blocks an address for the whole
 //! cluster. So a report counts only if the wire has shown that the client which it names has
@@ -22,7 +22,8 @@ use crate::signalling::{Hop, Transport};
 use crate::streams::Segment;
 use crate::table::{Fill, Table};
 
-/// The most connections that are remembered, closed ones included. They take about 3 MiB.
+/// The maximum number of connections that are remembered, closed ones included. They take about 3
+/// MiB.
 const MAX_CLIENTS: usize = 32_768;
 /// How long after a client's last segment a report about the client counts. A phone may ring for
 /// three minutes before the server responds.
@@ -66,8 +67,8 @@ impl TlsClients {
 }
 
 impl Engine {
-    /// Handles a message that the virtual server with these addresses reports over HEP, at `at` by
-    /// this host's clock. Call it after the frames that were captured before the report arrived.
+    /// Handles a message that the server with these addresses reports over HEP, at `at` by this
+    /// host's clock. Call it after the frames that were captured before the report arrived.
     /// Messages over UDP and plain TCP are ignored, since the wire shows them.
     pub fn guest_report(
         &mut self,
@@ -76,7 +77,8 @@ impl Engine {
         at: Timestamp,
         findings: &mut Vec<Finding>,
     ) {
-        // Only frames advance the engine's clock, which two clocks in turns would stretch.
+        // Only frames advance the engine's clock. Alternating between two clocks would stretch its
+        // time.
         let now = self.timeline.now();
         let Report { source, source_port, destination, destination_port, payload, .. } = *report;
         if !report.transport.is_connection() {
@@ -106,7 +108,7 @@ impl Engine {
         let to = SocketAddr::new(datagram.destination, datagram.destination_port);
         let is_sent = from.ip().is_unspecified() || addresses.contains(&from.ip());
         let (mut system, peer) = if is_sent { (from, to) } else { (to, from) };
-        let own = addresses
+        let own_address = addresses
             .iter()
             .filter(|address| address.is_ipv4() == peer.is_ipv4())
             .min_by_key(|address| **address != system.ip());
@@ -114,7 +116,7 @@ impl Engine {
         let is_plain = |port| self.prepared.watched_tcp.has(port) && !self.prepared.tls.has(port);
         let is_opened = !self.prepared.watched_tcp.has(system.port()) || self.prepared.tls.has(peer.port());
         if let Some(address) =
-            own.filter(|address| is_opened && !is_plain(peer.port()) && self.service.follows(**address))
+            own_address.filter(|address| is_opened && !is_plain(peer.port()) && self.service.follows(**address))
             && let Ok(message) = sip::parse(datagram.payload)
         {
             system.set_ip(*address);
@@ -135,9 +137,9 @@ impl Engine {
     pub(super) fn note_tls_client(&mut self, segment: &Segment<'_>, has_hello: bool, seen: PacketContext) {
         let Segment { source, source_port, destination, destination_port, .. } = *segment;
         let key = (destination, source, source_port);
-        // A server can make a connection that it opened to a stranger's service look like one that
-        // the stranger opened. But a service sends no ClientHello, and seldom has a client's port.
-        // The port is the only sign on a connection that is older than the sensor.
+        // A server can make a connection that it opened to somebody's service look like one that
+        // the other side opened. But a service sends no ClientHello, and seldom has a client's
+        // port. The port is the only sign on a connection that is older than the sensor.
         let is_client = || has_hello || EPHEMERAL <= source_port || self.tls_clients.0.get(&key).is_some();
         if !seen.is_tunnelled
             && !seen.leaves_guest

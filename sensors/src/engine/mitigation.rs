@@ -1,6 +1,6 @@
-//! Mitigating circumstances of a charge. The source may be one of our own systems, a business
-//! partner, or an address that honest phones share. Its offences then cost less. Wrong passwords
-//! have a budget instead, in [`crate::detect::bad_registrations`].
+//! Reasons to soften a detection. The source may be one of our own systems, a business partner, or
+//! an address that honest phones share. Its offences then cost less. Wrong passwords have a budget
+//! instead, in [`crate::detect::bad_registrations`].
 
 use std::net::IpAddr;
 
@@ -17,7 +17,7 @@ use crate::keyed::Purpose;
 use crate::observation::{Finding, Note};
 use crate::transaction::Path;
 
-/// What follows from a charge.
+/// What follows from a detection.
 pub(super) enum Consequence {
     /// A verdict about this part of the source, limited by the evidence.
     Verdict(Scope),
@@ -28,7 +28,7 @@ pub(super) enum Consequence {
 }
 
 impl Engine {
-    /// Decides what follows from a charge.
+    /// Decides what follows from a detection.
     pub(super) fn consequence(
         &mut self,
         path: Path, source_port: u16,
@@ -89,7 +89,7 @@ impl Engine {
         let neighbours = self.protected.neighbours(path, port, seen.now);
         let is_trunk = neighbours.port == Port::Idle
             && self.prepared.sip.has(port)
-            && self.trunk_ports(path, seen).any(|it| it == port);
+            && self.trunk_ports(path, seen).any(|trunk_port| trunk_port == port);
         if is_trunk { Neighbours { port: Port::Trunk, ..neighbours } } else { neighbours }
     }
 
@@ -101,7 +101,7 @@ impl Engine {
         ports.take(if is_trunk { TRUNK_PORTS } else { 0 })
     }
 
-    /// Says so if the list of phones was full.
+    /// Reports a note if phones were evicted from the full list of phones.
     pub(super) fn note_crowded(&mut self, captured: &CapturedMessage<'_, '_>, findings: &mut Vec<Finding>) {
         if let Some(victim) = self.protected.take_crowded() {
             let flow = (Path { victim, ..captured.path }, 0);
@@ -115,25 +115,26 @@ impl Engine {
         self.prepared.is_protected(address) || self.visibility.is_system(address)
     }
 
-    /// Whether it is configured as such, or serves several clients.
+    /// Whether the address is configured as one of our systems, or serves several clients.
     fn is_surely_ours(&self, address: IpAddr) -> bool {
         self.prepared.is_protected(address) || self.visibility.has_clients(address)
     }
 
-    /// Whether the source is one of our systems. An attacker becomes a registrar when a server that
-    /// he rents registers with him, so that is not enough against a system that is surely ours.
+    /// Whether the source is one of our systems. An attacker passes as a registrar when a server
+    /// that it rents registers with it, so that is not enough against a system that is surely ours.
     pub(super) fn is_from_inside(&self, path: Path) -> bool {
         self.is_surely_ours(path.source)
             || (self.visibility.is_system(path.source) && !self.is_surely_ours(path.victim))
     }
 
-    /// Whether a protected system asks an address that is not. That makes no system of the address.
+    /// Whether a protected system sends a request to an unprotected address. That does not make the
+    /// address one of our systems.
     pub(super) fn goes_outside(&self, path: Path) -> bool {
         self.is_between_servers
             || (self.prepared.is_protected(path.source) && !self.prepared.is_protected(path.victim))
     }
 
-    /// Whether the victim has business with the source: it registers there, calls it, or sends it
+    /// Whether the victim has a relationship with the source: it registers there, calls it, or sends it
     /// OPTIONS. A registrar with few clients, which may be ours, counts as a partner too.
     pub(super) fn is_partner(&self, path: Path, now: Timestamp) -> bool {
         let system = path.victim;
@@ -149,7 +150,7 @@ impl Engine {
             && !self.prepared.policy.no_partners.contains(&address)
     }
 
-    /// Whether the charge is about calls from the network of one of the victim's carriers.
+    /// Whether the detection is about calls from the network of one of the victim's carriers.
     fn is_carriers_call(&self, path: Path, detection: &Detection, now: Timestamp) -> bool {
         detection.attack == AttackKind::Invite
             && matches!(detection.rule, Rule::Enumeration | Rule::PrefixWalk | Rule::TollFraud)
@@ -187,8 +188,9 @@ impl Engine {
         // A system also checks its phones.
         let is_checked =
             kind == AttackKind::Options && !self.protected.has(path.victim, path.source, seen.now);
-        let request = (self.branch(message), kind == AttackKind::Register || is_checked);
-        if !seen.is_tunnelled && self.partners.answered(path.source, path.victim, request, seen.now) {
+        let branch = self.branch(message);
+        let is_carrier = kind == AttackKind::Register || is_checked;
+        if !seen.is_tunnelled && self.partners.answered(path.source, path.victim, branch, is_carrier, seen.now) {
             self.report_partner(captured, findings);
         }
     }
@@ -197,8 +199,7 @@ impl Engine {
         self.key.hash(Purpose::Branch).bytes(message.branch().unwrap_or_default()).finish() as u32
     }
 
-    /// Counts a user that does not exist for a source whose refused requests are excused one by
-    /// one.
+    /// Counts a nonexistent user against a source whose refused requests are each exempt.
     #[cold]
     pub(super) fn walk(
         &mut self,
@@ -207,8 +208,9 @@ impl Engine {
         findings: &mut Vec<Finding>,
     ) {
         let CapturedMessage { path, source_port, is_proven, seen, .. } = *captured;
-        // Of a source with standing only registrations count: a forger can have any server refuse
-        // other requests. A stranger's are excused only if they are about his own user.
+        // For a known source only registrations count, since a forger can have any server refuse
+        // other requests. An unknown source's requests are exempt only if they are about its own
+        // user.
         let has_relationship = self.has_relationship(path, seen);
         let is_exempted = if kind == AttackKind::Register { has_relationship } else { is_own && !has_relationship };
         if !is_exempted {
@@ -230,14 +232,14 @@ impl Engine {
             detection.most = Sanction::Observe;
         }
         let detection = Detection { is_over_budget: true, ..detection.quoting(captured) };
-        self.detection((path, source_port), detection, seen, findings);
+        self.handle_detection((path, source_port), detection, seen, findings);
     }
 
     /// Reports a new business partner to the cluster and exempts it from country blocks.
     #[cold]
     fn report_partner(&mut self, captured: &CapturedMessage<'_, '_>, findings: &mut Vec<Finding>) {
         let CapturedMessage { message, path, seen, .. } = *captured;
-        // What answers the scan of a server is no carrier.
+        // An address that answers a server's scan is not a carrier.
         if self.is_own_system(path.victim)
             || self.prepared.policy.no_partners.contains(&path.victim)
             || self.outgoing.is_scanning(path.source, seen.now)

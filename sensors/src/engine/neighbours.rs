@@ -1,5 +1,5 @@
-//! Attacks of one virtual server on another. A second engine judges the messages between servers,
-//! with the rules and budgets for strangers. It takes no server for one of our own systems.
+//! Attacks of one hosted server on another. A second engine judges the messages between servers,
+//! with the rules and budgets for unknown sources. It treats no server as one of our own systems.
 //!
 //! The rules count all addresses of an IPv6 /64 as one source, and the servers of many customers
 //! share one. So that engine knows each address by an alias in a /64 of its own.
@@ -21,11 +21,11 @@ use crate::proof::FilterSize;
 use crate::table::Table;
 use crate::transaction::Path;
 
-/// The most verdicts that are remembered, and the most servers whose rate of verdicts is.
+/// The maximum number of remembered verdicts, and of servers whose verdicts are rate-limited.
 const MAX_REPORTED: usize = 16_384;
 /// Nonces that servers send each other in five minutes.
 const NONCES: usize = 100_000;
-/// The rate of verdicts about one server, for each sanction.
+/// The rate of verdicts about one server, because each sanction.
 const VERDICTS: Rate = Rate { every: Duration::from_secs(1), burst: 16 };
 /// The minimum time between two equal verdicts without a sanction.
 const OBSERVED_EVERY: Duration = Duration::from_secs(3_600);
@@ -76,23 +76,23 @@ impl Engine {
     }
 
     fn policy_between_servers(&self) -> Policy {
-        let own = &self.prepared.policy;
+        let main_policy = &self.prepared.policy;
         let alias = |address: &IpAddr| alias(self.key, *address);
-        let addresses = own.servers.iter().flat_map(|server| &server.addresses);
+        let addresses = main_policy.servers.iter().flat_map(|server| &server.addresses);
         let allowed = addresses.filter(|address| self.prepared.is_allowed(**address));
-        let partners = own.partners.iter().filter(|(one, other)| self.servers.are_neighbours(*one, *other));
+        let partners = main_policy.partners.iter().filter(|(one, other)| self.servers.are_neighbours(*one, *other));
         let mut policy = Policy {
-            modes: own.modes.clone(),
-            limits: own.limits.clone(),
-            bad_registrations_per_minute: own.bad_registrations_per_minute,
-            sip_ports: own.sip_ports.clone(),
-            blocked_user_agents: own.blocked_user_agents.clone(),
-            block_seconds: own.block_seconds,
-            canary_users: own.canary_users.clone(),
+            modes: main_policy.modes.clone(),
+            limits: main_policy.limits.clone(),
+            bad_registrations_per_minute: main_policy.bad_registrations_per_minute,
+            sip_ports: main_policy.sip_ports.clone(),
+            blocked_user_agents: main_policy.blocked_user_agents.clone(),
+            block_seconds: main_policy.block_seconds,
+            canary_users: main_policy.canary_users.clone(),
             allowed: allowed.map(alias).map(IpNet::from).collect(),
             partners: partners.map(|(system, partner)| (alias(system), alias(partner))).collect(),
-            no_partners: own.no_partners.iter().map(alias).collect(),
-            systems: own.systems.iter().map(|(system, rules)| (alias(system), rules.clone())).collect(),
+            no_partners: main_policy.no_partners.iter().map(alias).collect(),
+            systems: main_policy.systems.iter().map(|(system, rules)| (alias(system), rules.clone())).collect(),
             ..Policy::default()
         };
         // These rules take many sources from one network for a botnet.
@@ -101,7 +101,7 @@ impl Engine {
         policy
     }
 
-    /// Has the engine for servers read a message, if it goes from one server to another.
+    /// Passes a message to the engine for servers, if it goes from one server to another.
     pub(super) fn between_servers(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
@@ -150,20 +150,22 @@ impl Engine {
         }
     }
 
-    /// The verdict to report for one of the engine for servers.
+    /// Converts a verdict of the engine for servers into the one to report.
     fn neighbour_verdict(&mut self, mut verdict: Verdict, now: Timestamp) -> Option<Verdict> {
         let neighbours = self.neighbours.as_mut()?;
         let observed = &mut verdict.observed;
         let attacker = observed.source;
         observed.source = alias(self.key, attacker);
         observed.victim = alias(self.key, observed.victim);
-        // A block leaves the server its own partition and its trunks, so it can attack them next.
+        // A blocked server can still reach its customer's other servers and its trunks, so it can
+        // attack them next.
         if Sanction::SoftBlock <= observed.sanction {
             neighbours.engine.reports.take_back(Subject::of(attacker), now);
         }
         let is_guessing =
             matches!(observed.rule, Rule::BadRegistrations | Rule::SlowGuessing | Rule::VerySlowGuessing);
-        // A customer's proxy hands his telephone system whatever scanners and callers send it.
+        // A customer's proxy forwards whatever scanners and callers send to the customer's
+        // telephone system.
         let is_spared = self.servers.customer_of(observed.source)
             == self.servers.customer_of(observed.victim)
             && !(is_guessing && Evidence::Proven <= observed.evidence);
@@ -175,7 +177,7 @@ impl Engine {
         if !neighbours.should_report(&verdict, now) {
             return None;
         }
-        // Otherwise one wrong password would cost it the next server, too.
+        // Otherwise one wrong password would get the source blocked at the next server, too.
         if is_guessing && is_blocked {
             neighbours.engine.bad_registrations.forget(attacker);
         }
@@ -194,7 +196,8 @@ impl Engine {
 
     /// Forgets the offences of an unblocked address, if it is a server's.
     pub(super) fn forget_neighbour(&mut self, source: IpAddr) {
-        let Some(neighbours) = self.neighbours.as_mut().filter(|_| self.servers.has(source)) else { return };
+        let Some(neighbours) = self.neighbours.as_mut() else { return };
+        if !self.servers.has(source) { return; }
         neighbours.engine.mark_unblocked(alias(self.key, source));
         let topics: Vec<_> = neighbours.reported.keys().filter(|(known, ..)| *known == source).collect();
         for topic in topics {
@@ -202,14 +205,14 @@ impl Engine {
         }
     }
 
-    /// The standings that servers have gained at other servers since the last call.
+    /// The servers that have become known sources at other servers since the last call.
     pub(super) fn drain_known_neighbours(&mut self, at: Timestamp) -> Vec<KnownSource> {
         let key = self.key;
         let known_sources = self.engine_for_servers().map(|engine| engine.drain_known_sources(at));
         known_sources.into_iter().flatten().map(|known_sources| with_aliases(key, &known_sources)).collect()
     }
 
-    /// Takes over a standing, if it is that of one server at another.
+    /// Restores a known source, if it is a server that is known at another server.
     pub(super) fn restore_known_neighbours(
         &mut self,
         known_sources: &KnownSource,
@@ -224,7 +227,7 @@ impl Engine {
         }
     }
 
-    /// Forgets the standing of a server at other servers.
+    /// Forgets that a server is a known source at other servers.
     pub(super) fn withdraw_known_neighbours(&mut self, source: IpAddr) {
         if let Some(neighbours) = &mut self.neighbours {
             neighbours.engine.withdraw_known_sources(alias(self.key, source));
@@ -239,8 +242,8 @@ impl Engine {
     }
 }
 
-/// The alias of an address, and the address of an alias. The first byte stays, so that no alias is
-/// a multicast address.
+/// Maps an address to its alias, and an alias back to its address. The first byte stays, so that no
+/// alias is a multicast address.
 fn alias(key: Key, address: IpAddr) -> IpAddr {
     let (IpAddr::V6(v6), Some(host)) = (address, Subject::host(address)) else { return address };
     let network = key.hash(Purpose::Source).long(host).finish() >> 8;

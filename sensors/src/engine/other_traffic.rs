@@ -1,4 +1,5 @@
-//! The rules for what is no readable SIP: malformed requests, other protocols, TLS, ICMP and DNS.
+//! The rules for everything but readable SIP: malformed requests, other protocols, TLS, ICMP and
+//! DNS.
 
 use log_format::event::{AttackKind, NoteKind, Rule, Text};
 
@@ -18,8 +19,8 @@ use crate::transaction::Path;
 const PROXY_PROTOCOL: [&[u8]; 2] = [b"PROXY ", b"\0"];
 
 impl Engine {
-    /// An unreadable request, or another protocol. In a report this is the reporter's fault, not
-    /// the caller's.
+    /// Handles an unreadable request, or another protocol. In a HEP report this is the reporter's
+    /// fault, not the caller's.
     #[cold]
     pub(super) fn malformed(
         &mut self,
@@ -39,7 +40,7 @@ impl Engine {
             return;
         }
         let detection = |count| Detection::new(Rule::Malformed, AttackKind::Other, origin.is_proven(), count);
-        self.count_violation(path, datagram.source_port, (count, limit, seen), detection, findings);
+        self.count_violation((path, datagram.source_port), count, limit, seen, detection, findings);
     }
 
     /// Another protocol on a SIP port over TCP.
@@ -56,14 +57,14 @@ impl Engine {
             return;
         }
         if is_proven && PROXY_PROTOCOL.iter().any(|start| line.starts_with(start)) {
-            self.protected.balances(path);
+            self.protected.mark_as_balancer(path);
         }
         let limit = self.prepared.policy.limits.not_sip;
         let detection = |count| Detection {
             line: Text::new(line),
             ..Detection::new(Rule::NotSip, AttackKind::Other, is_proven, count)
         };
-        self.count_violation(path, port, (Count::NotSip, limit, seen), detection, findings);
+        self.count_violation((path, port), Count::NotSip, limit, seen, detection, findings);
     }
 
     /// A router or the receiver's kernel reported that the receiver of a request cannot be reached.
@@ -78,7 +79,7 @@ impl Engine {
         }
     }
 
-    /// A TLS session ended. A session without data is a probe.
+    /// Handles the end of a TLS session. A session without data is a probe.
     pub(super) fn tls_ended(&mut self, ended: &TlsEnded, seen: PacketContext, findings: &mut Vec<Finding>) {
         let TlsEnded { client: (source, port), server: (victim, victim_port), is_proven, .. } = *ended;
         let path = Path { source, victim, victim_port };
@@ -92,7 +93,7 @@ impl Engine {
             return;
         }
         let is_use = ended.has_data && !ended.has_failed;
-        if is_use && let Some(source) = self.sources.enter(source, seen.now).filter(|_| is_proven) {
+        if is_use && let Some(source) = self.sources.enter(source, seen.now) && is_proven {
             source.uses_tls = true;
         }
         let uses_tls = self.sources.get(source).is_some_and(|source| source.uses_tls);
@@ -101,20 +102,20 @@ impl Engine {
         }
         let limit = self.prepared.policy.limits.tls_sessions;
         let detection = |count| Detection::new(Rule::TlsSessions, AttackKind::Other, is_proven, count);
-        self.count_violation(path, port, (Count::TlsSessions, limit, seen), detection, findings);
+        self.count_violation((path, port), Count::TlsSessions, limit, seen, detection, findings);
     }
 
-    /// Counts an offence of a source and charges the source if it reaches the limit.
+    /// Counts an offence of a source, and raises a detection if it reaches the limit.
     pub(super) fn count_violation(
         &mut self,
-        path: Path, port: u16,
-        (count, limit, seen): (Count, Limit, PacketContext),
+        (path, port): (Path, u16),
+        count: Count, limit: Limit, seen: PacketContext,
         detection: impl FnOnce(u32) -> Detection,
         findings: &mut Vec<Finding>,
     ) {
         let source = self.sources.enter(path.source, seen.now);
         if let Some(count) = source.and_then(|source| source.count_violation(count, 1, limit, seen.now)) {
-            self.detection((path, port), detection(count), seen, findings);
+            self.handle_detection((path, port), detection(count), seen, findings);
         }
     }
 
@@ -133,7 +134,7 @@ impl Engine {
             Flow::Usual => {}
             Flow::TooMuch => {
                 let detection = Detection::new(Rule::Dns, AttackKind::Dns, false, limits.dns.burst);
-                self.detection((path, port), detection, seen, findings);
+                self.handle_detection((path, port), detection, seen, findings);
             }
             // The client sent no queries: it is the victim of abused name servers.
             Flow::Unasked { answers } => {

@@ -7,7 +7,7 @@ use log_format::event::{PortRange, Protocol, Rule};
 
 use crate::policy::{Policy, Ports};
 
-/// How a message came.
+/// How a message reached the sensor.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Origin {
     Datagram,
@@ -51,7 +51,7 @@ pub(super) struct PreparedPolicy {
     partners: Vec<(IpAddr, IpAddr)>,
     /// Sorted.
     pub(super) guests: Vec<[u8; 6]>,
-    /// Sorted and disjoint: the gaps between virtual servers are many.
+    /// Sorted and disjoint: the gaps between servers are many.
     decoys: Vec<IpNet>,
     /// Sorted and disjoint.
     allowlist: Vec<IpNet>,
@@ -140,7 +140,7 @@ impl PreparedPolicy {
         self.partners.binary_search(&(address, system)).is_ok()
     }
 
-    /// The same for any system.
+    /// Whether the cluster's log lists this address as a business partner of any system.
     pub(super) fn is_any_partner(&self, address: IpAddr) -> bool {
         self.partners.binary_search_by_key(&address, |(partner, _)| *partner).is_ok()
     }

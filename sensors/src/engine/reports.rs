@@ -1,4 +1,4 @@
-//! What the engine tells its host between frames, and the standing that it is told in return.
+//! What the host fetches from the engine between frames, and the known sources that it restores.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -40,8 +40,8 @@ impl Engine {
         self.protected.drain()
     }
 
-    /// New strikes since the last call that count towards the sum of all hosts. That sum blocks a
-    /// whole address, so those of a source with standing at any system are left out.
+    /// New failed authentications since the last call that count towards the sum of all hosts. That
+    /// sum blocks a whole address, so those of a known source at any system are left out.
     pub fn drain_auth_failures(&mut self, at: Timestamp) -> Vec<Rejection> {
         let now = self.timeline.at(at);
         let counts = |engine: &Self, source, victim| {
@@ -55,21 +55,22 @@ impl Engine {
             .collect()
     }
 
-    /// Standings that have grown since the last call, and others twice a day.
+    /// The known sources that have gained accounts since the last call. Unchanged ones are returned
+    /// twice a day.
     pub fn drain_known_sources(&mut self, at: Timestamp) -> Vec<KnownSource> {
         let mut known_sources = self.protected.drain_known_sources(self.timeline.at(at));
         known_sources.extend(self.drain_known_neighbours(at));
         known_sources
     }
 
-    /// Takes over a standing that another sensor has seen, or this one before a restart. It lasts
+    /// Restores a known source that another sensor has seen, or this one before a restart. It lasts
     /// until `until`, by a clock that shows `at` now.
     pub fn restore_known_sources(&mut self, known_sources: &KnownSource, at: Timestamp, until: Timestamp) {
         self.protected.restore(known_sources, until.since(at), self.timeline.at(at));
         self.restore_known_neighbours(known_sources, at, until);
     }
 
-    /// Takes over phones that the host knows to be registered, so that no drop hits them.
+    /// Restores phones that the host knows to be registered, so that no block hits them.
     pub fn restore_phones(&mut self, phones: &[Registered], at: Timestamp) {
         let now = self.timeline.at(at);
         for Registered { system, address, account } in phones {
@@ -115,7 +116,7 @@ impl Engine {
         }
     }
 
-    /// Number of sources that have strikes.
+    /// Number of sources that have failed authentications.
     pub fn striking_sources(&self) -> usize {
         self.bad_registrations.sources()
     }

@@ -71,7 +71,7 @@ impl Engine {
             let is_plain = attempt.is_invented() && self.visibility.seen(path.victim, seen.now).answers;
             if is_plain {
                 self.await_response(captured, attempt, findings);
-                self.sources.enter(path.source, seen.now).into_iter().for_each(Source::note_credentials);
+                if let Some(source) = self.sources.enter(path.source, seen.now) { source.note_credentials(); }
             }
             !is_plain
         });
@@ -106,7 +106,7 @@ impl Engine {
         if is_opening && !has_clients {
             self.note_partner(captured, kind, is_new);
         }
-        // Systems that ask the same carrier or office are not its clients.
+        // Systems that send requests to the same carrier or office are not its clients.
         let is_client = is_opening
             && !has_clients
             && !self.goes_outside(path)
@@ -118,8 +118,8 @@ impl Engine {
         }
     }
 
-    /// A request whose credentials may have been cut off, so that its response does not count
-    /// either.
+    /// Handles a request whose credentials may have been cut off, so that its response does not
+    /// count either.
     #[cold]
     fn truncated_request(&mut self, path: Path, seen: PacketContext) {
         if let Some(source) = self.sources.enter(path.source, seen.now) {
@@ -221,7 +221,7 @@ impl Engine {
         }
         let asked = parties.asked;
         let callee = self.callee(captured, asked);
-        let victim = self.visibility.known_source(path.victim, seen.now);
+        let victim = self.visibility.state_of(path.victim, seen.now);
         let limits = &self.prepared.policy.limits;
         let Some(source) = self.sources.enter(path.source, seen.now) else { return };
         if source.agent.is_none() {
@@ -265,7 +265,7 @@ impl Engine {
         Callee { user: self.sources.user_hash(user), victim: self.sources.victim_hash(path.victim), port }
     }
 
-    /// Charges the source with enumeration or a sweep if its unsuccessful requests reach a limit.
+    /// Detects enumeration or a sweep if the source's unsuccessful requests reach a limit.
     #[cold]
     pub(super) fn judge_requests(
         &mut self,
@@ -392,8 +392,8 @@ impl Engine {
             let to_client = (other, one);
             let finding = self
                 .tftp
-                .transferred(from_client, (true, payload), limits, seen.now)
-                .or_else(|| self.tftp.transferred(to_client, (false, payload), limits, seen.now));
+                .transferred(from_client, true, payload, limits, seen.now)
+                .or_else(|| self.tftp.transferred(to_client, false, payload, limits, seen.now));
             (back, destination_port, finding)
         };
         let detection = |is_proven, count| Detection::new(Rule::Tftp, AttackKind::Tftp, is_proven, count);
@@ -401,10 +401,10 @@ impl Engine {
             None => {}
             // Registered phones identify an office whose phones all start at once.
             Some(TftpFinding::Proven { count }) if !self.has_phones(path, seen.now) => {
-                self.detection((path, port), detection(true, count), seen, findings);
+                self.handle_detection((path, port), detection(true, count), seen, findings);
             }
             Some(TftpFinding::TooMany | TftpFinding::Proven { .. }) => {
-                self.detection((path, port), detection(false, limits.tftp.burst), seen, findings);
+                self.handle_detection((path, port), detection(false, limits.tftp.burst), seen, findings);
             }
             Some(TftpFinding::Unsuccessful { phones }) => {
                 let about = (NoteKind::RuleObserved, Rule::Tftp as u64);
@@ -427,8 +427,7 @@ pub(super) fn is_within_rate(
     path: Path,
     now: Timestamp,
 ) -> bool {
-    let rates = (limits.requests, limits.protected_requests);
-    source.may_ask(rates, || protected.knows(path.source, path.victim, now), now)
+    source.may_ask(limits.requests, limits.protected_requests, || protected.knows(path.source, path.victim, now), now)
 }
 
 /// The users and tags of a request, read once.

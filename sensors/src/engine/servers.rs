@@ -1,8 +1,8 @@
-//! What virtual servers send. They are never blamed as sources of the outside are.
+//! What servers send. They are never blamed as sources of the outside are.
 //!
 //! ```text
 //! frame of a server ─┬─ foreign source address ─> proves nothing; counted for the server
-//!                    ├─ to another server ──────> the rules for strangers, in `neighbours`
+//!                    ├─ to another server ──────> the rules for unknown sources, in `neighbours`
 //!                    └─ to the outside ─────────> the rules of `detect::outgoing`
 //! ```
 
@@ -22,7 +22,8 @@ use crate::packet::{self, Packet};
 use crate::service::reader::is_relayed;
 use crate::transaction::Path;
 
-/// The most offences that wait for their check. A further one is found again some seconds later.
+/// The maximum number of offences that wait for their check. A further one is found again some
+/// seconds later.
 const MAX_SUSPICIONS: usize = 256;
 
 /// An offence of a server against the outside, which waits for its check.
@@ -54,7 +55,7 @@ impl Engine {
             Packet::Fragment(_) | Packet::Unreachable(_) => return,
             Packet::OtherIp | Packet::NotIp | Packet::Unreadable => return,
         };
-        // A marked frame may have the card and the address of a neighbour.
+        // A marked frame may have the NIC and the address of a neighbour.
         let nic = seen.nic.filter(|nic| self.servers.is_forged(*nic, ends));
         if let Some(&address) = nic.and_then(|nic| self.servers.addresses_of(nic).first())
             && self.prepared.watched_tcp.has(path.victim_port)

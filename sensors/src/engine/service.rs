@@ -20,7 +20,8 @@ impl Engine {
         self.service.drain()
     }
 
-    /// The messages of their phones and trunks since the last call, if there are at least so many.
+    /// The messages of their phones and trunks since the last call, if there are `at_least` this
+    /// many.
     pub fn drain_signals(&mut self, at_least: usize) -> Option<Signals> {
         self.recorder.drain(at_least)
     }
@@ -92,7 +93,7 @@ impl Engine {
         }
     }
 
-    /// Notes a TCP segment of a followed system. That of a phone could be forged.
+    /// Notes a TCP segment that a followed system sends. A phone's segment could be forged.
     #[inline(never)]
     pub(super) fn follow_segment(&mut self, segment: &Segment<'_>, seen: PacketContext) {
         let Segment { source, destination, sequence, acknowledged, payload, .. } = *segment;
@@ -119,8 +120,8 @@ impl Engine {
         self.service.segment(system, peer, sent);
     }
 
-    /// Whether the system whose address a message has as its source has sent it. A packet that is
-    /// forged outside is addressed to us and has the router's MAC address.
+    /// Whether a message with a system's source address was really sent by that system. A packet
+    /// that is forged outside is addressed to us and has the router's MAC address.
     fn is_genuine(&mut self, passage: &MessageInTransit<'_, '_>, origin: Origin, seen: PacketContext) -> bool {
         if origin.is_proven() || passage.sender == 0 {
             return true;

@@ -1,7 +1,7 @@
 //! Credentials without a response. Some servers say nothing to a wrong password.
 //!
 //! A guesser cannot wait for a timeout, so an attempt counts as soon as its source goes on. If the
-//! response comes after all, a success takes the strike back.
+//! response comes after all, a success takes the failed authentication back.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -18,8 +18,8 @@ use crate::transaction::Unanswered;
 
 /// Attempts that are closer together may be those of phones that start at once.
 const APART: Duration = Duration::from_millis(80);
-/// How long these wait for their response, and how long at a system that says nothing to anybody.
-/// At one that is overloaded they wait until they expire.
+/// How long such attempts wait for their response, and how long at a system that answers nobody. At
+/// an overloaded system they wait until they expire.
 const WAIT: Duration = Duration::from_secs(1);
 const LONGEST_WAIT: Duration = Duration::from_secs(8);
 /// Maximum number of attempts that wait. Further ones count when their transaction expires.
@@ -63,7 +63,7 @@ impl Engine {
         }
     }
 
-    /// A server tries a call only after a right password.
+    /// Notes a provisional response. A server proceeds with a call only after a right password.
     #[inline]
     pub(super) fn note_provisional(&mut self, datagram: &Datagram<'_>, seen: PacketContext) {
         let path = datagram.path_back();
@@ -75,8 +75,8 @@ impl Engine {
         }
     }
 
-    /// A source sends new credentials while its last ones have no response. `is_replaced`: the new
-    /// ones have taken over their transaction.
+    /// Handles new credentials of a source whose last ones have no response yet. `is_replaced`: the
+    /// new ones have taken over their transaction.
     #[inline(never)]
     pub(super) fn goes_on(
         &mut self,
@@ -86,7 +86,7 @@ impl Engine {
     ) {
         let Unanswered { path, attempt, since } = last;
         let seen = captured.seen;
-        // No phone asks the same again, with another password, before it has an answer.
+        // No phone repeats a request with another password before it has an answer.
         let is_again = (attempt.account, attempt.users) == (next.account, next.users);
         let is_overdue = APART <= seen.now.since(since) && self.is_passed_over(&last, seen.now);
         let is_third = is_replaced && attempt.masking == Masking::SameBranch;

@@ -1,4 +1,4 @@
-//! Charges that wait for what the source does next: phones that start together for their first
+//! Detections that wait for what the source does next: phones that start together for their first
 //! success, and monitoring for its second round.
 
 use std::collections::VecDeque;
@@ -17,7 +17,7 @@ use crate::observation::Finding;
 use crate::table::Fill;
 use crate::transaction::Path;
 
-/// Charges that wait for each of the two. Further ones take effect at once.
+/// The maximum number of waiting detections of each kind. Further ones take effect at once.
 const MAX_WAITING: usize = 256;
 /// How long a success is awaited after the last failure. A gateway that starts its lines more
 /// slowly stays within the budget of a minute.
@@ -25,7 +25,7 @@ const SUCCESS_WAIT: Duration = Duration::from_secs(10);
 /// How long further failures prolong a wait.
 const LONGEST_START: Duration = Duration::from_secs(60);
 
-/// The waiting charges, each kind soonest first.
+/// The waiting detections, each kind soonest first.
 #[derive(Default)]
 pub(super) struct Waiting {
     for_success: VecDeque<PendingDetection>,
@@ -37,7 +37,7 @@ struct PendingDetection {
     flow: (Path, u16),
     detection: Detection,
     seen: PacketContext,
-    /// What worked from the source then.
+    /// What worked from the source when the wait began.
     neighbours: Neighbours,
 }
 
@@ -56,7 +56,7 @@ impl Waiting {
             .any(|all| all.front().is_some_and(|first| first.due <= now))
     }
 
-    /// Drops the charges of an unblocked source.
+    /// Drops the detections of an unblocked source.
     pub(super) fn forget(&mut self, source: IpAddr) {
         self.for_success.retain(|pending| pending.flow.0.source != source);
         self.for_return.retain(|pending| pending.flow.0.source != source);
@@ -68,8 +68,8 @@ impl Waiting {
 }
 
 impl Engine {
-    /// Charges the source unless, soon after its last failure, another account works from its
-    /// address or its port.
+    /// Applies the detection unless, soon after the source's last failure, another account works
+    /// from its address or its port.
     pub(super) fn await_success(
         &mut self,
         flow: (Path, u16),
@@ -99,7 +99,7 @@ impl Engine {
         }
     }
 
-    /// Whether a charge of enumeration may be about the first lines of a gateway, which a system
+    /// Whether a detection of enumeration may be about the first lines of a gateway, which a system
     /// refuses without asking for a password because they were removed.
     pub(super) fn may_be_removed_accounts(&mut self, path: Path, detection: &Detection, seen: PacketContext) -> bool {
         detection.attack == AttackKind::Register
@@ -120,11 +120,10 @@ impl Engine {
         pending.map_or(seen, |pending| PacketContext { packet: pending.seen.packet, ..seen })
     }
 
-    /// Whether a source that is charged with a sweep is monitoring, or may yet show that it is.
+    /// Whether a source that was detected as a sweep is monitoring, or may yet show that it is.
     pub(super) fn may_be_monitoring(&mut self, flow: (Path, u16), detection: &Detection, seen: PacketContext) -> bool {
-        let source =
-            self.sources.get(flow.0.source).filter(|_| self.prepared.policy.limits.spares_monitoring);
-        let Some(source) = source else { return false };
+        let Some(source) = self.sources.get(flow.0.source) else { return false };
+        if !self.prepared.policy.limits.spares_monitoring { return false; }
         match source.monitoring() {
             Monitoring::Yes => true,
             Monitoring::Perhaps if source.is_awaited => true,
@@ -144,7 +143,7 @@ impl Engine {
         }
     }
 
-    /// Judges the charges that have waited until `due`.
+    /// Judges the detections that have waited until `due`.
     #[cold]
     pub(super) fn run_waiting(&mut self, due: Timestamp, now: Timestamp, findings: &mut Vec<Finding>) {
         while let Some(pending) = self.waiting.for_success.pop_front_if(|pending| pending.due <= due) {

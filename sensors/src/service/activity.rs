@@ -1,5 +1,5 @@
-//! What a sensor tells the host about a telephone system. Facts have no time, and the same fact
-//! from two sensors counts once.
+//! What a sensor reports to the host about a telephone system. Facts have no time, and the same
+//! fact from two sensors counts once.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -15,20 +15,20 @@ use super::ids::Id;
 pub struct Activity {
     pub(super) system: IpAddr,
     pub(super) has_sent: bool,
-    /// The port from which it has answered a request.
+    /// The port from which the system has answered a request.
     pub(super) served_on: Option<u16>,
-    /// It has reported a message of a connection, so its TLS is no obstacle.
+    /// The system has reported a message of a connection over HEP, so its TLS traffic is readable.
     pub(super) has_reported: bool,
     /// A TLS client has sent data whose session lasts, or that returns.
     pub(super) has_tls_client: bool,
-    /// The addresses that have asked it, or to which it has responded.
+    /// The addresses that have sent the system a request, or to which it has responded.
     pub(super) peers: BTreeMap<IpAddr, Peer>,
     pub(super) facts: Vec<Fact>,
-    /// What it has last sent on each TCP connection.
+    /// What the system last sent on each TCP connection.
     pub(super) connections: BTreeMap<Ends, Sent>,
-    /// There was no room for some facts.
+    /// Some facts were dropped because the buffer was full.
     pub(super) has_lost: bool,
-    /// The same for signs.
+    /// Some indicators were dropped because the buffer was full.
     #[serde(rename = "has_lost_signs")]
     pub(super) has_lost_indicators: bool,
 }
@@ -123,7 +123,7 @@ pub(super) enum Indicator {
 }
 
 impl Indicator {
-    /// The status that stands for a challenge, after which the system asks again.
+    /// The status that stands for a challenge, after which the system repeats its request.
     pub(super) const GOES_ON: u16 = 100;
 }
 
@@ -131,7 +131,7 @@ impl Indicator {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Attempt {
     pub(super) id: Id,
-    /// Its Call-ID and its CSeq.
+    /// The call's Call-ID and CSeq.
     pub(super) call: Id,
     pub(super) cseq: u32,
     pub(super) source: SocketAddr,
@@ -166,7 +166,7 @@ pub(super) struct Target {
 pub(super) enum Purpose {
     /// OPTIONS.
     Check,
-    /// An INVITE that opens a call. A proxy may relay that of a stranger.
+    /// An INVITE that opens a call. A proxy may relay that of an unknown source.
     Call {
         is_relayed: bool,
     },
@@ -180,7 +180,7 @@ pub(super) struct Registration {
     pub(super) record: Id,
     /// `None`: the phone has unregistered.
     pub(super) granted: Option<Grant>,
-    /// All contacts that the address of record has now, if the response tells.
+    /// All contacts that the address of record has now, if the response lists them.
     pub(super) contacts: Option<Vec<Id>>,
 }
 
@@ -209,7 +209,7 @@ pub(super) struct Dialog {
 /// What has happened in a dialog. `timer` is the seconds of its session timer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum CallStep {
-    /// The system lets a caller hear that it rings.
+    /// The system signals ringing to a caller.
     Ringing,
     /// The system has answered a caller.
     Answered {
@@ -227,7 +227,8 @@ pub(super) enum CallStep {
     Refreshed {
         timer: Option<u32>,
     },
-    /// The system has refused an INVITE. `is_known`: it opens a call, and its sender has standing.
+    /// The system has refused an INVITE. `is_known`: the INVITE opens a call, and comes from a
+    /// known source.
     Refused {
         status: u16,
         is_known: bool,

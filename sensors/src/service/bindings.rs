@@ -8,16 +8,16 @@ use sip::{Message, NameAddr};
 use super::activity::{Grant, Registration};
 use super::ids::{self, Id};
 
-/// The most contacts that are read of one response.
+/// The maximum number of contacts that are read of one response.
 const MAX_CONTACTS: usize = 64;
 /// The bytes that are kept of an account, a user agent or a registrar's name.
 pub(super) const MAX_NAME: usize = 64;
-/// How long a registration lasts if no message says.
+/// How long a registration lasts if no message states its expiry.
 const DEFAULT_SECONDS: u32 = 3_600;
 /// The CSeq of a first REGISTER that answers a challenge.
 const FIRST_CSEQ: u32 = 2;
 
-/// The beginning of a name.
+/// Truncates a name to [`MAX_NAME`] bytes.
 pub(super) fn name(bytes: &[u8]) -> Text {
     Text::new(bytes.get(..MAX_NAME).unwrap_or(bytes))
 }
@@ -69,7 +69,7 @@ impl RequestedBinding {
 pub(super) struct Request {
     requested: RequestedBinding,
     pub(super) source: SocketAddr,
-    /// The MAC address that sent it.
+    /// The MAC address that sent the request.
     pub(super) sender: u64,
     pub(super) has_credentials: bool,
     user_agent: [u8; MAX_NAME],
@@ -81,7 +81,7 @@ impl Request {
         let requested = RequestedBinding::of(request)?;
         let mut user_agent = [0; MAX_NAME];
         let named = request.user_agents.first().unwrap_or_default();
-        user_agent.iter_mut().zip(named).for_each(|(place, byte)| *place = *byte);
+        for (slot, byte) in user_agent.iter_mut().zip(named) { *slot = *byte; }
         let has_credentials = request.has_credentials();
         let user_agent_length = named.len().min(MAX_NAME);
         Some(Self { requested, source, sender, has_credentials, user_agent, user_agent_length })

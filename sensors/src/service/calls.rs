@@ -13,13 +13,23 @@ use super::ids::Id;
 const RINGS: Duration = Duration::from_secs(200);
 /// How long a call without a session timer counts after its last INVITE or UPDATE.
 const LONGEST_CALL: Duration = Duration::from_secs(4 * 3_600);
-/// The same after a time without a sensor, since its BYE may have passed then.
+/// Replaces [`LONGEST_CALL`] after a time without a sensor, in which the call's BYE may have been
+/// missed.
 const LONGEST_AFTER_GAP: Duration = Duration::from_secs(30 * 60);
-/// How long a response may be repeated (64 x T1). An ended call is remembered for so long.
+/// How long a response may be repeated (64 x T1). An ended call is remembered for this long.
 const REPEATS: Duration = Duration::from_secs(32);
 /// The minutes over which the share of failures is taken.
 const MINUTES: u64 = 15;
 
+/// The stage of a call leg. A leg that times out is forgotten, whatever its stage.
+///
+/// ```text
+/// (new) ─┬─ rings ──> Ringing ─┬─ refused or ended ─────────────────> Ended
+///        │                     └─ answered ─> Incoming ── ended ────> Ended
+///        ├─ answered ───────────────────────> Incoming
+///        ├─ the system's call is answered ──> Outgoing ── ended ────> Ended
+///        └─ refused, from a known source ───────────────────────────> Ended
+/// ```
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 enum Stage {
     Ringing,
@@ -79,7 +89,7 @@ pub(super) struct Calls {
     minutes: VecDeque<Minute>,
 }
 
-/// As 0.1.0 has saved them.
+/// The calls in the format that version 0.1.0 saves.
 #[derive(Deserialize)]
 pub(super) struct CallsOfFormat1 {
     legs: BTreeMap<Id, Leg>,
@@ -99,7 +109,7 @@ fn minute_of(time: Timestamp) -> u64 {
 }
 
 impl Calls {
-    /// Legs that are held, ended ones included.
+    /// The number of tracked legs, ended ones included.
     pub(super) fn len(&self) -> usize {
         self.legs.len()
     }
@@ -190,9 +200,9 @@ impl Calls {
         }
     }
 
-    /// No sensor has watched for a short time.
+    /// Handles a short time in which no sensor has watched.
     pub(super) fn bridge_gap(&mut self, now: Timestamp) {
-        self.legs.values_mut().for_each(|leg| leg.until = leg.until.min(now.after(LONGEST_AFTER_GAP)));
+        for leg in self.legs.values_mut() { leg.until = leg.until.min(now.after(LONGEST_AFTER_GAP)); }
     }
 
     /// Takes over the calls of the same run on a former host, with no more than `room` further legs,

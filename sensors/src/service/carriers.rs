@@ -13,11 +13,12 @@ use super::activity::{Purpose, Target};
 use super::ids::Id;
 use super::wait::Wait;
 
-/// The most peers of one system. A new one takes the place of one that does not fail.
+/// The maximum number of peers of one system. A new one replaces one that is not failing.
 const MAX_CARRIERS: usize = 64;
-/// The most addresses that are kept of one.
+/// The maximum number of addresses that are kept for one peer.
 const MAX_ADDRESSES: usize = 8;
-/// Refusals of so many different numbers are a failure, and so are so many in a row.
+/// The number of different refused numbers that counts as a failure, and then the number of
+/// refusals in a row that does.
 const NUMBERS: usize = 4;
 const ROW: u32 = 8;
 /// How soon a system passes a carrier's refusal on to its caller.
@@ -35,9 +36,9 @@ struct RefusalStreak {
 
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 struct Carrier {
-    /// Those that have responded, the oldest first.
+    /// The carrier's addresses that have responded, the oldest first.
     addresses: VecDeque<SocketAddr>,
-    /// It has responded to a REGISTER or to a check without a user, or has answered a call.
+    /// The peer has responded to a REGISTER or to a check without a user, or has answered a call.
     is_known: bool,
     answers_checks: bool,
     takes_calls: bool,
@@ -68,7 +69,8 @@ impl Carrier {
     }
 
     fn answered_check(&mut self) {
-        // It was away altogether. Otherwise only a call shows that calls get through again.
+        // The carrier was unreachable altogether. Otherwise only a call shows that calls get
+        // through again.
         if self.checks.is_silent() {
             self.calls = Wait::default();
             self.unanswered = 0;
@@ -102,7 +104,7 @@ impl Carrier {
     }
 }
 
-/// By the host of the Request-URI.
+/// The carriers of a system, by the host of the Request-URI.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(super) struct Carriers(BTreeMap<Text, Carrier>);
 
@@ -126,7 +128,7 @@ impl Carriers {
         self.0.values().any(|held| held.is_known && held.addresses.iter().any(|other_address| other_address.ip() == address))
     }
 
-    /// The system has sent a request. `is_new`: it is no retransmission.
+    /// Notes a request of the system. `is_new` is false for a retransmission.
     pub(super) fn asked(&mut self, target: &Target, is_new: bool, now: Timestamp) {
         let Some(carrier) = self.0.get_mut(&target.host).filter(|held| held.is_known) else { return };
         match target.purpose {
@@ -139,8 +141,8 @@ impl Carriers {
         }
     }
 
-    /// A peer has responded. `is_proof`: that shows it to be a carrier. Returns whether a call has
-    /// failed, if this response ends one.
+    /// Notes a peer's response. `is_proof`: the response shows that the peer is a carrier. Returns
+    /// whether a call has failed, if this response ends one.
     pub(super) fn replied(
         &mut self,
         target: &Target,
@@ -163,7 +165,8 @@ impl Carriers {
         None
     }
 
-    /// A phone has registered from this address, so a peer that was only seen there is that phone.
+    /// Notes that a phone has registered from this address. A peer that was seen only there is that
+    /// phone.
     pub(super) fn is_phone(&mut self, address: SocketAddr) {
         self.0.retain(|_, held| held.addresses != [address]);
     }
@@ -184,7 +187,7 @@ impl Carriers {
         failed.fold(0, u32::saturating_add)
     }
 
-    /// A response may have been missed.
+    /// Handles a gap in the capture, in which a response may have been missed.
     pub(super) fn bridge_gap(&mut self) {
         for held in self.0.values_mut() {
             held.checks.bridge_gap();
@@ -206,21 +209,21 @@ impl Carriers {
     /// Takes over what a former host knew, except where this one has seen a carrier work.
     pub(super) fn merge(&mut self, former: Self) {
         for (host, former) in former.0 {
-            let Some(own) = self.enter(&host, former.used_at) else { continue };
-            if !own.takes_calls && own.refused.count < former.refused.count {
-                own.refused = former.refused;
+            let Some(carrier) = self.enter(&host, former.used_at) else { continue };
+            if !carrier.takes_calls && carrier.refused.count < former.refused.count {
+                carrier.refused = former.refused;
             }
-            let is_back = own.takes_calls || (own.answers_checks && former.checks.is_silent());
+            let is_back = carrier.takes_calls || (carrier.answers_checks && former.checks.is_silent());
             if !is_back && former.calls.is_silent() {
-                own.calls = former.calls;
+                carrier.calls = former.calls;
             }
             if !is_back && former.checks.is_silent() {
-                own.checks = former.checks;
+                carrier.checks = former.checks;
             }
-            own.is_known |= former.is_known;
-            own.answers_checks |= former.answers_checks;
-            own.takes_calls |= former.takes_calls;
-            former.addresses.into_iter().for_each(|address| own.responds_from(address));
+            carrier.is_known |= former.is_known;
+            carrier.answers_checks |= former.answers_checks;
+            carrier.takes_calls |= former.takes_calls;
+            for address in former.addresses { carrier.responds_from(address); }
         }
     }
 

@@ -11,13 +11,14 @@ use super::activity::Grant;
 const HOUR: Duration = Duration::from_secs(3_600);
 /// The longest wait for all phones to refresh.
 const LONGEST_WAIT: Duration = Duration::from_secs(2 * 3_600);
-/// How long a report shows that TLS is no obstacle. Keep-alives in between are not reported.
+/// How long a HEP report shows that TLS traffic is readable. Keep-alives in between are not
+/// reported.
 const REPORT_LASTS: Duration = Duration::from_secs(2 * 3_600);
 /// How much later than its packet the report of a message may come.
 const REPORT_TAKES: Duration = Duration::from_secs(10);
-/// How much later than its activity a sensor's clue about the same packet may come.
+/// How much later than its activity a sensor's hint about the same packet may come.
 const COVERAGE_HINT_TAKES: Duration = Duration::from_secs(5);
-/// A system takes no call so soon after its start.
+/// A system takes no call within this time after its start.
 const BOOT_TAKES: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,11 +34,11 @@ pub(super) struct Completeness {
     /// The last data of a TLS client whose session lasts, or that returns.
     client_at: Option<Timestamp>,
     reported_at: Option<Timestamp>,
-    /// When it last answered on a port that is not watched.
+    /// When the system last answered on a port that is not watched.
     unwatched_at: Option<Timestamp>,
 }
 
-/// As 0.1.0 has saved it.
+/// The state in the format that version 0.1.0 saves.
 #[derive(Deserialize)]
 pub(super) struct CompletenessOfFormat1 {
     since: Option<Timestamp>,
@@ -68,7 +69,7 @@ impl Completeness {
         }
     }
 
-    /// Something was missed, so the wait for all phones begins again.
+    /// Notes that something was missed, so the wait for all phones begins again.
     pub(super) const fn lose(&mut self, now: Timestamp) {
         self.since = Some(now);
         self.has_restarted = false;
@@ -78,7 +79,7 @@ impl Completeness {
         self.has_restarted = true;
     }
 
-    /// Its run began at this time. If it has been watched since, it has no call that was not seen.
+    /// Notes when the system's run began. If it has been watched since, it has no unseen calls.
     pub(super) fn started(&mut self, began: Timestamp) {
         self.has_restarted |= self.since.is_none_or(|since| since <= began.after(BOOT_TAKES));
     }
@@ -91,7 +92,7 @@ impl Completeness {
         }
     }
 
-    /// Goes on with the watch of the host from which the system has just moved.
+    /// Continues the observation of the host from which the system has just moved.
     pub(super) fn continue_from(&mut self, former: &Self) {
         self.since = self.since.min(former.since);
         self.interval = former.interval.or(self.interval);

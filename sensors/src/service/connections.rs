@@ -10,16 +10,17 @@ use serde::{Deserialize, Serialize};
 use super::Connection;
 use super::activity::{Ends, Sent};
 
-/// The most connections of one address.
+/// The maximum number of connections of one address.
 const MAX_CONNECTIONS: usize = 16_384;
-/// So many fit however many the other systems have, and two more for each phone.
-const OWN_PLACES: usize = 256;
-/// A connection on which the system has sent no data for so long has ended unseen.
+/// The number of connections that each system is guaranteed, plus two for each phone.
+const GUARANTEED: usize = 256;
+/// A connection on which the system has sent no data for this long has ended unseen.
 const SILENT_FOR: Duration = Duration::from_secs(25 * 3_600);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 struct Numbers {
-    /// Of the next byte that the system would send, and that it expects.
+    /// The sequence numbers of the next byte that the system would send, and of the next that it
+    /// expects.
     sequence: u32,
     acknowledged: u32,
     /// When the system last sent data.
@@ -34,9 +35,10 @@ impl Connections {
         self.0.len()
     }
 
-    /// How many fit for a system with so many phones. `is_roomy`: the host has places to spare.
+    /// The number of connections that a system with this many phones may have. `is_roomy`: the host
+    /// has capacity to spare.
     pub(super) fn capacity(phones: usize, is_roomy: bool) -> usize {
-        if is_roomy { MAX_CONNECTIONS } else { MAX_CONNECTIONS.min(OWN_PLACES + 2 * phones) }
+        if is_roomy { MAX_CONNECTIONS } else { MAX_CONNECTIONS.min(GUARANTEED + 2 * phones) }
     }
 
     /// Follows what the system has sent. Only data adds a connection, since that proves it open.
@@ -53,12 +55,12 @@ impl Connections {
         }
     }
 
-    /// The system's port of each.
+    /// The system's port of each connection.
     pub(super) fn ports(&self) -> impl Iterator<Item = u16> {
         self.0.keys().map(|(port, _)| *port)
     }
 
-    /// Those that the system at this address has not used since its run began.
+    /// The connections that the system at this address has not used since its run began.
     pub(super) fn dead(&self, system: IpAddr, began: Timestamp) -> impl Iterator<Item = Connection> {
         let dead = self.0.iter().filter(move |(_, known)| known.used_at < began);
         dead.map(move |((port, peer), Numbers { sequence, acknowledged, .. })| Connection {
@@ -69,16 +71,16 @@ impl Connections {
         })
     }
 
-    /// Takes over those of a former host. Its clock may be ahead, so none counts as used after
-    /// `until`.
+    /// Takes over the connections of a former host. Its clock may be ahead, so none counts as used
+    /// after `until`.
     pub(super) fn merge(&mut self, former: Self, capacity: usize, until: Timestamp) {
         for (ends, known) in former.0.into_iter().take(capacity.saturating_sub(self.len())) {
             self.0.entry(ends).or_insert(Numbers { used_at: known.used_at.min(until), ..known });
         }
     }
 
-    /// Forgets those that were last used before this time, or a day ago. If the places are nearly
-    /// taken, the older half of those without a phone goes too.
+    /// Forgets the connections that were last used before this time, or a day ago. If the table is
+    /// nearly full, the older half of those without a phone goes too.
     pub(super) fn sweep(
         &mut self,
         before: Timestamp, now: Timestamp,
@@ -91,7 +93,7 @@ impl Connections {
             let mut others = Vec::from_iter(others.map(|(ends, known)| (known.used_at, *ends)));
             others.sort_unstable();
             others.truncate(others.len() / 2);
-            others.into_iter().for_each(|(_, ends)| _ = self.0.remove(&ends));
+            for (_, ends) in others { self.0.remove(&ends); }
         }
     }
 }

@@ -28,12 +28,12 @@ pub(super) fn user(name: &[u8]) -> Id {
     of(&[name.get(..MAX_NAME).unwrap_or(name)])
 }
 
-/// What stays the same when a phone changes its address.
+/// The id of a phone, which stays the same when it changes its address.
 pub(super) fn device(record: Id, user_agent: &Text) -> Id {
     of(&[&record.to_le_bytes(), user_agent.as_bytes()])
 }
 
-/// What stays the same when a call comes again after a challenge.
+/// The id of a call, which stays the same when the call is repeated after a challenge.
 pub(super) fn call(message: &Message<'_>) -> Id {
     of(&[message.call_id().unwrap_or_default()])
 }
@@ -45,7 +45,7 @@ pub(super) fn dialog(message: &Message<'_>) -> Dialog {
     Dialog { from: with(message.from()), to: with(message.to()) }
 }
 
-/// What a request and its responses have in common.
+/// The id that a request and its responses have in common.
 pub(super) fn transaction(message: &Message<'_>) -> Id {
     let (number, method) = message.cseq().map_or((0, &[][..]), |cseq| (cseq.number, cseq.method));
     let call = message.call_id().unwrap_or_default();

@@ -14,7 +14,7 @@ use super::refusals::Refusals;
 
 /// How long a challenge waits for the same call with credentials, which a machine sends at once.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(4);
-/// The most challenges that wait. A few in a row are a failure already.
+/// The maximum number of challenges that wait. A few in a row are a failure already.
 const MAX_CHALLENGES: usize = 64;
 
 /// What a system's response to a carrier's call says about the system.
@@ -22,13 +22,13 @@ const MAX_CHALLENGES: usize = 64;
 pub(super) enum Response {
     /// The call has reached its callee, who may be busy.
     Taken,
-    /// It asks for a password.
+    /// The system asks for a password.
     Challenge,
-    /// It finds no callee: the number is unknown to it, or its phones are away.
+    /// The system finds no callee: the number is unknown to it, or its phones are away.
     NoCallee,
-    /// It fails, or cannot reach the callee.
+    /// The system fails, or cannot reach the callee.
     Fault,
-    /// It does not want the call.
+    /// The system does not want the call.
     Refusal,
     /// A person has not answered or has declined, or the carrier is to try again.
     Neutral,
@@ -58,7 +58,7 @@ struct Challenge {
     at: Timestamp,
 }
 
-/// What is needed for a moment to tell which calls count as refused.
+/// The short-lived state that decides which incoming calls count as refused.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct Incoming {
     /// The oldest first.
@@ -73,7 +73,8 @@ impl Incoming {
         let Attempt { call, cseq, caller, callee, status, .. } = *attempt;
         match Response::of(status) {
             Response::Challenge if self.challenges.len() < MAX_CHALLENGES => {
-                // No caller is the reason why a system challenges its own carrier.
+                // If a system challenges its own carrier, the caller is not the reason, so each
+                // call counts.
                 let party = if is_proven { call } else { caller };
                 self.challenges.push_back(Challenge { call, cseq, party, status, at: now });
             }
@@ -89,7 +90,8 @@ impl Incoming {
         }
     }
 
-    /// A call has come again with credentials. A copy of that request answers no later challenge.
+    /// Notes that a call was repeated with credentials. A copy of that request answers no later
+    /// challenge.
     pub(super) fn authenticates(&mut self, call: Id, cseq: u32) {
         self.challenges.retain(|challenge| challenge.call != call || cseq <= challenge.cseq);
     }

@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 
 use super::ids::Id;
 
-/// The most entries of one system. Further ones are not remembered.
+/// The maximum number of entries of one system. Further ones are not remembered.
 const MAX_INTERMITTENT: usize = 4_096;
-/// How long one is remembered after its last absence: longer than a holiday.
+/// How long a phone is remembered after its last absence: longer than a holiday.
 const REMEMBERED_FOR: Duration = Duration::from_secs(30 * 24 * 3_600);
 
 /// Phones, by address of record and user agent; and the addresses of record whose phones have left.
@@ -37,6 +37,6 @@ impl IntermittentPhones {
     }
 
     pub(super) fn merge(&mut self, former: Self) {
-        former.0.into_iter().for_each(|(device, at)| self.note(device, at));
+        for (device, at) in former.0 { self.note(device, at); }
     }
 }

@@ -1,5 +1,5 @@
-//! Tells the signs of one system's phones from those of its carriers and of strangers, and gives
-//! each to the part of the service that it is about.
+//! Sorts a system's indicators into those of its phones, its carriers and unknown sources, and
+//! passes each to the part of the service that it is about.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::{IpAddr, SocketAddr};
@@ -14,9 +14,10 @@ use super::incoming::{Incoming, Response};
 use super::reader::{MAX_REQUESTERS, MAX_PEERS};
 use super::system::System;
 
-/// The most transactions that are remembered, so that a second sensor's report does not count.
+/// The maximum number of transactions that are remembered, so that a second sensor's report does
+/// not count.
 const MAX_COUNTED: usize = 256;
-/// How often the phones of a system are gone through.
+/// How often all phones of a system are examined.
 const JUDGE_EVERY: Duration = Duration::from_secs(2);
 
 /// The latest transactions that have counted, the oldest first.
@@ -162,7 +163,7 @@ impl System {
         if self.is_stopped || self.registrations.outcome().failure().is_some() {
             self.phones.exempt(self.judged_at, now);
         }
-        self.responses.failing().for_each(|address| self.phones.exempt_at(address, now));
+        for address in self.responses.failing() { self.phones.exempt_at(address, now); }
         self.phones.settle(now);
         self.offices.judge(&self.phones, now);
         self.judged_at = now;

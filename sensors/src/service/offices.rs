@@ -1,4 +1,4 @@
-//! The addresses of which no phone is left, though phones are usually there.
+//! Offices that have gone: addresses at which phones are usually registered, but none is left.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -11,14 +11,15 @@ use serde::{Deserialize, Serialize};
 use super::ids::Id;
 use super::phones::{Absence, Phones};
 
-/// The most gone offices of one system. Further ones are found when there is room.
+/// The maximum number of gone offices of one system. Further ones are found when there is room.
 const MAX_GONE: usize = 1_024;
-/// The most phones of one by which it is recognised at a new address.
+/// The maximum number of an office's phones that are kept to recognise it at a new address.
 const MAX_DEVICES: usize = 32;
-/// So many phones that had been there for so long, and so for a night, are missed.
+/// An office is missed if it had this many phones that stayed for [`STEADY_AFTER`], and so through
+/// a night.
 const STEADY_PHONES: usize = 2;
 const STEADY_AFTER: Duration = Duration::from_secs(16 * 3_600);
-/// So are so many that go within this time.
+/// An office is also missed if this many phones leave it within a short time.
 const SUDDEN_PHONES: usize = 3;
 const SUDDEN_WITHIN: Duration = Duration::from_secs(150);
 
@@ -26,16 +27,16 @@ const SUDDEN_WITHIN: Duration = Duration::from_secs(150);
 struct Gone {
     size: OfficesGone,
     devices: Vec<Id>,
-    /// When its last phone went.
+    /// When the office's last phone left.
     at: Timestamp,
 }
 
 impl Gone {
-    /// Judges all phones of a place, which are absent. `is_all`: the system has no others.
+    /// Judges the phones of an office, all of which are absent. `is_all`: the system has no others.
     fn judge(absences: &[Absence], is_all: bool) -> Option<Self> {
-        let telling = || absences.iter().filter(|absence| !absence.is_exempted);
-        let steady = telling().filter(|absence| STEADY_AFTER <= absence.stayed).count();
-        let mut times = Vec::from_iter(telling().filter(|it| !it.comes_and_goes).map(|it| it.since));
+        let relevant = || absences.iter().filter(|absence| !absence.is_exempted);
+        let steady = relevant().filter(|absence| STEADY_AFTER <= absence.stayed).count();
+        let mut times = Vec::from_iter(relevant().filter(|absence| !absence.comes_and_goes).map(|absence| absence.since));
         times.sort_unstable();
         let needed = if is_all && absences.len() == 2 { 2 } else { SUDDEN_PHONES };
         let is_sudden = (times.iter().zip(times.iter().skip(needed - 1)))
@@ -46,7 +47,7 @@ impl Gone {
         let offices = BTreeSet::from_iter(absences.iter().map(|absence| absence.address)).len();
         Some(Self {
             size: OfficesGone { offices: super::count(offices), phones: super::count(absences.len()) },
-            devices: telling().map(|absence| absence.device).take(MAX_DEVICES).collect(),
+            devices: relevant().map(|absence| absence.device).take(MAX_DEVICES).collect(),
             at: absences.iter().map(|absence| absence.since).max()?,
         })
     }
@@ -82,13 +83,13 @@ impl Offices {
         self.all.is_some() || self.gone.contains_key(&address)
     }
 
-    /// A phone at this address has registered or answered.
+    /// Notes that a phone at this address has registered or answered.
     pub(super) fn is_back(&mut self, address: IpAddr) {
         self.all = None;
         self.gone.remove(&address);
     }
 
-    /// A phone has registered at a new address. Returns the gone addresses where it was.
+    /// Notes that a phone has registered at a new address. Returns the gone offices where it was.
     pub(super) fn has_moved(&mut self, device: Id) -> Vec<IpAddr> {
         self.gone
             .extract_if(.., |_, gone| gone.devices.contains(&device))

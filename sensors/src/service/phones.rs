@@ -21,7 +21,7 @@ pub(super) const LAPSED_LASTS: Duration = Duration::from_secs(24 * 3_600);
 const MAX_SECONDS: u32 = 7 * 24 * 3_600;
 /// How much earlier or later than usual a phone may refresh.
 const JITTER: Duration = Duration::from_secs(1);
-/// A shorter absence is no break.
+/// A shorter absence does not interrupt a phone's presence.
 const BREAK: Duration = Duration::from_secs(300);
 /// A phone that went so shortly before the end of a run was cut off by the stop.
 const STOP_TAKES: Duration = Duration::from_secs(60);
@@ -34,18 +34,18 @@ type Key = (Id, Id);
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Binding {
     phone: Phone,
-    /// The ids of its account, and of its address of record with its user agent.
+    /// The ids of the phone's account, and of its address of record with its user agent.
     user: Id,
     device: Id,
     refreshed_at: Timestamp,
-    /// The seconds between its last two REGISTERs; 0 after the first.
+    /// The seconds between the phone's last two REGISTERs; 0 after the first.
     period: u32,
-    /// It has registered over a connection.
+    /// The phone has registered over a connection.
     is_connected: bool,
-    /// The system has restarted, and has not heard of it since.
+    /// The system has restarted, and has not seen the phone since.
     is_awaited: bool,
-    /// The system has started from data that lacks its last registration, and will lose it before
-    /// the next one.
+    /// The system has started from data that lacks the phone's last registration, which will
+    /// therefore expire before the next one.
     #[serde(skip)]
     is_lost: bool,
     presence: Presence,
@@ -57,23 +57,24 @@ impl Binding {
         lapsed_at.into_iter().chain(self.presence.unreachable_since(now)).min()
     }
 
-    /// Whether it is awaited, and has not come back with another contact.
+    /// Whether the phone is awaited, and has not come back with another contact.
     const fn is_away(&self) -> bool {
         self.is_awaited && !self.presence.is_left_out
     }
 
-    /// Whether it is gone by a lapse that says nothing about it.
+    /// Whether the phone has lapsed for a reason that is not its own.
     fn is_exempted(&self, now: Timestamp) -> bool {
         self.presence.is_exempted && self.presence.unreachable_since(now).is_none()
     }
 
-    /// Excuses a lapse if its refresh may be due, which is from half of its time on.
+    /// Exempts a lapse if the phone's refresh may be due, which it is from half of its registration
+    /// on.
     fn exempt(&mut self, from: Timestamp, to: Timestamp) {
         let due = self.refreshed_at.after(self.phone.until.since(self.refreshed_at) / 2);
         self.presence.is_exempted |= due <= to && from < self.phone.until;
     }
 
-    /// The phone is back. Returns since when it has been there without a break.
+    /// Notes that the phone is back. Returns since when it has been present without a break.
     fn come_back(&self, intermittent: &mut IntermittentPhones, is_missed: bool, now: Timestamp) -> Timestamp {
         let away = self.gone_since(now).map_or(Duration::ZERO, |since| now.since(since));
         if away < BREAK || (self.is_exempted(now) && away < NIGHT) {
@@ -92,7 +93,7 @@ pub(super) struct Absence {
     pub(super) address: IpAddr,
     pub(super) device: Id,
     pub(super) since: Timestamp,
-    /// How long it had been there.
+    /// How long the phone had been present.
     pub(super) stayed: Duration,
     pub(super) is_exempted: bool,
     pub(super) comes_and_goes: bool,
@@ -117,12 +118,12 @@ struct Saved {
 
 impl From<Saved> for Phones {
     fn from(Saved { bindings, intermittent }: Saved) -> Self {
-        let by_address = bindings.iter().map(|(key, held)| place(*key, held)).collect();
+        let by_address = bindings.iter().map(|(key, held)| address_key(*key, held)).collect();
         Self { bindings, intermittent, by_address }
     }
 }
 
-const fn place(key: Key, held: &Binding) -> (IpAddr, u16, Key) {
+const fn address_key(key: Key, held: &Binding) -> (IpAddr, u16, Key) {
     (held.phone.address.ip(), held.phone.address.port(), key)
 }
 
@@ -132,7 +133,7 @@ const fn contacts_of(record: Id) -> RangeInclusive<Key> {
     (record, Id::MIN)..=(record, Id::MAX)
 }
 
-const fn places(address: IpAddr, port: Option<u16>) -> RangeInclusive<(IpAddr, u16, Key)> {
+const fn address_keys(address: IpAddr, port: Option<u16>) -> RangeInclusive<(IpAddr, u16, Key)> {
     let (first, last) = if let Some(port) = port { (port, port) } else { (u16::MIN, u16::MAX) };
     (address, first, *ALL.start())..=(address, last, *ALL.end())
 }
@@ -161,7 +162,7 @@ impl Phones {
     }
 
     fn at(&self, address: IpAddr, port: Option<u16>) -> impl Iterator<Item = &Binding> {
-        self.by_address.range(places(address, port)).filter_map(|(_, _, key)| self.bindings.get(key))
+        self.by_address.range(address_keys(address, port)).filter_map(|(_, _, key)| self.bindings.get(key))
     }
 
     fn change_at(
@@ -170,8 +171,8 @@ impl Phones {
         port: Option<u16>,
         mut change: impl FnMut(&mut Binding, &mut IntermittentPhones),
     ) {
-        for (_, _, key) in self.by_address.range(places(address, port)) {
-            self.bindings.get_mut(key).into_iter().for_each(|held| change(held, &mut self.intermittent));
+        for (_, _, key) in self.by_address.range(address_keys(address, port)) {
+            if let Some(held) = self.bindings.get_mut(key) { change(held, &mut self.intermittent); }
         }
     }
 
@@ -197,7 +198,8 @@ impl Phones {
         self.bindings.range(contacts_of(record)).any(|(_, held)| held.phone.address.ip() == address)
     }
 
-    /// Whether an address of record has had phones, or else the system has, and none is there.
+    /// Whether all phones of an address of record are absent. If it never had any, the system's
+    /// phones count instead.
     pub(super) fn is_away(&self, record: Id, now: Timestamp) -> bool {
         let mut phones = self.bindings.range(contacts_of(record)).peekable();
         if phones.peek().is_some() || self.intermittent.has(record) {
@@ -230,7 +232,7 @@ impl Phones {
     }
 
     fn insert(&mut self, key: Key, held: Binding) {
-        self.by_address.insert(place(key, &held));
+        self.by_address.insert(address_key(key, &held));
         self.bindings.insert(key, held);
     }
 
@@ -240,7 +242,7 @@ impl Phones {
         mut goes: impl FnMut(Key, &Binding) -> bool,
     ) -> Vec<(Key, Binding)> {
         let removed = self.bindings.extract_if(keys, |key, held| goes(*key, held)).map(|(key, held)| {
-            self.by_address.remove(&place(key, &held));
+            self.by_address.remove(&address_key(key, &held));
             (key, held)
         });
         removed.collect()
@@ -277,8 +279,8 @@ impl Phones {
             .max_by_key(|held| (held.phone.address.ip() == grant.address.ip(), held.refreshed_at))
     }
 
-    /// Adds or refreshes a contact. A new one takes the place of a lapsed one of the same phone,
-    /// which often comes back from another port. `is_missed`: its office was gone.
+    /// Adds or refreshes a contact. A new one replaces a lapsed one of the same phone, which often
+    /// comes back from another port. `is_missed`: its office was gone.
     pub(super) fn grant(&mut self, record: Id, grant: Grant, is_missed: bool, now: Timestamp) {
         let key = (record, grant.contact);
         let before = self.remove(key..=key, |_, _| true).pop().map(|(_, held)| held);
@@ -357,8 +359,9 @@ impl Phones {
         phones
     }
 
-    /// The system has started from the data of an earlier time. A long registration that it granted
-    /// since then ends when the one before did, and a first one is gone. Short ones are soon renewed.
+    /// Handles a start of the system from the data of an earlier time. A long registration that it
+    /// granted since then ends when the one before did, and a first one is gone. Short ones are
+    /// soon renewed.
     pub(super) fn go_back_to(&mut self, data_at: Timestamp, began: Timestamp) {
         let is_unknown = |held: &&mut Binding| {
             held.is_awaited
@@ -377,10 +380,11 @@ impl Phones {
     }
 
     pub(super) fn await_none(&mut self) {
-        self.bindings.values_mut().for_each(|held| held.is_awaited = false);
+        for held in self.bindings.values_mut() { held.is_awaited = false; }
     }
 
-    /// The address of each awaited phone, and whether the system would hear of it until this time.
+    /// The address of each awaited phone, and whether the phone is due to contact the system by
+    /// this time.
     pub(super) fn awaited(&self, until: Timestamp) -> impl Iterator<Item = (IpAddr, bool)> {
         self.bindings.values().filter(|held| held.is_away()).map(move |held| {
             let is_due = held.is_connected || held.presence.answers_checks || held.phone.until <= until;
@@ -388,17 +392,18 @@ impl Phones {
         })
     }
 
-    /// This address has responded to a request of the system, so it can be called.
+    /// Notes that this address has responded to a request of the system, so it can be called.
     pub(super) fn responded(&mut self, address: SocketAddr) {
         self.change_at(address.ip(), Some(address.port()), |held, _| held.is_awaited &= held.is_lost);
     }
 
-    /// The system has sent OPTIONS to this address.
+    /// Notes that the system has sent OPTIONS to this address.
     pub(super) fn checked(&mut self, address: SocketAddr, now: Timestamp) {
         self.change_at(address.ip(), Some(address.port()), |held, _| held.presence.checked(now));
     }
 
-    /// This address has responded to the system's OPTIONS. Returns whether it is registered.
+    /// Notes that this address has responded to the system's OPTIONS. Returns whether it is
+    /// registered.
     pub(super) fn answered(&mut self, address: SocketAddr, is_missed: bool, now: Timestamp) -> bool {
         let mut is_registered = false;
         self.change_at(address.ip(), Some(address.port()), |held, intermittent| {
@@ -411,14 +416,14 @@ impl Phones {
         is_registered
     }
 
-    /// The system has closed the connection between this address and its own port.
+    /// Notes that the system has closed the connection between this address and its own port.
     pub(super) fn closed(&mut self, address: SocketAddr, port: u16, now: Timestamp) {
         self.change_at(address.ip(), Some(address.port()), |held, _| held.presence.closed(port, now));
     }
 
     /// Call it only when all facts up to `now` are in.
     pub(super) fn settle(&mut self, now: Timestamp) {
-        self.bindings.values_mut().for_each(|held| held.presence.settle(now));
+        for held in self.bindings.values_mut() { held.presence.settle(now); }
     }
 
     /// Assumes that the phones whose refresh was due while no sensor watched have refreshed.
@@ -434,12 +439,14 @@ impl Phones {
         }
     }
 
-    /// Between these times no phone could refresh, or no sensor would have seen it.
+    /// Exempts lapses between these times, in which no phone could refresh, or no sensor would have
+    /// seen it.
     pub(super) fn exempt(&mut self, from: Timestamp, to: Timestamp) {
-        self.bindings.values_mut().for_each(|held| held.exempt(from, to));
+        for held in self.bindings.values_mut() { held.exempt(from, to); }
     }
 
-    /// The phones of this address cannot refresh, and their answers may not reach the system.
+    /// Exempts the phones of this address, which cannot refresh, and whose answers may not reach
+    /// the system.
     pub(super) fn exempt_at(&mut self, address: IpAddr, now: Timestamp) {
         self.change_at(address, None, |held, _| {
             held.exempt(now, now);
@@ -451,7 +458,8 @@ impl Phones {
         self.bindings.values_mut().map(|held| &mut held.presence)
     }
 
-    /// The office at this address has moved, so the phones that are gone there are not missed.
+    /// Notes that the office at this address has moved, so the phones that are gone there are not
+    /// missed.
     pub(super) fn leave_out(&mut self, address: IpAddr, now: Timestamp) {
         self.change_at(address, None, |held, _| held.presence.is_left_out |= held.gone_since(now).is_some());
     }
@@ -489,7 +497,7 @@ impl Phones {
     }
 
     /// Takes over the phones of a former host that have not registered here, up to `most` in all.
-    /// Returns false if some have no room.
+    /// Returns false if some do not fit.
     pub(super) fn merge(&mut self, former: Self, most: usize) -> bool {
         self.intermittent.merge(former.intermittent);
         let seen = BTreeSet::from_iter(self.bindings.values().map(|held| held.device));

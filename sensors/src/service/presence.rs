@@ -14,17 +14,18 @@ const RECONNECTS_WITHIN: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Presence {
-    /// Since when it has been at its address without a break.
+    /// Since when the phone has been at its address without a break.
     pub(super) since: Timestamp,
-    /// The system's port of its connection, and the first REGISTER over that.
+    /// The system's port of the phone's connection, and the time of the first REGISTER over it.
     pub(super) connection: Option<(u16, Timestamp)>,
     pub(super) answers_checks: bool,
     checks: Wait,
     closed_at: Option<Timestamp>,
-    /// Its refresh may have been missed or turned down, so a lapse says nothing about its office.
+    /// The phone's refresh may have been missed or refused, so a lapse says nothing about its
+    /// office.
     #[serde(rename = "is_excused")]
     pub(super) is_exempted: bool,
-    /// It has registered elsewhere, or a person has dismissed its absence.
+    /// The phone has registered elsewhere, or a person has dismissed its absence.
     pub(super) is_left_out: bool,
 }
 
@@ -41,12 +42,12 @@ impl Presence {
         }
     }
 
-    /// Whether it has answered the last check whose time is up.
+    /// Whether the phone has answered the last check whose time is up.
     pub(super) const fn is_responsive(&self) -> bool {
         self.answers_checks && !self.checks.is_silent()
     }
 
-    /// Since when the system cannot reach it.
+    /// Since when the system cannot reach the phone.
     pub(super) fn unreachable_since(&self, now: Timestamp) -> Option<Timestamp> {
         let closed_at = self.closed_at.filter(|at| RECONNECTS_WITHIN <= now.since(*at));
         closed_at.into_iter().chain(self.checks.silent_since()).min()
@@ -66,7 +67,8 @@ impl Presence {
         };
     }
 
-    /// The system has closed a connection from this port of its own to the phone's address.
+    /// Notes that the system has closed a connection from this port of its own to the phone's
+    /// address.
     pub(super) fn closed(&mut self, port: u16, now: Timestamp) {
         if let Some((_, since)) = self.connection.take_if(|(connection, _)| *connection == port)
             && KEPT_AFTER <= now.since(since)
@@ -79,12 +81,12 @@ impl Presence {
         self.checks.settle(now);
     }
 
-    /// An answer may have been missed.
+    /// Handles a gap in the capture, in which an answer may have been missed.
     pub(super) const fn bridge_gap(&mut self) {
         self.checks.bridge_gap();
     }
 
-    /// The system has stopped, which ends its connections through no fault of the phone.
+    /// Notes that the system has stopped, which ends its connections through no fault of the phone.
     pub(super) const fn restarted(&mut self) {
         self.connection = None;
         self.closed_at = None;

@@ -1,5 +1,6 @@
-//! The sensor's half: matches requests with responses, and notes what a followed system confirms.
-//! A request of a stranger alone only ever takes a place in a table that evicts its oldest entry.
+//! The sensor's half of following a service: matches requests with responses, and notes what a
+//! followed system confirms. An unanswered request from an unknown source only ever takes a slot in
+//! a table that evicts its oldest entry.
 
 mod numbers;
 mod indicators;
@@ -22,17 +23,19 @@ pub(super) use indicators::{MAX_REQUESTERS, MAX_PEERS, MAX_SEGMENTS};
 use indicators::{MAX_INDICATORS, Probe};
 use visitors::Visitors;
 
-/// The most addresses of named networks that are followed besides the single addresses.
+/// The maximum number of addresses of named networks that are followed besides the single
+/// addresses.
 pub(super) const MAX_MEMBERS: usize = 1_024;
-/// The most requests that wait, in each of four tables.
+/// The maximum number of requests that wait, in each of four tables.
 const MAX_WAITING: usize = 8_192;
-/// The most facts between two reports: of one system, and of all.
+/// The maximum number of facts between two reports: of one system, and of all.
 const MAX_FACTS: usize = 8_192;
 const MAX_FACTS_IN_ALL: usize = 32_768;
-/// The same for facts that anybody can provoke. They never take the room of others.
+/// The limits for facts that anybody can provoke: of one system, and of all. Such facts never
+/// displace others.
 const MAX_PROVOKED: usize = 256;
 const MAX_PROVOKED_IN_ALL: usize = 4_096;
-/// The most facts of all kinds in the report about one system.
+/// The maximum number of facts of all kinds in the report about one system.
 pub(super) const MAX_REPORTED: usize = MAX_FACTS + MAX_PROVOKED + MAX_INDICATORS;
 
 /// A system's address and a transaction.
@@ -47,19 +50,19 @@ pub(crate) enum Source {
     Other,
 }
 
-/// A message on its way.
+/// A message with its path and origin.
 pub(crate) struct MessageInTransit<'m, 'b> {
     pub(crate) message: &'m Message<'b>,
     pub(crate) from: SocketAddr,
     pub(crate) to: SocketAddr,
-    /// The MAC address that sent it; 0 if that is not known.
+    /// The MAC address that sent the message; 0 if that is not known.
     pub(crate) sender: u64,
     pub(crate) origin: Source,
 }
 
 /// A request of the system itself.
 #[derive(Clone, Copy)]
-enum Own {
+enum OwnRequest {
     Register(Id, RequestedBinding),
     Call,
     InDialog,
@@ -68,11 +71,11 @@ enum Own {
 
 struct Followed {
     activity: Activity,
-    /// It is followed as part of a network.
+    /// The system is followed as part of a network.
     is_member: bool,
-    /// The MAC address from which it answers; 0 if that is not known.
+    /// The MAC address from which the system answers; 0 if that is not known.
     sender: u64,
-    /// The places that are taken in its report.
+    /// The slots that are in use in the system's report.
     facts: usize,
     provoked: usize,
     indicators: usize,
@@ -97,10 +100,10 @@ pub(crate) struct Reader {
     /// INVITEs to a system that open a call, each with whether it has credentials.
     invites: Waiting<bool>,
     numbers: Numbers,
-    own: Waiting<Own>,
+    own_requests: Waiting<OwnRequest>,
     probes: Waiting<Probe>,
     visitors: Visitors,
-    /// The places that are taken in the reports of all systems.
+    /// The slots that are in use in the reports of all systems.
     facts: usize,
     provoked: usize,
     indicators: usize,
@@ -117,7 +120,7 @@ impl Reader {
             registers: Table::new(MAX_WAITING, key),
             invites: Table::new(MAX_WAITING, key),
             numbers: Numbers::new(key),
-            own: Table::new(MAX_WAITING, key),
+            own_requests: Table::new(MAX_WAITING, key),
             probes: Table::new(MAX_WAITING, key),
             visitors: Visitors::new(key),
             facts: 0,
@@ -139,7 +142,7 @@ impl Reader {
             let known = || before.remove(&address).unwrap_or(Followed::new(address, false));
             self.systems.entry(address).or_insert_with(known).is_member = false;
         }
-        before.retain(|address, system| system.is_member && networks.iter().any(|it| it.contains(address)));
+        before.retain(|address, system| system.is_member && networks.iter().any(|network| network.contains(address)));
         self.members = before.len();
         self.networks = networks;
         self.systems.append(&mut before);
@@ -160,8 +163,9 @@ impl Reader {
         numbers::is_number(user) && self.numbers.has(system, user)
     }
 
-    /// Whether a message has the MAC address of the system that is its source. That is the one
-    /// which answers a REGISTER from another MAC address: a forger has only the router's for both.
+    /// Whether a message has the MAC address of the system that is its source. The system's MAC
+    /// address is learnt when it answers a REGISTER from another one: a forger has only the
+    /// router's for both.
     pub(crate) fn is_own_sender(&mut self, transit: &MessageInTransit<'_, '_>) -> bool {
         let message = transit.message;
         let address = transit.from.ip();
@@ -195,7 +199,7 @@ impl Reader {
         match transit.message.start {
             StartLine::Request { method, uri, .. } => self.own_request(transit, method, uri),
             StartLine::Response { status, .. } => {
-                // The host asks over UDP, so that port tells it most.
+                // The host's health checks use UDP, so a UDP port is the most useful one to report.
                 if listens && (transit.origin == Source::Datagram || activity.served_on.is_none()) {
                     activity.served_on = Some(transit.from.port());
                 }
@@ -241,8 +245,8 @@ impl Reader {
         if !is_in_dialog(message) {
             self.note_probe(transit, method, uri);
         }
-        let own = match method {
-            // A proxy passes on a stranger's BYE, too.
+        let own_request = match method {
+            // A proxy passes on an unknown source's BYE, too.
             b"BYE" => {
                 return self.note(
                     system,
@@ -250,22 +254,22 @@ impl Reader {
                     is_relayed(message),
                 );
             }
-            b"INVITE" if !is_in_dialog(message) => Own::Call,
-            b"INVITE" | b"UPDATE" => Own::InDialog,
+            b"INVITE" if !is_in_dialog(message) => OwnRequest::Call,
+            b"INVITE" | b"UPDATE" => OwnRequest::InDialog,
             b"REGISTER" if !is_relayed(message) => {
                 let (Some(requested), Some(to)) = (RequestedBinding::of(message), message.to()) else { return };
-                Own::Register(ids::of(&[Uri::read(uri).host, to.user()]), requested)
+                OwnRequest::Register(ids::of(&[Uri::read(uri).host, to.user()]), requested)
             }
             _ => return,
         };
         let key = (system, ids::transaction(message));
         // A system that repeats an answered REGISTER has not got the answer, so the next one counts.
-        if self.own.get(&key).is_some_and(|known| !matches!((known, own), (Own::Answered, Own::Register(..))))
+        if self.own_requests.get(&key).is_some_and(|known| !matches!((known, own_request), (OwnRequest::Answered, OwnRequest::Register(..))))
         {
             return;
         }
-        self.own.insert(key, own);
-        if let Own::Register(trunk, requested) = own {
+        self.own_requests.insert(key, own_request);
+        if let OwnRequest::Register(trunk, requested) = own_request {
             let asked = || TrunkStep::Asked {
                 registrar: bindings::name(Uri::read(uri).host),
                 account: bindings::name(message.to().map(|to| to.user()).unwrap_or_default()),
@@ -339,18 +343,18 @@ impl Reader {
         if status < 200 || !matches!(method_of(message), b"REGISTER" | b"INVITE" | b"UPDATE") {
             return;
         }
-        let Some(own) = self.own.get_mut(&(system, ids::transaction(message))) else { return };
+        let Some(own_request) = self.own_requests.get_mut(&(system, ids::transaction(message))) else { return };
         let call = |step| Fact::Call(ids::dialog(message), step);
-        let fact = match (std::mem::replace(own, Own::Answered), status) {
-            (Own::Register(_, requested), _) if requested.is_removal() => return,
-            (Own::Register(trunk, requested), 200..=299) => {
+        let fact = match (std::mem::replace(own_request, OwnRequest::Answered), status) {
+            (OwnRequest::Register(_, requested), _) if requested.is_removal() => return,
+            (OwnRequest::Register(trunk, requested), 200..=299) => {
                 Fact::Trunk(trunk, TrunkStep::Accepted { seconds: requested.granted(message, transit.to).1 })
             }
-            (Own::Register(trunk, _), _) => Fact::Trunk(trunk, TrunkStep::Refused { status }),
-            (Own::Call, 200..=299) => call(CallStep::Connected { timer: message.session_expires() }),
-            (Own::InDialog, 200..=299) => call(CallStep::Refreshed { timer: message.session_expires() }),
-            (Own::InDialog, 408 | 481) => call(CallStep::Ended),
-            (Own::Call | Own::InDialog | Own::Answered, _) => return,
+            (OwnRequest::Register(trunk, _), _) => Fact::Trunk(trunk, TrunkStep::Refused { status }),
+            (OwnRequest::Call, 200..=299) => call(CallStep::Connected { timer: message.session_expires() }),
+            (OwnRequest::InDialog, 200..=299) => call(CallStep::Refreshed { timer: message.session_expires() }),
+            (OwnRequest::InDialog, 408 | 481) => call(CallStep::Ended),
+            (OwnRequest::Call | OwnRequest::InDialog | OwnRequest::Answered, _) => return,
         };
         self.note(system, fact, false);
     }
@@ -359,13 +363,13 @@ impl Reader {
         let Some(system) = self.systems.get_mut(&address) else { return };
         if is_provoked {
             if system.has_room_for_provoked(self.provoked) {
-                system.provoked = system.provoked + 1;
-                self.provoked = self.provoked + 1;
+                system.provoked += 1;
+                self.provoked += 1;
                 system.activity.facts.push(fact);
             }
         } else if system.facts < MAX_FACTS && self.facts < MAX_FACTS_IN_ALL {
-            system.facts = system.facts + 1;
-            self.facts = self.facts + 1;
+            system.facts += 1;
+            self.facts += 1;
             system.activity.facts.push(fact);
         } else {
             system.activity.has_lost = true;

@@ -10,11 +10,12 @@ use serde::{Deserialize, Serialize};
 
 use super::ids::Id;
 
-/// So many refusals within this time, with so many parties, are a failure.
+/// A burst of refusals is a failure: this many of them, within the time and with the number of
+/// parties that follow.
 const BURST: usize = 5;
 const BURST_WITHIN: Duration = Duration::from_secs(600);
 const BURST_PARTIES: usize = 3;
-/// So are so many in a row, with so many parties. No more are kept.
+/// This many refusals in a row are a failure too, if they involve enough parties. No more are kept.
 const ROW: usize = 8;
 const ROW_PARTIES: usize = 2;
 
@@ -33,7 +34,7 @@ impl Refusals {
         self.row.drain(..self.row.len().saturating_sub(ROW));
         let has = |within: Duration, refusals: usize, parties: usize| {
             let recent = || self.row.iter().filter(|(at, _)| now.since(*at) <= within);
-            refusals <= recent().count() && parties <= BTreeSet::from_iter(recent().map(|it| it.1)).len()
+            refusals <= recent().count() && parties <= BTreeSet::from_iter(recent().map(|refusal| refusal.1)).len()
         };
         if self.failure.is_some()
             || has(BURST_WITHIN, BURST, BURST_PARTIES)

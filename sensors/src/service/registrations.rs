@@ -9,9 +9,10 @@ use serde::{Deserialize, Serialize};
 
 use super::ids::Id;
 
-/// The most refused phones that are remembered, in each of two tables.
+/// The maximum number of refused phones that are remembered, in each of two tables.
 const MAX_REFUSED: usize = 1_024;
-/// So many refusals without a success are a failure: with 5xx of any phone, else of so many phones.
+/// This many refusals without a success are a failure. With 5xx they may be of any phone; otherwise
+/// they must be of as many phones.
 const REFUSALS: u32 = 3;
 const PHONES: usize = 3;
 
@@ -32,7 +33,7 @@ pub(super) struct Registrations {
 }
 
 impl Registrations {
-    /// A known phone was refused. `phones` counts those that the system has.
+    /// Notes that a known phone was refused. `phones` counts the system's phones.
     pub(super) fn refused(&mut self, requester: Registrant, status: u16, phones: impl Fn() -> usize, now: Timestamp) {
         let is_new = !self.refused.contains_key(&requester);
         if self.apart.contains(&requester) || (is_new && MAX_REFUSED <= self.refused.len()) {

@@ -11,9 +11,9 @@ use serde::{Deserialize, Serialize};
 
 use super::wait::APART;
 
-/// The most addresses that wait for a response. Further ones are not followed.
+/// The maximum number of addresses that wait for a response. Further ones are not followed.
 const MAX_IGNORED: usize = 1_024;
-/// So many requests over so long a time are a failure.
+/// This many unanswered requests are a failure, if they span the time that follows.
 const REQUESTS: u8 = 3;
 const SPAN: Duration = Duration::from_secs(3);
 /// How soon a request must follow another to count with it. A phone repeats one for 32 seconds.
@@ -25,7 +25,7 @@ struct Ignored {
     first: Timestamp,
     last: Timestamp,
     requests: u8,
-    /// It has asked in vain after the system responded to another address.
+    /// A request of this address went unanswered after the system responded to another address.
     is_singled_out: bool,
 }
 
@@ -43,7 +43,7 @@ pub(super) struct Responses {
 }
 
 impl Responses {
-    /// A phone at this address has asked, and has no response yet.
+    /// Notes a request of a phone at this address that has no response yet.
     pub(super) fn asked(&mut self, address: IpAddr, now: Timestamp) {
         if MAX_IGNORED <= self.ignored.len() && !self.ignored.contains_key(&address) {
             return;
@@ -53,13 +53,14 @@ impl Responses {
         if APART <= now.since(held.last) {
             held.last = now;
             held.requests = held.requests.saturating_add(1);
-            // A response in the same report may be the first after an outage of all.
+            // A response in the same report may be the first after a total outage.
             held.is_singled_out |=
                 self.responded_at.is_some_and(|at| held.first.after(APART) < at && at.after(APART) <= now);
         }
     }
 
-    /// The system has responded to this address. If that had failed, an outage of all is over.
+    /// Notes that the system has responded to this address. If the address was failing, a total
+    /// outage is over.
     pub(super) fn responded(&mut self, address: IpAddr, has_phones: bool, now: Timestamp) {
         let held = self.ignored.remove(&address);
         if held.is_some_and(|held| held.fails() && !held.is_singled_out) {
@@ -70,12 +71,12 @@ impl Responses {
         }
     }
 
-    /// The phones of this address have registered from another one.
+    /// Notes that the phones of this address have registered from another one.
     pub(super) fn moved(&mut self, address: IpAddr) {
         self.ignored.remove(&address);
     }
 
-    /// Forgets requests that were not repeated, and an outage of all after which others are served.
+    /// Forgets requests that were not repeated, and a total outage after which others are served.
     pub(super) fn settle(&mut self, now: Timestamp) {
         self.ignored.retain(|_, held| {
             let is_over = !held.is_singled_out && Some(held.last) < self.responded_at;
@@ -87,7 +88,7 @@ impl Responses {
         self.ignored.iter().filter(|(_, held)| held.fails()).map(|(address, _)| *address)
     }
 
-    /// A response may have been missed.
+    /// Handles a gap in the capture, in which a response may have been missed.
     pub(super) fn bridge_gap(&mut self) {
         self.ignored.retain(|_, held| held.fails());
     }

@@ -20,10 +20,16 @@ const DEAD_CONNECTIONS_LAST: Duration = Duration::from_secs(600);
 /// How long the phones of earlier runs are awaited. By then nearly all registrations have run out.
 const RETURN_LASTS: Duration = Duration::from_secs(2 * 3_600);
 
-/// How far a system is from one run to the next. Each state has the phones of the earlier one.
+/// Where a system is between two runs. `phones` is the number of phones of the earlier run.
+///
+/// ```text
+/// Steady ──run ends──> Ended ──next run begins──> Began ──RETURN_LASTS──> Steady
+///                        ^                          │
+///                        └─────────run ends─────────┘
+/// ```
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(super) enum Run {
-    /// It has run for long, or is no server.
+    /// The system has run for long, or is not a hosted server.
     #[default]
     Steady,
     Ended {
@@ -36,8 +42,8 @@ pub(super) enum Run {
 }
 
 impl System {
-    /// Awaits the phones that it had at this time. Those that have registered since `next`, the
-    /// beginning of the next run, are back.
+    /// Awaits the phones that the system had at this time. Those that have registered since `next`,
+    /// the beginning of the next run, are back.
     pub(super) fn end_run(&mut self, at: Timestamp, next: Timestamp) -> u32 {
         let phones = match self.run {
             Run::Ended { phones } => phones,
@@ -47,12 +53,12 @@ impl System {
         phones
     }
 
-    /// Its present run began at this time. Returns whether that is news.
+    /// Notes when the system's present run began. Returns whether that is a new run.
     pub(super) fn begin_run(&mut self, began: Timestamp) -> bool {
         if matches!(self.run, Run::Began { at, .. } if at.since(began).max(began.since(at)) < SAME_RUN) {
             return false;
         }
-        // Nobody has seen the end of a run that a power cut has ended.
+        // After a power cut, the end of the previous run was never reported.
         let phones = self.end_run(self.unwatched_from.map_or(began, |from| from.min(began)), began);
         self.run = Run::Began { at: began, phones };
         self.completeness.started(began);
@@ -65,7 +71,7 @@ impl System {
         self.connections.dead(address, began)
     }
 
-    /// Adds its phones to a count, and the missing ones to their offices.
+    /// Adds the system's phones to a count, and the missing ones to their offices.
     pub(super) fn count_back(
         &self,
         count: &mut PhonesBack,
@@ -91,7 +97,7 @@ impl System {
                 self.phones.await_none();
             }
         }
-        let places = Connections::capacity(self.phones.len(), is_roomy);
-        self.connections.sweep(used_before, now, places, |peer| self.phones.has_port(peer));
+        let capacity = Connections::capacity(self.phones.len(), is_roomy);
+        self.connections.sweep(used_before, now, capacity, |peer| self.phones.has_port(peer));
     }
 }

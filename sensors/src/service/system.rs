@@ -15,7 +15,6 @@ use super::incoming::Incoming;
 use super::judge::Counted;
 use super::offices::Offices;
 use super::phones::{LAPSED_LASTS, Phones};
-use super::presence::Presence;
 use super::reader::{MAX_REPORTED, MAX_SEGMENTS};
 use super::refusals::Refusals;
 use super::registrations::Registrations;
@@ -24,12 +23,12 @@ use super::runs::Run;
 use super::completeness::Completeness;
 use super::trunks::Trunks;
 
-/// The most phones, and the most legs of calls, of one address.
+/// The maximum number of phones, and the most legs of calls, of one address.
 const MAX_PHONES: usize = 16_384;
 const MAX_LEGS: usize = 16_384;
 /// How long after a move the system's requests may stay unanswered through no fault of a peer.
 const SETTLES_WITHIN: Duration = Duration::from_secs(30);
-/// A run that begins on this host is younger than this when the former host's knowledge comes.
+/// When the former host's state arrives, a run that began on this host is younger than this.
 const BEFORE_ARRIVAL: Duration = Duration::from_secs(600);
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,7 +41,7 @@ pub(super) struct System {
     pub(super) calls: Calls,
     pub(super) connections: Connections,
     pub(super) run: Run,
-    /// When the last time began in which no sensor watched.
+    /// The start of the last gap in which no sensor watched.
     pub(super) unwatched_from: Option<Timestamp>,
     pub(super) trunks: Trunks,
     pub(super) served: Option<(Timestamp, u16)>,
@@ -52,11 +51,11 @@ pub(super) struct System {
     pub(super) carriers_calls: Refusals,
     pub(super) carriers: Carriers,
     pub(super) offices: Offices,
-    /// It has sent nothing since it stopped or restarted.
+    /// The system has sent nothing since it stopped or restarted.
     pub(super) is_stopped: bool,
     /// From when on the silence of its peers counts.
     pub(super) settled_at: Timestamp,
-    /// When its phones were last gone through.
+    /// When the system's phones were last examined.
     pub(super) judged_at: Timestamp,
     #[serde(skip)]
     pub(super) counted: Counted,
@@ -94,13 +93,13 @@ impl System {
         }
     }
 
-    /// Its phones and legs of calls.
+    /// The number of the system's phones and call legs.
     pub(super) fn len(&self) -> usize {
         self.phones.len() + self.calls.len()
     }
 
-    /// Takes in an activity, and holds no more than `most` phones and legs afterwards. `is_roomy`: the
-    /// host has places for connections to spare.
+    /// Applies an activity, and holds no more than `most` phones and legs afterwards. `is_roomy`:
+    /// the host has capacity for more connections.
     pub(super) fn ingest(&mut self, activity: Activity, most: usize, is_roomy: bool, now: Timestamp) {
         let Activity { served_on, has_reported, peers, facts, connections, mut has_lost, .. } = activity;
         self.is_stopped &= !activity.has_sent;
@@ -123,9 +122,9 @@ impl System {
             }
         }
         self.ingest_peers(&peers, now);
-        let places = self.owner.map_or(0, |_| Connections::capacity(self.phones.len(), is_roomy));
+        let max_connections = self.owner.map_or(0, |_| Connections::capacity(self.phones.len(), is_roomy));
         for (ends, sent) in connections.into_iter().take(MAX_SEGMENTS) {
-            self.connections.ingest(ends, sent, places, now);
+            self.connections.ingest(ends, sent, max_connections, now);
         }
         if has_lost {
             self.phones.forget_lapsed(Duration::ZERO, |_| false, now);
@@ -155,7 +154,7 @@ impl System {
         self.offices.is_back(address);
         if former != Some(address) {
             self.has_moved(ids::device(record, &grant.user_agent), now);
-            former.into_iter().for_each(|former| self.responses.moved(former));
+            if let Some(former) = former { self.responses.moved(former); }
         }
         if is_new {
             self.carriers.is_phone(grant.address);
@@ -168,18 +167,18 @@ impl System {
     }
 
     fn has_moved(&mut self, device: Id, now: Timestamp) {
-        self.offices.has_moved(device).into_iter().for_each(|former| self.phones.leave_out(former, now));
+        for former in self.offices.has_moved(device) { self.phones.leave_out(former, now); }
     }
 
-    /// Responses may have been missed. What fails already goes on failing.
+    /// Forgets open requests, whose responses may have been missed. Existing failures stay.
     fn forget_open_requests(&mut self) {
         self.incoming = Incoming::default();
         self.responses.bridge_gap();
         self.carriers.bridge_gap();
-        self.phones.presences().for_each(Presence::bridge_gap);
+        for presence in self.phones.presences() { presence.bridge_gap(); }
     }
 
-    /// No sensor has watched between these times, which are close.
+    /// Handles a short gap between these times, in which no sensor watched.
     pub(super) fn bridge_gap(&mut self, from: Timestamp, to: Timestamp) {
         self.phones.bridge_gap(from, to);
         self.phones.exempt(from, to);
@@ -188,7 +187,7 @@ impl System {
         self.forget_open_requests();
     }
 
-    /// So much was missed between these times that the counts are unknown.
+    /// Handles a gap between these times that is so long that the counts are unknown.
     pub(super) fn lose(&mut self, from: Timestamp, to: Timestamp) {
         self.completeness.lose(to);
         self.phones.exempt(from, to);
@@ -205,9 +204,9 @@ impl System {
         held - self.len()
     }
 
-    /// Its run has ended by this time.
+    /// Notes that the system's run had ended by this time.
     pub(super) fn restarted(&mut self, now: Timestamp) {
-        // A run may be told to have ended twice.
+        // The end of a run may be reported twice.
         if !self.is_stopped {
             let mut tally = super::calls::Tally::default();
             self.calls.add_to(&mut tally, now);
@@ -216,7 +215,7 @@ impl System {
         self.end_run(now, now);
         self.completeness.restarted();
         self.calls.end_all();
-        self.phones.presences().for_each(Presence::restarted);
+        for presence in self.phones.presences() { presence.restarted(); }
         self.trunks.restarted(now);
         self.forget_open_requests();
         self.is_stopped = true;
@@ -246,14 +245,14 @@ impl System {
             self.offices.is_back(address);
             self.has_moved(device, now);
         }
-        // It may not run yet.
+        // The system may not run yet.
         self.is_stopped |= self.served.is_none();
         self.served = self.served.or(former.served);
         self.settled_at = now.after(SETTLES_WITHIN);
         self.forget_open_requests();
     }
 
-    /// Those of an earlier run count as dead.
+    /// Takes over a former host's connections. Those of an earlier run count as dead.
     pub(super) fn merge_connections(&mut self, former: Connections, is_same_run: bool, now: Timestamp) {
         let used_until = if is_same_run { now } else { now.before(BEFORE_ARRIVAL) };
         self.connections.merge(former, Connections::capacity(self.phones.len(), true), used_until);

@@ -24,11 +24,11 @@ use super::{Connection, Phone, Registered, Summary, count, ids};
 use crate::Coverage;
 pub use transfer::Arrival;
 
-/// The most phones and legs of calls of all systems together.
+/// The maximum number of phones and legs of calls of all systems together.
 const MAX_HELD: usize = 131_072;
-/// The connections of all systems together from which on each system has only its own places.
+/// Once all systems together have this many connections, each gets only its guaranteed number.
 const MAX_CONNECTIONS: usize = 65_536;
-/// How long the systems of a server that has left are kept for the last question of its next host.
+/// How long the systems of a departed server are kept, so that its next host can still fetch them.
 const DEPARTED_LAST: Duration = Duration::from_secs(30);
 /// After a longer time without a sensor, the counts are unknown.
 const MAX_GAP: Duration = Duration::from_secs(120);
@@ -37,19 +37,18 @@ const SWEEP_EVERY: Duration = Duration::from_secs(10);
 /// Part of the checksum of a saved tracker. Change it with the saved types and with the ids, and
 /// keep a reader for the format of each release.
 const FORMAT: &[u8] = b"phones 3";
-/// Tells a saved tracker from an export in the checksum.
+/// Distinguishes a saved tracker from an export in the checksum.
 const KIND: &[u8] = b"tracker";
 
-/// A virtual server of this host.
+/// A server of this host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TrackedServer {
     /// What was seen at an address is forgotten when another server gets it.
     pub id: ServerId,
-    /// Its partition, which shares the places for phones with the others.
+    /// The server's customer. The capacity for phones is shared fairly between customers.
     pub customer: String,
-    /// All its addresses.
     pub addresses: Vec<IpAddr>,
-    /// When it was created; `None` if it has been on another host.
+    /// When the server was created; `None` if it has been on another host.
     pub created_here: Option<Timestamp>,
 }
 
@@ -65,7 +64,7 @@ pub struct Tracker {
     swept_at: Timestamp,
     is_interrupted: bool,
     has_changed: bool,
-    /// The partition of each server. It is not saved, since the host tells it again.
+    /// The customer of each server. It is not saved, since the host supplies it again.
     #[serde(skip)]
     customers: BTreeMap<ServerId, String>,
     /// How often phones have come from another host.
@@ -87,7 +86,7 @@ impl Tracker {
         self.customers = servers.iter().map(|server| (server.id, server.customer.clone())).collect();
         let before = BTreeMap::from_iter(std::mem::take(&mut self.named));
         self.named = named.iter().map(|network| (*network, *before.get(network).unwrap_or(&now))).collect();
-        let owned = servers.iter().flat_map(|server| server.addresses.iter().map(move |it| (*it, server)));
+        let owned = servers.iter().flat_map(|server| server.addresses.iter().map(move |address| (*address, server)));
         let owners = BTreeMap::from_iter(owned);
         let count = self.systems.len();
         let stays = |address: &IpAddr, system: &System| match owners.get(address) {
@@ -105,7 +104,7 @@ impl Tracker {
         }
     }
 
-    /// The system at this address. That of a named one is added when it is first heard.
+    /// The system at this address. A named system is added when it is first seen.
     fn enter(&mut self, address: IpAddr) -> Option<&mut System> {
         if !self.systems.contains_key(&address) {
             let around = || self.named.iter().filter(|(network, _)| network.contains(&address));
@@ -120,7 +119,7 @@ impl Tracker {
         self.systems.get_mut(&address)
     }
 
-    /// Takes in a sensor's report. An empty one shows that the sensor watches.
+    /// Applies a sensor's report. An empty one shows that the sensor is watching.
     pub fn ingest(&mut self, activities: Vec<Activity>, now: Timestamp) {
         self.resume(now);
         let mut held: usize = self.systems.values().map(System::len).sum();
@@ -129,7 +128,7 @@ impl Tracker {
             let changes = activity.changes();
             self.has_changed |= changes != 0;
             if MAX_HELD < held + changes {
-                held -= self.take_places_for(activity.system, changes, now);
+                held -= self.free_slots_for(activity.system, changes, now);
             }
             let Some(system) = self.enter(activity.system) else { continue };
             held -= system.len();
@@ -140,7 +139,7 @@ impl Tracker {
             connections = (connections + after).saturating_sub(before);
             self.has_changed |= before < after;
         }
-        self.systems.values_mut().for_each(|system| system.settle(now));
+        for system in self.systems.values_mut() { system.settle(now); }
         if SWEEP_EVERY <= now.since(self.swept_at) || now < self.swept_at {
             self.sweep(now);
         }
@@ -150,34 +149,33 @@ impl Tracker {
         self.systems.values().map(|system| system.connections.len()).sum()
     }
 
-    /// Empties the largest system of the partition that holds most, if that holds more than the
-    /// partition of the system at this address would. Returns the number of freed places.
-    fn take_places_for(&mut self, address: IpAddr, wanted: usize, now: Timestamp) -> usize {
+    /// Empties the largest system of the customer that holds most, if that is more than the
+    /// customer of the system at this address would hold. Returns the number of freed slots.
+    fn free_slots_for(&mut self, address: IpAddr, wanted: usize, now: Timestamp) -> usize {
         let customer_of = |system: &System| system.owner.and_then(|id| self.customers.get(&id));
         let mut shares = BTreeMap::<Option<&String>, usize>::new();
-        self.systems
-            .values()
-            .for_each(|system| *shares.entry(customer_of(system)).or_default() += system.len());
-        let own = shares.get(&self.systems.get(&address).and_then(customer_of)).copied().unwrap_or(0);
+        for system in self.systems
+            .values() { *shares.entry(customer_of(system)).or_default() += system.len(); }
+        let requester_share = shares.get(&self.systems.get(&address).and_then(customer_of)).copied().unwrap_or(0);
         let largest =
-            shares.into_iter().max_by_key(|(_, held)| *held).filter(|(_, held)| own + wanted < *held);
+            shares.into_iter().max_by_key(|(_, held)| *held).filter(|(_, held)| requester_share + wanted < *held);
         let Some((loser, _)) = largest else { return 0 };
         let of_loser = self.systems.values_mut().filter(|system| customer_of(system) == loser);
         of_loser.max_by_key(|system| system.len()).map_or(0, |system| system.give_up(now))
     }
 
-    /// Deals with the time since the last report.
+    /// Handles the gap since the last report.
     fn resume(&mut self, now: Timestamp) {
         let last = self.heard_at;
         let is_interrupted = std::mem::take(&mut self.is_interrupted);
         if is_interrupted || !self.is_current(now) {
-            self.systems.values_mut().for_each(|system| system.unwatched_from = Some(last));
+            for system in self.systems.values_mut() { system.unwatched_from = Some(last); }
         }
         if !self.is_current(now) {
             self.began_at = now;
-            self.systems.values_mut().for_each(|system| system.lose(last, now));
+            for system in self.systems.values_mut() { system.lose(last, now); }
         } else if is_interrupted {
-            self.systems.values_mut().for_each(|system| system.bridge_gap(last, now));
+            for system in self.systems.values_mut() { system.bridge_gap(last, now); }
         }
         self.heard_at = now;
     }
@@ -190,7 +188,7 @@ impl Tracker {
     fn sweep(&mut self, now: Timestamp) {
         self.swept_at = now;
         let is_roomy = self.connections() < MAX_CONNECTIONS;
-        self.systems.values_mut().for_each(|system| system.sweep(is_roomy, now));
+        for system in self.systems.values_mut() { system.sweep(is_roomy, now); }
         self.departed.retain(|_, (at, _)| now.since(*at).max(at.since(now)) < DEPARTED_LAST);
         if MAX_MEMBERS <= self.systems.values().filter(|system| system.owner.is_none()).count() {
             // Phones in a named network answer requests too, but have no phones of their own.
@@ -198,7 +196,7 @@ impl Tracker {
         }
     }
 
-    /// A sensor has ended, so messages are missed until the next report.
+    /// Notes that a sensor has ended, so messages are missed until the next report.
     pub const fn interrupt(&mut self) {
         self.is_interrupted = true;
     }
@@ -208,62 +206,62 @@ impl Tracker {
         for coverage_hint in coverage_hints.iter().take(Coverage::MOST) {
             match *coverage_hint {
                 Coverage::Encrypted(port) => {
-                    self.enter(port.ip()).into_iter().for_each(|it| it.completeness.encrypted(now))
+                    if let Some(system) = self.enter(port.ip()) { system.completeness.encrypted(now); }
                 }
                 Coverage::UnwatchedUdp(port) | Coverage::UnwatchedTcp(port) => {
-                    self.enter(port.ip()).into_iter().for_each(|it| it.completeness.unwatched(now));
+                    if let Some(system) = self.enter(port.ip()) { system.completeness.unwatched(now); }
                 }
                 Coverage::Reported(_) | Coverage::AnswersBlocked(_) => {}
             }
         }
     }
 
-    /// The run of the system with these addresses had ended by this time, so its calls are over. Its
-    /// phones stay, since registrars store them.
+    /// Notes that the run of the system with these addresses had ended by this time, so its calls
+    /// are over. Its phones stay, since registrars store them.
     pub fn restarted(&mut self, addresses: &[IpAddr], now: Timestamp) {
         for address in addresses {
-            self.systems.get_mut(address).into_iter().for_each(|system| system.restarted(now));
+            if let Some(system) = self.systems.get_mut(address) { system.restarted(now); }
         }
         self.has_changed = true;
     }
 
-    /// Its present run began at this time. A repeated call changes nothing.
+    /// Notes when the system's present run began. A repeated call changes nothing.
     pub fn started(&mut self, addresses: &[IpAddr], began: Timestamp) {
         self.started_from(addresses, began, None);
     }
 
-    /// The same for a run that may have begun with the data of an earlier time.
+    /// Like [`Tracker::started`], for a run that may have begun with the data of an earlier time.
     pub fn started_from(&mut self, addresses: &[IpAddr], began: Timestamp, data_at: Option<Timestamp>) {
         for address in addresses {
             let Some(system) = self.systems.get_mut(address) else { continue };
             if system.begin_run(began) {
-                data_at.into_iter().for_each(|data_at| system.phones.go_back_to(data_at, began));
+                if let Some(data_at) = data_at { system.phones.go_back_to(data_at, began); }
                 self.has_changed = true;
             }
         }
     }
 
-    /// The calls that the end of its last run has cut; `None` if they were not known.
+    /// The calls that the end of the system's last run has cut; `None` if they were not known.
     pub fn calls_cut(&self, addresses: &[IpAddr]) -> Option<u32> {
         self.systems_at(addresses).filter_map(|system| system.calls_cut).reduce(u32::saturating_add)
     }
 
-    /// When the sensors last watched it before a break.
+    /// When the sensors last watched the system before a gap.
     pub fn unwatched_from(&self, addresses: &[IpAddr]) -> Option<Timestamp> {
         self.systems_at(addresses).filter_map(|system| system.unwatched_from).max()
     }
 
-    /// Its ports with TCP connections, the busiest first.
+    /// The system's ports with TCP connections, the busiest first.
     pub fn connected_ports(&self, addresses: &[IpAddr]) -> Vec<u16> {
         let mut counts = BTreeMap::<u16, usize>::new();
         let ports = self.systems_at(addresses).flat_map(|system| system.connections.ports());
-        ports.for_each(|port| *counts.entry(port).or_default() += 1);
+        for port in ports { *counts.entry(port).or_default() += 1; }
         let mut ports = Vec::from_iter(counts.keys().copied());
         ports.sort_by_key(|port| Reverse(counts.get(port)));
         ports
     }
 
-    /// The connections that it had before [`Tracker::started`], and has not reset since.
+    /// The connections that the system had before [`Tracker::started`], and has not reset since.
     pub fn dead_connections(&self, addresses: &[IpAddr]) -> Vec<Connection> {
         let systems = addresses.iter().filter_map(|address| self.systems.get_key_value(address));
         systems.flat_map(|(address, system)| system.dead_connections(*address)).collect()
@@ -272,7 +270,7 @@ impl Tracker {
     fn phones_back(&self, addresses: &[IpAddr], now: Timestamp) -> Option<PhonesBack> {
         let mut count = PhonesBack::default();
         let mut offices = BTreeMap::new();
-        self.systems_at(addresses).for_each(|system| system.count_back(&mut count, &mut offices, now));
+        for system in self.systems_at(addresses) { system.count_back(&mut count, &mut offices, now); }
         count.offices =
             offices.into_iter().map(|(address, phones)| MissingOffice { address, phones }).collect();
         count.offices.sort_by_key(|office| Reverse(office.phones));
@@ -307,7 +305,7 @@ impl Tracker {
             return Vec::new();
         }
         let phones =
-            self.systems.iter().flat_map(|(address, it)| it.phones.iter(now).map(|phone| (*address, phone)));
+            self.systems.iter().flat_map(|(address, tracked)| tracked.phones.iter(now).map(|phone| (*address, phone)));
         let registered = phones.filter(|(_, phone)| now < phone.until);
         registered
             .map(|(system, Phone { address, account, .. })| Registered { system, address, account })
@@ -344,7 +342,7 @@ impl Tracker {
             return summary;
         }
         summary.back = self.phones_back(addresses, now);
-        all().for_each(|system| system.add_outcomes(&mut summary.outcomes, now));
+        for system in all() { system.add_outcomes(&mut summary.outcomes, now); }
         if all().any(|system| system.completeness.is_partial(now)) {
             return summary;
         }

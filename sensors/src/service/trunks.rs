@@ -12,12 +12,12 @@ use super::activity::TrunkStep;
 use super::ids::Id;
 use super::{Trunk, TrunkState};
 
-/// The most trunks of one system. A new one takes the place of one that does not fail.
+/// The maximum number of trunks of one system. A new one replaces one that is not failing.
 const MAX_TRUNKS: usize = 64;
 /// How long a refusal waits for the success that follows a challenge or a 423.
 const GRACE: Duration = Duration::from_secs(5);
 /// How long a REGISTER waits for a final response. A system gives up after 32 seconds.
-const PATIENCE: Duration = Duration::from_secs(20);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long after its end a registration may still be renewed.
 const RENEWED_WITHIN: Duration = Duration::from_secs(10);
 /// How long after its first message a system has tried all its trunks.
@@ -27,7 +27,7 @@ const STARTS_WITHIN: Duration = Duration::from_secs(60);
 struct Held {
     registrar: Text,
     account: Text,
-    /// With its beginning; `None` until the first attempt has an outcome.
+    /// The state and when it began; `None` until the first attempt has an outcome.
     state: Option<(TrunkState, Timestamp)>,
     /// The first of the requests that have no response yet.
     waits_since: Option<Timestamp>,
@@ -65,7 +65,7 @@ impl Held {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub(super) struct Trunks {
     held: BTreeMap<Id, Held>,
-    /// Up to [`MAX_TRUNKS`] of those that have signed off.
+    /// The trunks that have unregistered, at most [`MAX_TRUNKS`].
     withdrawn: BTreeSet<Id>,
 }
 
@@ -74,7 +74,7 @@ impl Trunks {
         self.held.is_empty()
     }
 
-    /// Returns false if all places are taken by trunks that fail.
+    /// Frees a slot for this trunk. Returns false if all slots are taken by failing trunks.
     fn make_room(&mut self, id: Id) -> bool {
         if self.held.len() < MAX_TRUNKS || self.held.contains_key(&id) {
             return true;
@@ -130,7 +130,7 @@ impl Trunks {
     pub(super) fn settle(&mut self, now: Timestamp) {
         for held in self.held.values_mut() {
             match (held.waits_since, held.refusal) {
-                (Some(since), _) if PATIENCE <= now.since(since) => held.enter(TrunkState::Unanswered, since),
+                (Some(since), _) if RESPONSE_TIMEOUT <= now.since(since) => held.enter(TrunkState::Unanswered, since),
                 (None, Some((status, since))) if GRACE <= now.since(since) => {
                     held.enter(TrunkState::Refused(status), since);
                 }
@@ -142,8 +142,8 @@ impl Trunks {
         }
     }
 
-    /// Messages may have been missed, so open attempts have no known outcome, and a registration
-    /// may just have been renewed.
+    /// Handles a gap in the capture. Open attempts have no known outcome, and a registration may
+    /// just have been renewed.
     pub(super) fn bridge_gap(&mut self, now: Timestamp) {
         for held in self.held.values_mut() {
             held.waits_since = None;
@@ -160,9 +160,9 @@ impl Trunks {
         }
     }
 
-    /// The system does not run, so it gets time to register when it has started.
+    /// Gives a system that is not running time to register once it has started.
     pub(super) fn postpone(&mut self, now: Timestamp) {
-        self.held.values_mut().for_each(|held| held.until = held.until.max(now.after(STARTS_WITHIN)));
+        for held in self.held.values_mut() { held.until = held.until.max(now.after(STARTS_WITHIN)); }
     }
 
     pub(super) fn dismiss(&mut self, at: Timestamp) {

@@ -48,7 +48,8 @@ impl Wait {
         self.silent_since.is_some()
     }
 
-    /// A response may have been missed. A peer that is silent stays so.
+    /// Handles a gap in the capture, in which a response may have been missed. A silent peer stays
+    /// silent.
     pub(super) const fn bridge_gap(&mut self) {
         self.open = None;
     }

@@ -1,14 +1,14 @@
 //! Overwrites what must not be stored of a SIP message. Lengths stay, so the message stays valid.
 
-/// The most bytes of a message that are kept.
+/// The maximum number of bytes of a message that are kept.
 const MAX_BYTES: usize = 16 << 10;
-/// Headers that prove a password.
-const PROOFS: [&str; 4] =
+/// Headers whose values are derived from a password.
+const CREDENTIAL_HEADERS: [&str; 4] =
     ["authorization", "proxy-authorization", "authentication-info", "proxy-authentication-info"];
-/// Their parameters that stay.
+/// The parameters of those headers that are kept.
 const HARMLESS: [&str; 9] =
     ["username", "realm", "nonce", "uri", "algorithm", "qop", "nc", "cnonce", "opaque"];
-/// Headers with the words of people.
+/// Headers with text that people have written.
 const TEXTS: [&str; 3] = ["subject", "s", "user-to-user"];
 /// Parameters of URIs with digits after a number (RFC 3966), push tokens (RFC 8599) or passwords.
 const PRIVATE: [&str; 10] =
@@ -18,7 +18,7 @@ const SCHEMES: [&str; 3] = ["sip:", "sips:", "://"];
 /// Lines of SDP whose rest is a key.
 const KEYS: [&str; 3] = ["k=", "a=key-mgmt:", "a=ice-pwd:"];
 
-/// Of a body only SDP stays, and only if the message's method can carry that.
+/// Blanks a message. Of a body only SDP is kept, and only if the message's method can carry it.
 pub(super) fn blanked(message: &[u8], may_have_sdp: bool) -> String {
     let message = message.trim_ascii_start();
     let mut bytes = message.get(..MAX_BYTES).unwrap_or(message).to_vec();
@@ -36,9 +36,9 @@ pub(super) fn blanked(message: &[u8], may_have_sdp: bool) -> String {
     } else {
         blank(rest)
     }
-    bytes.iter_mut().for_each(|byte| {
+    for byte in bytes.iter_mut() {
         *byte = if *byte < b' ' && !matches!(byte, b'\r' | b'\n' | b'\t') { b'?' } else { *byte }
-    });
+    }
     String::from_utf8(bytes).unwrap_or_else(|error| {
         error.as_bytes().iter().map(|byte| if byte.is_ascii() { char::from(*byte) } else { '?' }).collect()
     })
@@ -48,11 +48,11 @@ fn blank_header(header: &mut [u8]) {
     let Some((name, value)) = split(header, b':') else { return };
     if is_among(name, &TEXTS) {
         blank(value);
-    } else if is_among(name, &PROOFS) {
+    } else if is_among(name, &CREDENTIAL_HEADERS) {
         let blanks = value.len() - value.trim_ascii_start().len();
         let scheme = if begins(value.trim_ascii_start(), "digest") { "digest".len() } else { 0 };
         let parameters = value.get_mut(blanks + scheme..).unwrap_or_default();
-        parameters.split_mut(|byte| *byte == b',' || byte.is_ascii_whitespace()).for_each(blank_parameter);
+        for parameter in parameters.split_mut(|byte| *byte == b',' || byte.is_ascii_whitespace()) { blank_parameter(parameter); }
     }
 }
 
@@ -69,7 +69,7 @@ fn blank_uris(header: &mut [u8]) {
     }
 }
 
-/// The password before the `@`, and what is dialled after a pause.
+/// Blanks the password before the `@`, and what is dialled after a pause.
 fn blank_user(uri: &mut [u8]) -> Option<()> {
     let scheme =
         |start| SCHEMES.into_iter().find(|scheme| uri.get(start..).is_some_and(|items| begins(items, scheme)));
@@ -89,7 +89,7 @@ fn blank_parameter(parameter: &mut [u8]) {
     match split(parameter, b'=') {
         Some((name, _)) if is_among(name, &HARMLESS) => {}
         Some((name, value)) if is_among(name, &["response", "rspauth"]) => {
-            value.split_mut(|byte| *byte == b'"').for_each(blank)
+            for part in value.split_mut(|byte| *byte == b'"') { blank(part); }
         }
         _ => blank(parameter),
     }
@@ -114,7 +114,7 @@ fn blank_around_sdp(body: &mut [u8]) {
 }
 
 fn blank(bytes: &mut [u8]) {
-    bytes.iter_mut().filter(|byte| !matches!(byte, b'\r' | b'\n')).for_each(|byte| *byte = b'x');
+    for byte in bytes.iter_mut().filter(|byte| !matches!(byte, b'\r' | b'\n')) { *byte = b'x'; }
 }
 
 fn split(bytes: &mut [u8], at: u8) -> Option<(&[u8], &mut [u8])> {

@@ -1,4 +1,4 @@
-//! What it takes to end a call in its system's name, and to know the requests within a call.
+//! The data needed to end a call on behalf of its system, and to recognise requests within a call.
 
 use std::net::SocketAddr;
 
@@ -9,7 +9,8 @@ use super::{Hop, number_in};
 
 /// A longer request would not fit into one packet.
 const MAX_BYTES: usize = 1_200;
-/// No request of a call has had a number so far above that of its INVITE.
+/// How far above the INVITE's CSeq a generated request is numbered. No real request of the call has
+/// had such a number.
 const CSEQ_AHEAD: u32 = 10_000;
 /// The highest number that a CSeq may have.
 const LAST_CSEQ: u32 = (1 << 31) - 1;
@@ -25,14 +26,15 @@ pub struct Dialog {
     pub contact: String,
     /// The CANCEL or BYE for the peer; empty unless the system has called over UDP.
     pub for_peer: String,
-    /// The BYE that tells the system the same; empty before the answer.
+    /// The BYE for the system; empty before the answer.
     pub for_system: String,
 }
 
 impl Dialog {
     pub(super) fn of(message: &Message<'_>, hop: Hop) -> Option<Box<Self>> {
         let cseq = message.cseq().filter(|cseq| cseq.method == b"INVITE")?.number;
-        let contact = message.contact().filter(|_| !hop.is_sent).map(|addr| line(addr.uri)).unwrap_or_default();
+        let contact = if hop.is_sent { None } else { message.contact() };
+        let contact = contact.map(|addr| line(addr.uri)).unwrap_or_default();
         let mut dialog = Self::default();
         match message.start {
             StartLine::Request { uri, .. } if hop.is_sent => {

@@ -1,6 +1,7 @@
 //! Chooses the messages that the host gets: those of phones and trunks, within a budget for each
-//! system. A stranger's wait until the system's response shows that he is no scanner, or
-//! that it has refused his call to one of its own numbers, which a carrier's new address may bring.
+//! system. The messages of an unknown source are held back until the system's response shows that
+//! it is not a scanner, or that the system has refused a call to one of its own numbers, which may
+//! come from a carrier's new address.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -14,23 +15,27 @@ use crate::keyed::{Key, Purpose};
 use crate::service::reader::is_relayed;
 use crate::table::Table;
 
-/// The messages of one system in a second: of calls, and all others. A long one counts as several.
+/// The budgets of one system in messages per second: for calls, and for all others. A long message
+/// counts as several.
 const BUDGETS: [usize; 2] = [2_000, 1_000];
 const BYTES_OF_A_MESSAGE: usize = 2_048;
-/// The same for all systems. Beyond it, each still has [`ASSURED`] of either kind.
+/// The budget of all systems together. Beyond it, each still has [`ASSURED`] of either kind.
 const BUDGET_IN_ALL: usize = 10_000;
 const ASSURED: usize = 100;
-/// The most systems with a budget in one second, and the most messages that wait for the host.
+/// The maximum number of systems with a budget in one second, and the most messages that wait for
+/// the host.
 const MAX_SYSTEMS: usize = 8_192;
 const MAX_WAITING: usize = 16_384;
-/// The most exchanges of strangers that wait for their outcome, and the bytes of each.
+/// The maximum number of exchanges of unknown sources that wait for their outcome, and the bytes of
+/// each.
 const MAX_HELD: usize = 2_048;
 const MAX_HELD_BYTES: usize = 8 << 10;
-/// The most peers that are remembered as accepted, and for how long after their last message.
+/// The maximum number of peers that are remembered as accepted, and for how long after their last
+/// message.
 const MAX_PEERS: usize = 32_768;
 const PEER_LASTS: Duration = Duration::from_secs(24 * 3_600);
-/// The failed registrations of strangers that are kept in ten minutes: of one, and at one system.
-/// As many of their refused calls are.
+/// How many failed registrations of unknown sources are kept in ten minutes: of one source, and at
+/// one system. The same limits apply to their refused calls.
 const FAILURES: [u8; 2] = [12, 120];
 const FAILURES_WITHIN: Duration = Duration::from_secs(600);
 
@@ -39,14 +44,14 @@ type Pair = (IpAddr, IpAddr);
 
 /// What the engine knows of a message's peer and system.
 pub(crate) struct Trust<F> {
-    /// The peer has standing, or is on an allowlist.
+    /// The peer is a known source, or is on an allowlist.
     pub(crate) is_known: bool,
     /// Whether a user is one of the system's telephone numbers.
     pub(crate) is_own_number: F,
 }
 
-/// The budgets for failures of one kind: by stranger, and by system, which is then both ends of its
-/// pair.
+/// The budgets for failures of one kind: by unknown source, and by system, which is then both ends
+/// of its pair.
 struct Failures([Table<Pair, (Timestamp, u8)>; 2]);
 
 impl Failures {
@@ -76,7 +81,7 @@ pub(crate) struct Recorder {
     key: Key,
     /// Peers that a system has accepted or approached.
     peers: Table<Pair, Timestamp>,
-    /// By the hash of their Call-ID.
+    /// The held exchanges, by the hash of their Call-ID.
     held: Table<(Pair, u64), Held>,
     failed_registrations: Failures,
     refused_calls: Failures,
@@ -156,7 +161,8 @@ impl Recorder {
             held.messages.push((hop, bytes.into()));
         }
         held.has_credentials |= message.has_credentials();
-        let Some(status @ 300..) = message.status().filter(|_| hop.is_sent) else { return };
+        if !hop.is_sent { return; }
+        let Some(status @ 300..) = message.status() else { return };
         let is_challenge = matches!(status, 401 | 407);
         held.challenges = held.challenges.saturating_add(is_challenge.into());
         if message.cseq().is_some_and(|cseq| cseq.method == b"INVITE") {
@@ -182,7 +188,7 @@ impl Recorder {
         }
     }
 
-    /// Whether the budget has room for a message.
+    /// Counts a message against the budget. Returns whether it fits.
     fn spend(&mut self, hop: Hop, method: &[u8], bytes: &[u8], now: Timestamp) -> bool {
         if Duration::from_secs(1) <= now.since(self.second) || MAX_SYSTEMS <= self.spent.len() {
             self.second = now;
@@ -198,15 +204,15 @@ impl Recorder {
         let has_room = *spent < budget && self.signals.len() < MAX_WAITING;
         if has_room {
             let cost = bytes.len().div_ceil(BYTES_OF_A_MESSAGE);
-            *spent = *spent + cost;
-            self.spent_in_all = self.spent_in_all + cost;
+            *spent += cost;
+            self.spent_in_all += cost;
         } else if self.skipped.len() < MAX_SYSTEMS {
             *self.skipped.entry(hop.system.ip()).or_default() += 1;
         }
         has_room
     }
 
-    /// What has gathered, if that is at least so many messages.
+    /// Takes the collected messages, if there are `at_least` this many.
     pub(crate) fn drain(&mut self, at_least: usize) -> Option<Signals> {
         let is_due = at_least <= self.signals.len() && !(self.signals.is_empty() && self.skipped.is_empty());
         is_due.then(|| Signals {
@@ -267,11 +273,11 @@ mod tests {
     #[test]
     fn a_few_refused_calls_to_an_own_number_are_kept_whatever_the_registrations_cost() {
         let mut recorder = Recorder::new(Key::new([1; 16]));
-        (100..300).for_each(|peer| exchange(&mut recorder, 99, peer, "REGISTER", &[403]));
+        for peer in 100..300 { exchange(&mut recorder, 99, peer, "REGISTER", &[403]); }
         recorder.drain(0);
         exchange(&mut recorder, 99, 7, "INVITE", &[404; 100]);
         assert_eq!(recorder.drain(0).unwrap().signals.len(), 24);
-        (100..300).for_each(|peer| exchange(&mut recorder, 99, peer, "INVITE", &[401]));
+        for peer in 100..300 { exchange(&mut recorder, 99, peer, "INVITE", &[401]); }
         assert_eq!(recorder.drain(0).unwrap().signals.len(), 216);
     }
 

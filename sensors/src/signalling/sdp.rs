@@ -4,10 +4,10 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use serde::{Deserialize, Serialize};
 
-/// The most payload types that are kept, and the most characters of their names.
+/// The maximum number of payload types that are kept, and the most characters of their names.
 const MAX_CODECS: usize = 24;
 const MAX_CODEC_NAME: usize = 16;
-/// The most lines that are read.
+/// The maximum number of lines that are read.
 const MAX_LINES: usize = 512;
 /// With this port, an empty address means that ICE will find one (RFC 8840, 4.1.3), and no hold.
 const DISCARD_PORT: u16 = 9;
@@ -15,13 +15,14 @@ const DISCARD_PORT: u16 = 9;
 /// The first audio stream of a session description.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Media {
-    /// Where its sender wants audio. The port is 0 if there is none, as during a fax by T.38.
+    /// Where the sender wants to receive audio. The port is 0 if there is none, as during a fax by
+    /// T.38.
     pub address: SocketAddr,
     /// Whether audio is to flow both ways, unlike on hold.
     pub is_two_way: bool,
     /// Whether it offers SRTP.
     pub is_encrypted: bool,
-    /// The payload types that it explains.
+    /// The payload types that have an `a=rtpmap`.
     pub codecs: Vec<Codec>,
 }
 
@@ -32,7 +33,7 @@ pub struct Codec {
     pub payload_type: u8,
     /// Such as `opus`.
     pub name: String,
-    /// The ticks of a second.
+    /// The RTP clock rate in Hz.
     pub clock_rate: u32,
 }
 

@@ -40,7 +40,7 @@ pub(super) struct Connection {
     pub(super) client: Side,
     pub(super) low: Half,
     pub(super) high: Half,
-    /// It counts towards its client's share.
+    /// The connection counts towards its client's share.
     pub(super) is_settled: bool,
     pub(super) is_tls_reported: bool,
 }
@@ -91,11 +91,11 @@ impl Connection {
     /// The next part that this side sent.
     pub(super) fn take(&mut self, side: Side) -> Option<StreamItem> {
         let is_client = self.client == side;
-        let (own, other) = self.halves_mut(side);
+        let (sender, other) = self.halves_mut(side);
         loop {
-            let is_proven = own.is_proven;
+            let is_proven = sender.is_proven;
             let message = |bytes, transport| StreamItem::Message { bytes, is_proven, transport };
-            return Some(match own.framer.take(own.order.is_over())? {
+            return Some(match sender.framer.take(sender.order.is_over())? {
                 Framed::Message(bytes) => message(bytes, Transport::Tcp),
                 Framed::WebSocketMessage(bytes) => message(bytes, Transport::WebSocket),
                 Framed::NotSip(line) if is_client => StreamItem::NotSip { line, is_proven },
@@ -118,9 +118,9 @@ impl Connection {
     pub(super) fn tls_ended(&mut self, ends: &Ends) -> Option<TlsEnded> {
         let client = self.client;
         let server = self.client.other();
-        let (own, other) = self.halves_mut(client);
-        let records = own.framer.tls()?;
-        let is_proven = own.is_proven;
+        let (client_half, other) = self.halves_mut(client);
+        let records = client_half.framer.tls()?;
+        let is_proven = client_half.is_proven;
         let has_alert = other.framer.tls().is_some_and(|records| records.has_fatal_alert());
         let has_data = records.has_data();
         let has_failed = has_alert || records.has_fatal_alert();

@@ -106,7 +106,7 @@ impl Framer {
         }
     }
 
-    /// The other end requested SIP over WebSocket, so the next bytes answer that.
+    /// Notes that the other end requested SIP over WebSocket, so the next bytes answer that.
     pub(super) fn expect_answer(&mut self) {
         if !matches!(self.reading, Reading::Frames(_)) {
             self.reading = Reading::Start;
@@ -115,7 +115,7 @@ impl Framer {
         }
     }
 
-    /// The other end refused, so this end may ask again.
+    /// Notes that the other end refused the upgrade, so this end may ask again.
     pub(super) fn start_over(&mut self) {
         if matches!(self.reading, Reading::Frames(_)) {
             self.reading = Reading::Start;
@@ -130,7 +130,7 @@ impl Framer {
         self.buffer.extend_from_slice(bytes.get(skipped..).unwrap_or_default());
     }
 
-    /// Bytes are missing before the next ones.
+    /// Notes that bytes are missing before the next ones.
     pub(super) fn skip_gap(&mut self) {
         self.buffer = Vec::new();
         self.read = 0;
@@ -257,7 +257,7 @@ impl Framer {
         self.reject_line(line.trim_ascii_end().to_vec())
     }
 
-    /// The stream does not begin with SIP, which is reported once.
+    /// Handles a stream that does not begin with SIP, which is reported once.
     fn reject_line(&mut self, mut line: Vec<u8>) -> Progress {
         if self.service == Service::Web {
             self.reading = Reading::Ignored;

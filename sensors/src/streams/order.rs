@@ -30,7 +30,7 @@ pub(super) struct Order {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Placed {
     InOrder,
-    /// It follows a gap that was skipped.
+    /// The segment follows a gap that was skipped.
     AfterGap,
 }
 
@@ -105,7 +105,7 @@ impl Order {
         self.next.get_or_insert(sequence);
     }
 
-    /// Adds the payload of a segment at its place.
+    /// Adds the payload of a segment at its position in the stream.
     pub(super) fn place(&mut self, sequence: u32, payload: &[u8], framer: &mut Framer) -> Placed {
         if payload.is_empty() {
             return Placed::InOrder;
@@ -123,8 +123,8 @@ impl Order {
         }
         let has_room = self.early.len() < MAX_EARLY && self.early_bytes + payload.len() <= MAX_EARLY_BYTES;
         if ahead <= MAX_DISTANCE && has_room {
-            let place = self.early.partition_point(|(known, _)| known.wrapping_sub(next) <= ahead);
-            self.early.insert(place, (sequence, payload.to_vec()));
+            let index = self.early.partition_point(|(known, _)| known.wrapping_sub(next) <= ahead);
+            self.early.insert(index, (sequence, payload.to_vec()));
             self.early_bytes += payload.len();
             return Placed::InOrder;
         }
@@ -138,7 +138,7 @@ impl Order {
         let is_near = self.is_near(sequence);
         if !is_near || self.early.is_empty() {
             self.drop_early();
-            self.first = self.first.filter(|_| is_near).or(Some(sequence));
+            self.first = if is_near { self.first.or(Some(sequence)) } else { Some(sequence) };
             framer.append(payload);
             self.next = Some(sequence.wrapping_add(length_of(payload)));
             return;

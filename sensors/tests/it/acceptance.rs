@@ -73,7 +73,7 @@ fn case_2_a_hundred_phones_may_reconnect_at_once() {
         let mut wire = Wire::new(Policy::default());
         let phones = office(100);
         if was_known {
-            phones.iter().for_each(|phone| wire.try_to_register(phone, PASSWORD, Registrar::Checks));
+            for phone in phones.iter() { wire.try_to_register(phone, PASSWORD, Registrar::Checks); }
             wire.wait(Duration::from_secs(600));
         }
         // 800 messages in five seconds. Each phone gets no response twice, then a challenge, and

@@ -1,4 +1,4 @@
-//! Whatever a guesser chooses, and whatever standing he gets himself, his budget ends.
+//! Whatever a guesser chooses, and even if it becomes a known source, its budget ends.
 
 use std::net::SocketAddrV4;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use log_format::event::{Rule, Sanction, Scope, KnownSource};
 use crate::pjsip::{RequestSpec, Scenario, WHO, ask, dropped, line};
 use crate::wire::{PBX, Wire};
 
-/// A guess, made by its number.
+/// Makes the guess with this number.
 type Guess = fn(&mut Wire, u16);
 
 /// The guesses until the whole address is dropped; 200 at most.
@@ -130,7 +130,7 @@ fn known_source_that_he_gets_himself_buys_fifty() {
                 RequestSpec { host, ..ask("REGISTER", 7_000, user) }.attempt(wire, 200);
             }
         }),
-        ("the system checks him", |wire| _ = asked_by(wire, PBX, "OPTIONS").gets(wire, 200)),
+        ("the system checks him", |wire| { asked_by(wire, PBX, "OPTIONS").gets(wire, 200); }),
         ("a rented server registers with him", |wire| {
             asked_by(wire, "198.51.100.99:5060".parse().unwrap(), "REGISTER").attempt(wire, 200);
         }),
@@ -142,17 +142,17 @@ fn known_source_that_he_gets_himself_buys_fifty() {
     }
 }
 
-/// Registers his own account at a port and guesses there. The ports fall, so that each one replaces
-/// the last once the list of the account's ports is full.
+/// Registers the guesser's own account at a port and guesses there. The ports descend, so that each
+/// one replaces the last once the list of the account's ports is full.
 fn from_new_phones(wire: &mut Wire, number: u16) {
     ask("REGISTER", 20_000 - number, "trial").attempt(wire, 200);
     ask("NOTIFY", 20_000 - number, 31).attempt(wire, 401);
 }
 
-/// A line on which his account works from as many ports as are listed.
+/// A wire on which the guesser's account works from as many ports as the list holds.
 fn line_with_all_his_ports() -> Wire {
     let mut wire = line();
-    (30_000..30_016).for_each(|port| ask("REGISTER", port, "trial").attempt(&mut wire, 200));
+    for port in 30_000..30_016 { ask("REGISTER", port, "trial").attempt(&mut wire, 200); }
     wire
 }
 
@@ -171,7 +171,7 @@ fn a_closed_port_counts_for_its_account_after_another_has_replaced_it() {
     let mut wire = line_with_all_his_ports();
     // The second line stays at a port that is not replaced.
     ask("NOTIFY", 30_015, 31).attempt(&mut wire, 401);
-    (1..=50).for_each(|number| from_new_phones(&mut wire, number));
+    for number in 1..=50 { from_new_phones(&mut wire, number); }
     assert_eq!(dropped(&wire).len(), 1);
     from_new_phones(&mut wire, 51);
     assert_eq!(dropped(&wire).len(), 17, "the second closed port closes all of the account");
@@ -197,8 +197,8 @@ fn his_own_success_with_the_same_branch_clears_no_guess() {
         let both = [(31.to_string(), 401), ("trial".to_owned(), 200)]
             .map(|(user, status)| (ask("REGISTER", 10_000 + number, user).challenged(wire), status));
         let branch = 900_000 + u64::from(number);
-        both.iter().for_each(|(request, _)| request.request(wire, branch));
-        both.iter().for_each(|(request, status)| _ = request.respond(wire, branch, *status));
+        for (request, _) in &both { request.request(wire, branch); }
+        for (request, status) in &both { request.respond(wire, branch, *status); }
     });
     assert_eq!(count, 50);
 }
@@ -210,12 +210,12 @@ fn a_success_that_the_server_repeats_for_a_guess_clears_none() {
         ask("REGISTER", 7_000, "trial").attempt(&mut wire, 200);
         let count = guesses(&mut wire, |wire, number| {
             if number == 40 {
-                let own = ask("REGISTER", 7_000, "trial").challenged(wire);
-                own.request(wire, 900_000);
-                own.respond(wire, 900_000, 200);
+                let valid = ask("REGISTER", 7_000, "trial").challenged(wire);
+                valid.request(wire, 900_000);
+                valid.respond(wire, 900_000, 200);
                 wire.wait(Duration::from_secs(pause));
                 ask("REGISTER", 7_000, 31).challenged(wire).request(wire, 900_000);
-                own.respond(wire, 900_000, 200);
+                valid.respond(wire, 900_000, 200);
             }
             from_new_ports(wire, number);
         });
@@ -232,12 +232,12 @@ fn his_working_account_excuses_no_guess_with_the_same_branch() {
         let guess = RequestSpec { realm: "other", ..ask("REGISTER", 7_000, 31) };
         let nonce = guess.gets(wire, 401);
         let guess = guess.signed(wire, "other", &nonce, 1);
-        let own = ask("REGISTER", 7_000, "trial").challenged(wire);
+        let valid = ask("REGISTER", 7_000, "trial").challenged(wire);
         let branch = 900_000 + number;
         guess.request(wire, branch);
-        own.request(wire, branch);
+        valid.request(wire, branch);
         guess.respond(wire, branch, 401);
-        own.respond(wire, branch, 200);
+        valid.respond(wire, branch, 200);
     }
     assert_eq!(dropped(&wire).first().map(|(scope, _)| *scope), Some(Scope::PortAtSystem(7_000)));
 }
@@ -276,7 +276,7 @@ fn a_partner_of_one_system_is_a_unknown_source_at_another() {
 #[test]
 fn a_guesser_behind_a_proxy_is_reported_with_his_accounts_also_after_a_restart() {
     let mut before = line();
-    (50..56).for_each(|user| ask("REGISTER", 5060, user).attempt(&mut before, 200));
+    for user in 50..56 { ask("REGISTER", 5060, user).attempt(&mut before, 200); }
     let known_sources: Vec<KnownSource> = before.engine.drain_known_sources(before.now);
     let mut after = line();
     for known_source in &known_sources {
@@ -302,9 +302,9 @@ fn a_guesser_behind_a_proxy_is_reported_with_his_accounts_also_after_a_restart()
 fn a_registered_source_that_walks_the_users_loses_its_port() {
     let mut wire = line();
     ask("REGISTER", 7_000, "trial").attempt(&mut wire, 200);
-    (0..60).for_each(|user| _ = ask("REGISTER", 7_000, 500 + user).gets(&mut wire, 404));
+    for user in 0..60 { ask("REGISTER", 7_000, 500 + user).gets(&mut wire, 404); }
     assert_eq!(dropped(&wire), []);
-    (60..200).for_each(|user| _ = ask("REGISTER", 7_000, 500 + user).gets(&mut wire, 404));
+    for user in 60..200 { ask("REGISTER", 7_000, 500 + user).gets(&mut wire, 404); }
     assert_eq!(dropped(&wire), [(Scope::PortAtSystem(7_000), Sanction::SoftBlock)]);
 }
 

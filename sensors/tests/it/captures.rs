@@ -74,8 +74,7 @@ impl std::fmt::Display for Confusion {
 fn disagreements(row: &Row, verdicts: &[&Verdict]) -> impl Iterator<Item = String> {
     let must_stay_clear = !row.is_attack || BELOW_THE_LIMITS.contains(&row.file.as_str());
     let sanctioned = verdicts.iter().find(|verdict| verdict.observed.sanction > Sanction::Observe);
-    let false_alarm =
-        sanctioned.filter(|_| must_stay_clear).map(|verdict| format!("blocked: {}", line(verdict)));
+    let false_alarm = if must_stay_clear { sanctioned.map(|verdict| format!("blocked: {}", line(verdict))) } else { None };
 
     let is_of_kind = |verdict: &&&Verdict| verdict.observed.attack.name() == row.attack;
     let first = verdicts.iter().find(is_of_kind);

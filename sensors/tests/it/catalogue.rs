@@ -239,14 +239,14 @@ fn a13_a_challenge_to_a_bye_is_a_digest_leak() {
         let mut wire = wire();
         if is_gateway {
             // The PBX has an account at the peer.
-            let own = phone(PBX.ip().octets(), 5060, "trunk");
-            let plain = wire.register(&own, None);
-            wire.send(own.at, ATTACKER, &plain);
-            wire.send(ATTACKER, own.at, &challenged(&sip::parse(&plain).unwrap(), "n", ""));
-            let authorization = wire.authorize(&own, PASSWORD, "n");
-            let signed = wire.register(&own, Some(&authorization));
-            wire.send(own.at, ATTACKER, &signed);
-            wire.send(ATTACKER, own.at, &Response::to(&sip::parse(&signed).unwrap(), 200, "OK").build());
+            let trunk = phone(PBX.ip().octets(), 5060, "trunk");
+            let plain = wire.register(&trunk, None);
+            wire.send(trunk.at, ATTACKER, &plain);
+            wire.send(ATTACKER, trunk.at, &challenged(&sip::parse(&plain).unwrap(), "n", ""));
+            let authorization = wire.authorize(&trunk, PASSWORD, "n");
+            let signed = wire.register(&trunk, Some(&authorization));
+            wire.send(trunk.at, ATTACKER, &signed);
+            wire.send(ATTACKER, trunk.at, &Response::to(&sip::parse(&signed).unwrap(), 200, "OK").build());
         }
         let bye = request("BYE", PBX, (ATTACKER, "caller"), 7).header("To", "<sip:caller@x>;tag=c").build();
         wire.send(PBX, ATTACKER, &bye);
@@ -606,12 +606,12 @@ fn a_registrar_that_fails_to_register_elsewhere_is_only_noted() {
     let provider = SocketAddrV4::new([198, 51, 100, 200].into(), 5060);
     for guess in 0..15 {
         let nonce = format!("n{guess}");
-        let own = crate::wire::Phone { at: PBX, user: "trunk".to_owned(), agent: "Asterisk PBX 18.9.0" };
-        let plain = wire.register(&own, None);
+        let trunk = crate::wire::Phone { at: PBX, user: "trunk".to_owned(), agent: "Asterisk PBX 18.9.0" };
+        let plain = wire.register(&trunk, None);
         wire.send(PBX, provider, &plain);
         wire.send(provider, PBX, &challenged(&sip::parse(&plain).unwrap(), &nonce, ""));
-        let authorization = wire.authorize(&own, "expired", &nonce);
-        let signed = wire.register(&own, Some(&authorization));
+        let authorization = wire.authorize(&trunk, "expired", &nonce);
+        let signed = wire.register(&trunk, Some(&authorization));
         wire.send(PBX, provider, &signed);
         let answer = Response::to(&sip::parse(&signed).unwrap(), 403, "Forbidden").build();
         wire.send(provider, PBX, &answer);

@@ -39,7 +39,7 @@ fn every_input_that_the_fuzzer_kept_is_taken() {
         assert!(5 <= inputs.len(), "{name}: {} inputs", inputs.len());
         for input in inputs {
             let bytes = std::fs::read(&input).unwrap();
-            // Short inputs are cut at every place, long ones at some.
+            // Short inputs are cut at every offset, long ones at some.
             let step = bytes.len() / 200 + 1;
             for end in (0..bytes.len()).step_by(step).chain([bytes.len()]) {
                 run(&bytes[..end]);

@@ -19,15 +19,15 @@ fn call(number: impl ToString) -> RequestSpec {
 /// Four systems with customers.
 fn systems(wire: &mut Wire) -> [SocketAddrV4; 4] {
     let systems = [20, 21, 22, 23].map(|last| SocketAddrV4::new([198, 51, 100, last].into(), 5060));
-    systems.iter().for_each(|system| serve(wire, *system));
+    for system in systems.iter() { serve(wire, *system); }
     systems
 }
 
 fn monitor(wire: &mut Wire, method: &'static str, status: u16, rounds: u32) {
     let systems = systems(wire);
     for _ in 0..rounds {
-        systems.iter().for_each(|to| _ = RequestSpec { to: *to, ..ask(method, 7_000, "watch") }.gets(wire, status));
-        (0..120).for_each(|_| wire.idle(Duration::from_secs(1)));
+        for to in &systems { RequestSpec { to: *to, ..ask(method, 7_000, "watch") }.gets(wire, status); }
+        for _ in 0..120 { wire.idle(Duration::from_secs(1)); }
     }
 }
 
@@ -37,30 +37,28 @@ const CROWDS: [(&str, Scenario); 11] = [
             phones(20).map(|phone| RequestSpec { realm: "edge", ..phone }.challenged(wire)).collect();
         let second: Vec<RequestSpec> =
             first.into_iter().map(|phone| RequestSpec { realm: "pbx", ..phone }.challenged(wire)).collect();
-        second.iter().for_each(|phone| _ = phone.gets(wire, 200));
+        for phone in &second { phone.gets(wire, 200); }
     }),
     ("phones bring old nonces", |wire| {
         let nonces: Vec<String> =
             phones(25).map(|phone| phone.signed(wire, "pbx", "old", 7).gets(wire, 401)).collect();
         wire.idle(Duration::from_secs(2));
-        phones(25)
-            .zip(nonces)
-            .for_each(|(phone, nonce)| _ = phone.signed(wire, "pbx", &nonce, 1).gets(wire, 200));
+        for (phone, nonce) in phones(25).zip(nonces) { phone.signed(wire, "pbx", &nonce, 1).gets(wire, 200); }
     }),
     ("the first ten lines of a gateway are dead", |wire| {
-        (0..10).for_each(|line| ask("REGISTER", 5060, line).attempt(wire, 401));
+        for line in 0..10 { ask("REGISTER", 5060, line).attempt(wire, 401); }
         wire.idle(Duration::from_secs(2));
         let sent: u32 = wire.auth_failures(wire.now).iter().map(|delta| delta.proven).sum();
         assert_eq!(sent, 9, "the leader must not block them meanwhile");
-        (10..32).for_each(|line| ask("REGISTER", 5060, line).attempt(wire, 200));
+        for line in 10..32 { ask("REGISTER", 5060, line).attempt(wire, 200); }
     }),
     ("its first line works, and the next twelve are dead", |wire| {
-        (0..32).for_each(|line| {
+        for line in 0..32 {
             ask("REGISTER", 5060, line).attempt(wire, if (1..=12).contains(&line) { 401 } else { 200 })
-        });
+        }
     }),
     ("phones leave the challenge of a keepalive unanswered", |wire| {
-        phones(30).for_each(|phone| _ = RequestSpec { method: "NOTIFY", ..phone }.gets(wire, 401));
+        for phone in phones(30) { RequestSpec { method: "NOTIFY", ..phone }.gets(wire, 401); }
     }),
     ("credentials come by the router's other line", |wire| {
         for phone in phones(12) {
@@ -76,7 +74,7 @@ const CROWDS: [(&str, Scenario); 11] = [
     ("a carrier calls from the address beside its registrar", |wire| {
         RequestSpec { from: PBX, to: "203.0.113.43:5060".parse().unwrap(), ..ask("REGISTER", 0, "trunk") }
             .attempt(wire, 200);
-        (0..20).for_each(|number| _ = call(5_550_100 + number).gets(wire, 404));
+        for number in 0..20 { call(5_550_100 + number).gets(wire, 404); }
     }),
     ("a scanner's name is forged for a steady trunk with one call", |wire| {
         call(101).gets(wire, 200);
@@ -105,7 +103,7 @@ fn honest_crowds_are_spared() {
 #[test]
 fn first_failures_without_a_success_beside_them_are_charged_after_their_wait() {
     let mut wire = line();
-    phones(10).for_each(|phone| phone.attempt(&mut wire, 401));
+    for phone in phones(10) { phone.attempt(&mut wire, 401); }
     assert_eq!(dropped(&wire), []);
     wire.idle(Duration::from_secs(10));
     assert_eq!(dropped(&wire).len(), 1);

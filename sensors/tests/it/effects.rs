@@ -104,12 +104,12 @@ fn late_and_repeated_responses_to_earlier_requests_prove_nothing() {
     for method in ["REGISTER", "INVITE"] {
         let mut wire = Wire::new(Policy::default());
         let exchanges = Vec::from_iter((0..200).map(|_| messages(&mut wire, method)));
-        exchanges.iter().for_each(|[request, _]| wire.send(GUESSER, PBX, request));
+        for [request, _] in exchanges.iter() { wire.send(GUESSER, PBX, request); }
         wire.idle(Duration::from_millis(1));
         block(&mut wire, Reach::Signalling);
         for _ in 0..8 {
-            exchanges.iter().for_each(|[_, response]| wire.send(PBX, GUESSER, response));
-            exchanges.iter().for_each(|[request, _]| wire.send(GUESSER, PBX, request));
+            for [_, response] in exchanges.iter() { wire.send(PBX, GUESSER, response); }
+            for [request, _] in exchanges.iter() { wire.send(GUESSER, PBX, request); }
             assert!(!is_unprotected(&mut wire), "{method}");
         }
         // A convergence does not make the block new, so two answers are enough by now.

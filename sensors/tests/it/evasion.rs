@@ -1,4 +1,4 @@
-//! What an attacker may send first so as to be excused later.
+//! What an attacker may send first in order to be exempt later.
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::time::Duration;

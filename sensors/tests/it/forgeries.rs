@@ -7,7 +7,7 @@ use log_format::event::{Sanction, Scope};
 use crate::pjsip::{RequestSpec, ask, dropped, line};
 use crate::wire::Wire;
 
-/// Forged traffic, made by the number of its turn.
+/// Sends the forged traffic of the iteration with this number.
 type Forgery = fn(&mut Wire, u64);
 
 fn call(iteration: u64) -> RequestSpec {
@@ -24,7 +24,7 @@ fn refused_with(wire: &mut Wire, iteration: u64, asked: &str, tag: &str) {
 }
 
 const FORGERIES: [(&str, Forgery); 5] = [
-    ("the tag of a challenge", |wire, iteration| _ = call(iteration).gets(wire, 401)),
+    ("the tag of a challenge", |wire, iteration| { call(iteration).gets(wire, 401); }),
     ("a tag that is the branch", |wire, iteration| refused_with(wire, iteration, "", &format!("z9hG4bK{iteration:06}"))),
     ("a tag of his own", |wire, iteration| {
         refused_with(wire, iteration, &format!(";tag=mine{iteration}"), &format!("mine{iteration}"))
@@ -52,7 +52,7 @@ fn a_forger_gets_a_unknown_source_a_soft_block_at_most_and_a_registered_phone_no
             if is_registered {
                 ask("REGISTER", 5060, 44).attempt(&mut wire, 200);
             }
-            (1_000..1_080).for_each(|iteration| forgery(&mut wire, iteration));
+            for iteration in 1_000..1_080 { forgery(&mut wire, iteration); }
             wire.idle(Duration::from_secs(10));
             let is_soft = |dropped: &(Scope, Sanction)| !is_registered && dropped.1 == Sanction::SoftBlock;
             assert!(dropped(&wire).iter().all(is_soft), "{name}, registered: {is_registered}");

@@ -1,4 +1,4 @@
-//! A virtual server's reports count only for clients that the wire has shown at its TLS port.
+//! A server's reports count only for clients that the wire has shown at its TLS port.
 
 use std::net::{IpAddr, SocketAddrV4};
 use std::time::Duration;
@@ -34,21 +34,21 @@ fn connection(client: End, server: End, data: &[u8]) -> Vec<Vec<u8>> {
 fn wire_with(packets: &[Vec<u8>]) -> Wire {
     let never = vec![SERVER.0.into(), NEIGHBOUR.0.into()];
     let mut wire = Wire::new(Policy { never, ..Policy::default() });
-    packets.iter().for_each(|packet| wire.frame(packet));
+    for packet in packets.iter() { wire.frame(packet); }
     wire
 }
 
 /// Whether the client is blocked after [`SERVER`] has reported 30 wrong passwords of the client.
-/// The reports name `own` as the server's end.
-fn is_blocked(mut wire: Wire, client: End, own: End, transport: Transport) -> bool {
+/// The reports name `server_end` as the server's end.
+fn is_blocked(mut wire: Wire, client: End, server_end: End, transport: Transport) -> bool {
     let guesser = phone(client.0, client.1, "100");
     let mut findings = Vec::new();
-    let own = SocketAddrV4::new(own.0.into(), own.1);
+    let server_end = SocketAddrV4::new(server_end.0.into(), server_end.1);
     for number in 0..30 {
         let authorization = wire.authorize(&guesser, &format!("guess-{number}"), &format!("nonce-{number}"));
         let request = wire.register(&guesser, Some(&authorization));
         let response = challenged(&sip::parse(&request).unwrap(), &format!("nonce-{}", number + 1), "");
-        for (from, to, payload) in [(guesser.at, own, &request), (own, guesser.at, &response)] {
+        for (from, to, payload) in [(guesser.at, server_end, &request), (server_end, guesser.at, &response)] {
             let report = Report {
                 source: (*from.ip()).into(),
                 source_port: from.port(),

@@ -268,9 +268,9 @@ fn acks_of_calls_that_kamailio_refuses_are_no_flood() {
         // A tag like Kamailio's, which is predictable and proves nothing.
         let tag = format!("028c63d1fdf1b1daa5c0338e3910468e.{call:08x}");
         let answer = String::from_utf8(Response::to(&sip::parse(&invite).unwrap(), 486, "Busy").build());
-        let own =
+        let system_tag =
             sip::parse(answer.as_ref().unwrap().as_bytes()).unwrap().to().unwrap().tag().unwrap().to_vec();
-        let answer = answer.clone().unwrap().replace(std::str::from_utf8(&own).unwrap(), &tag);
+        let answer = answer.clone().unwrap().replace(std::str::from_utf8(&system_tag).unwrap(), &tag);
         wire.send(TRUNK, PBX, &invite);
         wire.send(PBX, TRUNK, answer.as_bytes());
         let ack = request("ACK", TRUNK, (PBX, &user), call)

@@ -12,7 +12,7 @@ use crate::wire::{PBX, Wire};
 /// The source under test.
 pub(crate) const WHO: [u8; 4] = [203, 0, 113, 44];
 
-/// Something that happens on a line.
+/// Something that happens on a wire.
 pub(crate) type Scenario = fn(&mut Wire);
 
 /// A request, to be changed field by field.
@@ -22,17 +22,17 @@ pub(crate) struct RequestSpec {
     pub(crate) to: SocketAddrV4,
     pub(crate) method: &'static str,
     pub(crate) user: String,
-    /// Empty: the user.
+    /// The called user; if empty, the request's own user.
     pub(crate) called: String,
     pub(crate) host: &'static str,
     /// Further parameters of the Via.
     pub(crate) via: &'static str,
-    /// Of the response.
+    /// The realm of the response.
     pub(crate) realm: &'static str,
     pub(crate) headers: Vec<String>,
 }
 
-/// A line on which five customers have registered.
+/// A wire on which five customers have registered.
 pub(crate) fn line() -> Wire {
     let mut wire = Wire::new(Policy::default());
     serve(&mut wire, PBX);
@@ -56,7 +56,7 @@ pub(crate) fn ask(method: &'static str, port: u16, user: impl ToString) -> Reque
 }
 
 impl RequestSpec {
-    /// The same with credentials.
+    /// This request with credentials.
     pub(crate) fn signed(mut self, wire: &mut Wire, realm: &str, nonce: &str, count: u32) -> Self {
         let user = &self.user;
         let response = wire.fresh();

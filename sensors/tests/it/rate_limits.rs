@@ -12,11 +12,11 @@ use crate::pjsip::{RequestSpec, WHO, ask, dropped, line};
 use crate::wire::{PBX, Wire, ipv4};
 
 const RESET: u8 = 0x04;
-/// An attacker who gets so far is not stopped.
+/// An attacker that reaches this iteration counts as never stopped.
 const NEVER: u16 = 1_000;
 
-/// The number of the turn after which something of the source is dropped.
-fn turns_until_drop(wire: &mut Wire, mut iteration: impl FnMut(&mut Wire, u16)) -> u16 {
+/// The number of the iteration after which some of the source's traffic is dropped.
+fn iterations_until_drop(wire: &mut Wire, mut iteration: impl FnMut(&mut Wire, u16)) -> u16 {
     let is_last = |number: &u16| {
         iteration(wire, *number);
         !dropped(wire).is_empty()
@@ -37,11 +37,11 @@ fn assert_spared(wire: &mut Wire, case: &str) {
 }
 
 /// Starts the 48 lines of a gateway. Each of the first `dead` is refused `tries` times.
-fn start_gateway(wire: &mut Wire, port: u16, (dead, tries): (u16, u16), gap: Duration) {
+fn start_gateway(wire: &mut Wire, port: u16, dead: u16, tries: u16, gap: Duration) {
     for room in 0..48 {
         let register = ask("REGISTER", port, 100 + room);
         if room < dead {
-            (0..tries).for_each(|_| register.attempt(wire, 401));
+            for _ in 0..tries { register.attempt(wire, 401); }
         } else {
             register.attempt(wire, 200);
         }
@@ -52,23 +52,23 @@ fn start_gateway(wire: &mut Wire, port: u16, (dead, tries): (u16, u16), gap: Dur
 #[test]
 fn a_gateway_whose_first_lines_are_dead_is_spared_at_any_pace() {
     for port in [5060, 31_007] {
-        for dead_lines in [(12, 1), (20, 1), (10, 2)] {
+        for (dead, tries) in [(12, 1), (20, 1), (10, 2)] {
             for millis in [0, 100, 1_000, 5_000] {
                 let mut wire = line();
-                start_gateway(&mut wire, port, dead_lines, Duration::from_millis(millis));
-                assert_spared(&mut wire, &format!("{port} {dead_lines:?} {millis}"));
+                start_gateway(&mut wire, port, dead, tries, Duration::from_millis(millis));
+                assert_spared(&mut wire, &format!("{port} ({dead}, {tries}) {millis}"));
             }
         }
     }
     let mut wire = line();
-    start_gateway(&mut wire, 5060, (20, 1), Duration::from_secs(8));
+    start_gateway(&mut wire, 5060, 20, 1, Duration::from_secs(8));
     assert_eq!(dropped(&wire), [], "it reaches the accounts of an hour first");
 }
 
 #[test]
 fn a_guesser_who_poses_as_a_gateway_has_twice_the_budget_and_a_plain_one_has_not() {
     let guesses = |method, accounts: u16, seconds| {
-        turns_until_drop(&mut line(), |wire, iteration| {
+        iterations_until_drop(&mut line(), |wire, iteration| {
             ask(method, 5060, 100 + iteration % accounts).attempt(wire, 401);
             wire.idle(Duration::from_secs(seconds));
         })
@@ -92,10 +92,10 @@ fn while_many_unknown_sources_guess_a_few_dead_lines_still_wait_for_the_next_one
         wire
     };
     let mut wire = under_attack();
-    start_gateway(&mut wire, 5060, (3, 1), Duration::from_millis(100));
+    start_gateway(&mut wire, 5060, 3, 1, Duration::from_millis(100));
     assert_spared(&mut wire, "the gateway");
     let guesses = |accounts: u16| {
-        turns_until_drop(&mut under_attack(), |wire, iteration| {
+        iterations_until_drop(&mut under_attack(), |wire, iteration| {
             ask("REGISTER", 5060, 100 + iteration % accounts).attempt(wire, 401)
         })
     };
@@ -104,30 +104,30 @@ fn while_many_unknown_sources_guess_a_few_dead_lines_still_wait_for_the_next_one
 
 fn large_office() -> Wire {
     let mut wire = line();
-    (0..30).for_each(|place| ask("REGISTER", 3_000 + place, 500 + place).attempt(&mut wire, 200));
+    for place in 0..30 { ask("REGISTER", 3_000 + place, 500 + place).attempt(&mut wire, 200); }
     wire
 }
 
 #[test]
 fn a_gateway_that_joins_a_large_office_keeps_its_port_and_a_guesser_there_does_not() {
     let mut wire = large_office();
-    start_gateway(&mut wire, 5060, (24, 1), Duration::from_millis(100));
+    start_gateway(&mut wire, 5060, 24, 1, Duration::from_millis(100));
     assert_spared(&mut wire, "the gateway");
     let mut wire = large_office();
-    start_gateway(&mut wire, 5060, (48, 1), Duration::from_millis(100));
+    start_gateway(&mut wire, 5060, 48, 1, Duration::from_millis(100));
     assert_eq!(dropped(&wire), [(Scope::PortAtSystem(5060), Sanction::Block)]);
 }
 
 #[test]
 fn lines_that_are_refused_without_a_challenge_are_no_enumeration_if_the_next_ones_work() {
     let mut wire = line();
-    (0..15).for_each(|room| _ = ask("REGISTER", 5060, 100 + room).gets(&mut wire, 404));
-    (15..48).for_each(|room| ask("REGISTER", 5060, 100 + room).attempt(&mut wire, 200));
+    for room in 0..15 { ask("REGISTER", 5060, 100 + room).gets(&mut wire, 404); }
+    for room in 15..48 { ask("REGISTER", 5060, 100 + room).attempt(&mut wire, 200); }
     assert_spared(&mut wire, "the gateway");
-    let walk = |wire: &mut Wire, user: u16| _ = ask("REGISTER", 5060, 100 + user).gets(wire, 404);
-    assert_eq!(turns_until_drop(&mut line(), walk), 16);
+    let walk = |wire: &mut Wire, user: u16| { ask("REGISTER", 5060, 100 + user).gets(wire, 404); };
+    assert_eq!(iterations_until_drop(&mut line(), walk), 16);
     let mut wire = line();
-    (0..8).for_each(|user| walk(&mut wire, user));
+    for user in 0..8 { walk(&mut wire, user); }
     wire.idle(Duration::from_secs(10));
     assert_eq!(dropped(&wire), [(Scope::Address, Sanction::SoftBlock)], "he has stopped short");
 }
@@ -166,13 +166,13 @@ fn an_office_may_bring_its_old_nonces_at_once() {
 #[test]
 fn a_guesser_with_invented_nonces_gains_only_what_he_sends_within_a_round_trip() {
     let guesses = |millis| {
-        turns_until_drop(&mut line(), |wire, iteration| {
+        iterations_until_drop(&mut line(), |wire, iteration| {
             with_old_nonce(wire, iteration).gets(wire, 401);
             wire.wait(Duration::from_millis(millis));
         })
     };
     assert_eq!([0, 50].map(guesses), [61, 30]);
-    let at_asterisk = turns_until_drop(&mut line(), |wire, iteration| {
+    let at_asterisk = iterations_until_drop(&mut line(), |wire, iteration| {
         let guess = with_old_nonce(wire, iteration);
         let number = wire.fresh();
         let challenge = format!("WWW-Authenticate: Digest realm=\"pbx\",nonce=\"1700000000/{number:032x}\"");
@@ -189,7 +189,7 @@ fn a_guesser_with_nonces_that_were_sent_to_his_other_address_has_twice_the_budge
         let from = SocketAddrV4::new([192, 0, 2, 99].into(), 5060);
         let borrowed = RequestSpec { from, ..ask("REGISTER", 0, 99) }.gets(&mut wire, 401);
         let nonce = if is_borrowed { &borrowed } else { "expired" };
-        turns_until_drop(&mut wire, |wire, iteration| {
+        iterations_until_drop(&mut wire, |wire, iteration| {
             ask("REGISTER", 3_000 + iteration, 100 + iteration).signed(wire, "pbx", nonce, 1).gets(wire, 401);
         })
     };
@@ -245,37 +245,37 @@ impl Connection {
     }
 }
 
-/// A line with thirty browser phones, and their connections.
+/// A wire with thirty browser phones, and their connections.
 fn call_centre() -> (Wire, Vec<Connection>) {
     let mut wire = line();
     let mut agents =
         Vec::from_iter((0..30).map(|place| Connection::open(&mut wire, 3_000 + place, 100 + place)));
-    agents.iter_mut().for_each(|agent| agent.attempt(&mut wire, 200));
+    for agent in agents.iter_mut() { agent.attempt(&mut wire, 200); }
     wire.idle(Duration::from_secs(30));
     (wire, agents)
 }
 
-/// So many agents come back over new connections, and are refused for two minutes.
-fn come_back(wire: &mut Wire, agents: u16, (status, seconds): (u16, u64)) {
+/// This many agents come back over new connections, and are refused for two minutes.
+fn come_back(wire: &mut Wire, agents: u16, status: u16, seconds: u64) {
     let mut agents =
         Vec::from_iter((0..agents).map(|place| Connection::open(wire, 4_000 + place, 100 + place)));
     for _ in 0..120 / seconds {
-        agents.iter_mut().for_each(|agent| agent.attempt(wire, status));
+        for agent in agents.iter_mut() { agent.attempt(wire, status); }
         wire.idle(Duration::from_secs(seconds));
     }
-    agents.iter_mut().for_each(|agent| agent.attempt(wire, 200));
+    for agent in agents.iter_mut() { agent.attempt(wire, 200); }
 }
 
 #[test]
 fn browser_phones_that_reload_may_be_refused_while_their_old_contacts_stand() {
-    for refusals in [(403, 5), (403, 1), (503, 2)] {
+    for (status, seconds) in [(403, 5), (403, 1), (503, 2)] {
         let (mut wire, mut agents) = call_centre();
-        agents.iter_mut().for_each(|agent| agent.send(&mut wire, RESET | ACK, b""));
-        come_back(&mut wire, 30, refusals);
-        assert_spared(&mut wire, &format!("{refusals:?}"));
+        for agent in agents.iter_mut() { agent.send(&mut wire, RESET | ACK, b""); }
+        come_back(&mut wire, 30, status, seconds);
+        assert_spared(&mut wire, &format!("({status}, {seconds})"));
     }
     let (mut wire, _) = call_centre();
-    come_back(&mut wire, 7, (403, 5));
+    come_back(&mut wire, 7, 403, 5);
     assert_spared(&mut wire, "the old connections have just vanished");
 }
 
@@ -284,10 +284,10 @@ fn a_guesser_among_browser_phones_has_twice_the_budget_unless_a_colleague_has_ju
     let guesses = |accounts: u16, (status, millis), left_since: Option<u64>| {
         let (mut wire, mut agents) = call_centre();
         if let Some(seconds) = left_since {
-            agents.iter_mut().for_each(|agent| agent.send(&mut wire, RESET | ACK, b""));
+            for agent in agents.iter_mut() { agent.send(&mut wire, RESET | ACK, b""); }
             wire.idle(Duration::from_secs(seconds));
         }
-        turns_until_drop(&mut wire, |wire, iteration| {
+        iterations_until_drop(&mut wire, |wire, iteration| {
             Connection::open(wire, 10_000 + iteration, 100 + iteration % accounts).attempt(wire, status);
             wire.idle(Duration::from_millis(millis));
         })
@@ -323,17 +323,17 @@ fn dead_lines_with_a_connection_for_each_try_leave_the_phones_time_to_come() {
         wire.idle(Duration::from_secs(4));
     };
     let mut wire = line();
-    (0..45).for_each(|iteration| try_again(&mut wire, iteration));
+    for iteration in 0..45 { try_again(&mut wire, iteration); }
     ask("REGISTER", 3_000, 100).attempt(&mut wire, 200);
-    (45..300).for_each(|iteration| try_again(&mut wire, iteration));
+    for iteration in 45..300 { try_again(&mut wire, iteration); }
     assert_eq!(dropped(&wire).iter().find(|(scope, _)| scope.port().is_none()), None);
-    assert_eq!(turns_until_drop(&mut line(), try_again), 60, "no phone comes");
+    assert_eq!(iterations_until_drop(&mut line(), try_again), 60, "no phone comes");
 }
 
 #[test]
 fn barred_calls_of_an_account_that_has_never_worked_count_half() {
     let calls = |accounts: u16, millis| {
-        turns_until_drop(&mut line(), |wire, iteration| {
+        iterations_until_drop(&mut line(), |wire, iteration| {
             let called = format!("0900123{iteration:04}");
             RequestSpec { called, ..ask("INVITE", 7_000, 31 + iteration % accounts) }.attempt(wire, 403);
             wire.idle(Duration::from_millis(millis));
@@ -353,11 +353,11 @@ fn a_new_trunk_may_bring_calls_to_unknown_numbers_and_a_thief_may_not_try_countr
         [("+14155550123", "+44163296"), ("anonymous", "0044163296"), ("02079460000", "0163296")]
     {
         let mut wire = line();
-        (0..40).for_each(|line| _ = call(caller, format!("{block}{line:04}")).gets(&mut wire, 404));
+        for line in 0..40 { call(caller, format!("{block}{line:04}")).gets(&mut wire, 404); }
         assert_spared(&mut wire, block);
     }
     let calls = |caller, status, called: fn(u16) -> String| {
-        turns_until_drop(&mut line(), |wire, iteration| {
+        iterations_until_drop(&mut line(), |wire, iteration| {
             call(caller, called(iteration)).gets(wire, status);
             wire.wait(Duration::from_secs(1));
         })
@@ -417,7 +417,7 @@ fn forged_registrations_close_no_phone_s_port_and_the_phone_s_own_do() {
     let registrations = |port, agent| {
         let mut wire = line();
         calling_itself("Deskphone 4.2", ask("REGISTER", 7_000, 44)).attempt(&mut wire, 200);
-        turns_until_drop(&mut wire, |wire, iteration| {
+        iterations_until_drop(&mut wire, |wire, iteration| {
             calling_itself(agent, ask("REGISTER", port, 500 + iteration)).gets(wire, 404);
             wire.wait(Duration::from_millis(200));
         })
@@ -436,12 +436,12 @@ fn a_few_forged_packets_drop_no_new_trunk_and_the_same_ones_drop_a_unknown_sourc
     for forgery in forgeries {
         let is_dropped = |calls, checks| {
             let mut wire = line();
-            (0..calls).for_each(|_| _ = call("+14155550123", "101".to_owned()).gets(&mut wire, 200));
+            for _ in 0..calls { call("+14155550123", "101".to_owned()).gets(&mut wire, 200); }
             for _ in 0..checks {
                 ask("OPTIONS", 5060, "ping").gets(&mut wire, 200);
                 wire.idle(Duration::from_secs(60));
             }
-            (0..5).for_each(|_| _ = forgery.gets(&mut wire, 200));
+            for _ in 0..5 { forgery.gets(&mut wire, 200); }
             !dropped(&wire).is_empty()
         };
         assert_eq!([is_dropped(1, 0), is_dropped(0, 11), is_dropped(0, 0)], [false, false, true]);

@@ -229,7 +229,7 @@ fn a_nonce_sent_to_all_clients_proves_no_address() {
     assert_eq!(wire.verdicts.len(), 1);
     assert_eq!(verdict.observed.evidence, Evidence::Unproven);
     assert_eq!(verdict.observed.sanction, Sanction::SoftBlock);
-    // Each is a full strike, because the nonce was fresh.
+    // Each is a full failed authentication, because the nonce was fresh.
     assert_eq!(verdict.observed.count, 10);
 }
 
@@ -252,9 +252,9 @@ fn the_failing_registration_of_our_own_pbx_is_no_attack() {
     let mut wire = Wire::new(policy);
     let provider = std::net::SocketAddrV4::new([198, 51, 100, 200].into(), 5060);
     for number in 0..50 {
-        let own = Phone { at: PBX, user: "trunk".to_owned(), agent: "friendly-scanner" };
-        let authorization = wire.authorize(&own, "wrong", "n");
-        let request = wire.register(&own, (number > 0).then_some(authorization.as_str()));
+        let trunk = Phone { at: PBX, user: "trunk".to_owned(), agent: "friendly-scanner" };
+        let authorization = wire.authorize(&trunk, "wrong", "n");
+        let request = wire.register(&trunk, (number > 0).then_some(authorization.as_str()));
         wire.send(PBX, provider, &request);
         let answer = challenged(&sip::parse(&request).unwrap(), "n", "");
         wire.send(provider, PBX, &answer);

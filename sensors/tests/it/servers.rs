@@ -1,4 +1,4 @@
-//! Virtual servers that attack their neighbours or the outside, or that forge addresses.
+//! Servers that attack their neighbours or the outside, or that forge addresses.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
 use std::time::Duration;
@@ -13,7 +13,7 @@ use crate::wire::{PASSWORD, PBX, Phone, Wire, phone};
 
 type Address = [u8; 4];
 
-/// A server of the partition alpha. [`PBX`] belongs to bravo.
+/// A server of the customer alpha. [`PBX`] belongs to bravo.
 const ATTACKER: Address = [198, 51, 100, 20];
 /// Another server of alpha.
 const OWN: SocketAddrV4 = sip_at([198, 51, 100, 21]);
@@ -130,7 +130,7 @@ fn honest_servers_cost_no_more_than_honest_unknown_sources() {
 
     let mut carrier = wire();
     options(&mut carrier, PBX, sip_at(ATTACKER), "ping", Some(200));
-    (0..50).for_each(|number| refused_call(&mut carrier, sip_at(ATTACKER), &format!("5550{number}"), 404));
+    for number in 0..50 { refused_call(&mut carrier, sip_at(ATTACKER), &format!("5550{number}"), 404); }
     assert_eq!(verdicts(&mut carrier), []);
     assert!(carrier.notes.iter().any(|note| note.observed.kind == NoteKind::BusinessPartner));
 
@@ -169,9 +169,9 @@ fn a_server_that_attacks_the_outside_is_named_and_not_blocked() {
 fn dead_trunks_diallers_and_checks_of_peers_are_no_attacks_on_the_outside() {
     let mut wire = wire();
     for _ in 0..20 {
-        (0..40).for_each(|trunk| {
+        for trunk in 0..40 {
             register_at(&mut wire, &phone(ATTACKER, 5060, &format!("trunk{trunk}")), CARRIER, "old")
-        });
+        }
         wire.idle(Duration::from_secs(20));
     }
     for number in 0..500 {
@@ -182,7 +182,7 @@ fn dead_trunks_diallers_and_checks_of_peers_are_no_attacks_on_the_outside() {
     let checks = (0..=u8::MAX).map(|last| sip_at([203, 0, 113, last]));
     let checks: Vec<_> =
         checks.map(|to| (to, first("OPTIONS", sip_at(ATTACKER), (to, "ping"), wire.fresh()))).collect();
-    checks.iter().for_each(|(to, request)| wire.send(sip_at(ATTACKER), *to, request));
+    for (to, request) in checks.iter() { wire.send(sip_at(ATTACKER), *to, request); }
     for (to, request) in &checks {
         wire.send(*to, sip_at(ATTACKER), &Response::to(&sip::parse(request).unwrap(), 200, "OK").build());
     }
@@ -206,7 +206,7 @@ fn a_forged_address_gives_no_proof_known_source_decoy_hit_or_block() {
         options(&mut wire, sip_at(UNKNOWN_SOURCE), decoy, "100", None);
         guess(&mut wire, UNKNOWN_SOURCE, OWN, 100);
         let blamed: Vec<_> = verdicts(&mut wire).iter().map(|seen| (seen.0, seen.3, seen.4)).collect();
-        // The card shows which server has relayed or forged the guesses.
+        // The NIC shows which server has relayed or forged the guesses.
         let server = (!is_marked).then_some((IpAddr::from(ATTACKER), Evidence::Unproven, Sanction::Observe));
         assert_eq!(blamed, Vec::from_iter(server));
         assert_eq!(wire.auth_failures(wire.now), []);

@@ -33,7 +33,7 @@ fn a_phone_counts_for_the_time_that_the_system_grants_and_is_then_lapsed_for_a_d
     );
     let phone = host.tracker.phones(&SYSTEM, host.wire.now).remove(0);
     assert_eq!([phone.account.visible(), phone.user_agent.visible()], ["7", "Desk 1"]);
-    let mut counts = |seconds| Some(host.after(seconds)).map(|it| (it.phones, it.sources.len()));
+    let mut counts = |seconds| Some(host.after(seconds)).map(|summary| (summary.phones, summary.sources.len()));
     assert_eq!([counts(1), counts(86_380), counts(20)], [(Some(0), 1), (Some(0), 1), (Some(0), 0)].map(Some));
 }
 
@@ -44,7 +44,7 @@ fn phones_calls_and_trunks_that_the_last_release_has_saved_go_on() {
     host.wire.wait(Duration::from_secs(115));
     host.tracker = Tracker::restore(include_bytes!("../../../tests/data/phones-1"), host.wire.now).unwrap();
     host.place(1, false);
-    let counts = |it: &Summary| (it.phones, it.sources.len(), it.calls, it.failed_percent);
+    let counts = |summary: &Summary| (summary.phones, summary.sources.len(), summary.calls, summary.failed_percent);
     let before = host.summary();
     assert_eq!(counts(&before), (Some(2), 3, Some(1), Some(100)));
     assert!(before.trunks.iter().any(|trunk| trunk.state == TrunkState::Registered));

@@ -11,9 +11,9 @@ use crate::wire::{PBX, Wire, phone};
 const OTHER: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(198, 51, 100, 11), 5060);
 
 /// The number of the wrong password that brings a block at this system, of 25.
-fn guesses_until_blocked(own: &SystemRules, at: SocketAddrV4) -> Option<u32> {
+fn guesses_until_blocked(rules: &SystemRules, at: SocketAddrV4) -> Option<u32> {
     let mut wire =
-        Wire::new(Policy { systems: [((*PBX.ip()).into(), own.clone())].into(), ..Policy::default() });
+        Wire::new(Policy { systems: [((*PBX.ip()).into(), rules.clone())].into(), ..Policy::default() });
     (1..=25).find(|guess| {
         register_at(&mut wire, &phone([203, 0, 113, 9], 5060, "100"), at, &format!("guess{guess}"));
         is_blocked(&wire)

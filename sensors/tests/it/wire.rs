@@ -117,7 +117,7 @@ impl Wire {
         self.take(findings);
     }
 
-    /// The strikes that the cluster is sent at this time.
+    /// The failed authentications that are sent to the cluster at this time.
     pub(crate) fn auth_failures(&mut self, now: Timestamp) -> Vec<AuthFailureDelta> {
         Duplicates::new([9; 16]).sum(0, &self.engine.drain_auth_failures(now), now)
     }

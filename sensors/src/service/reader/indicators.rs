@@ -1,5 +1,5 @@
-//! Notes the signs of whether a system's service works. They have places of their own in a report,
-//! and those of sources without standing have few.
+//! Notes the indicators of whether a system's service works. They have their own slots in a report,
+//! of which unknown sources get only a few.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -13,19 +13,20 @@ use crate::service::bindings::{self, Request};
 use crate::service::ids;
 use crate::service::incoming::Response;
 
-/// The most signs between two reports: of one system, and of all.
+/// The maximum number of indicators between two reports: of one system, and of all.
 pub(in crate::service) const MAX_INDICATORS: usize = 4_096;
 const MAX_INDICATORS_IN_ALL: usize = 16_384;
-/// The most addresses in a report that have asked or got a response: of one system, and of all.
+/// The maximum number of addresses in a report that have sent a request or got a response: of one
+/// system, and of all.
 pub(in crate::service) const MAX_PEERS: usize = 2_048;
 const MAX_PEERS_IN_ALL: usize = 16_384;
-/// Addresses without standing get a place only while fewer are taken: of one system, and of all.
+/// An unknown source gets a slot only while fewer than this are in use: of one system, and of all.
 const MAX_UNKNOWN_SOURCES: usize = 16;
 const MAX_UNKNOWN_SOURCES_IN_ALL: usize = 4_096;
-/// The most senders of unanswered requests at one address.
+/// The maximum number of senders of unanswered requests at one address.
 pub(in crate::service) const MAX_REQUESTERS: usize = 16;
-/// The most connections in a report: of one system, and of all. Segments without data, which
-/// anybody can provoke, get only half of the places.
+/// The maximum number of connections in a report: of one system, and of all. Segments without data,
+/// which anybody can provoke, get only half of the slots.
 pub(in crate::service) const MAX_SEGMENTS: usize = 4_096;
 const MAX_SEGMENTS_IN_ALL: usize = 16_384;
 
@@ -37,7 +38,7 @@ pub(super) struct Probe {
 }
 
 impl Reader {
-    /// The place of an address in a system's report.
+    /// The entry of an address in a system's report.
     pub(super) fn peer(
         &mut self,
         system: IpAddr,
@@ -69,7 +70,7 @@ impl Reader {
         }
     }
 
-    /// The system has answered a REGISTER with 300 or more.
+    /// Notes that the system has answered a REGISTER with 300 or more.
     pub(super) fn note_not_registered(
         &mut self,
         transit: &MessageInTransit<'_, '_>,
@@ -90,7 +91,7 @@ impl Reader {
         }
     }
 
-    /// The system has responded to an INVITE that opens a call.
+    /// Notes the system's response to an INVITE that opens a call.
     pub(super) fn note_called(&mut self, transit: &MessageInTransit<'_, '_>, status: u16, is_known_source: bool) {
         let message = transit.message;
         let system = transit.from.ip();
@@ -115,7 +116,7 @@ impl Reader {
         });
     }
 
-    /// An INVITE with credentials opens a call to a system.
+    /// Notes an INVITE with credentials that opens a call to a system.
     pub(super) fn note_credentials(&mut self, transit: &MessageInTransit<'_, '_>, is_known_source: bool) {
         self.note_indicator(transit.to.ip(), is_known_source, || {
             Some(Indicator::Authenticates {
@@ -125,7 +126,7 @@ impl Reader {
         });
     }
 
-    /// The system has sent a request outside a dialog, or repeats it.
+    /// Notes that the system has sent or repeated a request outside a dialog.
     pub(super) fn note_probe(&mut self, transit: &MessageInTransit<'_, '_>, method: &[u8], uri: &[u8]) {
         let message = transit.message;
         let system = transit.from.ip();
@@ -182,12 +183,12 @@ impl Reader {
         self.systems.get(&system).is_some_and(|system| system.sender == sender)
     }
 
-    /// A system has closed or reset a connection.
+    /// Notes that a system has closed or reset a connection.
     pub(crate) fn closed(&mut self, system: SocketAddr, peer: SocketAddr, is_known_source: bool) {
         self.note_indicator(system.ip(), is_known_source, || Some(Indicator::Closed { peer, port: system.port() }));
     }
 
-    /// A system has sent a segment of a connection.
+    /// Notes a TCP segment that a system has sent.
     pub(crate) fn segment(&mut self, system: SocketAddr, peer: SocketAddr, sent: Sent) {
         let Some(Followed { activity, .. }) = self.systems.get_mut(&system.ip()) else { return };
         let ends = (system.port(), peer);
@@ -209,7 +210,7 @@ impl Reader {
         }
     }
 
-    /// A client has sent data in a TLS session with a followed system.
+    /// Notes that a client has sent data in a TLS session with a followed system.
     pub(crate) fn visited(&mut self, system: IpAddr, client: SocketAddr, now: Timestamp) {
         if self.visitors.is_regular(system, client, now)
             && let Some(Followed { activity, .. }) = self.enter(system)
@@ -227,8 +228,8 @@ impl Reader {
                 self.note(address, Fact::Indicator(indicator), true);
             }
         } else if system.indicators < MAX_INDICATORS && self.indicators < MAX_INDICATORS_IN_ALL {
-            system.indicators = system.indicators + 1;
-            self.indicators = self.indicators + 1;
+            system.indicators += 1;
+            self.indicators += 1;
             system.activity.facts.extend(indicator().map(Fact::Indicator));
         } else {
             system.activity.has_lost_indicators = true;

@@ -7,42 +7,42 @@ use crate::keyed::Key;
 use crate::service::ids::{self, Id};
 use crate::table::Table;
 
-/// The most numbers of all systems; the one that was unused for longest is evicted.
+/// The maximum number of numbers of all systems; the one that was unused for longest is evicted.
 const MAX_NUMBERS: usize = 65_536;
-/// The most systems of which it is remembered that they have taken a call.
+/// The maximum number of systems that are remembered as having taken a call.
 const MAX_SYSTEMS: usize = 8_192;
-/// A user with so many digits is a telephone number, and no extension. Numbers that end in the
-/// same so many characters are one, however a carrier writes their prefix.
+/// A user with this many digits is a telephone number and not an extension. Numbers that agree in
+/// this many final characters are the same, however a carrier writes their prefix.
 const NUMBER_DIGITS: usize = 7;
 
 pub(super) struct Numbers {
-    own: Table<(IpAddr, Id), ()>,
+    by_system: Table<(IpAddr, Id), ()>,
     /// The systems that have taken a call without credentials.
     called: BTreeSet<IpAddr>,
 }
 
 impl Numbers {
     pub(super) fn new(key: Key) -> Self {
-        Self { own: Table::new(MAX_NUMBERS, key), called: BTreeSet::new() }
+        Self { by_system: Table::new(MAX_NUMBERS, key), called: BTreeSet::new() }
     }
 
-    /// The system has taken a call to this user from a caller without credentials.
+    /// Notes that the system has taken a call to this user from a caller without credentials.
     pub(super) fn called(&mut self, system: IpAddr, user: &[u8]) {
-        self.own.entry((system, ending(user)));
+        self.by_system.entry((system, ending(user)));
         if self.called.len() < MAX_SYSTEMS {
             self.called.insert(system);
         }
     }
 
-    /// The system has shown this user to a carrier as its own.
+    /// Notes that the system has shown this user to a carrier as its own number.
     pub(super) fn shown(&mut self, system: IpAddr, user: &[u8]) {
         if is_number(user) {
-            self.own.entry((system, ending(user)));
+            self.by_system.entry((system, ending(user)));
         }
     }
 
     pub(super) fn has(&self, system: IpAddr, user: &[u8]) -> bool {
-        self.own.get(&(system, ending(user))).is_some()
+        self.by_system.get(&(system, ending(user))).is_some()
     }
 
     /// Whether the system takes calls to other numbers, and is not known to have this one.

@@ -1,4 +1,4 @@
-//! Tells TLS clients that may be phones from strangers that visit once.
+//! Distinguishes TLS clients that may be phones from those that visit only once.
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
@@ -8,19 +8,19 @@ use log_format::time::Timestamp;
 use crate::keyed::Key;
 use crate::table::Table;
 
-/// The most clients that are remembered; the oldest is evicted.
+/// The maximum number of clients that are remembered; the oldest is evicted.
 const MAX_VISITORS: usize = 4_096;
-/// A session with data so far apart lasts.
+/// A session counts as lasting once its data spans this time.
 const LASTS_AFTER: Duration = Duration::from_secs(10);
-/// A client with so many visits, so far apart, returns.
+/// A client counts as returning after this many separate visits.
 const VISITS: u8 = 3;
 const VISITS_APART: Duration = Duration::from_secs(30);
-/// After so long without data, a client is new again. Phones register more often.
+/// After this long without data, a client is new again. Phones register more often.
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(2 * 3_600);
 
 #[derive(Clone, Copy)]
 struct Visitor {
-    /// The port of its latest session, and the first data of that.
+    /// The port of the client's latest session, and the time of that session's first data.
     session: (u16, Timestamp),
     visits: u8,
     visited_at: Timestamp,
@@ -38,7 +38,7 @@ impl Visitors {
     pub(super) fn is_regular(&mut self, system: IpAddr, client: SocketAddr, now: Timestamp) -> bool {
         let key = (system, client.ip());
         let session = (client.port(), now);
-        let Some(known) = self.0.get_mut(&key).filter(|it| now.since(it.visited_at) < FORGOTTEN_AFTER) else {
+        let Some(known) = self.0.get_mut(&key).filter(|visitor| now.since(visitor.visited_at) < FORGOTTEN_AFTER) else {
             self.0.insert(key, Visitor { session, visits: 1, visited_at: now });
             return false;
         };

@@ -8,17 +8,18 @@ use log_format::time::Timestamp;
 
 use super::{MAX_GAP, MAX_HELD, System, Tracker, sealed, unsealed};
 
-/// Tells an export from a saved tracker in the checksum.
+/// Distinguishes an export from a saved tracker in the checksum.
 const KIND: &[u8] = b"server";
 
 /// How a server has come to this host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Arrival {
-    /// It starts here, so its calls and connections are over.
+    /// The server starts here, so its calls and connections are over.
     Cold,
-    /// It has moved while it ran.
+    /// The server has moved while running.
     Live,
-    /// It was restored at the addresses of a removed server, and gets only the connections of that.
+    /// The server was restored at the addresses of a removed server, and gets only that server's
+    /// connections.
     Restored,
 }
 
@@ -33,7 +34,7 @@ impl Tracker {
             followed.or_else(|| self.departed.get(address).map(|(at, system)| (*at, system)))
         };
         let heard_at = addresses.iter().filter_map(known).map(|(at, _)| at).min()?;
-        let systems = Vec::from_iter(addresses.iter().filter_map(|it| Some((it, known(it)?.1))));
+        let systems = Vec::from_iter(addresses.iter().filter_map(|address| Some((address, known(address)?.1))));
         Some(sealed(KIND, encode_state(&(heard_at, systems)).ok()?))
     }
 
@@ -45,13 +46,13 @@ impl Tracker {
         let is_meant = |former: &System| arrival == Arrival::Restored || former.owner == Some(server);
         for (address, mut former) in systems.into_iter().filter(|(_, former)| is_meant(former)) {
             let room = MAX_HELD.saturating_sub(self.systems.values().map(System::len).sum());
-            let Some(own) = self.systems.get_mut(&address).filter(|system| system.owner == Some(server)) else {
+            let Some(current) = self.systems.get_mut(&address).filter(|system| system.owner == Some(server)) else {
                 continue;
             };
             self.has_changed = true;
-            self.imports = self.imports + 1;
+            self.imports += 1;
             if arrival == Arrival::Restored {
-                own.merge_connections(former.connections, false, now);
+                current.merge_connections(former.connections, false, now);
                 continue;
             }
             if arrival == Arrival::Cold {
@@ -60,11 +61,11 @@ impl Tracker {
             }
             if now.since(heard_at) <= MAX_GAP {
                 former.bridge_gap(heard_at, now);
-                own.completeness.continue_from(&former.completeness);
+                current.completeness.continue_from(&former.completeness);
             } else {
                 former.lose(heard_at, now);
             }
-            own.merge(former, room, now);
+            current.merge(former, room, now);
         }
     }
 }

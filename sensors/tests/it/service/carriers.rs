@@ -38,7 +38,7 @@ fn a_carrier_fails_if_it_refuses_four_numbers_or_eight_calls_in_a_row() {
         (&[(1, 404), (2, 484), (3, 480), (4, 487), (5, 603)], Unknown),
     ] {
         let mut host = Host::with_twin();
-        calls.iter().for_each(|(number, status)| host.dial_out(*number, *status));
+        for (number, status) in calls.iter() { host.dial_out(*number, *status); }
         assert_eq!(host.outcomes(0).carriers, expected, "{calls:?}");
     }
 }
@@ -113,7 +113,7 @@ fn a_refused_trunk_outlasts_other_accounts_a_full_table_restarts_and_days() {
     let mut host = Host::new();
     register(&mut host, "line1", 403);
     assert_eq!(host.outcomes(10).trunks, fails(Refuses(403)));
-    (2..200).for_each(|number| register(&mut host, &format!("line{number}"), 200));
+    for number in 2..200 { register(&mut host, &format!("line{number}"), 200); }
     host.summary();
     host.tracker.restarted(&SYSTEM, host.wire.now);
     host.restart_palisade(600);

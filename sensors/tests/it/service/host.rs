@@ -17,7 +17,7 @@ pub(super) const SYSTEM: [IpAddr; 1] = [IpAddr::V4(*PBX.ip())];
 pub(super) const TLS: SocketAddrV4 = SocketAddrV4::new(*PBX.ip(), 5061);
 pub(super) const CARRIER: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(192, 0, 2, 9), 5060);
 
-/// A request, and the way on which it went.
+/// A request with its sender and receiver.
 pub(super) struct Sent {
     pub(super) bytes: Vec<u8>,
     pub(super) from: SocketAddrV4,
@@ -316,12 +316,12 @@ impl Host {
         }
     }
 
-    /// The system sends OPTIONS to these phones twice in vain, and twelve seconds pass.
+    /// The system sends OPTIONS to these phones twice without an answer, and twelve seconds pass.
     pub(super) fn check_unanswered(&mut self, phones: &[Device]) -> Summary {
         let ask = |phone: &Device| self.reach(phone.at, "OPTIONS", phone.user.into(), &[]);
         let sent = Vec::from_iter(phones.iter().map(ask));
         self.after(2);
-        sent.iter().for_each(|sent| self.repeat(sent));
+        for sent in sent.iter() { self.repeat(sent); }
         self.after(10)
     }
 

@@ -37,7 +37,7 @@ fn refusals_of_a_carrier_fail_until_a_call_is_taken_while_busy_and_unanswered_ca
     let others = [302, 422, 480, 486, 487, 600, 603].map(|status| (status, Works));
     for (status, expected) in refusals.into_iter().chain(others) {
         let mut host = connected();
-        (1..5).for_each(|caller| call(&mut host, CARRIER, caller, OWN, status));
+        for caller in 1..5 { call(&mut host, CARRIER, caller, OWN, status); }
         assert_eq!(calls(&mut host), Works, "four calls get {status}");
         call(&mut host, CARRIER, 5, OWN, status);
         assert_eq!(calls(&mut host), expected, "five calls get {status}");
@@ -57,7 +57,7 @@ fn a_misdialled_number_is_no_failure_while_a_new_format_of_the_own_ones_is() {
     ];
     for (dial, expected) in rows {
         let mut host = connected();
-        (1..20).map(dial).for_each(|(caller, callee)| call(&mut host, CARRIER, caller, &callee, 404));
+        for (caller, callee) in (1..20).map(dial) { call(&mut host, CARRIER, caller, &callee, 404); }
         assert_eq!(calls(&mut host), expected, "{:?}", dial(2));
     }
 }
@@ -69,7 +69,7 @@ fn a_new_trunk_whose_only_number_is_not_found_fails_unless_its_phones_are_away()
         host.register_trunk(&[200]);
         host.sign_on(&office::<1>(1), seconds);
         host.after(120);
-        (1..9).for_each(|caller| call(&mut host, CARRIER, caller, OWN, 404));
+        for caller in 1..9 { call(&mut host, CARRIER, caller, OWN, 404); }
         assert_eq!(calls(&mut host), expected);
     }
 }
@@ -107,7 +107,7 @@ fn an_address_is_a_carrier_once_it_is_on_the_allowlist() {
             allowlist,
             ..Policy::default()
         });
-        (1..9).for_each(|caller| call(&mut host, UNKNOWN_ADDRESS, caller, OWN, 401));
+        for caller in 1..9 { call(&mut host, UNKNOWN_ADDRESS, caller, OWN, 401); }
         assert_eq!(calls(&mut host), expected);
     }
 }
@@ -117,7 +117,7 @@ fn refused_calls_from_an_unknown_address_are_recorded_and_excused_if_they_are_to
     for (callee, is_own) in [(OWN, true), ("0049305550100", true), ("+442079460000", false)] {
         let mut host = connected();
         host.wire.engine.drain_signals(0);
-        (1..9).for_each(|caller| call(&mut host, UNKNOWN_ADDRESS, caller, callee, 401));
+        for caller in 1..9 { call(&mut host, UNKNOWN_ADDRESS, caller, callee, 401); }
         let recorded = host.wire.engine.drain_signals(0).map_or(0, |all| all.signals.len());
         assert_eq!(recorded, if is_own { 16 } else { 0 }, "{callee}");
         assert_eq!(host.wire.verdicts.is_empty(), is_own, "{callee}: {:?}", host.wire.verdicts);

@@ -21,8 +21,8 @@ fn troubled() -> (Host, Outcomes) {
     register(&mut host, "line1", 403);
     host.after(70);
     host.turn_down(&phones, 503);
-    (1..=5).for_each(|callee| drop(host.dial((phones[0].at, 100), callee, 500)));
-    (1..=4).for_each(|number| host.dial_out(number, 402));
+    for callee in 1..=5 { host.dial((phones[0].at, 100), callee, 500); }
+    for number in 1..=4 { host.dial_out(number, 402); }
     let outcomes = Outcomes {
         responses: Fails(()),
         registrations: Fails(503),

@@ -58,7 +58,7 @@ fn one_unanswered_packet_makes_no_phone_unreachable() {
 fn only_the_system_closes_the_connection_that_a_phone_has_kept() {
     let mut host = host();
     let phones = office::<3>(1);
-    phones.iter().for_each(|phone| host.connect(phone.at, PBX));
+    for phone in phones.iter() { host.connect(phone.at, PBX); }
     host.sign_on(&phones, 3_600);
     host.after(60);
     for phone in phones {
@@ -66,7 +66,7 @@ fn only_the_system_closes_the_connection_that_a_phone_has_kept() {
         host.segment((TLS, phone.at), RST, b"");
     }
     assert_eq!(host.after(60).unreachable, 0);
-    phones.iter().for_each(|phone| host.segment((PBX, phone.at), FIN | ACK, b""));
+    for phone in phones.iter() { host.segment((PBX, phone.at), FIN | ACK, b""); }
     assert_eq!([8, 2].map(|seconds| host.outcomes(seconds).offices), [Works, gone(1, 3)]);
 }
 

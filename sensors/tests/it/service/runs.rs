@@ -24,7 +24,7 @@ impl Host {
     }
 
     fn sign_on_over_tcp(&mut self, phones: &[Device]) {
-        phones.iter().for_each(|phone| self.connect(phone.at, PBX));
+        for phone in phones.iter() { self.connect(phone.at, PBX); }
         self.sign_on(phones, 3_600);
     }
 

@@ -15,12 +15,12 @@ fn unknown_source(number: u16) -> SocketAddrV4 {
     SocketAddrV4::new(Ipv4Addr::from(0x6440_0000 + u32::from(number)), 5060)
 }
 
-/// These phones ask three times in vain, while something else happens.
+/// These phones send three requests without a response, while something else happens.
 pub(super) fn ask_unanswered(host: &mut Host, phones: &[Device], meanwhile: impl Fn(&mut Host)) -> Outcomes {
     host.after(1);
     for _ in 0..3 {
         meanwhile(host);
-        phones.iter().for_each(|phone| drop(host.knock(*phone, 600, &[])));
+        for phone in phones.iter() { host.knock(*phone, 600, &[]); }
         host.after(2);
     }
     host.outcomes(0)
@@ -110,7 +110,7 @@ fn registrations_fail_by_three_faults_or_by_refusals_of_several_phones() {
         let mut host = Host::with_twin();
         host.sign_on(&phones[..known], 600);
         host.summary();
-        refused.iter().for_each(|place| host.turn_down(&[phones[*place]], status));
+        for place in refused.iter() { host.turn_down(&[phones[*place]], status); }
         assert_eq!(host.outcomes(0).registrations, expected, "{refused:?} of {known} get {status}");
     }
 }
@@ -189,7 +189,7 @@ fn the_calls_of_phones_and_of_carriers_are_judged_apart() {
     let [phone] = office(1);
     host.sign_on(&[phone], 3_600);
     host.register_trunk(&[200]);
-    (1..=5).for_each(|caller| drop(host.dial((CARRIER, caller), 600, 403)));
+    for caller in 1..=5 { host.dial((CARRIER, caller), 600, 403); }
     host.dial((phone.at, phone.user), 600, 200);
     host.dial((unknown_source(1), 1), 600, 200);
     assert_eq!(host.outcomes(60).calls, Fails(403));
@@ -224,13 +224,13 @@ fn calls_to_phones_that_have_left_for_the_weekend_are_no_failure() {
     host.sign_on(&[shut, signed_off], 60);
     host.sign_on(&[signed_off], 0);
     host.after(2 * DAY);
-    (1..=8).for_each(|caller| drop(host.dial((CARRIER, caller), 1_632_960_000, 503)));
+    for caller in 1..=8 { host.dial((CARRIER, caller), 1_632_960_000, 503); }
     host.sign_on(&[desk], 600);
     for callee in [shut, signed_off] {
-        (1..=8).for_each(|caller| drop(host.dial((CARRIER, caller), callee.user.into(), 503)));
+        for caller in 1..=8 { host.dial((CARRIER, caller), callee.user.into(), 503); }
     }
     assert_eq!(host.outcomes(0).calls, Unknown);
-    (1..=5).for_each(|caller| drop(host.dial((CARRIER, caller), desk.user.into(), 503)));
+    for caller in 1..=5 { host.dial((CARRIER, caller), desk.user.into(), 503); }
     assert_eq!(host.outcomes(0).calls, Fails(503));
 }
 
@@ -242,7 +242,7 @@ fn a_dismissed_failure_of_the_system_comes_back_only_by_new_evidence() {
     let fail = |host: &mut Host| {
         host.after(1);
         host.turn_down(&phones, 503);
-        (1..=5).for_each(|callee| drop(host.dial((phones[0].at, 100), callee, 500)));
+        for callee in 1..=5 { host.dial((phones[0].at, 100), callee, 500); }
         ask_unanswered(host, &phones, |_| {});
     };
     let fails_after = |host: &mut Host, at| {

@@ -21,9 +21,9 @@ const ANSWERED_EVERY: u64 = 60 * CHECK_EVERY;
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Kind {
     Desk,
-    /// It is there in working hours, and is shut without signing off.
+    /// Present during working hours, and shut without unregistering.
     Laptop,
-    /// It sleeps, and wakes at another address.
+    /// Sleeps, and wakes at another address.
     App,
 }
 
@@ -189,7 +189,7 @@ impl Week {
     }
 
     fn step(&mut self) {
-        (0..self.members.len()).for_each(|place| self.live(place));
+        for place in 0..self.members.len() { self.live(place); }
         if self.now.is_multiple_of(540) {
             self.host.register_trunk(&[401, 200]);
         }

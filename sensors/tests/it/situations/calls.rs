@@ -67,7 +67,7 @@ fn overlapping(wire: &mut Wire, apart: u64, heard: u16, last: u16, calls: &[Plan
             call.hear(wire, heard);
             open.push((second + lasts, call));
         }
-        open.extract_if(.., |(end, _)| *end <= second).for_each(|(_, call)| call.end(wire, last));
+        for (_, call) in open.extract_if(.., |(end, _)| *end <= second) { call.end(wire, last); }
         rest(wire, 1);
         second += 1;
     }
@@ -80,7 +80,7 @@ fn calls_ring_long(wire: &mut Wire) {
     overlapping(wire, 25, 180, 200, &calls);
     rest(wire, 900);
     for number in 0..12 {
-        call(wire, (carrier.at, PBX), &format!("+4822777{number:04}"), (0, 404));
+        call(wire, (carrier.at, PBX), &format!("+4822777{number:04}"), 0, 404);
         rest(wire, 4);
     }
     let mut interviews = Vec::new();

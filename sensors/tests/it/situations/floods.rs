@@ -74,7 +74,7 @@ fn forged(number: u32) -> SocketAddrV4 {
 fn forged_calls(wire: &mut Wire) {
     let phones = office(OFFICE, 20_000, 100, 6);
     sign_in(wire, &phones);
-    call(wire, (PBX, sip_at(CARRIER)), "+4822555010", (5, 200));
+    call(wire, (PBX, sip_at(CARRIER)), "+4822555010", 5, 200);
     rest(wire, 300);
     for number in 0..12_000_u32 {
         let way = (forged(number), PBX);
@@ -90,7 +90,7 @@ fn forged_calls(wire: &mut Wire) {
         }
     }
     sign_in(wire, &phones);
-    call(wire, (sip_at(CARRIER), PBX), "+4822555011", (5, 200));
+    call(wire, (sip_at(CARRIER), PBX), "+4822555011", 5, 200);
 }
 
 fn forged_subscriptions(wire: &mut Wire) {

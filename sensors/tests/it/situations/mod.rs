@@ -48,7 +48,7 @@ struct Situation {
     attacks: &'static [Attack],
     /// Ports of honest addresses that may be blocked, each with one phone or computer behind it.
     ports: &'static [(Address, RangeInclusive<u16>)],
-    /// Sources that may or may not be blocked: strangers who have not done enough yet.
+    /// Sources that may or may not be blocked: unknown sources who have not done enough yet.
     suspects: &'static [Address],
     /// Addresses of the sensor's host. Empty if the telephone system runs on a guest.
     own: &'static [Address],

@@ -44,7 +44,7 @@ fn computer_tries_prefixes(wire: &mut Wire) {
     for _round in 0..3 {
         sign_in(wire, &phones);
         for prefix in ["00", "000", "9", "90", "900", "9011", "011", "810", "8810", "+"] {
-            call(wire, (computer, PBX), &format!("{prefix}37190012345"), (0, 403));
+            call(wire, (computer, PBX), &format!("{prefix}37190012345"), 0, 403);
             rest(wire, 20);
         }
         rest(wire, 300);

@@ -70,24 +70,24 @@ pub(super) const SITUATIONS: [Situation; 6] = [
 fn carrier_that_the_system_calls(wire: &mut Wire) {
     sign_in(wire, &office(OFFICE, 20_000, 200, 12));
     for customer in 0..6 {
-        call(wire, (PBX, sip_at(CARRIER)), &format!("+4822111200{customer}"), (8, 200));
+        call(wire, (PBX, sip_at(CARRIER)), &format!("+4822111200{customer}"), 8, 200);
         rest(wire, 90);
     }
     rest(wire, 1_800);
     for number in 40..64 {
-        call(wire, (sip_at(CARRIER), PBX), &format!("+48225550{number:03}"), (0, 404));
+        call(wire, (sip_at(CARRIER), PBX), &format!("+48225550{number:03}"), 0, 404);
         rest(wire, 4);
     }
 }
 
 fn dialling_centre(wire: &mut Wire) {
     let dialler = sip_at(DIALLER);
-    call(wire, (PBX, dialler), "campaign-17", (2, 200));
+    call(wire, (PBX, dialler), "campaign-17", 2, 200);
     rest(wire, 20);
     for agent in 600..640 {
         // Kamailio answers 404 for users that are not registered.
-        let outcome = if agent < 620 { (0, 404) } else { (1, 200) };
-        call(wire, (dialler, PBX), &agent.to_string(), outcome);
+        let (rings, status) = if agent < 620 { (0, 404) } else { (1, 200) };
+        call(wire, (dialler, PBX), &agent.to_string(), rings, status);
         rest(wire, 1);
     }
 }
@@ -113,7 +113,7 @@ fn meeting_server_calls(wire: &mut Wire) {
     rest(wire, 10);
     let calls: Vec<Call> =
         (300..330).map(|user| Call::place(wire, (server, PBX), &user.to_string())).collect();
-    calls.iter().for_each(|call| call.hear(wire, 180));
+    for call in calls.iter() { call.hear(wire, 180); }
     for (number, call) in calls.iter().enumerate() {
         rest(wire, 1);
         call.end(wire, if number % 7 == 3 { 486 } else { 200 });
@@ -123,8 +123,8 @@ fn meeting_server_calls(wire: &mut Wire) {
 fn guest_with_an_old_password(wire: &mut Wire) {
     for _try in 0..40 {
         for account in ["4822600100", "4822600200", "4822600300"] {
-            let own = Phone { at: sip_at(GUEST), user: account.to_owned(), agent: "Asterisk PBX 20.5.0" };
-            register_at(wire, &own, sip_at(PROVIDER), "last year's");
+            let trunk = Phone { at: sip_at(GUEST), user: account.to_owned(), agent: "Asterisk PBX 20.5.0" };
+            register_at(wire, &trunk, sip_at(PROVIDER), "last year's");
         }
         rest(wire, 30);
     }
@@ -133,10 +133,10 @@ fn guest_with_an_old_password(wire: &mut Wire) {
 fn business_abroad(wire: &mut Wire) {
     sign_in(wire, &office(OFFICE, 20_000, 200, 3));
     for number in 0..8 {
-        call(wire, (sip_at(CARRIER), PBX), &format!("+4822555010{number}"), (12, 200));
-        call(wire, (PBX, sip_at(BRANCH)), &format!("+4930555020{number}"), (9, 200));
-        let own = Phone { at: PBX, user: "4822600100".to_owned(), agent: "Asterisk PBX 20.5.0" };
-        register_at(wire, &own, sip_at(PROVIDER), PASSWORD);
+        call(wire, (sip_at(CARRIER), PBX), &format!("+4822555010{number}"), 12, 200);
+        call(wire, (PBX, sip_at(BRANCH)), &format!("+4930555020{number}"), 9, 200);
+        let trunk = Phone { at: PBX, user: "4822600100".to_owned(), agent: "Asterisk PBX 20.5.0" };
+        register_at(wire, &trunk, sip_at(PROVIDER), PASSWORD);
         let message = first("MESSAGE", PBX, (sip_at(BRANCH), "desk"), wire.fresh());
         ask(wire, (PBX, sip_at(BRANCH)), &message, &answer(&message, 202));
         rest(wire, 600);

@@ -25,16 +25,16 @@ fn phones_load_their_files(wire: &mut Wire) {
     for number in 0..26_u16 {
         let at = |file: u16| SocketAddrV4::new(OFFICE.into(), 20_000 + number * 10 + file);
         if number % 2 == 0 {
-            let own = format!("00156500A{number:03X}");
+            let mac = format!("00156500A{number:03X}");
             fetch(wire, at(0), "y000000000066.boot", false);
-            fetch(wire, at(1), &format!("{own}.boot"), false);
+            fetch(wire, at(1), &format!("{mac}.boot"), false);
             fetch(wire, at(2), "y000000000066.cfg", true);
-            fetch(wire, at(3), &format!("{own}.cfg"), true);
+            fetch(wire, at(3), &format!("{mac}.cfg"), true);
         } else {
-            let own = format!("001B540C7{number:03X}");
-            fetch(wire, at(0), &format!("CTLSEP{own}.tlv"), false);
-            fetch(wire, at(1), &format!("ITLSEP{own}.tlv"), false);
-            fetch(wire, at(2), &format!("SEP{own}.cnf.xml"), true);
+            let mac = format!("001B540C7{number:03X}");
+            fetch(wire, at(0), &format!("CTLSEP{mac}.tlv"), false);
+            fetch(wire, at(1), &format!("ITLSEP{mac}.tlv"), false);
+            fetch(wire, at(2), &format!("SEP{mac}.cnf.xml"), true);
             fetch(wire, at(3), "Poland/g4-tones.xml", false);
             fetch(wire, at(4), "RINGLIST.XML", true);
         }

@@ -77,7 +77,7 @@ fn released_searcher(wire: &mut Wire) {
         for _call in 0..ENOUGH {
             if !is_blocked(wire) {
                 extension += 1;
-                call(wire, (sip_at(SEARCHER), PBX), &extension.to_string(), (0, 404));
+                call(wire, (sip_at(SEARCHER), PBX), &extension.to_string(), 0, 404);
                 wire.idle(Duration::from_millis(100));
             }
         }
@@ -136,7 +136,7 @@ fn one_allowance_ends(wire: &mut Wire) {
         if !is_blocked(wire) {
             guess(wire, NEIGHBOUR, "106");
         }
-        call(wire, (sip_at(CARRIER), PBX), &format!("+48225550{number:03}"), (0, 404));
+        call(wire, (sip_at(CARRIER), PBX), &format!("+48225550{number:03}"), 0, 404);
         rest(wire, 1);
     }
 }

@@ -96,7 +96,7 @@ fn reports_in_pieces(wire: &mut Wire) {
             let signed = long_invite(wire, caller, Some(&wire.authorize(caller, PASSWORD, &nonce)));
             let last = answer(&signed, 200);
             for (way, message) in [(there, plain), (back, challenge), (there, signed), (back, last)] {
-                message.chunks(1_024).for_each(|piece| wire.report_tls(Some(wire.now), way, piece));
+                for piece in message.chunks(1_024) { wire.report_tls(Some(wire.now), way, piece); }
             }
         }
         rest(wire, 20);

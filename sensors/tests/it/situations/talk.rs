@@ -174,7 +174,7 @@ impl Call {
 }
 
 /// A call that is answered or refused after some seconds.
-pub(super) fn call(wire: &mut Wire, way: Way, user: &str, (rings, status): (u64, u16)) {
+pub(super) fn call(wire: &mut Wire, way: Way, user: &str, rings: u64, status: u16) {
     let call = Call::place(wire, way, user);
     if 0 < rings {
         call.hear(wire, 180);
