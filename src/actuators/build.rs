@@ -17,8 +17,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("cargo::rerun-if-changed={XDP_SOURCE}");
     let object = Path::new(&std::env::var("OUT_DIR")?).join("palisade_xdp.o");
     let Err(reason) = compile_xdp(&object) else { return Ok(()) };
-    // Watched only without a program: otherwise each make target that sets it would build the
-    // binary again.
+    // The variable is watched only if there is no program. Otherwise each make target that sets it
+    // would build the binary again.
     println!("cargo::rerun-if-env-changed=PALISADE_REQUIRE_XDP");
     if std::env::var("PALISADE_REQUIRE_XDP").is_ok_and(|value| value == "1") {
         return Err(reason.into());

@@ -1,10 +1,11 @@
-//! Gets files from servers outside the cluster: databases and lists that others keep.
+//! Talks to servers outside the cluster: downloads databases and feeds, orders certificates and
+//! sends mail. The main type is [`Fetcher`].
 //!
-//! The URL may come from a user, so it must not lead to servers that only this host can reach. A
-//! name is resolved once, and the connection goes to the address that was checked. Loopback,
+//! A URL may come from a user, so it must not lead to servers that only this host can reach (SSRF).
+//! A name is resolved once, and the connection goes to the address that was checked. Loopback,
 //! private and similar networks, and this machine's own addresses, are refused unless the
 //! configuration names them. The server must have a certificate that this machine trusts, and may
-//! redirect only below the same name.
+//! redirect only within the same host name.
 
 pub mod acme;
 mod address;
@@ -46,31 +47,32 @@ pub use self::oauth::AccessToken;
 pub use self::smtp::{OutgoingMail, Undelivered};
 use self::trust::NamedOrSigned;
 
-/// Where systems keep the authorities that they trust: Debian and Alpine, Red Hat, SUSE.
+/// The CA bundles of Debian and Alpine, Red Hat, and SUSE.
 const SYSTEM_AUTHORITIES: [&str; 3] =
     ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem"];
-/// How often a server may lead elsewhere.
 const MAX_REDIRECTS: u32 = 3;
-/// From the first packet to an encrypted connection.
+/// The time allowed for connecting, including the TLS handshake.
 const CONNECT_TIME: Duration = Duration::from_secs(10);
-/// Files are packed once, and some servers pack what they send once more.
+/// The maximum layers of gzip. Files are compressed once, and some servers compress the response
+/// again.
 const MAX_PACKED: u32 = 2;
-/// Answers whose headers and body say more than their status.
+/// The statuses whose `Retry-After` and body are passed on to the caller.
 const DECLINED: [StatusCode; 3] =
     [StatusCode::BAD_REQUEST, StatusCode::TOO_MANY_REQUESTS, StatusCode::SERVICE_UNAVAILABLE];
-/// Bytes of such a body that are kept.
+/// The maximum number of bytes that are kept of such a body.
 const MAX_DECLINED: usize = 4_096;
 /// This provider of a feed explains its errors only to clients that ask for JSON.
 const ABUSEIPDB: &str = "api.abuseipdb.com";
-/// How a file that gzip has packed begins.
+/// The magic number of gzip.
 const GZIP: [u8; 2] = [0x1f, 0x8b];
 
-/// What the start-up configuration says of the world outside.
+/// The settings for outgoing requests, from the start-up configuration.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Outside {
-    /// Networks from which files may come although they are private. There also without TLS.
+    /// Private networks from which files may be fetched nevertheless, even without TLS.
     pub allow: BTreeSet<IpNet>,
-    /// Authorities and servers' own certificates that are trusted instead of the system's.
+    /// A file with CA certificates and server certificates that are trusted instead of the
+    /// system's.
     pub ca: Option<PathBuf>,
 }
 
@@ -80,123 +82,113 @@ pub struct Fetcher {
     outside: Outside,
     /// The hosts of the cluster.
     hosts: BTreeSet<IpAddr>,
-    /// The only authorities that are trusted, as PEM.
+    /// The only CA certificates that are trusted, as PEM.
     authorities: Option<String>,
 }
 
-/// What is wanted.
+/// A request for a file.
 #[derive(Debug, Clone, Copy)]
 pub struct Wanted<'a> {
-    /// Where it is.
     pub url: &'a str,
-    /// Its size at most, packed and unpacked.
+    /// The maximum size of the file, both compressed and uncompressed.
     pub max_bytes: usize,
-    /// How long all of it may take.
+    /// The timeout of the whole download.
     pub within: Duration,
-    /// The version that is here already.
+    /// The version that the caller already has, for a conditional request.
     pub known: Option<&'a Version>,
 }
 
-/// How a server recognises a file that it has sent.
+/// The validators of a conditional request.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Version {
-    /// Its `ETag`.
+    /// The `ETag` header.
     pub etag: Option<String>,
-    /// Its `Last-Modified`.
+    /// The `Last-Modified` header.
     pub modified: Option<String>,
 }
 
-/// What came.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Fetched {
-    /// The file, unpacked.
+    /// The file, uncompressed.
     File {
-        /// What it holds.
         bytes: Vec<u8>,
-        /// Its version, for the next time.
+        /// The version to pass with the next request.
         version: Version,
     },
-    /// It is what is here already.
+    /// The caller's version is still current.
     Unchanged,
 }
 
-/// A file did not come.
+/// A file could not be fetched.
 #[derive(Debug, Error)]
 #[error("fetch {url}: {reason}")]
 pub struct FetchError {
-    /// Where it should have come from, without what may be secret.
+    /// The URL, without the parts that may be secret.
     pub url: String,
     pub reason: Reason,
 }
 
-/// Why a file did not come, and what to do.
+/// Why a file could not be fetched. The messages say what to do.
 #[derive(Debug, Error)]
 pub enum Reason {
-    /// It cannot be understood.
+    /// The URL cannot be parsed.
     #[error("it is no URL like https://example.net/list.txt")]
     NoUrl,
     /// The name has no address.
     #[error("the name does not resolve ({0}); look at it and at this host's resolver")]
     Name(std::io::Error),
-    /// It leads where only this host may go.
+    /// The URL leads to an address that is not public.
     #[error("{address} is {what}; if that is right, add it to outside.allow in this host's configuration")]
     Inside {
-        /// Where it leads.
         address: IpAddr,
         what: &'static str,
     },
-    /// The file could be changed on the way.
+    /// The URL has no TLS, so the file could be changed on the way.
     #[error("it must begin with https://; only from networks in outside.allow files may come in clear")]
     InClear,
-    /// No authority is known.
+    /// The CA certificates cannot be read.
     #[error("read authorities from {}: {problem}; install the package ca-certificates, or name a file in outside.ca", path.display())]
     Authorities {
-        /// The file.
         path: PathBuf,
-        /// What is wrong with it.
         problem: String,
     },
     /// Nothing listens there, or the certificate is for another name.
     #[error("connect to {address}: {source}")]
     Connect {
-        /// Where.
         address: SocketAddr,
-        /// Why.
         source: std::io::Error,
     },
-    /// The conversation broke off.
     #[error("the server broke off: {0}")]
     Http(#[from] hyper::Error),
-    /// It does not have it.
+    /// The server responded with an error status.
     #[error("the server says {0}; open the URL in a browser")]
     Status(StatusCode),
-    /// It declines for now, or refuses the request: 400, 429 or 503.
+    /// The server declines for now, or refuses the request: 400, 429 or 503.
     #[error("the server says {status}; try again later")]
     Declined {
-        /// Which of them.
         status: StatusCode,
-        /// Its `Retry-After`.
+        /// The `Retry-After` header.
         retry_after: Option<String>,
-        /// Its answer, if that is short.
+        /// The response's body, if it is short.
         body: Vec<u8>,
     },
-    /// It leads too far.
+    /// The server redirects to another host, or too often.
     #[error(
         "the server leads to {0}, which is another host or goes on for ever; give the URL where the file is"
     )]
     Redirect(String),
-    /// There is too much of it.
+    /// The file exceeds this many bytes.
     #[error("it has more than {0} bytes")]
     TooLarge(usize),
-    /// It is not what gzip makes.
+    /// The file is not valid gzip.
     #[error("it is packed and damaged ({0}); try again")]
     Packed(std::io::Error),
-    /// It took too long.
+    /// The download timed out.
     #[error("it did not come within {} s; try again", .0.as_secs())]
     Late(Duration),
 }
 
-/// A connection, in clear or not.
+/// A connection with or without TLS.
 trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
 
 impl<S: AsyncRead + AsyncWrite + Unpin + Send> Stream for S {}
@@ -207,17 +199,19 @@ impl Fetcher {
         Self { outside, hosts: hosts.into_iter().collect(), authorities: None }
     }
 
-    /// The same fetcher with more hosts, such as those that joined since the start.
+    /// A copy of this fetcher with more hosts, such as those that joined since the start.
     #[must_use]
     pub fn with_hosts(&self, hosts: impl IntoIterator<Item = IpAddr>) -> Self {
         Self::new(self.outside.clone(), self.hosts.iter().copied().chain(hosts))
     }
 
-    /// This fetcher for one server. One that was named at a host's shell may have any address.
+    /// A copy of this fetcher for one server. With `may_be_inside`, every address is allowed, which
+    /// is for servers that were configured at a host's shell.
     fn guard_for(&self, may_be_inside: bool) -> Self {
         let mut guard = self.clone();
-        let all = [IpNet::V4(Default::default()), IpNet::V6(Default::default())];
-        guard.outside.allow.extend(all.into_iter().filter(|_| may_be_inside));
+        if may_be_inside {
+            guard.outside.allow.extend([IpNet::V4(Default::default()), IpNet::V6(Default::default())]);
+        }
         guard
     }
 
@@ -242,7 +236,6 @@ impl Fetcher {
         Ok(())
     }
 
-    /// Gets one file.
     pub async fn fetch(&self, wanted: Wanted<'_>) -> Result<Fetched, FetchError> {
         let fetching = timeout(wanted.within, self.follow(wanted)).await;
         let reason = match fetching {
@@ -280,7 +273,7 @@ impl Fetcher {
         for _ in 0..=MAX_REDIRECTS {
             let response = self.ask(&target, &addresses, wanted.known).await?;
             let status = response.status();
-            let location = response.headers().get(header::LOCATION).filter(|_| status.is_redirection());
+            let location = if status.is_redirection() { response.headers().get(header::LOCATION) } else { None };
             if status == StatusCode::NOT_MODIFIED
                 && wanted.known.is_some_and(|known| *known != Version::default())
             {
@@ -305,7 +298,7 @@ impl Fetcher {
         Err(Reason::Redirect(target.uri.path().to_owned()))
     }
 
-    /// Where a server is, if files may come from there.
+    /// Resolves a server's name to the addresses from which files may be fetched.
     async fn resolve(&self, target: &Target) -> Result<Vec<IpAddr>, Reason> {
         let found = crate::resolver::resolve(&target.host).await.map_err(Reason::Name)?;
         let mut inside = None;
@@ -332,8 +325,8 @@ impl Fetcher {
         if self.is_allowed(address) {
             return None;
         }
-        let own = || self.hosts.contains(&address).then_some("a host of this cluster");
-        address::special(address).or_else(own).or_else(|| address::is_own(address).then_some("this machine"))
+        let cluster_host = || self.hosts.contains(&address).then_some("a host of this cluster");
+        address::special(address).or_else(cluster_host).or_else(|| address::is_own(address).then_some("this machine"))
     }
 
     async fn ask(
@@ -398,8 +391,8 @@ impl Fetcher {
         Err(failed)
     }
 
-    /// Trusts the authorities that this machine trusts. They are read each time, since the system
-    /// renews them.
+    /// A TLS configuration with the CA certificates that this machine trusts. They are read each
+    /// time, since the system updates them.
     fn tls(&self) -> Result<ClientConfig, Reason> {
         let path = self.outside.ca.as_deref().unwrap_or_else(|| system_authorities());
         let refuse = |problem: String| Reason::Authorities { path: path.to_owned(), problem };
@@ -422,7 +415,7 @@ impl Fetcher {
     }
 }
 
-/// The file with the authorities that this system trusts.
+/// The path of this system's CA bundle.
 pub fn system_authorities() -> &'static Path {
     SYSTEM_AUTHORITIES
         .into_iter()
@@ -431,10 +424,10 @@ pub fn system_authorities() -> &'static Path {
         .unwrap_or(Path::new(SYSTEM_AUTHORITIES[0]))
 }
 
-/// A URL that was understood.
+/// A parsed URL.
 struct Target {
     uri: Uri,
-    /// Without the brackets of IPv6.
+    /// The host name or address, without the brackets of IPv6.
     host: String,
 }
 
@@ -451,7 +444,7 @@ impl Target {
         self.uri.port_u16().unwrap_or(if self.is_secure() { 443 } else { 80 })
     }
 
-    /// Where a server may lead from here: a place on the same host, and not out of TLS.
+    /// The target of a redirect; `None` unless it stays on the same host and keeps TLS.
     fn led_to(&self, location: &str) -> Option<Self> {
         let scheme = self.uri.scheme_str()?;
         let authority = self.uri.authority()?;
@@ -466,7 +459,8 @@ impl Target {
     }
 }
 
-/// Whether a file can be fetched from there; `{month}` and the like may stand in it.
+/// Whether the text is a URL from which a file can be fetched. It may contain placeholders such as
+/// `{month}`.
 pub fn is_url(text: &str) -> bool {
     Target::parse(&text.replace(['{', '}'], "")).is_some()
 }
@@ -499,13 +493,13 @@ async fn read(response: Response<Incoming>, max_bytes: usize) -> Result<Vec<u8>,
     Ok(bytes)
 }
 
-/// On a thread that may take its time.
+/// Runs [`unpack`] on a thread that may block.
 async fn unpack_aside(packed: Vec<u8>, max_bytes: usize) -> Result<Vec<u8>, Reason> {
     let unpacked = tokio::task::spawn_blocking(move || unpack(packed, max_bytes)).await;
     unpacked.map_err(|error| Reason::Packed(std::io::Error::other(error)))?
 }
 
-/// What gzip has packed, if it has, else the bytes as they are.
+/// Decompresses gzip. Other bytes are returned as they are.
 pub fn unpack(mut bytes: Vec<u8>, max_bytes: usize) -> Result<Vec<u8>, Reason> {
     let most = u64::try_from(max_bytes).unwrap_or(u64::MAX).saturating_add(1);
     for _ in 0..MAX_PACKED {

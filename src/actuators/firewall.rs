@@ -1,13 +1,19 @@
-//! The firewall actuator: nftables sets that drop blocked addresses, kept in step with the log.
+//! The firewall actuator: nftables sets that drop blocked addresses, kept in step with the log. The
+//! main type is [`Firewall`].
 //!
-//! It owns one table and touches nothing else. The table and its rules are set up once through
-//! `nft`; every address goes through one persistent netlink socket, without a process. Blocks carry
-//! their end in the kernel, so they end on time on a host that is cut off or whose process has
-//! died. [`Firewall::converge`] reads the kernel back and repairs what differs; [`Notices`] says
-//! when another program has changed the table, such as with `nft flush ruleset`.
+//! The firewall owns one table and touches nothing else. The table and its rules are set up once
+//! through `nft`; every address goes through one persistent netlink socket, without starting a
+//! process. Blocks carry their timeout in the kernel, so they end on time on a host that is cut off
+//! or whose process has died. To *converge* is to read the kernel back and repair what differs from
+//! [`Desired`]. [`Notices`] signals when another program has changed the table, such as with `nft
+//! flush ruleset`.
 //!
-//! It knows nothing of rules and reasons. It reads no clock (time is an argument), starts no
-//! thread, and belongs to the network namespace of the thread that opened it.
+//! A *provisional* block is one that this host has decided alone, until the cluster decides. A
+//! *spared* phone passes a block of its address. The *fast path* is an XDP program that drops
+//! before nftables does. A list that is nearly always empty has a rule only while it is *awake*.
+//!
+//! The firewall knows nothing of detection rules and reasons. It reads no clock (time is an
+//! argument), starts no thread, and belongs to the network namespace of the thread that opened it.
 
 mod contents;
 mod coverage;
@@ -54,11 +60,10 @@ pub(super) use links::{Link, links};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
 
-/// A provisional block lasts no longer: by then the cluster has decided, or the sensor decides
-/// again.
+/// The longest provisional block. By its end the cluster has decided, or the sensor decides again.
 pub const PROVISIONAL_LONGEST: Duration = Duration::from_secs(600);
 
-/// A probe lasts no longer: nothing of it is left when a test is killed halfway.
+/// The longest probe. It is short, so that nothing is left when a test is killed halfway.
 pub const PROBE_LONGEST: Duration = Duration::from_secs(30);
 
 /// The name of a set in the kernel.
@@ -72,21 +77,22 @@ fn set_name<'de, D: Deserializer<'de>>(from: D) -> Result<SetName, D::Error> {
     known.ok_or_else(|| D::Error::custom("no set has this name"))
 }
 
-/// What the firewall does, fit for the log, the command line and the console.
+/// Whether and where the firewall drops packets, in a form for the log, the command line and the
+/// console.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Enforcement {
     /// Blocked addresses are dropped.
     Enforcing {
-        /// On these devices; none: on everything that the host receives.
+        /// The covered devices; empty if everything that the host receives is covered.
         devices: Vec<Covered>,
     },
     /// Blocked addresses are dropped on some devices only, perhaps on none.
     Partial {
-        /// On these devices.
+        /// The covered devices.
         devices: Vec<Covered>,
-        /// These are named, and are not there.
+        /// The configured devices that do not exist.
         missing: Vec<DeviceName>,
-        /// These are there, and the kernel takes no more of them, or not their names.
+        /// The devices that exist, but exceed the kernel's limit or have a name that it refuses.
         left_out: Vec<String>,
     },
     /// Nothing is dropped.
@@ -152,21 +158,20 @@ impl Enforcement {
     }
 }
 
-/// Why the firewall could not do what it was asked for.
+/// Why an operation of the firewall failed.
 #[derive(Debug, thiserror::Error)]
 pub enum FirewallError {
-    /// The kernel does not say what this process may do.
+    /// The capabilities of this process cannot be read.
     #[error("read the capabilities of this process")]
     Capabilities(#[source] std::io::Error),
-    /// The kernel does not say which devices there are.
+    /// The network devices cannot be listed.
     #[error("read the network devices")]
     Devices(#[source] std::io::Error),
     /// Reading or opening failed.
     #[error("{operation}")]
     Netlink {
-        /// What was going on.
+        /// The operation that failed.
         operation: &'static str,
-        /// Why it failed.
         #[source]
         source: NetlinkError,
     },
@@ -180,13 +185,12 @@ pub enum FirewallError {
     #[error("table {family} {table} is not palisade's: it lacks the comment; rename one of them")]
     NotOurs {
         family: &'static str,
-        /// Its name.
         table: String,
     },
 }
 
 impl FirewallError {
-    /// Adds what was going on.
+    /// Wraps a netlink error with the operation that failed.
     const fn netlink(operation: &'static str) -> impl Fn(NetlinkError) -> Self + Copy {
         move |source| Self::Netlink { operation, source }
     }
@@ -195,7 +199,7 @@ impl FirewallError {
         Self::NotOurs { family: table_ref.family.name(), table: table_ref.table.to_owned() }
     }
 
-    /// Whether the kernel said that this process may not.
+    /// Whether the kernel refused for lack of permission.
     fn is_forbidden(&self) -> bool {
         matches!(self, Self::Netlink { source, .. } if source.is_forbidden())
     }
@@ -204,28 +208,26 @@ impl FirewallError {
 /// Whether the table was as it should be.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TableState {
-    /// It was.
     Intact,
-    /// It was missing or different and is repaired. After [`Firewall::apply`] its sets may lack
-    /// elements until [`Firewall::converge`].
+    /// The table was missing or different, and is repaired. After [`Firewall::apply`] its sets may
+    /// lack elements until [`Firewall::converge`].
     Rebuilt,
 }
 
-/// An address that is not in the set that was asked for.
+/// An address that was not added to the requested set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Refused {
-    /// The address; of a network its lowest.
+    /// The address, or the lowest address of a network.
     pub address: IpAddr,
-    /// Why.
     pub cause: Refusal,
 }
 
 /// Why an address is not in a set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Refusal {
-    /// It is never blocked, or allowed.
+    /// The address is on the allowlist, or is never blocked.
     Allowed,
-    /// The set of this name has no room.
+    /// The set of this name is full.
     Full(#[serde(deserialize_with = "set_name")] SetName),
 }
 
@@ -238,7 +240,7 @@ pub struct Applied {
     pub renewed: usize,
     /// Elements that are gone. Before the first convergence also some that were never there.
     pub removed: usize,
-    /// What was not granted; no longer than what was asked for.
+    /// The requested elements that were refused. The list is never longer than the request.
     pub refused: Vec<Refused>,
     /// If [`TableState::Rebuilt`], converge at once.
     pub table: TableState,
@@ -253,9 +255,9 @@ pub struct Drift {
     pub renewed: usize,
     /// Elements that did not belong there.
     pub removed: usize,
-    /// Elements for which there is no room; no longer than what was asked for.
+    /// The elements that do not fit into their set. The list is never longer than the request.
     pub refused: Vec<Refused>,
-    /// How the table was.
+    /// The state in which the table was found.
     pub table: TableState,
 }
 
@@ -288,9 +290,9 @@ pub struct SetFill {
     /// The set's name in the kernel.
     #[serde(deserialize_with = "set_name")]
     pub set: SetName,
-    /// What it holds.
+    /// The number of elements.
     pub held: usize,
-    /// What it can hold.
+    /// The maximum number of elements.
     pub size: u32,
 }
 
@@ -326,7 +328,7 @@ impl Firewall {
         Self { state: State::Watching(reason) }
     }
 
-    /// What the firewall does.
+    /// Whether and where the firewall drops packets.
     pub fn mode(&self) -> Enforcement {
         let kernel = match &self.state {
             State::Watching(reason) => return Enforcement::WatchOnly { reason: *reason },
@@ -335,8 +337,8 @@ impl Firewall {
         Enforcement::of(kernel.coverage())
     }
 
-    /// Hooks into devices that came since the last look, such as the port of a guest that was
-    /// started. Cheap if there are none; says whether there were any.
+    /// Hooks into devices that have appeared since the last call, such as the port of a guest that
+    /// was started. Returns whether there were any; the call is cheap if there are none.
     pub fn follow_devices(&mut self) -> Result<bool, FirewallError> {
         match &mut self.state {
             State::Watching(_) => Ok(false),
@@ -353,7 +355,7 @@ impl Firewall {
         }
     }
 
-    /// What the fast path does that drops before the table's rules; as of the last convergence.
+    /// The state of the fast path as of the last convergence.
     pub fn fast_path(&self) -> FastPathState {
         match &self.state {
             State::Watching(_) => FastPathState::Off,
@@ -395,7 +397,7 @@ impl Firewall {
         }
     }
 
-    /// Loads the next piece of [`Desired::feeds`] into the kernel: about two milliseconds of work,
+    /// Loads the next chunk of [`Desired::feeds`] into the kernel: about two milliseconds of work,
     /// so that blocks can come in between. Returns whether there is more. Nothing is loaded before
     /// [`Firewall::converge`].
     pub fn load_feeds(&mut self) -> Result<bool, FirewallError> {
@@ -423,8 +425,8 @@ impl Firewall {
         }
     }
 
-    /// Holds the networks of these countries for the rules of partitions, and no others. They are
-    /// loaded by [`Firewall::step_countries`]; a partition's countries apply once all are there.
+    /// Holds the networks of these countries for the rules of customers, and no others. They are
+    /// loaded by [`Firewall::step_countries`]; a customer's countries apply once all are there.
     pub fn set_customer_countries(&mut self, networks: CountryNetworks) -> Result<(), FirewallError> {
         match &mut self.state {
             State::Watching(_) => Ok(()),
@@ -474,18 +476,17 @@ impl Firewall {
     }
 }
 
-/// What a layout would come to on this machine.
+/// What a layout would do on this machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Preview {
-    /// What a firewall would do.
     pub mode: Enforcement,
     /// Devices on which a fast path would drop.
     pub fast_path: Vec<DeviceName>,
-    /// Devices on which it cannot read the frames: nftables drops there.
+    /// Devices whose frames the fast path cannot read, so that only nftables drops there.
     pub without_ethernet: Vec<DeviceName>,
 }
 
-/// Looks at the devices, and changes nothing.
+/// Previews a layout with the present devices, and changes nothing.
 pub fn preview(layout: &Layout) -> Result<Preview, FirewallError> {
     let links = links().map_err(FirewallError::Devices)?;
     let coverage = Coverage::of(layout, &links);
@@ -495,9 +496,9 @@ pub fn preview(layout: &Layout) -> Result<Preview, FirewallError> {
     Ok(Preview { mode: Enforcement::of(&coverage), fast_path, without_ethernet })
 }
 
-/// The layout that suits this machine, where the configuration names no device: if guests are
-/// behind a bridge, what the host itself receives is not all. A bridge with a way out of the
-/// machine has guests, and so has one that the sensors `watch`.
+/// Adapts a layout that names no device to this machine. If guests are behind a bridge, filtering
+/// only what the host itself receives is not enough. A bridge is assumed to have guests if it has
+/// an uplink, or is one of the `watched` devices.
 pub fn suited(layout: Layout, watched: &[String]) -> Result<Layout, FirewallError> {
     let links = links().map_err(FirewallError::Devices)?;
     Ok(if coverage::has_guests(&links, watched) { layout.everywhere() } else { layout })
@@ -515,7 +516,7 @@ pub enum Capability {
     Watches(WatchReason),
 }
 
-/// Looks at what this process could do, and changes nothing.
+/// Checks what this process could do, and changes nothing.
 pub fn doctor() -> Result<Capability, FirewallError> {
     if !privilege::may_administer().map_err(FirewallError::Capabilities)? {
         return Ok(Capability::Watches(WatchReason::NoCapability));

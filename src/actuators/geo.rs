@@ -14,17 +14,17 @@ use memmap2::MmapMut;
 use sensors::{Countries, MAX_COUNTRIES_BYTES};
 use tokio::sync::watch;
 
-/// Where an installation has its database, seen from the folder of the program.
+/// The path of the installed database, relative to the program's folder.
 const INSTALLED: &str = "../share/palisade/countries.mmdb";
 /// Where a free database is published, once a month.
 pub const DEFAULT_URL: &str = "https://download.db-ip.com/free/dbip-country-lite-{month}.mmdb.gz";
 
-/// What the start-up configuration says of countries.
+/// The settings for countries in the start-up configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GeoConfig {
     /// The database until the cluster chooses one; `None`: the installed one.
     pub database: Option<PathBuf>,
-    /// Where a newer one is; `{month}` stands for year and month.
+    /// The URL of a newer database; `{month}` stands for year and month.
     pub url: String,
 }
 
@@ -34,9 +34,8 @@ impl Default for GeoConfig {
     }
 }
 
-/// A database that was taken.
+/// A database that has been read and accepted.
 pub struct Database {
-    /// What it says.
     pub countries: Countries,
     pub file: SharedFile,
 }
@@ -46,7 +45,7 @@ pub struct Database {
 pub struct InUse {
     /// The database; `None`: no country is known.
     pub database: Option<Arc<Database>>,
-    /// Why it is not the one that it should be, for people; empty if it is.
+    /// Why the database in use is not the intended one, as a text for people; empty if it is.
     pub problem: String,
 }
 
@@ -65,17 +64,17 @@ impl Geo {
         self.0.borrow().clone()
     }
 
-    /// The same, and every change of it.
+    /// Subscribes to the database in use and every change of it.
     pub fn subscribe(&self) -> watch::Receiver<InUse> {
         self.0.subscribe()
     }
 
-    /// Uses another database.
+    /// Replaces the database.
     pub fn take(&self, database: Database) {
         self.0.send_replace(InUse { database: Some(Arc::new(database)), problem: String::new() });
     }
 
-    /// Says what is wrong, or that nothing is; the database stays.
+    /// Sets the problem, or clears it with an empty text. The database stays.
     pub fn tell(&self, problem: String) {
         self.0.send_if_modified(|in_use| {
             let is_new = in_use.problem != problem;
@@ -86,16 +85,16 @@ impl Geo {
 }
 
 impl Database {
-    /// Takes the bytes of a file.
+    /// Reads a database from the bytes of its file.
     pub fn read(bytes: &[u8]) -> anyhow::Result<Self> {
         Ok(Self { countries: Countries::read(bytes)?, file: SharedFile::of(bytes) })
     }
 
-    /// Takes a file of this machine.
+    /// Reads a database from a file of this machine.
     pub fn open(path: &Path) -> anyhow::Result<Self> {
         let read = || {
-            // One byte more than it may have says that it is too large. These pages go back to the
-            // system; the allocator would reuse them, and so keep them resident.
+            // The extra byte reveals a file that is too large. An anonymous mapping is used because
+            // its pages go back to the system; the allocator would keep them resident for reuse.
             let mut bytes = MmapMut::map_anon(MAX_COUNTRIES_BYTES + 1)?;
             let length = io::copy(&mut File::open(path)?.take(bytes.len() as u64), &mut bytes.as_mut())?;
             io::Result::Ok((bytes, usize::try_from(length).unwrap_or_default()))

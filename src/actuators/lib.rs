@@ -1,5 +1,8 @@
-//! What the host does to the world. Actuators converge the world with the log; repeating an effect
-//! is harmless.
+//! The host's effects on its machine and on the outside. An actuator makes reality match what the
+//! log says; repeating an effect is harmless.
+//!
+//! [`firewall`] drops blocked addresses with nftables, and [`xdp`] does so earlier where it can.
+//! [`fetch`] makes all requests to servers outside the cluster.
 
 pub mod fetch;
 pub mod firewall;

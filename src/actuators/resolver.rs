@@ -18,18 +18,18 @@ use std::time::{Duration, Instant};
 
 use tokio::time::timeout;
 
-/// How long an answer is used without asking: the shortest time to live that is common.
+/// How long a cached answer is used without a new lookup: the shortest common time to live.
 const FRESH: Duration = Duration::from_secs(60);
-/// How long it is used if the resolver fails: time enough to mend that.
+/// How long a cached answer is used if the resolver fails: time enough to repair it.
 const KEPT: Duration = Duration::from_secs(24 * 3_600);
 /// How long a caller waits for a newer answer if there is an old one (RFC 8767, section 5).
-const PATIENCE: Duration = Duration::from_millis(1_800);
-/// Names in the cache: many times the feeds and servers of a cluster.
+const REFRESH_TIMEOUT: Duration = Duration::from_millis(1_800);
+/// The maximum number of cached names: many times the feeds and servers of a cluster.
 const MAX_NAMES: usize = 256;
-/// Addresses of one name: pools have a handful.
+/// The maximum number of addresses for one name. Pools have a handful.
 const MAX_ADDRESSES: usize = 32;
 
-/// One for the process, like the system's resolver behind it.
+/// One cache serves the whole process, like the system's resolver behind it.
 static CACHE: Mutex<Cache> = Mutex::new(Cache(BTreeMap::new()));
 
 /// The addresses of a name, in the resolver's order; at least one. An address stands for itself.
@@ -42,7 +42,7 @@ pub async fn resolve(name: &str) -> io::Result<Vec<IpAddr>> {
     match cached {
         Cached::Fresh(addresses) => Ok(addresses),
         // The task goes on after the timeout, so that a slow answer reaches the cache.
-        Cached::Stale(addresses) => match timeout(PATIENCE, tokio::spawn(ask(name))).await {
+        Cached::Stale(addresses) => match timeout(REFRESH_TIMEOUT, tokio::spawn(ask(name))).await {
             Ok(Ok(Ok(newer))) => Ok(newer),
             Ok(Ok(Err(_)) | Err(_)) | Err(_) => Ok(addresses),
         },
@@ -94,17 +94,17 @@ impl Cache {
         }
     }
 
-    /// A full cache drops its oldest answer.
+    /// Caches an answer. A full cache drops its oldest one.
     fn put(&mut self, name: String, addresses: Vec<IpAddr>, now: Instant) {
         self.0.insert(name, Answer { addresses, at: now, fresh_for: FRESH });
         let oldest = self.0.iter().min_by_key(|(_, answer)| answer.at).map(|(name, _)| name.clone());
-        if let Some(oldest) = oldest.filter(|_| MAX_NAMES < self.0.len()) {
+        if MAX_NAMES < self.0.len() && let Some(oldest) = oldest {
             self.0.remove(&oldest);
         }
     }
 
     fn expire(&mut self) {
-        self.0.values_mut().for_each(|answer| answer.fresh_for = Duration::ZERO);
+        for answer in self.0.values_mut() { answer.fresh_for = Duration::ZERO; }
     }
 }
 

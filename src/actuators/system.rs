@@ -20,22 +20,23 @@ const NICE: i32 = 5;
 /// it cut the median time until an attacker was dropped from 6 ms to 1 ms.
 const NICE_URGENT: i32 = -5;
 
-/// For work that no peer or client waits for.
+/// Lowers this thread's priority, for work that no peer or client waits for.
 pub fn lower_priority() {
     if let Err(error) = rustix::process::nice(NICE) {
         tracing::debug!(%error, "cannot lower this thread's priority");
     }
 }
 
-/// Wakes this thread before others. Needs a privilege; without it the thread waits its turn.
+/// Raises this thread's priority. That needs a privilege; without it, nothing changes.
 pub fn raise_priority() {
     if let Err(error) = rustix::process::nice(NICE_URGENT) {
         tracing::debug!(%error, "cannot raise this thread's priority");
     }
 }
 
-/// Returns memory that has been free for a second to the system. The allocator does so only during
-/// work, which an idle host lacks, and when a thread ends. Its own call for this is unsafe.
+/// Returns memory that has been free for a second to the system. The allocator does so only while
+/// it is busy, which an idle host is not, and when a thread ends. Its own call for this is unsafe,
+/// so a short-lived thread is used.
 pub fn return_free_memory() {
     let allocate = || drop(std::hint::black_box(Box::new(0_u8)));
     // Without a thread, the memory stays until the next call.
@@ -77,13 +78,13 @@ pub struct StopSignals {
 }
 
 impl StopSignals {
-    /// Catches them from now on.
+    /// Catches the signals from now on.
     pub fn listen(tokio: &Runtime) -> std::io::Result<Self> {
         let _inside = tokio.enter();
         Ok(Self { terminate: signal(SignalKind::terminate())?, interrupt: signal(SignalKind::interrupt())? })
     }
 
-    /// Waits for the next one.
+    /// Waits for the next signal.
     pub async fn next(&mut self) {
         tokio::select! {
             _ = self.terminate.recv() => {}

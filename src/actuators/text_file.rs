@@ -8,8 +8,7 @@ use std::path::Path;
 
 pub use user_text::{decode, stream};
 
-/// Bytes of a file that is read as a whole: many times the longest configuration or list of
-/// authorities.
+/// The maximum size of a file in bytes: many times the longest configuration or CA bundle.
 const LARGEST: u64 = 16 << 20;
 const PEM_START: &str = "-----BEGIN";
 
@@ -18,7 +17,7 @@ pub fn read(path: &Path) -> io::Result<String> {
     Ok(decode(&bytes_of(File::open(path)?)?).whole()?.into_owned())
 }
 
-/// The same for a file that may be packed with gzip.
+/// Like [`read`], for a file that may be compressed with gzip.
 pub fn read_unpacked(path: &Path) -> io::Result<String> {
     let mut file = BufReader::new(File::open(path)?);
     let bytes = if file.fill_buf()?.starts_with(b"\x1f\x8b") {

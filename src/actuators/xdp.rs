@@ -1,14 +1,14 @@
 //! The firewall's fast path: an XDP program on each device drops packets of blocked addresses
 //! before the kernel allocates memory for them, and before a tap sees them. nftables has the same
-//! blocks and decides wherever XDP is not available.
+//! blocks and decides wherever XDP is not available. An address that the program drops is *held*.
 //!
-//! The sensors must still notice that a source goes on, and find proof against one that is blocked
-//! without: now and then a packet of a blocked address passes to them, and to nftables, which drops
-//! it.
+//! The sensors must still notice that a source keeps sending, and find proof against one that is
+//! only soft-blocked. So now and then a packet of a held address passes to them, and on to
+//! nftables, which drops it.
 //!
 //! The program is attached through links that belong to this process. However the process ends, the
-//! kernel detaches the program: blocks are then nftables' alone, and end there on time. So nothing
-//! is pinned, and a start finds nothing.
+//! kernel detaches the program; nftables alone then enforces the blocks, and ends them on time. So
+//! nothing is pinned, and a new process finds nothing left over.
 //!
 //! Nothing here is an error to the caller: a failure removes the program and is reported by
 //! [`FastPath::state`].
@@ -37,7 +37,7 @@ pub enum Reason {
     Blocked,
     /// This host blocked it until the cluster has decided.
     Provisional,
-    /// It is soft-blocked, without proof.
+    /// The address is soft-blocked, without proof.
     Soft,
 }
 
@@ -56,14 +56,15 @@ pub struct Hold {
     pub reason: Reason,
     /// What is dropped.
     pub scope: Scope,
-    /// For how long; `None`: for good.
+    /// For how long; `None` is permanent.
     pub lasts: Option<Duration>,
 }
 
 /// A list of networks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Networks {
-    /// Let through, whatever else is held. They do not overlap, and all of them must find room.
+    /// Networks that pass, whatever else is held. They do not overlap, and all of them must fit
+    /// into the map.
     Allowed,
     /// Dropped.
     Denied,
@@ -73,16 +74,15 @@ pub enum Networks {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Dropped {
     pub packets: u64,
-    /// Their bytes from the IP header on.
+    /// The bytes of the packets, from the IP header on.
     pub bytes: u64,
 }
 
 /// What becomes of a frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verdict {
-    /// It is dropped.
     Drop,
-    /// It goes on to nftables.
+    /// The frame goes on to nftables.
     Pass,
 }
 
@@ -91,21 +91,21 @@ pub enum Verdict {
 pub enum Attachment {
     /// In its driver.
     Native,
-    /// In the kernel's generic code, for its driver refuses.
+    /// In the kernel's generic code, because the driver refuses the program.
     Generic,
     /// Not at all.
     Refused {
-        /// What the kernel said.
+        /// The kernel's error message.
         reason: String,
     },
 }
 
-/// What the fast path does, fit for the log, the command line and the console.
+/// The state of the fast path, in a form for the log, the command line and the console.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FastPathState {
-    /// It is switched off, or there is no device to put it on.
+    /// The fast path is switched off, or there is no device for it.
     Off,
-    /// It cannot be had.
+    /// The program cannot be loaded.
     Unavailable {
         reason: String,
     },
@@ -113,7 +113,8 @@ pub enum FastPathState {
     Loaded {
         /// What became of each device.
         devices: Vec<(DeviceName, Attachment)>,
-        /// So many addresses and networks found no room: nftables alone drops them.
+        /// The number of addresses and networks that did not fit into the maps. nftables alone
+        /// drops them.
         without_room: usize,
     },
 }
@@ -147,6 +148,12 @@ pub struct FastPath {
     state: State,
 }
 
+/// The state of the program. Only a new [`FastPath`] leaves `Off` or `Unavailable`.
+///
+/// ```text
+/// open ─┬─ loads ─> Loaded ── an operation fails ──> Unavailable
+///       └─ fails ──────────────────────────────────> Unavailable
+/// ```
 #[derive(Debug, Default)]
 enum State {
     #[default]
@@ -164,7 +171,8 @@ struct Failure {
 }
 
 impl Failure {
-    /// Keeps of an error what the kernel said: the crate's own words repeat each other.
+    /// Keeps only the kernel's message of an error, since the library's own messages are
+    /// repetitive.
     fn of<E: std::error::Error>(operation: &'static str) -> impl Fn(E) -> Self + Copy {
         move |error| {
             let mut innermost: &dyn std::error::Error = &error;
@@ -186,7 +194,6 @@ impl FastPath {
         Self { state }
     }
 
-    /// What it does.
     pub fn state(&self) -> FastPathState {
         match &self.state {
             State::Off => FastPathState::Off,
@@ -202,7 +209,8 @@ impl FastPath {
         matches!(self.state, State::Loaded(_))
     }
 
-    /// Puts the program on these devices and takes it off all others. What is on one already stays.
+    /// Attaches the program to these devices and detaches it from all others. Existing attachments
+    /// stay.
     pub fn attach(&mut self, devices: &[DeviceName]) {
         self.act(|program| program.attach(devices));
     }
@@ -242,7 +250,7 @@ impl FastPath {
         }
     }
 
-    /// Runs the program on a frame so many times, without a device; returns the verdict and how
+    /// Runs the program on a frame this many times, without a device; returns the verdict and how
     /// long one run takes. `None`: there is no program.
     pub fn try_frame(&mut self, frame: &[u8], times: u32) -> Option<(Verdict, Duration)> {
         match &mut self.state {
@@ -251,8 +259,8 @@ impl FastPath {
         }
     }
 
-    /// A program that cannot be kept right is removed: dropping too much would be worse than
-    /// dropping nothing here.
+    /// Runs an action on the program, and removes the program if it fails. Dropping too much would
+    /// be worse than dropping nothing here.
     fn act(&mut self, action: impl FnOnce(&mut Program) -> Result<(), Failure>) {
         if let State::Loaded(program) = &mut self.state
             && let Err(failure) = action(program)

@@ -10,17 +10,18 @@ use sensors::signalling::Signal;
 
 use crate::explanations;
 
-/// The most contacts that are remembered.
+/// The maximum number of contacts that are remembered.
 const MAX_PHONES: usize = 20_000;
-/// The most accounts with open attempts: in all, of strangers, and of one stranger.
+/// The maximum number of accounts with open attempts: in all, of unknown sources, and of one
+/// unknown source.
 const MAX_ATTEMPTS: usize = 2_000;
 const MAX_OF_UNKNOWN_SOURCES: usize = 100;
 const MAX_PER_UNKNOWN_SOURCE: usize = 3;
 /// A phone follows up a challenge, and a system responds, within this time.
-const PATIENCE: Duration = Duration::from_secs(2);
-/// Challenges or requests in a row without a sequel that make a failure.
+const FOLLOW_UP_TIMEOUT: Duration = Duration::from_secs(2);
+/// This many challenges or requests in a row without a follow-up are a failure.
 const WITHOUT_SEQUEL: u32 = 3;
-/// How long a failure is shown after its last attempt, and how long that of a stranger.
+/// How long a failure is shown after its last attempt: of a known source, and of an unknown one.
 const SHOWN: [Duration; 2] = [Duration::from_secs(24 * 3_600), Duration::from_secs(3_600)];
 
 /// What has happened since an account last registered from an address.
@@ -48,7 +49,7 @@ pub struct Accounts {
 }
 
 impl Accounts {
-    /// Takes over the phones that the host knows, also from before its start.
+    /// Takes over the phones that the host knows, including those from before its start.
     pub fn know(&mut self, phones: impl Iterator<Item = (SocketAddr, String)>) {
         if MAX_PHONES / 2 < self.phones.len() {
             self.phones.clear();
@@ -81,15 +82,15 @@ impl Accounts {
                 }
             }
             Some(status) => {
-                let Some(own) = self.attempts.get_mut(&key) else { return };
-                own.unanswered = 0;
-                if matches!(status, 401 | 407) && (!own.has_credentials || signal.is_stale) {
-                    own.challenges = own.challenges.saturating_add(1);
-                } else if own.refused != own.asked {
-                    own.refused = own.asked.clone();
-                    own.refusal = (status, own.has_credentials);
-                    own.challenges = 0;
-                    own.refusals = own.refusals.saturating_add(1);
+                let Some(attempts) = self.attempts.get_mut(&key) else { return };
+                attempts.unanswered = 0;
+                if matches!(status, 401 | 407) && (!attempts.has_credentials || signal.is_stale) {
+                    attempts.challenges = attempts.challenges.saturating_add(1);
+                } else if attempts.refused != attempts.asked {
+                    attempts.refused = attempts.asked.clone();
+                    attempts.refusal = (status, attempts.has_credentials);
+                    attempts.challenges = 0;
+                    attempts.refusals = attempts.refusals.saturating_add(1);
                 }
             }
         }
@@ -99,7 +100,7 @@ impl Accounts {
         if !self.attempts.contains_key(&key) && !self.has_room(signal) {
             return;
         }
-        let own = self.attempts.entry(key).or_insert_with(|| Attempts {
+        let attempts = self.attempts.entry(key).or_insert_with(|| Attempts {
             hop: signal.hop,
             since: signal.hop.at,
             user_agent: String::new(),
@@ -112,12 +113,12 @@ impl Accounts {
             refusals: 0,
             refusal: (0, false),
         });
-        own.hop = signal.hop;
-        own.is_unknown_source = signal.is_unknown_source;
-        own.has_credentials = signal.user_name.is_some();
-        own.asked = (signal.call_id.clone(), signal.cseq);
-        own.unanswered = own.unanswered.saturating_add(1);
-        own.user_agent.clone_from(&signal.user_agent);
+        attempts.hop = signal.hop;
+        attempts.is_unknown_source = signal.is_unknown_source;
+        attempts.has_credentials = signal.user_name.is_some();
+        attempts.asked = (signal.call_id.clone(), signal.cseq);
+        attempts.unanswered = attempts.unanswered.saturating_add(1);
+        attempts.user_agent.clone_from(&signal.user_agent);
     }
 
     fn has_room(&self, signal: &Signal) -> bool {
@@ -137,9 +138,10 @@ impl Accounts {
             .retain(|_, attempts| now.since(attempts.hop.at) < if attempts.is_unknown_source { SHOWN[1] } else { SHOWN[0] });
     }
 
-    /// The accounts that fail, those of strangers last. A stranger who tries many is left out.
+    /// The accounts that fail, those of unknown sources last. An unknown source that tries many
+    /// accounts is left out.
     pub fn failing(&self, now: Timestamp) -> Vec<FailingAccount> {
-        let open = Vec::from_iter(self.attempts.iter().filter(|(_, attempts)| PATIENCE <= now.since(attempts.since)));
+        let open = Vec::from_iter(self.attempts.iter().filter(|(_, attempts)| FOLLOW_UP_TIMEOUT <= now.since(attempts.since)));
         if open.is_empty() {
             return Vec::new();
         }
@@ -172,7 +174,7 @@ impl Accounts {
 
 impl Attempts {
     fn failure(&self, has_worked: bool) -> Option<(Option<u16>, u32, AccountFailure)> {
-        // After refusals, silence is mostly the protection's, and the cause is still the password.
+        // After refusals, silence is mostly caused by a block, and the cause is still the password.
         if WITHOUT_SEQUEL <= self.unanswered && self.refusals == 0 {
             return Some((None, self.unanswered, AccountFailure::NoResponse));
         }

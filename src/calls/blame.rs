@@ -1,5 +1,5 @@
-//! Whose fault bad sound is. A system passes on what it gets, so bad audio that leaves it blames
-//! the server only if it has arrived better.
+//! Finds the cause of bad audio. A system passes on what it gets, so bad audio that leaves it is
+//! the server's fault only if it arrived better.
 
 use api_types::compute::{AudioState as State, Blame, CallFinding, CallFindingCode as Code, ServerStrain};
 
@@ -9,7 +9,8 @@ use crate::rating::{Degradation, cost_of_delay};
 use crate::timeline::{MIN_PACKETS, Span, Timeline, Worst};
 use crate::{rounded, second};
 
-/// A peer must report so many percent more than twice what has left, for the way to be the cause.
+/// The network towards a peer is blamed if the peer reports twice the degradation that left the
+/// system, plus this many percent.
 const ON_THE_WAY_PERCENT: f64 = 2.0;
 /// The share of a call's time, in percent, from which throttling is a cause, and other waiting.
 const THROTTLED_PERCENT: u64 = 1;
@@ -17,7 +18,7 @@ const WAITING_PERCENT: u64 = 10;
 
 type Verdict = (Blame, CallFinding);
 
-/// Where bad audio has become so.
+/// Where audio has become bad.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Origin {
     BeforeArrival,
@@ -34,7 +35,7 @@ struct Trace<'a> {
     worst: Worst,
 }
 
-/// `None` if the call has sounded well, or nothing is known.
+/// The cause of a call's bad audio; `None` if the audio was good, or nothing is known.
 pub(crate) fn find(call: &Call) -> Option<Verdict> {
     silence(call).or_else(|| impairment(call))
 }
@@ -53,7 +54,8 @@ fn finding(call: &Call, code: Code, leg: usize, (from, until): Span) -> CallFind
     CallFinding { code, leg, from_second, until_second, ..CallFinding::default() }
 }
 
-/// A direction that its listener has not heard. Each cause explains those that follow it.
+/// The cause of a direction that its listener did not hear. Each cause explains those that follow
+/// it.
 fn silence(call: &Call) -> Option<Verdict> {
     let first = |state, direction: fn(&Leg) -> &Timeline| {
         call.answered().find_map(|(index, leg)| Some((index, leg, direction(leg).fault(&state)?.span)))
@@ -105,11 +107,12 @@ fn impairment(call: &Call) -> Option<Verdict> {
     let traces =
         Vec::from_iter(harmed.map(|(index, leg, (_, is_inbound))| trace(call, *index, leg, *is_inbound)));
     let worst = |origin| {
-        let own = traces.iter().filter(|trace| trace.origin == origin);
-        own.max_by(|one, other| one.worst.degradation.percent().total_cmp(&other.worst.degradation.percent()))
+        let of_origin = traces.iter().filter(|trace| trace.origin == origin);
+        of_origin.max_by(|one, other| one.worst.degradation.percent().total_cmp(&other.worst.degradation.percent()))
     };
     let inside = worst(Origin::InTheSystem).map(|trace| in_the_system(call, trace));
-    // Pressure is common on a busy host. These two are evidence by themselves.
+    // Resource pressure is common on a busy host, but these two findings are evidence by
+    // themselves.
     let is_proven = |(_, found): &Verdict| {
         matches!(found.cause, Some(ServerStrain::Throttling | ServerStrain::FullBuffers))
     };
@@ -118,7 +121,7 @@ fn impairment(call: &Call) -> Option<Verdict> {
         .or_else(|| worst(Origin::BeforeArrival).map(|trace| before_arrival(call, trace, &traces)))
         .or(inside)
         .or_else(|| worst(Origin::OnTheWayOut).map(on_the_way))
-        .or_else(|| delayed(call).filter(|_| !bad.is_empty()))
+        .or_else(|| if bad.is_empty() { None } else { delayed(call) })
 }
 
 fn trace<'a>(call: &'a Call, index: usize, leg: &'a Leg, is_inbound: bool) -> Trace<'a> {
@@ -165,7 +168,8 @@ fn before_arrival(call: &Call, worst: &Trace<'_>, all: &[Trace<'_>]) -> Verdict 
 fn in_the_system(call: &Call, trace: &Trace<'_>) -> Verdict {
     let is_alone = trace.worst.source.is_none_or(|(index, _)| index == trace.index);
     let (cause, amount) = cause(call).unzip();
-    // Its source may be a leg that was not joined, as in a conference, or lie outside a capture.
+    // The audio's source may be a leg that was not joined, as in a conference, or lie outside a
+    // capture.
     let may_have_other_source = (is_alone || call.is_guess()) && call.has_troubled_neighbours;
     let is_proven = matches!(cause, Some(ServerStrain::Throttling | ServerStrain::FullBuffers));
     if (may_have_other_source && !is_proven) || (is_alone && call.pressure.is_none()) {
@@ -177,7 +181,7 @@ fn in_the_system(call: &Call, trace: &Trace<'_>) -> Verdict {
     )
 }
 
-/// The side that has two thirds of the round trip.
+/// Blames the side that accounts for two thirds of the round trip.
 fn delayed(call: &Call) -> Option<Verdict> {
     let trip = call.round_trip_ms();
     let of = |leg: &Leg| leg.leg_audio.reports.lasting_trip_ms();
@@ -191,7 +195,8 @@ fn delayed(call: &Call) -> Option<Verdict> {
     Some((if 2.0 * trip <= 3.0 * of(leg) { side(call, leg) } else { Blame::Unknown }, found))
 }
 
-/// A system that numbers packets again turns their loss into jitter.
+/// Whether the degradation of arriving audio explains that of leaving audio. A system that
+/// renumbers packets turns their loss into jitter.
 fn explains(arrived: Degradation, left: Degradation) -> bool {
     left.missed_percent() <= 1.5 * arrived.missed_percent() + 1.0
         && left.jitter_ms <= 1.5 * arrived.jitter_ms + 0.6 * arrived.missed_percent() + 8.0

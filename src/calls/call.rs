@@ -13,18 +13,20 @@ use crate::leg::Leg;
 use crate::timeline::MIN_PACKETS;
 use crate::{blame, failure, index, second, explanations};
 
-/// The most legs of a call. Further phones of a group get calls of their own.
+/// The maximum number of legs of a call. Further phones of a group get calls of their own.
 pub(crate) const MAX_LEGS: usize = 64;
 /// A system passes a call on within this time, unless a menu or a queue comes between.
 const PASSED_ON: Duration = Duration::from_secs(1);
-/// Numbers are the same if so many of their last digits are.
+/// Two numbers count as the same if this many of their last digits agree.
 const SAME_DIGITS: usize = 6;
 /// How long a call waits for its last messages and counts.
 const AFTERMATH: Duration = Duration::from_secs(6);
-/// How long it lasts without a message or audio: before a response, while it rings, and answered.
+/// How long a call lasts without a message or audio: before a response, while it rings, and once it
+/// is answered.
 const TIMEOUTS: [Duration; 3] =
     [Duration::from_secs(33), Duration::from_secs(600), Duration::from_secs(4 * 3_600)];
-/// The same for an answered call whose audio bypasses the system, and so cannot keep it alive.
+/// The timeout of an answered call whose audio bypasses the system, and so cannot keep the call
+/// alive.
 const BYPASSED_TIMEOUT: Duration = Duration::from_secs(24 * 3_600);
 
 pub(crate) struct Call {
@@ -33,19 +35,19 @@ pub(crate) struct Call {
     from: String,
     to: String,
     pub(crate) legs: Vec<Leg>,
-    /// Its last message or audio.
+    /// The time of the call's last message or audio.
     pub(crate) active: Timestamp,
-    /// What has held the server up while it had audio; `None` if that is not known.
+    /// The resource pressure on the server while the call had audio; `None` if that is not known.
     pub(crate) pressure: Option<ResourcePressure>,
     /// Whether audio of the system's other calls has arrived bad meanwhile.
     pub(crate) has_troubled_neighbours: bool,
-    /// Whether the store has a first record of it.
+    /// Whether the store has a first record of the call.
     pub(crate) is_announced: bool,
-    /// Whether the last reading has found that its audio bypasses the system.
+    /// Whether the last reading found that the audio bypasses the system.
     pub(crate) is_bypassed: bool,
-    /// For how long its audio has bypassed the system, or could not be counted.
+    /// For how long the audio has bypassed the system, or could not be counted.
     pub(crate) unmeasured: Duration,
-    /// Whether it is of a capture file that does not show which end is the system.
+    /// Whether the call is from a capture file that does not show which end is the system.
     pub(crate) is_system_assumed: bool,
 }
 
@@ -85,8 +87,8 @@ impl Call {
         ))
     }
 
-    /// Whether the system has begun this call to pass on a peer's INVITE that comes only now. A
-    /// sensor holds a stranger's INVITE back until the system has accepted it.
+    /// Whether the system has begun this call to pass on a peer's INVITE that arrives only now. A
+    /// sensor holds back an unknown source's INVITE until the system has accepted it.
     pub(crate) fn has_overtaken(&self, invite: &Signal) -> bool {
         let is_related = || {
             // A report can be faster than the wire, also for a call that is forwarded.
@@ -161,7 +163,7 @@ impl Call {
         self.legs.iter().enumerate().filter(|(_, leg)| leg.answered.is_some())
     }
 
-    /// From one end to the other and back, as far as RTCP tells it.
+    /// The round trip between the call's ends, as far as RTCP shows it.
     pub(crate) fn round_trip_ms(&self) -> f64 {
         let trips = self.answered().map(|(_, leg)| leg.leg_audio.reports.lasting_trip_ms());
         let (longest, next) = trips.fold((0.0, 0.0), |(longest, next): (f64, f64), trip| {
@@ -170,7 +172,7 @@ impl Call {
         longest + next
     }
 
-    /// That of the worst stretch of any direction.
+    /// The MOS of the worst stretch of any direction.
     fn mos(&self) -> Option<f64> {
         let directions = self.answered().flat_map(|(_, leg)| leg.leg_audio.directions());
         let heard = directions.filter(|(timeline, _)| MIN_PACKETS <= timeline.packets);
@@ -238,7 +240,8 @@ impl Call {
             Some(call_finding) if one_way || call_finding.code == CallFindingCode::NoAudio => Some(1.0),
             Some(_) => self.mos(),
             // The good beginning of streams that have stopped says nothing about the rest.
-            None => self.mos().filter(|_| self.is_mostly_measured(until)),
+            None if self.is_mostly_measured(until) => self.mos(),
+            None => None,
         };
         let carrier = self.legs.iter().filter(|leg| !leg.is_phone).max_by_key(|leg| leg.answered.is_some());
         let is_ringing = state == CallState::Ringing;
@@ -247,9 +250,9 @@ impl Call {
             at: self.began.into(),
             from: self.from.clone(),
             to: self.to.clone(),
-            status: first.status.filter(|_| !is_ringing),
+            status: if is_ringing { None } else { first.status },
             seconds: first.answered.map_or(0, |at| second(at, first.ended.map_or(until, |(end, _)| end))),
-            ended_by: ended_by.filter(|_| !is_ringing),
+            ended_by: if is_ringing { None } else { ended_by },
             state,
             trunk: carrier.map(trunk),
             joined_by_guess: self.is_guess(),
@@ -281,7 +284,8 @@ const fn is_one_way(code: &CallFindingCode) -> bool {
     )
 }
 
-/// A caller's host is what he has typed, and so is a callee's if a proxy has passed it on.
+/// The name of a leg's trunk. A caller's host is whatever the caller has typed, and so is a
+/// callee's if a proxy has passed it on.
 fn trunk(leg: &Leg) -> String {
     let is_name = leg.peer_host.ends_with(|last: char| last.is_ascii_alphabetic());
     if is_name && !leg.is_inbound { leg.peer_host.clone() } else { leg.hop.peer.ip().to_string() }

@@ -15,18 +15,18 @@ use crate::ledger::{Ledger, mark_bad_uplink};
 use crate::timeline::MIN_PACKETS;
 use crate::{micros, rtcp};
 
-/// The most telephone systems, and the most streams at a time.
+/// The maximum number of telephone systems, and the most streams at a time.
 const MAX_SYSTEMS: usize = 1_024;
 const MAX_STREAMS: usize = 262_144;
 /// The time of the capture between two readings.
 const READ_EVERY: Duration = Duration::from_secs(1);
-/// A stream is forgotten after so long without a packet, as in the kernel.
+/// A stream is forgotten after this long without a packet, as in the kernel.
 const IDLE_MICROS: u64 = 20_000_000;
 
 /// Finds the calls in the datagrams and messages of a capture.
 #[derive(Default)]
 pub struct CapturedCalls {
-    /// Each with the port at which it was first asked.
+    /// The systems, each with the port of the first request to it.
     systems: BTreeMap<IpAddr, (u16, Ledger)>,
     counters: BTreeMap<StreamId, Counter>,
     reports: Vec<(StreamId, ReportHead)>,
@@ -34,16 +34,16 @@ pub struct CapturedCalls {
     now: Timestamp,
     /// Whether there was any RTP so far. Many captures have SIP alone.
     has_audio: bool,
-    /// The packets that were beyond the bounds.
+    /// The number of packets that were skipped because a limit was reached.
     pub skipped: u64,
 }
 
 impl CapturedCalls {
-    /// Returns the calls that were over before this packet.
+    /// Takes a datagram or a message. Returns the calls that were over before it.
     pub fn take(&mut self, (hop, bytes): Tapped<'_>) -> Vec<CallRecord> {
         let is_due = READ_EVERY <= hop.at.since(self.read_at).max(self.read_at.since(hop.at));
         let mut ended = if is_due { self.read(hop.at) } else { Vec::new() };
-        // A silence is a reading of its own.
+        // A pause in the capture gets a reading of its own.
         if READ_EVERY <= hop.at.since(std::mem::replace(&mut self.now, hop.at)) {
             ended.extend(self.read(hop.at));
         }
@@ -57,7 +57,7 @@ impl CapturedCalls {
                 self.skipped += 1;
             }
         } else if let Some((ssrc, head)) = rtcp::head(bytes, micros(hop.at)) {
-            self.reports.extend((self.reports.len() < MAX_STREAMS).then_some((id(ssrc), head)));
+            if self.reports.len() < MAX_STREAMS { self.reports.push((id(ssrc), head)); }
         } else {
             self.take_message(hop, bytes);
         }

@@ -16,13 +16,13 @@ use serde::{Deserialize, Serialize};
 use crate::store::{Files, Folder, Kind, Store, create};
 use crate::{PendingRecords, Search, failure, from_micros};
 
-/// The most lacks of a folder. The oldest is forgotten.
+/// The maximum number of gaps in a folder. The oldest is forgotten.
 const MAX_GAPS: usize = 16;
 
 /// The summaries that a store has of one system. Times are microseconds since 1970.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Held {
-    /// It wants no segment that has ended by this time.
+    /// The store wants no segment that has ended by this time.
     after: u64,
     /// The start of each segment, with the lengths of its index and its blocks.
     segments: Vec<(u64, [u64; 2])>,
@@ -31,7 +31,7 @@ pub struct Held {
 /// Some bytes of a segment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Part<Bytes = Vec<u8>> {
-    /// The segment's start, whether they are of its index, and their offset.
+    /// The segment's start, whether the bytes are of its index, and their offset.
     pub place: (u64, bool, u64),
     pub bytes: Bytes,
 }
@@ -40,7 +40,7 @@ pub struct Part<Bytes = Vec<u8>> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MissingCalls {
     pub host: HostId,
-    /// Its last copy; 0 if none is known.
+    /// The time of the last copy from that host; 0 if none is known.
     pub since: u64,
     /// When the server left.
     pub until: u64,
@@ -50,19 +50,19 @@ pub struct MissingCalls {
 
 impl Files {
     fn summaries(&self) -> impl Iterator<Item = (u64, [u64; 2])> {
-        let own = self.segments.range((Kind::Summaries, 0)..=(Kind::Summaries, u64::MAX));
-        own.map(|((_, start), segment)| (*start, segment.lengths))
+        let summaries = self.segments.range((Kind::Summaries, 0)..=(Kind::Summaries, u64::MAX));
+        summaries.map(|((_, start), segment)| (*start, segment.lengths))
     }
 }
 
 impl Store {
     /// A number that changes with the summaries of a folder; 0 if it has none.
     pub fn revision(&self, folder: &Folder) -> u64 {
-        let own = self.folders.get(folder).into_iter().flat_map(Files::summaries);
-        own.fold(0, |sum, (start, [index, blocks])| sum.wrapping_add(start).wrapping_add(index + blocks))
+        let summaries = self.folders.get(folder).into_iter().flat_map(Files::summaries);
+        summaries.fold(0, |sum, (start, [index, blocks])| sum.wrapping_add(start).wrapping_add(index + blocks))
     }
 
-    /// What it has, and from when it wants the rest.
+    /// The summaries that this store has, and from when it wants the rest.
     pub fn held(&self, folder: &Folder, retention: CallRetention, now: Timestamp) -> Held {
         let files = self.folders.get(folder);
         Held {
@@ -71,17 +71,17 @@ impl Store {
         }
     }
 
-    /// What another store lacks, the newest first, as far as there is room. An index comes after
-    /// its blocks, so that it names nothing that is missing.
+    /// The parts that another store lacks, the newest first, as far as they fit into `room`. An
+    /// index comes after its blocks, so that it names nothing that is missing.
     pub fn parts(&self, folder: &Folder, held: &Held, room: &mut usize) -> io::Result<Vec<Part>> {
         let Some(files) = self.folders.get(folder) else { return Ok(Vec::new()) };
         let theirs = BTreeMap::from_iter(held.segments.iter().copied());
         let mut parts = Vec::new();
         for (start, _) in files.spans(Kind::Summaries).take_while(|(_, end)| held.after < *end) {
-            let own = files.segments.get(&(Kind::Summaries, start)).copied().unwrap_or_default().lengths;
-            let each = files.paths(Kind::Summaries, start).into_iter().zip([true, false]).zip(own);
+            let lengths = files.segments.get(&(Kind::Summaries, start)).copied().unwrap_or_default().lengths;
+            let segment_files = files.paths(Kind::Summaries, start).into_iter().zip([true, false]).zip(lengths);
             for (((path, is_index), candidate), offset) in
-                each.zip(theirs.get(&start).copied().unwrap_or_default()).rev()
+                segment_files.zip(theirs.get(&start).copied().unwrap_or_default()).rev()
             {
                 if offset < candidate && *room != 0 {
                     let mut file = File::open(path)?;
@@ -89,9 +89,7 @@ impl Store {
                     file.seek(SeekFrom::Start(offset))?;
                     file.take((candidate - offset).min(*room as u64)).read_to_end(&mut bytes)?;
                     *room -= bytes.len();
-                    parts.extend(
-                        (!bytes.is_empty()).then_some(Part { place: (start, is_index, offset), bytes }),
-                    );
+                    if !bytes.is_empty() { parts.push(Part { place: (start, is_index, offset), bytes }); }
                 }
             }
         }
@@ -117,15 +115,15 @@ impl Store {
     /// Ends the segments of a system that has left, since another host's will follow them.
     pub fn seal(&mut self, folder: &Folder) {
         let segments = self.folders.get_mut(folder).into_iter().flat_map(|files| files.segments.values_mut());
-        segments.for_each(|segment| segment.is_open = false);
+        for segment in segments { segment.is_open = false; }
     }
 
-    /// What former hosts have not handed over.
+    /// The periods whose calls former hosts have not handed over.
     pub fn gaps(&self, folder: &Folder) -> &[MissingCalls] {
         self.folders.get(folder).map_or(&[], |files| &files.losses.gaps)
     }
 
-    /// Changes that, and saves it if it differs.
+    /// Changes the gaps, and saves them if they differ.
     pub fn change_gaps(&mut self, folder: &Folder, change: impl FnOnce(&mut Vec<MissingCalls>)) -> io::Result<()> {
         let mut gaps = self.gaps(folder).to_vec();
         change(&mut gaps);
@@ -154,7 +152,7 @@ impl Store {
         let ended = began_there.map(|call| failure::cut(call, Some(from_micros(gap.since)))).collect();
         self.add(folder, &PendingRecords { ended, ..PendingRecords::default() }, now)?;
         self.change_gaps(folder, |gaps| {
-            gaps.iter_mut().filter(|lack| is_due(lack)).for_each(|lack| lack.open_since = 0)
+            for lack in gaps.iter_mut().filter(|lack| is_due(lack)) { lack.open_since = 0; }
         })
     }
 }

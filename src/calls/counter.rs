@@ -68,7 +68,7 @@ impl Counter {
         }
         let before = self.stamp.replace((header.stamp, now));
         if !is_noise && kind != counts.payload_type && FIRST_DYNAMIC <= kind.max(counts.payload_type) {
-            counts.timings.iter_mut().for_each(|timing| timing.most_jitter = 0);
+            for timing in counts.timings.iter_mut() { timing.most_jitter = 0; }
             self.running = Default::default();
         } else if let Some((stamp, at)) = before {
             let is_regular = !(header.has_marker || is_noise || counts.is_in_silence);

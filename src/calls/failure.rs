@@ -14,7 +14,7 @@ use crate::{second, explanations};
 /// A peer that is there responds within this time.
 const RESPONDS_WITHIN: Duration = Duration::from_secs(2);
 
-/// `now` is `None` if nothing more will be seen of the call.
+/// Finds why a call has failed. `now` is `None` if nothing more will be seen of the call.
 pub(crate) fn find(call: &Call, ender: Option<&CallEnder>, now: Option<Timestamp>) -> Option<CallFailure> {
     let first = call.legs.first()?;
     let legs = || call.legs.iter().enumerate();
@@ -42,8 +42,8 @@ pub(crate) fn find(call: &Call, ender: Option<&CallEnder>, now: Option<Timestamp
         && (!is_refused(first) || ender != Some(&CallEnder::Server));
     let refused =
         called().rfind(|(_, leg)| is_cause && is_refused(leg) && !matches!(leg.status, Some(300..400)));
-    let own = Some((0, first)).filter(|_| is_refused(first) || is_mute(first));
-    refused.or_else(|| called().rfind(|(_, leg)| is_mute(leg))).or(own).map(failure)
+    let of_caller = (is_refused(first) || is_mute(first)).then_some((0, first));
+    refused.or_else(|| called().rfind(|(_, leg)| is_mute(leg))).or(of_caller).map(failure)
 }
 
 /// Whether a leg was refused, got no response, or was broken.
@@ -57,7 +57,7 @@ pub(crate) fn has_failed(leg: &CallLeg) -> bool {
     }
 }
 
-/// Whether the caller has not reached the callee, or has lost him.
+/// Whether the caller has not reached the callee, or was cut off.
 pub(crate) fn is_failed(call: &CallRecord) -> bool {
     let has_callee = call.legs.iter().any(|leg| !leg.inbound && !has_failed(leg));
     matches!(call.state, CallState::Failed | CallState::Busy | CallState::Dropped)

@@ -1,12 +1,13 @@
-//! The fuzzer's way to the readers of SIP, SDP, RTP and RTCP, and to all that follows from them.
+//! The fuzzer's entry point to the readers of SIP, SDP, RTP and RTCP, and to all that follows from
+//! them.
 
 use api_types::compute::CallRecord;
 use sensors::signalling::{Hop, Transport};
 
 use crate::{CapturedCalls, from_micros};
 
-/// Packets with the byte 0xfe between them. Each begins with a byte for its way and one for its
-/// delay. It panics if a figure is out of its range.
+/// Plays packets that are separated by the byte 0xfe. Each begins with a byte for its direction and
+/// one for its delay. Panics if a statistic is out of its range.
 pub fn packets(bytes: &[u8]) -> Vec<CallRecord> {
     let mut capture = CapturedCalls::default();
     let mut calls = Vec::new();

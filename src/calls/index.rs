@@ -18,7 +18,7 @@ const ID_DIGITS: usize = 16;
 /// A number of this length may have been typed with another prefix than it was dialled.
 const FULL_NUMBER: usize = 7;
 
-/// What a call adds to the figures of its system, which has no side, or of one of its peers.
+/// What a call adds to the statistics of its system, which has no side, or of one of its peers.
 pub(crate) type Share<'a> = (Option<PeerSide>, &'a str, QualityPoint);
 
 pub(crate) fn call_id(began: Timestamp, sip_call_id: &str) -> String {
@@ -27,7 +27,8 @@ pub(crate) fn call_id(began: Timestamp, sip_call_id: &str) -> String {
 
 /// When the call with this id has begun, in microseconds.
 pub(crate) fn time_of(id: &str) -> Option<u64> {
-    Some(u64::from_str_radix(id.get(..TIME_DIGITS).filter(|_| id.len() == ID_DIGITS)?, 16).ok()? * 1_000)
+    if id.len() != ID_DIGITS { return None; }
+    Some(u64::from_str_radix(id.get(..TIME_DIGITS)?, 16).ok()? * 1_000)
 }
 
 pub(crate) fn dialog_key(sip_call_id: &str) -> String {
@@ -43,12 +44,14 @@ pub(crate) fn shares(call: &CallRecord) -> Vec<Share<'_>> {
         mos,
         ..QualityPoint::default()
     };
-    let culprit = call.finding.as_ref().filter(|_| matches!(call.blame, Some(Blame::Phone | Blame::Carrier)));
+    let is_peer_blamed = matches!(call.blame, Some(Blame::Phone | Blame::Carrier));
+    let culprit = if is_peer_blamed { call.finding.as_ref() } else { None };
     let mut peers = BTreeMap::<_, (bool, Option<f64>)>::new();
     for (position, leg) in call.legs.iter().enumerate() {
         let (is_bad, mos) = peers.entry((leg.side.clone(), leg.address.as_str())).or_default();
         *is_bad |= culprit.is_some_and(|found| found.leg == position);
-        *mos = [*mos, call.mos.and(arriving_mos(leg)), call.mos.filter(|_| *is_bad)]
+        let blamed_mos = if *is_bad { call.mos } else { None };
+        *mos = [*mos, call.mos.and(arriving_mos(leg)), blamed_mos]
             .into_iter()
             .flatten()
             .reduce(f64::min);
@@ -68,14 +71,15 @@ fn arriving_mos(leg: &CallLeg) -> Option<f64> {
     (!has_stopped && MIN_PACKETS <= u64::from(arrived.packets)).then_some(arrived.mos)
 }
 
-/// A first record has no keys that its last one could lack, and counts in no figure.
+/// The keys of a call. A first record has no keys that its last one could lack, and counts in no
+/// statistic.
 pub(crate) fn keys_of_call(call: &CallRecord, is_last: bool) -> String {
     let mut keys = BTreeSet::from([format!("n{}", call.from), format!("n{}", call.to)]);
     keys.extend(call.legs.iter().flat_map(|leg| [format!("a{}", leg.account), dialog_key(&leg.call_id)]));
     let numbers = call.legs.iter().flat_map(|leg| [&leg.from, &leg.to, &leg.dialled]);
     keys.extend(numbers.filter(|number| !number.is_empty()).map(|number| format!("n{number}")));
     if is_last {
-        keys.extend(failure::is_failed(call).then(|| "f".to_owned()));
+        if failure::is_failed(call) { keys.insert("f".to_owned()); }
         let failed = call.legs.iter().filter(|leg| !leg.inbound && failure::has_failed(leg));
         keys.extend(failed.flat_map(|leg| [&leg.account, &leg.to]).map(|failed| format!("x{failed}")));
         keys.extend(call.blame.as_ref().map(|_| "b".to_owned()));

@@ -17,21 +17,23 @@ use crate::toll_fraud::Diversions;
 use crate::{failure, micros};
 pub use audio::mark_bad_uplink;
 
-/// The most open legs. Beyond it, the oldest calls are recorded as they stand, unanswered first.
+/// The maximum number of open legs. Beyond it, the oldest calls are recorded in their present
+/// state, unanswered ones first.
 const MAX_OPEN_LEGS: usize = 12_288;
-/// The same for all systems of a host. The one that has most makes room.
+/// The maximum number of open legs of all systems of a host. The system that has most loses its
+/// oldest calls.
 const MAX_LEGS_OF_A_HOST: usize = 2 * MAX_OPEN_LEGS;
-/// The newest calls among which a new leg looks for its caller.
+/// The number of newest calls that are searched for a new leg's caller.
 const MAX_CANDIDATES: usize = 2_048;
-/// A call that lasts so long gets a first record, which outlives a crash of the host.
+/// A call that lasts this long gets a first record, which outlives a crash of the host.
 const ANNOUNCED_AFTER: Duration = Duration::from_secs(10);
 /// Two sensors may see one message. A retransmission comes later than this.
 const SAME_WITHIN: Duration = Duration::from_millis(150);
-/// The most messages that are remembered for that.
+/// The maximum number of messages that are remembered to recognise such duplicates.
 const MAX_RECENT: usize = 4_096;
 const RECENT_FOR: Duration = Duration::from_secs(3);
 
-/// What a ledger has for the store.
+/// The records that wait for the store.
 #[derive(Debug, Default)]
 pub struct PendingRecords {
     /// The calls that are over.
@@ -47,9 +49,9 @@ pub struct PendingRecords {
 #[derive(Default)]
 pub struct Ledger {
     pub accounts: Accounts,
-    /// Whether it is of a capture file in which no phone has registered at the system yet.
+    /// Whether the ledger is of a capture file in which no phone has registered at the system yet.
     is_assumed: bool,
-    /// By a number that grows.
+    /// The open calls, by an increasing number.
     calls: BTreeMap<u64, Call>,
     last_number: u64,
     open_legs: usize,
@@ -97,7 +99,7 @@ impl Ledger {
         let (order, times) = &mut self.recent;
         let is_full = MAX_RECENT <= order.len();
         let old = order.iter().take_while(|(_, at)| RECENT_FOR < hop.at.since(*at)).count();
-        order.drain(..old.max(is_full.into())).for_each(|(sum, _)| _ = times.remove(&sum));
+        for (sum, _) in order.drain(..old.max(is_full.into())) { times.remove(&sum); }
         let sum = crc32fast::hash(text.as_bytes()) ^ u32::from(hop.is_sent);
         order.push_back((sum, hop.at));
         times.insert(sum, hop.at).is_some_and(|at| at.since(hop.at).max(hop.at.since(at)) < SAME_WITHIN)
@@ -109,7 +111,7 @@ impl Ledger {
         let opens = is_invite && signal.status.is_none() && !signal.has_to_tag;
         let number = match self.by_call_id.get(&signal.call_id) {
             Some(number) => *number,
-            // In a flood of strangers, a sensor may have lost the INVITE of a first call.
+            // In a flood of unknown sources, a sensor may have lost the INVITE of a first call.
             None if opens || (is_invite && signal.hop.is_sent && matches!(signal.status, Some(180..190))) => {
                 self.open(signal)
             }
@@ -154,7 +156,7 @@ impl Ledger {
         number
     }
 
-    /// Records an eighth of the calls as they stand.
+    /// Closes an eighth of the calls, and records them in their present state.
     fn make_room(&mut self) {
         let rank = |call: &Call| (!call.has_ended(), call.answered().next().is_some(), call.active);
         let mut ranks = Vec::from_iter(self.calls.values().map(rank));
@@ -166,18 +168,19 @@ impl Ledger {
 
     fn close(&mut self, is_over: impl Fn(&Call) -> bool) {
         for (_, call) in self.calls.extract_if(.., |_, call| is_over(call)) {
-            call.legs.iter().for_each(|leg| _ = self.by_call_id.remove(&leg.call_id));
+            for leg in &call.legs { self.by_call_id.remove(&leg.call_id); }
             self.open_legs -= call.legs.len();
             self.pending_records.ended.push(call.record(None));
         }
     }
 
-    /// Records the calls that have begun by this time as they stand, since their system has ended.
+    /// Records the calls that have begun by this time in their present state, since their system
+    /// has stopped.
     pub fn interrupt(&mut self, at: Timestamp) {
         self.close(|call| call.began <= at);
     }
 
-    /// The same for all calls, since their server has gone to another host.
+    /// Records all calls as cut, since their server has gone to another host.
     pub fn cut(&mut self) {
         let earlier = self.pending_records.ended.len();
         self.interrupt(Timestamp::MAX);
@@ -190,7 +193,7 @@ impl Ledger {
         self.calls.values().filter(|call| call.is_announced).map(|call| call.began).min()
     }
 
-    /// What is new since the last call.
+    /// Takes the records that are new since this method was last called.
     pub fn pending_records(&mut self, now: Timestamp) -> PendingRecords {
         self.accounts.forget_old(now);
         self.close(|call| call.is_over(now));
@@ -221,7 +224,7 @@ impl Ledger {
 pub fn bound_together<'a>(ledgers: impl Iterator<Item = &'a mut Ledger>) {
     let mut ledgers = Vec::from_iter(ledgers);
     while MAX_LEGS_OF_A_HOST < ledgers.iter().map(|ledger| ledger.open_legs).sum() {
-        ledgers.iter_mut().max_by_key(|ledger| ledger.open_legs).into_iter().for_each(|ledger| ledger.make_room());
+        if let Some(largest) = ledgers.iter_mut().max_by_key(|ledger| ledger.open_legs) { largest.make_room(); }
     }
 }
 

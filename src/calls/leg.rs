@@ -14,15 +14,15 @@ use crate::timeline::Span;
 use crate::toll_fraud::Mark;
 use crate::{rounded, second};
 
-/// The most addresses for audio of each end.
+/// The maximum number of addresses for audio of each end.
 const MAX_ADDRESSES: usize = 4;
-/// An answer that was sent so often, over eleven seconds, has got no ACK (RFC 3261, 13.3.1.4).
+/// An answer that was sent this often, over eleven seconds, has got no ACK (RFC 3261, 13.3.1.4).
 const UNACKNOWLEDGED: u8 = 6;
-/// A request within a call has failed if its sender hangs up after so long without a response.
+/// A request within a call has failed if its sender hangs up after this long without a response.
 const NO_RESPONSE: Duration = Duration::from_secs(5);
 /// The causes of Q.850 that name a fault of the network or a timeout.
 const FAULTS: [u16; 8] = [27, 34, 38, 41, 42, 44, 47, 102];
-/// A telephone number has at least so many digits. An extension has fewer.
+/// A telephone number has at least this many digits. An extension has fewer.
 const FULL_NUMBER: usize = 7;
 
 /// What one end has said in SDP.
@@ -36,7 +36,7 @@ pub(crate) struct Offers {
 pub(crate) type Fault = (CallFailureCode, bool, Option<u16>);
 
 pub(crate) struct Leg {
-    /// Its first message.
+    /// When and where the leg's first message passed.
     pub(crate) hop: Hop,
     pub(crate) call_id: String,
     pub(crate) from_tag: String,
@@ -47,17 +47,17 @@ pub(crate) struct Leg {
     numbers: [String; 3],
     pub(crate) peer_host: String,
     pub(crate) user_agent: String,
-    /// That of the INVITE that opens it.
+    /// The CSeq of the INVITE that opens the leg.
     cseq: u32,
     pub(crate) has_response: bool,
     pub(crate) status: Option<u16>,
     pub(crate) answered: Option<Timestamp>,
-    /// When it was ended or refused, and whether by the peer.
+    /// When the leg was ended or refused, and whether by the peer.
     pub(crate) ended: Option<(Timestamp, bool)>,
     pub(crate) is_cancelled: bool,
     pub(crate) own: Offers,
     pub(crate) far: Offers,
-    /// Whether its audio may have changed its way since the last reading.
+    /// Whether the audio may have changed its route since the last reading.
     pub(crate) has_changed: bool,
     /// The last answer to an INVITE: its CSeq, whether it is the peer's, and how often it was sent.
     answer: (u32, bool, u8),
@@ -65,9 +65,9 @@ pub(crate) struct Leg {
     pending: Option<(u32, bool, Timestamp)>,
     pub(crate) fault: Option<Fault>,
     pub(crate) leg_audio: Box<LegAudio>,
-    /// Of its INVITE, and then of the answer.
+    /// The dialog data of the INVITE, and later of the answer.
     pub(crate) dialog: Dialog,
-    /// Whether the peer has ended or refused it, or has confirmed its end.
+    /// Whether the peer has ended or refused the leg, or has confirmed its end.
     pub(crate) is_released: bool,
     pub(crate) toll: Mark,
 }
@@ -151,7 +151,7 @@ impl Leg {
                     self.ended = None;
                     self.has_response = false;
                 }
-                if let Some(name) = signal.user_name.as_ref().filter(|_| is_peers && !self.is_phone) {
+                if is_peers && !self.is_phone && let Some(name) = &signal.user_name {
                     self.is_phone = true;
                     self.account = name.clone();
                 }
@@ -183,7 +183,7 @@ impl Leg {
     fn follow_dialog(&mut self, signal: &Signal) {
         let is_peers = !signal.hop.is_sent;
         let is_open = self.answered.is_none();
-        if let Some(dialog) = signal.dialog.as_deref().filter(|_| is_open) {
+        if is_open && let Some(dialog) = signal.dialog.as_deref() {
             let asserted =
                 if is_peers { std::mem::take(&mut self.dialog.asserted) } else { dialog.asserted.clone() };
             self.dialog = Dialog { asserted, ..dialog.clone() };
@@ -207,12 +207,12 @@ impl Leg {
                 if status == 481 {
                     self.fault = Some((CallFailureCode::EndedByFault, is_peers, Some(status)));
                 } else if status == 408 {
-                    // A proxy says so for a peer that is silent.
+                    // A proxy sends this status on behalf of a silent peer.
                     self.pending = Some((cseq, !is_peers, at.before(NO_RESPONSE)));
                 } else if signal.method == "INVITE" && (200..300).contains(&status) {
-                    let (own, is_peers_own, times) = self.answer;
-                    let times =
-                        if (own, is_peers_own) == (cseq, is_peers) { times.saturating_add(1) } else { 1 };
+                    let (last_cseq, was_peers, times) = self.answer;
+                    let is_repeated = last_cseq == cseq && was_peers == is_peers;
+                    let times = if is_repeated { times.saturating_add(1) } else { 1 };
                     self.answer = (cseq, is_peers, times);
                     if UNACKNOWLEDGED <= times {
                         self.fault = Some((CallFailureCode::NoAcknowledgement, !is_peers, None));
@@ -236,19 +236,21 @@ impl Leg {
         }
     }
 
-    /// Whether a fault has ended it. Without an ACK, that is so if the side that answered hangs up.
+    /// Whether a fault has ended the leg. A missing ACK counts only if the side that answered hangs
+    /// up.
     pub(crate) fn is_dropped(&self) -> bool {
         self.fault.as_ref().zip(self.ended).is_some_and(|((code, by_peer, _), (_, is_ended_by_peer))| {
             *code != CallFailureCode::NoAcknowledgement || *by_peer != is_ended_by_peer
         })
     }
 
-    /// Whether the side that was called has turned it down.
+    /// Whether the called side has refused the leg.
     pub(crate) const fn is_refused(&self) -> bool {
         !self.is_cancelled && matches!(self.status, Some(300..))
     }
 
-    /// Without an account, only a whole telephone number tells a carrier from an unknown phone.
+    /// Whether it is certain that the peer is a phone, or a carrier. Without an account, only a
+    /// whole telephone number distinguishes a carrier from an unknown phone.
     pub(crate) fn is_side_known(&self) -> bool {
         let is_full = |number: &str| FULL_NUMBER <= number.bytes().filter(u8::is_ascii_digit).count();
         let [from, to, _] = &self.numbers;
@@ -256,7 +258,7 @@ impl Leg {
         self.is_phone || is_full(&self.account) || (is_withheld && is_full(to))
     }
 
-    /// Whether its last response only asks for a password.
+    /// Whether the leg's last response only asks for a password.
     pub(crate) const fn is_challenged(&self) -> bool {
         matches!(self.status, Some(401 | 407))
     }
@@ -280,7 +282,7 @@ impl Leg {
         })
     }
 
-    /// Its part of a time, and what a lack of packets means in it.
+    /// The part of a time span in which the leg expects audio, and what missing packets mean in it.
     pub(crate) fn expects(
         &self,
         (from, until): Span,
@@ -296,11 +298,11 @@ impl Leg {
             }
         });
         let had_early_media = self.leg_audio.arriving.packets + self.leg_audio.leaving.packets != 0;
-        let begin = self.answered.filter(|_| !had_early_media).unwrap_or(self.hop.at);
+        let begin = if had_early_media { self.hop.at } else { self.answered.unwrap_or(self.hop.at) };
         ((from.max(begin), self.ended.map_or(until, |(at, _)| at.min(until))), silence)
     }
 
-    /// Whether audio from this address is the peer's, and no stranger's.
+    /// Whether audio from this address is the peer's.
     pub(crate) fn is_peer(&self, address: SocketAddr) -> bool {
         let sent_to = self
             .leg_audio
@@ -316,13 +318,13 @@ impl Leg {
             .any(|known| known.ip() == address.ip())
     }
 
-    /// Adds what a reading has counted of a stream. It is named with its direction and that reading.
-    pub(crate) fn count(&mut self, stream: (StreamId, bool, u64), [before, now]: [&StreamCounts; 2]) {
+    /// Adds what a reading has counted of a stream.
+    pub(crate) fn count(&mut self, id: StreamId, is_inbound: bool, reading: u64, [before, now]: [&StreamCounts; 2]) {
         // The receiver chooses the numbers of the payload types.
-        let offers = if stream.1 { [&self.own, &self.far] } else { [&self.far, &self.own] };
+        let offers = if is_inbound { [&self.own, &self.far] } else { [&self.far, &self.own] };
         let mut codecs = offers.into_iter().flat_map(|offers| &offers.last).flat_map(|media| &media.codecs);
         self.leg_audio.count(
-            stream,
+            id, is_inbound, reading,
             [before, now],
             codecs.find(|codec| codec.payload_type == now.payload_type),
         );
@@ -339,7 +341,8 @@ impl Leg {
         }
     }
 
-    /// `span` is that of its call so far, and `round_trip_ms` that between the call's ends.
+    /// The leg as a record shows it. The span is that of its call so far, and `round_trip_ms` is
+    /// between the call's ends.
     pub(crate) fn shown(&self, (began, until): Span, round_trip_ms: f64, is_final: bool) -> CallLeg {
         let [from, to, dialled] = self.numbers.clone();
         let reports = &self.leg_audio.reports;

@@ -13,9 +13,10 @@ use crate::second;
 use crate::stream::Stream;
 use crate::timeline::{MIN_PACKETS, ReadingContext, Span, Timeline};
 
-/// The most streams of one direction.
+/// The maximum number of streams of one direction.
 const MAX_STREAMS: usize = 6;
-/// Audio arrives with trouble from this loss, or from this jitter. Both are well short of bad.
+/// Arriving audio counts as troubled from this loss on, or from the jitter that follows. Both are
+/// well short of bad.
 const TROUBLE_PERCENT: f64 = 1.0;
 const TROUBLE_JITTER_MS: f64 = 7.5;
 
@@ -25,7 +26,7 @@ pub(crate) struct LegAudio {
     pub(crate) reports: Reports,
     pub(crate) arriving: Timeline,
     pub(crate) leaving: Timeline,
-    /// The SSRC and the clock rate of what has left last.
+    /// The SSRC and the clock rate of the audio that the system sent last.
     sent: Option<(u32, u32)>,
     /// The packets that the peer's last report says it has sent, and those that had arrived.
     claimed: Option<(u32, u64)>,
@@ -33,7 +34,8 @@ pub(crate) struct LegAudio {
     symmetric: Option<SocketAddr>,
     /// The last time that audio went astray: where to, and where the peer's came from.
     pub(crate) misdirected: Option<[SocketAddr; 2]>,
-    /// The readings at which it arrived with trouble, and those at which most audio of the host did.
+    /// The number of readings at which the audio arrived troubled, and of those at which most audio
+    /// of the host did.
     pub(crate) troubled: u32,
     pub(crate) troubled_with_others: u32,
 }
@@ -42,7 +44,7 @@ impl LegAudio {
     /// Adds what the reading with this number has counted of a stream.
     pub(crate) fn count(
         &mut self,
-        (id, is_inbound, reading): (StreamId, bool, u64),
+        id: StreamId, is_inbound: bool, reading: u64,
         [before, now]: [&StreamCounts; 2],
         codec: Option<&Codec>,
     ) {
@@ -52,8 +54,8 @@ impl LegAudio {
             self.streams.push(Stream::new(id, is_inbound));
         }
         // Streams beyond the bound count towards the last one of their direction.
-        let own = self.streams.iter_mut().filter(|stream| stream.is_inbound == is_inbound);
-        let Some(stream) = own.max_by_key(|stream| is_it(stream)) else { return };
+        let of_direction = self.streams.iter_mut().filter(|stream| stream.is_inbound == is_inbound);
+        let Some(stream) = of_direction.max_by_key(|stream| is_it(stream)) else { return };
         let delta = stream.grow(id, reading, [before, now], codec);
         if !Stream::is_audio(now.payload_type, codec) {
             return stream.total = stream.total.plus(delta.tally);
@@ -71,8 +73,8 @@ impl LegAudio {
     pub(crate) fn take_report(&mut self, head: &ReportHead, is_encrypted: bool) {
         let Some(report) = self.reports.received(head, self.sent) else { return };
         self.leaving.report(report);
-        let claimed =
-            report.packets.filter(|_| !is_encrypted).map(|packets| (packets, self.arriving.packets));
+        let packets = if is_encrypted { None } else { report.packets };
+        let claimed = packets.map(|packets| (packets, self.arriving.packets));
         let is_lost =
             std::mem::replace(&mut self.claimed, claimed).zip(claimed).is_some_and(|(last, now)| {
                 now.1 - last.1 + MIN_PACKETS <= u64::from(now.0.saturating_sub(last.0))
@@ -82,20 +84,20 @@ impl LegAudio {
         }
     }
 
-    /// Ends a reading for what arrives. `silence` is what a lack of packets means.
+    /// Ends a reading for the arriving audio. `silence` is what missing packets mean.
     pub(crate) fn end_arriving(&mut self, span: Span, silence: Option<State>) {
         self.arriving.end_reading(ReadingContext { span, silence, is_misdirected: false, source: None }, true);
         self.troubled += u32::from(self.arrives_troubled());
     }
 
-    /// The same for what leaves, once all legs know what has arrived.
+    /// Ends a reading for the leaving audio, once all legs know what has arrived.
     pub(crate) fn end_leaving(
         &mut self,
         span: Span, silence: Option<State>,
         source: Option<(usize, Degradation)>,
         is_phone: bool,
     ) {
-        let ends = self.leaving.peer.zip(self.arriving.peer).filter(|_| self.leaving.is_flowing());
+        let ends = if self.leaving.is_flowing() { self.leaving.peer.zip(self.arriving.peer) } else { None };
         self.symmetric = ends.filter(|(to, from)| to == from).map(|(to, _)| to).or(self.symmetric);
         // A carrier may receive at another address than it sends from.
         let misdirected = ends.filter(|(to, from)| {
@@ -105,8 +107,8 @@ impl LegAudio {
         // Without packets from the peer, nothing says where it is now.
         let is_still_misdirected =
             self.leaving.stretches.last().is_some_and(|last| last.state == State::Misdirected);
-        let misdirected =
-            misdirected.filter(|_| self.arriving.has_flowed || (is_still_misdirected && self.arriving.is_in_silence));
+        let is_peer_located = self.arriving.has_flowed || (is_still_misdirected && self.arriving.is_in_silence);
+        let misdirected = if is_peer_located { misdirected } else { None };
         self.misdirected = misdirected.map(<[_; 2]>::from).or(self.misdirected);
         self.leaving.end_reading(ReadingContext { span, silence, is_misdirected: misdirected.is_some(), source }, false);
     }
@@ -122,7 +124,7 @@ impl LegAudio {
         [(&self.arriving, true), (&self.leaving, false)]
     }
 
-    /// `round_trip_ms` is that of the whole call.
+    /// The audio as a record shows it. `round_trip_ms` is that of the whole call.
     pub(crate) fn shown(
         &self,
         began: Timestamp,
@@ -141,7 +143,7 @@ impl LegAudio {
                 peer: stretch.peer.map(|peer| peer.to_string()),
             })
         });
-        // Audio begins and ends between two readings, so a lack of a second says nothing.
+        // Audio begins and ends between two readings, so a silence of one second says nothing.
         let is_told = |stretch: &AudioStretch| {
             let least = if matches!(stretch.state, State::Missing | State::Misdirected) { 2 } else { 1 };
             stretch.from_second + least <= stretch.until_second

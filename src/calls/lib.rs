@@ -1,8 +1,14 @@
-//! The records of calls. None of this is in the log; docs/internals/calls.md gives the reasons.
+//! Call records: the calls of each telephone system, with their messages and audio quality. None of
+//! this is in the log; docs/internals/calls.md gives the reasons.
 //!
-//! A [`Ledger`] takes the SIP messages and the counted audio of one telephone system, and gives
+//! A [`Ledger`] takes the SIP messages and the counted audio of one telephone system, and produces
 //! the records of its calls. A [`Store`] keeps those in files, and copies their summaries.
-//! [`CapturedCalls`] feeds ledgers from a capture file, and [`Tolls`] looks for fraud in one.
+//! [`CapturedCalls`] feeds ledgers from a capture file, and [`TollFraudDetector`] looks for fraud in a
+//! ledger.
+//!
+//! A *leg* is the part of a call between the system and one peer. A *reading* is one periodic
+//! sample of the RTP counters. A *stretch* is a period of one direction's audio. A long call gets a
+//! *first record* while it lasts, which its *last record* replaces.
 
 mod accounts;
 mod blame;

@@ -7,9 +7,9 @@ use crate::rounded;
 
 /// Audio is judged by its worst stretch of this length.
 pub(crate) const STRETCH: Duration = Duration::from_secs(10);
-/// Audio is bad if its MOS is so many hundredths below that of its codec: below 4 for G.711.
+/// Audio is bad if its MOS is this many hundredths below that of its codec: below 4 for G.711.
 const BAD_BELOW: f64 = 41.0;
-/// Fewer packets than these in a stretch weigh less, as does a shorter stretch.
+/// A stretch with fewer packets than this weighs less, as does a shorter stretch.
 const WHOLE_PACKETS: f64 = 250.0;
 /// The longest wait of a phone's jitter buffer. Transit times are taken to be exponential.
 const BUFFER_MS: f64 = 80.0;
@@ -47,7 +47,7 @@ impl Tally {
         (self.expected + self.duplicates).saturating_sub(self.packets)
     }
 
-    /// The harm of these counts by themselves.
+    /// The degradation of these counts by themselves.
     pub(crate) fn degradation(self) -> Degradation {
         let percent = |packets: u64| (100.0 * packets as f64 / self.expected.max(1) as f64).min(100.0);
         Degradation {
@@ -59,14 +59,14 @@ impl Tally {
         }
     }
 
-    /// Their harm as a part of a stretch, of which they fill this time.
+    /// The degradation of these counts as a part of a stretch, of which they fill this time.
     pub(crate) fn degradation_in(self, time: Duration) -> Degradation {
         let weight = time.div_duration_f64(STRETCH).min(self.expected as f64 / WHOLE_PACKETS);
         Degradation { weight: weight.min(1.0), ..self.degradation() }
     }
 }
 
-/// What has happened to audio on its way.
+/// The loss and jitter that audio has suffered on its way.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Degradation {
     pub(crate) lost_percent: f64,
@@ -74,7 +74,7 @@ pub(crate) struct Degradation {
     pub(crate) jitter_ms: f64,
     /// The mean length of a run of lost packets.
     pub(crate) burst: f64,
-    /// The share of a stretch that has had it. The rest counts as clean.
+    /// The share of a stretch that is affected. The rest counts as clean.
     pub(crate) weight: f64,
 }
 
@@ -84,7 +84,7 @@ impl Degradation {
         (self.lost_percent + self.late_percent).min(100.0)
     }
 
-    /// The packets of a stretch that a listener lacks.
+    /// The percentage of a stretch's packets that a listener misses.
     pub(crate) fn percent(self) -> f64 {
         let by_jitter = 100.0 * (-BUFFER_MS / self.jitter_ms.max(0.1)).exp();
         (self.lost_percent + self.late_percent.max(by_jitter)).min(100.0) * self.weight
@@ -107,7 +107,7 @@ impl Grade {
         GRADES.iter().find(|(name, _)| codec.starts_with(name)).map(|found| found.1).unwrap_or_default()
     }
 
-    /// What the harm takes from the rating.
+    /// How much a degradation lowers the rating.
     pub(crate) fn cost(self, degradation: Degradation) -> f64 {
         let Self(codec, robustness) = self;
         let percent = degradation.percent();

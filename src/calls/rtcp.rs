@@ -6,7 +6,7 @@ use engine_protocol::audio::ReportHead;
 
 const SENDER_REPORT: u32 = 200;
 const RECEIVER_REPORT: u32 = 201;
-/// The most sender reports of which an echo is awaited.
+/// The maximum number of sender reports of which an echo is awaited.
 const MAX_AWAITED: usize = 4;
 /// A longer round trip comes from a wrong clock.
 const MAX_ROUND_TRIP_MICROS: u64 = 5_000_000;
@@ -26,13 +26,13 @@ const fn kind(head: &ReportHead) -> u32 {
 /// What a peer says about the time since its last report.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Report {
-    /// Whether any of the system's audio has reached it. `None` without a report block: some
-    /// gateways never send one, however well they hear.
+    /// Whether any of the system's audio has reached the peer. `None` without a report block: some
+    /// gateways never send one, however well they receive.
     pub(crate) receives_audio: Option<bool>,
     /// The loss in percent and the jitter in milliseconds, unless they are encrypted, or are
     /// about a stream that has stopped.
     pub(crate) loss_and_jitter: Option<(f64, f64)>,
-    /// All packets that it has sent so far, if it says so.
+    /// The number of packets that the peer has sent so far, if it reports that.
     pub(crate) packets: Option<u32>,
 }
 
@@ -80,7 +80,7 @@ impl Reports {
         {
             let has_advanced = self.highest.replace((ssrc, highest)) != Some((ssrc, highest));
             report.receives_audio = Some(has_advanced);
-            // Without a new packet, a peer repeats its last figures or makes some up.
+            // Without a new packet, a peer repeats its last numbers or makes some up.
             if has_advanced {
                 let jitter_ms = if rate == 0 { 0.0 } else { f64::from(jitter) * 1_000.0 / f64::from(rate) };
                 report.loss_and_jitter = Some((f64::from(loss >> 24) / 2.56, jitter_ms));

@@ -18,14 +18,14 @@ use crate::from_micros;
 use crate::index::{self, Wanted};
 use crate::store::{DAY_MICROS, Files, Folder, Kind, Losses, Store};
 
-/// The most messages of a trace, and the most bytes of their texts.
+/// The maximum number of messages of a trace, and the most bytes of their texts.
 const MAX_MESSAGES: usize = 1_000;
 const MAX_TEXT_BYTES: usize = 2 << 20;
-/// The most bytes of an unpacked block.
+/// The maximum number of bytes of an unpacked block.
 const MAX_BLOCK_BYTES: u64 = 64 << 20;
-/// The most offices and trunks that are told apart.
+/// The maximum number of offices and trunks that are listed separately.
 const MAX_PEERS: usize = 4_096;
-/// The clock of the capture may be so far ahead of the one that names the segments.
+/// The clock of the capture may be this far ahead of the one that names the segments.
 const SLACK_MICROS: u64 = 60_000_000;
 
 /// The start of a segment, and the offset and the length of one of its blocks.
@@ -41,7 +41,8 @@ pub struct Search {
 }
 
 impl Search {
-    /// It finds nothing that is older than `retention` allows, even while a file still has it.
+    /// Starts a search. It finds nothing that is older than `retention` allows, even while a file
+    /// still has it.
     pub fn new(store: &Store, folder: &Folder, retention: CallRetention, now: Timestamp) -> Self {
         Self {
             files: store.folders.get(folder).cloned().unwrap_or_default(),
@@ -51,7 +52,7 @@ impl Search {
         }
     }
 
-    /// What is lacking since this time, of what should still be kept.
+    /// The records since this time that are missing although they should still be kept.
     pub fn losses(&self, since: u64) -> Losses {
         let losses = &self.files.losses;
         let within = |at, kind: Kind| if at < self.horizon(kind).max(since) { 0 } else { at };
@@ -82,7 +83,7 @@ impl Search {
             .take_while(move |(_, end)| since <= *end)
     }
 
-    /// A segment may have been dropped meanwhile.
+    /// The result of a read, or the default if it fails. A segment may have been dropped meanwhile.
     fn unless_damaged<T: Default>(&self, read: io::Result<T>) -> T {
         let is_damaged = read.as_ref().is_err_and(|error| error.kind() != io::ErrorKind::NotFound);
         self.has_met_damage.set(self.has_met_damage.get() || is_damaged);
@@ -130,9 +131,9 @@ impl Search {
             }
             self.scan(Kind::Summaries, start, &wanted.needle(), |block, keys| {
                 // The last record of a call replaces its first one.
-                wanted.id(keys).into_iter().for_each(|id| {
-                    _ = found.entry(id.to_owned()).and_modify(|entry| *entry = block.max(*entry)).or_insert(block)
-                });
+                if let Some(id) = wanted.id(keys) {
+                    found.entry(id.to_owned()).and_modify(|entry| *entry = block.max(*entry)).or_insert(block);
+                }
                 if filter.limit < found.len() {
                     found.pop_first();
                 }
@@ -171,17 +172,15 @@ impl Search {
         let began = index::time_of(&call.id).unwrap_or(0);
         let ids = BTreeSet::from_iter(call.legs.iter().map(|leg| &leg.call_id));
         let keys = Vec::from_iter(ids.iter().map(|id| index::dialog_key(id)));
-        let span = (
-            after.max(began.saturating_sub(1)),
-            began + u64::from(call.seconds) * 1_000_000 + DAY_MICROS / 4,
-        );
-        self.messages(&[Kind::OfCalls], &keys, span, |message| ids.contains(&message.call_id))
+        let after = after.max(began.saturating_sub(1));
+        let until = began + u64::from(call.seconds) * 1_000_000 + DAY_MICROS / 4;
+        self.messages(&[Kind::OfCalls], &keys, after, until, |message| ids.contains(&message.call_id))
     }
 
-    /// The same for an account.
+    /// Like [`Self::messages_of_call`], for an account.
     pub fn messages_of_account(&self, account: &str, after: u64) -> (Vec<TracedMessage>, bool) {
         let kinds = [Kind::OfCalls, Kind::OfAccounts];
-        self.messages(&kinds, &[format!("a{account}")], (after, u64::MAX), |message| {
+        self.messages(&kinds, &[format!("a{account}")], after, u64::MAX, |message| {
             message.account == account
         })
     }
@@ -190,7 +189,7 @@ impl Search {
         &self,
         kinds: &[Kind],
         keys: &[String],
-        (after, until): (u64, u64),
+        after: u64, until: u64,
         is_wanted: impl Fn(&TracedMessage) -> bool,
     ) -> (Vec<TracedMessage>, bool) {
         let after = after.max(self.horizon(Kind::OfCalls));
@@ -202,7 +201,7 @@ impl Search {
                     for key in keys {
                         self.scan(kind, start, &format!("\t{key}\t"), |block, keys| {
                             let newest = keys.split('\t').next().and_then(|newest| newest.parse().ok());
-                            blocks.extend((Some(after) < newest).then_some(block));
+                            if Some(after) < newest { blocks.insert(block); }
                         });
                     }
                     blocks.into_iter().rev()
@@ -228,7 +227,7 @@ impl Search {
         (all, more)
     }
 
-    /// The quality since a time, in steps of so many microseconds.
+    /// The quality since a time, in steps of this many microseconds.
     pub fn quality(&self, since: u64, step: u64) -> Vec<QualitySeries> {
         let since = since.max(self.horizon(Kind::Summaries));
         let mut peers = BTreeMap::<_, BTreeMap<u64, QualityPoint>>::new();

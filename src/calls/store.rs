@@ -23,12 +23,12 @@ pub(crate) const DAY_MICROS: u64 = 24 * 3_600_000_000;
 const SEGMENT_MICROS: u64 = DAY_MICROS / 4;
 /// The time between two writes.
 const STEP_MICROS: u64 = 1_000_000;
-/// The most bytes of a segment: in all, and as a part of the store.
+/// The maximum size of a segment: in bytes, and as a part of the store.
 const SEGMENT_BYTES: u64 = 4 << 20;
 const SEGMENTS_OF_A_STORE: u64 = 32;
-/// The most records that are compressed together.
+/// The maximum number of records that are compressed together.
 const BLOCK_RECORDS: usize = 128;
-/// The most entries of a folder that are read.
+/// The maximum number of entries of a folder that are read.
 const MAX_FILES: usize = 1 << 20;
 const LOSSES: &str = "losses.json";
 
@@ -43,7 +43,7 @@ pub(crate) enum Kind {
 impl Kind {
     const ALL: [Self; 3] = [Self::Summaries, Self::OfCalls, Self::OfAccounts];
 
-    /// Its name in files, and how much sooner a full store drops it.
+    /// The kind's name in files, and how much sooner a full store drops it.
     const fn facts(self) -> (&'static str, u64) {
         match self {
             Self::Summaries => ("calls", 1),
@@ -52,7 +52,7 @@ impl Kind {
         }
     }
 
-    /// The time before which it is not kept.
+    /// The time before which records of this kind are not kept.
     pub(crate) fn horizon(self, retention: CallRetention, now: Timestamp) -> u64 {
         match if self == Self::Summaries { retention.summary_days } else { retention.message_days } {
             0 => u64::MAX,
@@ -64,8 +64,8 @@ impl Kind {
 /// The folder of one telephone system. A server that goes to another customer gets another one.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Folder {
-    /// The partition that owned the system when the folder was begun. After `~`, a time may follow
-    /// that tells it from others of that name.
+    /// The customer that owned the system when the folder was created. After `~`, a time may follow
+    /// that distinguishes it from other customers of that name.
     pub customer: String,
     /// A server's id, or a network with `_` for its slash.
     pub system: String,
@@ -77,30 +77,30 @@ impl Folder {
     }
 }
 
-/// What a folder lacks. Times are microseconds since 1970, and 0 for never.
+/// The records that a folder has lost. Times are microseconds since 1970, and 0 for never.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Losses {
     /// A full store has dropped calls up to this time.
     pub calls_until: u64,
-    /// The same for the messages of calls.
+    /// A full store has dropped the messages of calls up to this time.
     pub messages_until: u64,
-    /// The same for other messages.
+    /// A full store has dropped other messages up to this time.
     pub registrations_until: u64,
-    /// The messages that were never stored.
+    /// The number of messages that were never stored.
     pub skipped: u64,
     /// When the last of them came.
     pub skipped_at: u64,
-    /// What former hosts of a server have not handed over.
+    /// The periods whose calls former hosts of a server have not handed over.
     #[serde(rename = "lacks")]
     pub gaps: Vec<MissingCalls>,
 }
 
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Segment {
-    /// The bytes of its index, and of its blocks.
+    /// The lengths of the segment's index and of its blocks, in bytes.
     pub(crate) lengths: [u64; 2],
-    /// Whether this process has begun it, and every write has succeeded.
+    /// Whether this process has begun the segment, and every write has succeeded.
     pub(crate) is_open: bool,
 }
 
@@ -114,7 +114,7 @@ impl Segment {
 #[derive(Clone, Default)]
 pub(crate) struct Files {
     path: PathBuf,
-    /// By the time of their first write.
+    /// The segments, by kind and by the time of their first write.
     pub(crate) segments: BTreeMap<(Kind, u64), Segment>,
     pub(crate) losses: Losses,
 }
@@ -152,7 +152,7 @@ impl Files {
         kind: Kind,
         records: &[impl Serialize],
         keys: &[String],
-        (now, most): (u64, u64),
+        now: u64, most: u64,
     ) -> io::Result<()> {
         let mut compressor = zstd::bulk::Compressor::new(1)?;
         compressor.include_checksum(true)?;
@@ -194,12 +194,12 @@ impl Files {
 pub struct Store {
     root: PathBuf,
     pub(crate) folders: BTreeMap<Folder, Files>,
-    /// The most bytes of all files.
+    /// The maximum total size of all files in bytes.
     pub limit: u64,
 }
 
 impl Store {
-    /// Lists what the directory has. It is made with the first record.
+    /// Opens a store by listing its directory. The directory is created with the first record.
     pub fn open(root: PathBuf) -> Self {
         let folders = entries(&root).filter_map(|(name, entry)| {
             let (system, customer) = name.split_once('@')?;
@@ -211,7 +211,6 @@ impl Store {
         Self { folders: folders.collect(), root, limit: CallRetention::USUAL_BYTES }
     }
 
-    /// The folders that it has.
     pub fn folders(&self) -> impl Iterator<Item = &Folder> {
         self.folders.keys()
     }
@@ -228,17 +227,18 @@ impl Store {
 
     /// Writes records.
     pub fn add(&mut self, folder: &Folder, pending_records: &PendingRecords, now: Timestamp) -> io::Result<()> {
-        let place = (micros(now), SEGMENT_BYTES.min(self.limit / SEGMENTS_OF_A_STORE));
+        let now_micros = micros(now);
+        let max_bytes = SEGMENT_BYTES.min(self.limit / SEGMENTS_OF_A_STORE);
         for (calls, is_last) in [(&pending_records.announced, false), (&pending_records.ended, true)] {
             for block in calls.chunks(BLOCK_RECORDS) {
                 let keys = Vec::from_iter(block.iter().map(|call| index::keys_of_call(call, is_last)));
-                self.files(folder).append(Kind::Summaries, block, &keys, place)?;
+                self.files(folder).append(Kind::Summaries, block, &keys, now_micros, max_bytes)?;
             }
         }
         for (messages, kind) in [(&pending_records.of_calls, Kind::OfCalls), (&pending_records.of_accounts, Kind::OfAccounts)]
         {
             for block in messages.chunks(BLOCK_RECORDS) {
-                self.files(folder).append(kind, block, &[index::keys_of_messages(block)], place)?;
+                self.files(folder).append(kind, block, &[index::keys_of_messages(block)], now_micros, max_bytes)?;
             }
         }
         Ok(())
@@ -274,8 +274,8 @@ impl Store {
         Ok(())
     }
 
-    /// Drops the oldest segments of the customer who has most, until the rest is within the limit.
-    /// So nobody loses anything while he has less than an equal share.
+    /// Drops the oldest segments of the customer that has most, until the rest is within the limit.
+    /// So a customer with less than an equal share loses nothing.
     pub fn shrink(&mut self, now: Timestamp) -> io::Result<()> {
         let mut bytes = self.bytes();
         while self.limit < bytes {
@@ -312,8 +312,8 @@ impl Store {
 
 fn entries(folder: &Path) -> impl Iterator<Item = (String, fs::DirEntry)> + use<> {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten().take(MAX_FILES);
-    let own = entries.filter(|entry| entry.file_type().is_ok_and(|kind| !kind.is_symlink()));
-    own.filter_map(|entry| Some((entry.file_name().into_string().ok()?, entry)))
+    let without_links = entries.filter(|entry| entry.file_type().is_ok_and(|kind| !kind.is_symlink()));
+    without_links.filter_map(|entry| Some((entry.file_name().into_string().ok()?, entry)))
 }
 
 /// Opens a file, and makes it and its two folders if they are missing.

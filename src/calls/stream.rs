@@ -1,4 +1,4 @@
-//! The figures of one RTP stream of a call.
+//! The statistics of one RTP stream of a call.
 
 use api_types::compute::AudioStream;
 use engine_protocol::audio::{CLOCK_RATES, StreamCounts, StreamId};
@@ -7,7 +7,7 @@ use sensors::signalling::Codec;
 use crate::rating::{Grade, Tally};
 use crate::rounded;
 
-/// A stream has stopped and come back if it has had no packet for so long.
+/// A stream has stopped and come back if it has had no packet for this long.
 const PAUSE_MICROS: u64 = 1_000_000;
 /// No packet holds less audio, so a larger jump of the sequence is a restart.
 const SHORTEST_PACKET_MICROS: u64 = 10_000;
@@ -28,7 +28,7 @@ const STATIC_TYPES: [(u8, &str); 9] = [
 /// What a stream has had between two readings.
 pub(crate) struct StreamDelta {
     pub(crate) tally: Tally,
-    /// Whether it has come back after a pause.
+    /// Whether the stream has come back after a pause.
     pub(crate) has_returned: bool,
 }
 
@@ -36,11 +36,12 @@ pub(crate) struct Stream {
     pub(crate) id: StreamId,
     pub(crate) is_inbound: bool,
     pub(crate) codec: String,
-    /// 0 if SDP does not name it.
+    /// The clock rate in Hz; 0 if SDP does not name it.
     pub(crate) clock_rate: u32,
     pub(crate) total: Tally,
     most_jitter: Option<u32>,
-    /// The time and the sequence number of its last packet, and the reading that has had it.
+    /// The time and the sequence number of the last packet, and the number of the reading that
+    /// counted it.
     last: Option<(u64, Option<u16>, u64)>,
 }
 
@@ -55,8 +56,8 @@ impl Stream {
         payload_type < FIRST_DYNAMIC || codec.is_some()
     }
 
-    /// What the reading with this number has counted of the stream `id`. That is another one than
-    /// this if the leg has too many.
+    /// Adds what the reading with this number has counted of the stream `id`. If the leg has too
+    /// many streams, `id` may differ from this stream's.
     pub(crate) fn grow(
         &mut self,
         id: StreamId, reading: u64,
@@ -68,14 +69,14 @@ impl Stream {
         let (name, rate) =
             fixed.or(codec.map(|codec| (codec.name.as_str(), codec.clock_rate))).unwrap_or_default();
         // DTMF repeats its timestamp.
-        let place = CLOCK_RATES.iter().position(|known| *known == rate && name != "telephone-event");
-        let timing = |counts: &StreamCounts| counts.timings.get(place?).copied();
+        let rate_index = CLOCK_RATES.iter().position(|known| *known == rate && name != "telephone-event");
+        let timing = |counts: &StreamCounts| counts.timings.get(rate_index?).copied();
         let [earlier, later] = [before, now].map(|counts| timing(counts).unwrap_or_default());
         // The clock rate may have changed with the codec.
         let is_timed = before.packets == 0 || before.payload_type == now.payload_type;
         let later = if is_timed { later } else { earlier };
         let last = if id == self.id { self.last.replace((now.last, now.sequence, reading)) } else { None };
-        let skipped = last.filter(|_| before.packets == 0).and_then(|last| skipped(last, now)).unwrap_or(0);
+        let skipped = if before.packets == 0 { last.and_then(|last| skipped(last, now)).unwrap_or(0) } else { 0 };
         let tally = Tally {
             packets: now.packets.saturating_sub(before.packets).into(),
             expected: u64::from(now.expected.saturating_sub(before.expected)) + skipped,
@@ -92,7 +93,7 @@ impl Stream {
         StreamDelta { tally, has_returned }
     }
 
-    /// `worst_mos` is that of its direction.
+    /// The stream as a record shows it. `worst_mos` is that of its direction.
     pub(crate) fn shown(&self, worst_mos: f64, round_trip_ms: f64) -> AudioStream {
         let total = self.total;
         let count = |count: u64| u32::try_from(count).unwrap_or(u32::MAX);

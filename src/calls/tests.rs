@@ -43,7 +43,7 @@ const SILENT: PacketDelivery = |_| None;
 struct Wire(Vec<(u64, SocketAddr, SocketAddr, Vec<u8>)>);
 
 impl Wire {
-    /// A leg of 20 s. `fates` are those of the audio from the peer, and to it.
+    /// A leg of 20 s. `deliveries` are those of the audio from the peer, and to it.
     fn leg(&mut self, peer: u8, way: &str, deliveries: [PacketDelivery; 2]) -> &mut Self {
         let port = 4_000 + 2 * u16::from(peer);
         let start = u64::from(peer);
@@ -166,10 +166,9 @@ fn a_call_is_as_bad_as_its_worst_ten_seconds_and_says_when() {
 fn audio_that_goes_to_another_port_than_it_comes_from_is_one_way() {
     let mut wire = Wire::default();
     wire.leg(PHONE, "sendrecv", [CLEAN; 2]);
-    wire.0
+    for packet in wire.0
         .iter_mut()
-        .filter(|packet| packet.1 == end(PHONE, 4_004))
-        .for_each(|packet| packet.1.set_port(61_000));
+        .filter(|packet| packet.1 == end(PHONE, 4_004)) { packet.1.set_port(61_000); }
     let call = wire.calls().remove(0);
     assert!(
         call.one_way && call.detail.contains("goes to 10.0.0.2:4004, but comes from 10.0.0.2:61000"),
@@ -239,8 +238,7 @@ fn hold_mute_and_dtmf_are_no_faults() {
 fn the_uplink_is_blamed_only_if_most_peers_arrive_bad() {
     for (clean, blame) in [(1, Blame::Uplink), (3, Blame::Phone)] {
         let mut wire = Wire::default();
-        (10..13 + clean)
-            .for_each(|peer| _ = wire.leg(peer, "sendrecv", [if peer < 13 { LOSSY } else { CLEAN }, CLEAN]));
+        for peer in 10..13 + clean { wire.leg(peer, "sendrecv", [if peer < 13 { LOSSY } else { CLEAN }, CLEAN]); }
         assert_eq!(Vec::from_iter(wire.calls().into_iter().filter_map(|call| call.blame)), vec![blame; 3]);
     }
 }
@@ -248,13 +246,13 @@ fn the_uplink_is_blamed_only_if_most_peers_arrive_bad() {
 #[test]
 fn rtcp_tells_of_loss_on_the_way_out_and_of_the_round_trip() {
     let mut wire = Wire::default();
-    let own = end(SYSTEM, 4_005);
+    let near = end(SYSTEM, 4_005);
     let far = end(PHONE, 4_005);
-    wire.0.push((5_000, own, far, [0x80c8_0006_u32, 0x102, 7, 0, 0, 0, 0].map(u32::to_be_bytes).concat()));
+    wire.0.push((5_000, near, far, [0x80c8_0006_u32, 0x102, 7, 0, 0, 0, 0].map(u32::to_be_bytes).concat()));
     wire.0.push((
         7_080,
         far,
-        own,
+        near,
         [0x81c9_0007_u32, 0x201, 0x102, 32 << 24, 0, 0, 7 << 16, 2 << 16].map(u32::to_be_bytes).concat(),
     ));
     let call = wire.leg(PHONE, "sendrecv", [CLEAN; 2]).calls().remove(0);

@@ -12,25 +12,26 @@ use crate::rating::{Grade, Degradation, STRETCH, Tally};
 use crate::rtcp::Report;
 use crate::stream::StreamDelta;
 
-/// The most stretches. Beyond that, the shortest harmless ones join their neighbours.
+/// The maximum number of stretches. Beyond that, the shortest harmless ones join their neighbours.
 const MAX_STRETCHES: usize = 24;
-/// The most readings, and the most reports, of the last ten seconds.
+/// The maximum number of readings, and the most reports, of the last ten seconds.
 const MAX_RECENT: usize = 12;
-/// After a hold or a new source, sequence numbers may jump. So many readings are not rated.
+/// The number of readings that are not rated after a hold or a new source, since sequence numbers
+/// may jump.
 const SETTLING_READINGS: u8 = 2;
-/// A reading or a report adds to a bad stretch from so many percent.
+/// A reading or a report adds to a bad stretch from this percentage on.
 const IMPAIRED_PERCENT: f64 = 1.0;
-/// The audio of a usual packet, to tell when a run of lost ones began.
+/// The audio in a usual packet. It is used to estimate when a run of lost packets began.
 const PACKET: Duration = Duration::from_millis(20);
-/// The fewest packets of which a report, or a MOS, says something.
+/// The minimum number of packets for a report, or a MOS, to be meaningful.
 pub(crate) const MIN_PACKETS: u64 = 50;
-/// A reading of speech has at least so many packets. Opus sends fewer during a silence.
+/// A reading of speech has at least this many packets. Opus sends fewer during a silence.
 const SPEECH_PACKETS: u64 = 5;
-/// A lack of audio is a fault after so long if the direction has never worked, and else after a
-/// whole stretch.
+/// Missing audio is a fault after this long if the direction has never worked, and otherwise after
+/// a whole stretch.
 const NEVER_HEARD: Duration = Duration::from_millis(4_500);
 
-/// From when until when.
+/// The start and the end of a period.
 pub(crate) type Span = (Timestamp, Timestamp);
 
 #[derive(Debug, Clone)]
@@ -74,7 +75,7 @@ struct CurrentReading {
 /// What is known around a direction at the end of a reading.
 pub(crate) struct ReadingContext {
     pub(crate) span: Span,
-    /// What a lack of packets means; `None` before the answer.
+    /// What missing packets mean; `None` before the answer.
     pub(crate) silence: Option<State>,
     /// Whether packets go to another address than the peer's.
     pub(crate) is_misdirected: bool,
@@ -88,19 +89,19 @@ pub(crate) struct Timeline {
     pub(crate) grade: Grade,
     /// The peer's end of the last packets.
     pub(crate) peer: Option<SocketAddr>,
-    /// By what was counted, and by what the peer reports.
+    /// The worst stretch by what was counted, and by what the peer reports.
     pub(crate) worst: Worst,
     pub(crate) worst_reported: Worst,
     /// Whether the last reading has had packets, and whether the last packet was comfort noise.
     pub(crate) has_flowed: bool,
     pub(crate) is_in_silence: bool,
-    /// Whether that reading has had something to pass on.
+    /// Whether the last reading had speech to pass on.
     pub(crate) has_speech: bool,
     /// Whether the peer's last report has shown that audio reaches it.
     pub(crate) is_heard: bool,
     current: CurrentReading,
     recent: VecDeque<(Span, Tally)>,
-    /// With the loss and the jitter of each.
+    /// The peer's recent reports, each with its loss and jitter.
     reports: VecDeque<(Span, (f64, f64))>,
     /// The time of the last report, and the packets until then.
     reported: Option<(Timestamp, u64)>,
@@ -120,8 +121,8 @@ impl Timeline {
         }
     }
 
-    /// Adds what one stream has had. Returns what of that is true of the stream: one that returns
-    /// after a hold, or after another stream, has lost nothing meanwhile.
+    /// Adds the counts of one stream. Returns them corrected: a stream that returns after a hold,
+    /// or after another stream, has lost nothing meanwhile.
     pub(crate) fn count(
         &mut self,
         mark: u32,
@@ -158,7 +159,8 @@ impl Timeline {
         }
     }
 
-    /// `is_inbound`: a peer may stop and go on with its next sequence number, as in a mute.
+    /// Ends a reading. For inbound audio, a peer may stop and go on with its next sequence number,
+    /// as in a mute.
     pub(crate) fn end_reading(&mut self, context: ReadingContext, is_inbound: bool) {
         let current = std::mem::take(&mut self.current);
         let span = context.span;
@@ -173,7 +175,7 @@ impl Timeline {
             let state = if self.is_in_silence && state == State::Missing { State::Quiet } else { state };
             self.push(Stretch { span, state, peer: None });
         }
-        current.report.into_iter().for_each(|report| self.take_report(report, span.1));
+        if let Some(report) = current.report { self.take_report(report, span.1); }
     }
 
     fn flow(&mut self, current: &CurrentReading, context: &ReadingContext, is_inbound: bool) {
@@ -184,7 +186,7 @@ impl Timeline {
             self.unsettle();
         }
         let is_rated = self.unsettled == 0;
-        self.packets = self.packets + tally.packets;
+        self.packets += tally.packets;
         self.unsettled = self.unsettled.saturating_sub(1);
         // The sequence numbers tell whether the gap was a pause or a loss.
         if current.has_returned && is_inbound && (is_rated || tally.lost() == 0) {
@@ -210,7 +212,7 @@ impl Timeline {
         }
     }
 
-    /// The harm of the last ten seconds with audio.
+    /// The degradation of the last ten seconds with audio.
     pub(crate) fn degradation(&self) -> Degradation {
         let time = self.recent.iter().map(|((from, until), _)| until.since(*from)).sum();
         self.recent.iter().fold(Tally::default(), |sum, (_, tally)| sum.plus(*tally)).degradation_in(time)
@@ -257,8 +259,7 @@ impl Timeline {
         let is_open = |stretch: &Stretch| matches!(stretch.state, State::Good | State::Quiet);
         while let Some(last) = self.stretches.pop_if(|last| from < last.span.1 && is_open(last)) {
             begins = last.span.0.max(from);
-            self.stretches
-                .extend((last.span.0 < from).then_some(Stretch { span: (last.span.0, from), ..last }));
+            if last.span.0 < from { self.stretches.push(Stretch { span: (last.span.0, from), ..last }); }
         }
         if begins < until {
             self.push(Stretch { span: (begins, until), state, peer: self.peer });
@@ -275,14 +276,15 @@ impl Timeline {
         }
     }
 
-    /// The last two may still change.
+    /// Merges the least important stretch into a neighbour. The last two are kept, since they may
+    /// still change.
     fn drop_least(&mut self) {
         let is_fault =
             |stretch: &Stretch| stretch.state == State::Bad || (!stretch.is_usable() && NEVER_HEARD <= stretch.length());
         let settled = self.stretches.iter().take(MAX_STRETCHES - 1).enumerate();
-        let Some((place, _)) = settled.min_by_key(|(_, stretch)| (is_fault(stretch), stretch.length())) else { return };
-        let least = self.stretches.remove(place);
-        let before = place.checked_sub(1).and_then(|place| self.stretches.get_mut(place));
+        let Some((index, _)) = settled.min_by_key(|(_, stretch)| (is_fault(stretch), stretch.length())) else { return };
+        let least = self.stretches.remove(index);
+        let before = index.checked_sub(1).and_then(|index| self.stretches.get_mut(index));
         if let Some(before) = before.filter(|before| before.is_usable() && !is_fault(&least)) {
             before.span.1 = least.span.1;
         }

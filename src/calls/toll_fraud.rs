@@ -1,4 +1,10 @@
-//! Toll fraud, judged where the money leaves: at the legs from a system to its carriers.
+//! Detects toll fraud where the money leaves: at the legs from a system to its carriers. The main
+//! type is [`TollFraudDetector`].
+//!
+//! A *toll* is a destination that costs money: a foreign country or a premium range. The *home* is
+//! the system's own country, and the *baseline* its usual costly calls. A *burst* is more such
+//! calls than the baseline allows, and a *stop* closes the burst's destinations. The *plan* decides
+//! how dialled numbers are read.
 
 mod burst;
 mod dialling;
@@ -28,39 +34,40 @@ use self::notes::ReportedFraud;
 use crate::Ledger;
 use crate::leg::Leg;
 
-/// The most calls that are remembered. Beyond that, the oldest one that has ended goes.
+/// The maximum number of calls that are remembered. Beyond that, the oldest one that has ended
+/// goes.
 const MAX_CALLS: usize = 4_096;
-/// The most numbers that are read in one step. The others wait for the next.
+/// The maximum number of numbers that are read in one step. The others wait for the next.
 const MAX_READINGS: usize = 200;
-/// A call whose end neither side has confirmed is taken to last so long.
+/// A call whose end neither side has confirmed is taken to last this long.
 const LONGEST_CALL: Duration = Duration::from_secs(4 * 3_600);
-/// How often the filter hears of the other calls in progress.
+/// How often the engine service's filter is sent the other calls in progress.
 const SPARED_EVERY: Duration = Duration::from_secs(20);
 
 /// What the log says about a system's calls.
 #[derive(Debug, Clone, Default)]
 pub struct TollPolicy {
-    /// Whether fraud is looked for at all.
+    /// Whether fraud detection is on.
     pub is_judged: bool,
     /// Whether a burst of calls may close their destinations.
     pub may_stop: bool,
-    /// Whether it may call only at home.
+    /// Whether the system may call only its home countries.
     pub is_restricted: bool,
-    /// What a burst has closed.
+    /// The destinations that a burst has closed.
     pub stop: Option<TollStop>,
-    /// The home that was set for it or for its customer.
+    /// The home that was set for the system or for its customer.
     pub home: Option<Country>,
-    /// The home that it has if none is set or learned.
+    /// The home if none is set or learned.
     pub cluster_home: Option<Country>,
-    /// The countries that count as its home.
+    /// Further countries that count as the system's home.
     pub always: Vec<Country>,
-    /// The prefixes that were set for its trunks.
+    /// The prefixes that were set for the system's trunks.
     pub prefixes: Vec<String>,
-    /// How it writes numbers.
+    /// How the system writes numbers.
     pub dialling: Dialling,
-    /// Its habits.
     pub baseline: CallBaseline,
-    /// When a person last dismissed its alert or allowed its calls. Earlier calls do not count.
+    /// When a person last dismissed the system's alert or allowed its calls. Earlier calls do not
+    /// count.
     pub dismissed_at: Timestamp,
 }
 
@@ -73,37 +80,37 @@ impl TollPolicy {
 /// What is to be done after a step.
 #[derive(Debug, Default)]
 pub struct TollActions {
-    /// Whether its calls are too many right now, and their numbers are surely read right.
+    /// Whether the calls are too many right now, and their numbers are surely read correctly.
     pub is_fraud: bool,
-    /// For the log, and so for the alert and the mail.
+    /// A note for the log, which raises the alert and the mail.
     pub note: Option<NoteObserved>,
-    /// Its habits, while the log has older ones.
+    /// The new baseline, while the log has an older one.
     pub baseline: Option<CallBaseline>,
-    /// The same for how it writes numbers.
+    /// How the system writes numbers, while the log has an older state.
     pub dialling: Option<Dialling>,
-    /// What should be closed to it, while the log says something else.
+    /// The destinations that should be closed, while the log says something else.
     pub stop: Option<TollStop>,
-    /// For the engine service.
+    /// The requests for the engine service.
     pub orders: TollOrders,
 }
 
 /// What has become of a leg's number.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Mark {
-    /// The plan that has read it.
+    /// The version of the plan that has read the number.
     version: u32,
-    /// Its call, if it is costly.
+    /// The number of the leg's entry in `calls`, if the call is costly.
     call: Option<u64>,
-    /// Whether its answer was learned from.
+    /// Whether the leg's answer has been learned from.
     is_learned: bool,
 }
 
 /// Who has begun a call.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Origin {
-    /// The system's own if no caller has begun the call.
+    /// The caller's address, or the system's own if no caller has begun the call.
     address: std::net::SocketAddr,
-    /// Empty unless it is a phone.
+    /// The caller's account; empty unless the caller is a phone.
     account: String,
     user_agent: String,
 }
@@ -128,11 +135,11 @@ struct TollCall {
 #[derive(Default)]
 pub struct TollFraudDetector {
     reader: Reader,
-    /// The plan that has read `calls`.
+    /// The version of the plan that has read `calls`.
     version: u32,
     baseline: BaselineLearner,
     calls: BTreeMap<u64, TollCall>,
-    /// Those of them that have not ended.
+    /// The calls that have not ended.
     open: BTreeSet<u64>,
     last_number: u64,
     /// Whether `calls` have changed since they were weighed.
@@ -140,11 +147,12 @@ pub struct TollFraudDetector {
     excess: Option<Excess>,
     /// When the ended calls were last looked through.
     tidied_at: Timestamp,
-    /// The terms of the last step: `is_restricted`, `stop` and `dismissed_at`.
+    /// The policy at the last step: `is_restricted`, `stop` and `dismissed_at`.
     was_restricted: bool,
     last_stop: Option<TollStop>,
     dismissed_at: Timestamp,
-    /// The stop that was asked for, so that asking again is no news to the log.
+    /// The stop that was last proposed, so that a repeated proposal is identical and adds nothing
+    /// to the log.
     proposed: Option<TollStop>,
     reported: Option<ReportedFraud>,
     spared: (BTreeSet<String>, Timestamp),
@@ -162,14 +170,14 @@ impl TollFraudDetector {
         let diversions = ledger.diversions.drain();
         if policy.is_judged || policy.closed().has_any() {
             self.follow_legs(ledger, policy, &mut actions.orders, now);
-            diversions.into_iter().for_each(|(hop, number)| self.add_diversion(hop, number, now));
+            for (hop, number) in diversions { self.add_diversion(hop, number, now); }
             self.read_again();
         }
         if policy.closed().has_any() {
             self.end_closed_calls(policy, &mut actions.orders, now);
             self.spare(ledger, &mut actions.orders, now);
         }
-        // The load only falls while no call is open, which spares most systems most of the work.
+        // The load can only fall while no call is open, which saves most systems most of the work.
         if std::mem::take(&mut self.has_changed) || !self.open.is_empty() || self.excess.is_some() {
             self.weigh(policy, &mut actions, now);
         }
@@ -186,8 +194,8 @@ impl TollFraudDetector {
         actions
     }
 
-    /// A person who lifts a stop, or dismisses the alert, has seen the calls so far. Returns
-    /// whether any destination is open again.
+    /// Forgets the calls that a person has seen when lifting a stop or dismissing the alert.
+    /// Returns whether any destination is open again.
     fn forget_seen(&mut self, policy: &TollPolicy, now: Timestamp) -> bool {
         let is_wide = |stop: &Option<TollStop>| stop.as_ref().is_some_and(|stop| stop.spared.is_some());
         let is_lifted = (self.was_restricted && !policy.is_restricted)
@@ -275,7 +283,7 @@ impl TollFraudDetector {
         leg.toll.version = self.reader.version;
         let Reading::Costly(costly) = self.reader.read(leg.dialled(), own_number(leg), leg.hop.peer.ip())
         else {
-            leg.toll.call.take().into_iter().for_each(|number| self.remove(number));
+            if let Some(number) = leg.toll.call.take() { self.remove(number); }
             return;
         };
         if leg.toll.call.is_none() {
@@ -291,7 +299,7 @@ impl TollFraudDetector {
         }
     }
 
-    /// It counts as a call without minutes, since its end is never seen.
+    /// Adds a diverted call. It counts as a call without minutes, since its end is never seen.
     fn add_diversion(&mut self, hop: Hop, number: String, now: Timestamp) {
         match self.reader.read(&number, "", hop.peer.ip()) {
             Reading::AtHome => {}
@@ -311,7 +319,7 @@ impl TollFraudDetector {
             self.remove(oldest);
         }
         self.last_number += 1;
-        self.open.extend(call.charge.ended.is_none().then_some(self.last_number));
+        if call.charge.ended.is_none() { self.open.insert(self.last_number); }
         self.calls.insert(self.last_number, call);
         self.has_changed = true;
         Some(self.last_number)
@@ -338,7 +346,8 @@ impl TollFraudDetector {
         }
     }
 
-    /// A new home or prefix may show that earlier calls were domestic ones.
+    /// Reads the numbers of all calls again, since a new home or prefix may show that they were
+    /// domestic.
     fn read_again(&mut self) {
         if std::mem::replace(&mut self.version, self.reader.version) == self.version {
             return;
@@ -354,8 +363,8 @@ impl TollFraudDetector {
         self.open.retain(|number| self.calls.contains_key(number));
     }
 
-    /// What ends in an emergency number is ended only as a whole foreign number, and only at a
-    /// carrier that is known to take numbers as they are read.
+    /// Whether a call is to be ended. A number that ends in an emergency number qualifies only as a
+    /// whole foreign number, and only at a carrier that is known to take numbers as they are read.
     fn is_to_end(&self, call: &TollCall, policy: &TollPolicy) -> bool {
         let is_no_emergency = !call.costly.may_be_emergency || self.reader.has_confirmed(call.hop.peer.ip());
         call.charge.ended.is_none() && policy.closed().has(call.charge.toll) && is_no_emergency
@@ -370,8 +379,8 @@ impl TollFraudDetector {
         }
     }
 
-    /// An INVITE within another call goes to the peer's Contact, which may look like a foreign
-    /// number.
+    /// Exempts the calls in progress from the filter. An INVITE within a call goes to the peer's
+    /// Contact, which may look like a foreign number.
     fn spare(&mut self, ledger: &mut Ledger, orders: &mut TollOrders, now: Timestamp) {
         let is_being_ended = |leg: &Leg| {
             let call = leg.toll.call.and_then(|number| self.calls.get(&number));
@@ -392,7 +401,8 @@ impl TollFraudDetector {
 
     fn weigh(&mut self, policy: &TollPolicy, actions: &mut TollActions, now: Timestamp) {
         let charges = Vec::from_iter(self.calls.values().map(|call| call.charge));
-        self.excess = self.baseline.weigh(&charges, now).filter(|_| policy.is_judged);
+        let excess = self.baseline.weigh(&charges, now);
+        self.excess = if policy.is_judged { excess } else { None };
         if self.excess.is_none() && policy.stop.is_none() {
             return;
         }
@@ -415,7 +425,7 @@ impl TollFraudDetector {
     }
 
     /// Whether the carrier has answered foreign numbers that no prefix would turn into domestic
-    /// ones. That is enough for `enforce`, which a person has chosen for a system that he knows.
+    /// ones. That is enough for `enforce`, which a person has chosen for a familiar system.
     fn is_confirmed_from_abroad(&self, calls: &[&TollCall], now: Timestamp) -> bool {
         let is_recent = |call: &&&TollCall| call.charge.ended.is_none_or(|ended| now.since(ended) < HOUR);
         let answered = || calls.iter().filter(is_recent).filter(|call| call.charge.answered.is_some());
@@ -449,8 +459,10 @@ impl TollCall {
             ending.dialog = leg.dialog.clone();
             ending.due = Timestamp::ZERO;
         }
-        // A request of the host's own ends a leg too, so only the carrier's word counts after one.
-        let ended = leg.ended.filter(|_| !leg.is_challenged() && (ending.tries == 0 || leg.is_released));
+        // The host's own request ends a leg too, so after one only the carrier's confirmation
+        // counts.
+        let is_end_certain = !leg.is_challenged() && (ending.tries == 0 || leg.is_released);
+        let ended = if is_end_certain { leg.ended } else { None };
         if ended.is_some() {
             ending.finish(orders);
         }

@@ -1,4 +1,4 @@
-//! The recent calls of one telephone system: figures for its page, and faults that last.
+//! The recent calls of one telephone system: statistics for its page, and faults that last.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -9,12 +9,12 @@ use log_format::time::Timestamp;
 
 use crate::{Search, index, micros};
 
-/// So many bad calls among the last six begin a fault, and so many good ones in a row end it.
+/// This many bad calls among the last six begin a fault, and as many good ones in a row end it.
 const CALLS: u32 = 3;
 const LAST_SIX: u8 = 0b11_1111;
-/// A peer without a call for so long is forgotten.
+/// A peer without a call for this long is forgotten.
 const PEER_LASTS: Duration = Duration::from_secs(3 * 24 * 3_600);
-/// The most offices and trunks.
+/// The maximum number of offices and trunks.
 const MAX_PEERS: usize = 1_024;
 /// The last hour is kept in parts of five minutes.
 const HOUR: Duration = Duration::from_secs(3_600);
@@ -27,7 +27,7 @@ pub struct Streak {
     bad: u8,
     good_in_a_row: u32,
     last_bad: Timestamp,
-    /// `Fails` keeps its first count, so that an alert keeps its words.
+    /// `Fails` keeps its first count, so that an alert's text stays the same.
     pub outcome: Outcome<u32>,
 }
 
@@ -89,8 +89,8 @@ impl Trend {
         search.quality(micros(now.before(HOUR)), PART.as_secs() * 1_000_000)
     }
 
-    /// Takes over the stored figures that have more calls than were counted here: those of a former
-    /// host, or from before a restart.
+    /// Takes over the stored statistics that have more calls than were counted here: those of a
+    /// former host, or from before a restart.
     pub fn catch_up(&mut self, stored: Vec<QualitySeries>, now: Timestamp) {
         for series in stored {
             let calls = series.total().calls;
@@ -112,7 +112,7 @@ impl Trend {
         self.0.retain(|_, recent| recent.parts.back().is_some_and(|(at, _)| now.since(*at) < PEER_LASTS));
         let mut all = Vec::from_iter(self.0.iter().filter_map(|((side, address), recent)| {
             let mut sum = QualityPoint::default();
-            recent.parts.iter().filter(|(at, _)| now.since(*at) < HOUR).for_each(|(_, part)| sum.add(part));
+            for (_, part) in recent.parts.iter().filter(|(at, _)| now.since(*at) < HOUR) { sum.add(part); }
             sum.mos = sum.mos.map(|mos| crate::rounded(mos, 2));
             (0 < sum.calls).then(|| QualitySeries {
                 side: side.clone(),

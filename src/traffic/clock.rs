@@ -26,7 +26,7 @@ pub(super) fn now() -> Timestamp {
     Timestamp::ZERO.after(since_epoch)
 }
 
-/// Dice seeded by the operating system.
+/// A generator seeded by the operating system.
 pub(super) fn prng() -> io::Result<Prng> {
     let mut seed = [0; 8];
     getrandom::fill(&mut seed).map_err(|error| io::Error::other(error.to_string()))?;
@@ -59,8 +59,8 @@ pub(super) fn readable(socket: &UdpSocket, at_most: Duration) -> io::Result<bool
     }
 }
 
-/// Whether a receive failed for a reason that passes: the wait was over, a signal came, or an
-/// earlier datagram of ours was refused by its target (Linux reports that on the next call).
+/// Whether a receive failed for a transient reason: the wait was over, a signal came, or an earlier
+/// datagram of ours was refused by its target (Linux reports that on the next call).
 pub(super) fn passes(error: &io::Error) -> bool {
     use io::ErrorKind::{
         ConnectionRefused, HostUnreachable, Interrupted, NetworkUnreachable, TimedOut, WouldBlock,

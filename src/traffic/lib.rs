@@ -5,7 +5,7 @@
 //! same ones. They know nothing of Palisade's node, log or firewall: their effects must be seen on
 //! the wire.
 //!
-//! Every program is a function with typed options that returns its figures; each ends when its
+//! Every program is a function with typed options that returns its statistics; each ends when its
 //! [`stop::Stop`] says so. The parts that decide anything ([`registrar::core`], [`phones::Phone`],
 //! [`attackers`]' message layouts, the analysis in [`probe`]) take time and randomness as
 //! arguments; sockets and clocks stay in the loops around them.

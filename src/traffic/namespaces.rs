@@ -27,7 +27,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
-/// Every name begins so.
+/// The prefix of every namespace's name.
 const PREFIX: &str = "palisade-demo-";
 /// Where `ip netns` keeps the names.
 const KEPT_IN: &str = "/run/netns";
@@ -50,26 +50,21 @@ pub enum NamespaceError {
     /// `ip` did not run.
     #[error("run {command}")]
     Run {
-        /// What was run.
         command: String,
-        /// Why it did not.
         #[source]
         source: io::Error,
     },
     /// `ip` refused.
     #[error("{command}: {said}")]
     Refused {
-        /// What was run.
         command: String,
-        /// The program's own words.
+        /// The program's error output.
         said: String,
     },
-    /// A thread could not enter.
+    /// A thread could not enter the namespace.
     #[error("enter the namespace {name}")]
     Enter {
-        /// Which.
         name: String,
-        /// Why not.
         #[source]
         source: io::Error,
     },
@@ -80,11 +75,8 @@ pub enum NamespaceError {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum DemoNamespace {
-    /// The first host.
     Host1,
-    /// The second host.
     Host2,
-    /// The third host.
     Host3,
     /// Where attackers and the prober run.
     Attacker,
@@ -113,12 +105,12 @@ impl DemoNamespace {
         }
     }
 
-    /// Its address on the wire; the bridge has none.
+    /// The namespace's IPv4 address on the wire; the bridge has none.
     pub fn ipv4(self) -> Option<Ipv4Addr> {
         self.number().map(|number| Ipv4Addr::new(10, 77, 0, number))
     }
 
-    /// Its other address.
+    /// The namespace's IPv6 address on the wire.
     pub fn ipv6(self) -> Option<Ipv6Addr> {
         // The decimal digits are kept: .66 is fd77::66.
         self.number().map(|number| {
@@ -145,7 +137,7 @@ impl fmt::Display for DemoNamespace {
     }
 }
 
-/// The network of one demo. Dropping it removes it.
+/// The network of one demo, which is removed when this value is dropped.
 #[derive(Debug)]
 pub struct Namespaces {
     ip: PathBuf,
@@ -166,95 +158,100 @@ impl Namespaces {
             created: Vec::with_capacity(DemoNamespace::ALL.len()),
         };
         let taken = names()?;
-        for place in DemoNamespace::ALL {
-            let name = network.name(place);
+        for namespace in DemoNamespace::ALL {
+            let name = network.name(namespace);
             if taken.contains(&name) {
                 return Err(NamespaceError::Taken(name));
             }
             run(Command::new(&network.ip).args(["netns", "add", &name]), "")?;
-            network.created.push(place);
+            network.created.push(namespace);
         }
         network.connect()?;
         Ok(network)
     }
 
     /// The full name of a namespace.
-    pub fn name(&self, place: DemoNamespace) -> String {
-        format!("{}{}", self.stem, place.name())
+    pub fn name(&self, namespace: DemoNamespace) -> String {
+        format!("{}{}", self.stem, namespace.name())
     }
 
     /// A command that will run `program` inside. Its process id is the program's own.
-    pub fn run_in(&self, place: DemoNamespace, program: impl AsRef<OsStr>) -> Command {
+    pub fn run_in(&self, namespace: DemoNamespace, program: impl AsRef<OsStr>) -> Command {
         let mut command = Command::new(&self.ip);
-        command.args(["netns", "exec", &self.name(place)]).arg(program);
+        command.args(["netns", "exec", &self.name(namespace)]).arg(program);
         command
     }
 
-    /// The way in for threads of this process.
+    /// A handle with which threads of this process can enter a namespace.
     ///
     /// # Errors
+    ///
     /// When the namespace is gone.
-    pub fn handle(&self, place: DemoNamespace) -> Result<NamespaceHandle, NamespaceError> {
-        let name = self.name(place);
+    pub fn handle(&self, namespace: DemoNamespace) -> Result<NamespaceHandle, NamespaceError> {
+        let name = self.name(namespace);
         match File::open(Path::new(KEPT_IN).join(&name)) {
             Ok(namespace) => Ok(NamespaceHandle { namespace, name }),
             Err(source) => Err(NamespaceError::Enter { name, source }),
         }
     }
 
-    /// Gives a place more addresses, for instance one per run of an attack.
+    /// Gives a namespace more addresses, for instance one per run of an attack.
     ///
     /// # Errors
+    ///
     /// When `ip` refuses, for instance an address that is there already.
     pub fn add_addresses(
         &self,
-        place: DemoNamespace,
+        namespace: DemoNamespace,
         addresses: impl IntoIterator<Item = IpAddr>,
     ) -> Result<(), NamespaceError> {
         let lines: String = addresses.into_iter().map(address_line).collect();
-        self.batch_in(place, &lines)
+        self.batch_in(namespace, &lines)
     }
 
     /// Puts a host's `eth0` into a bridge `br0`, which takes its addresses, as on a hypervisor.
     ///
     /// # Errors
     /// When `ip` refuses.
-    pub fn add_bridge(&self, place: DemoNamespace) -> Result<(), NamespaceError> {
-        let addresses = [place.ipv4().map(IpAddr::V4), place.ipv6().map(IpAddr::V6)];
+    pub fn add_bridge(&self, namespace: DemoNamespace) -> Result<(), NamespaceError> {
+        let addresses = [namespace.ipv4().map(IpAddr::V4), namespace.ipv6().map(IpAddr::V6)];
         let addresses: String = addresses.into_iter().flatten().map(address_line).collect();
         // Without an address of its own, a bridge changes it whenever a port comes or goes.
         let bridge = format!(
             "link add br0 address 02:77:00:00:00:{:02x} type bridge forward_delay 0 mcast_snooping 0\n\
              link set br0 addrgenmode none\naddress flush dev eth0\nlink set eth0 master br0\nlink set br0 up\n",
-            place.number().unwrap_or_default()
+            namespace.number().unwrap_or_default()
         );
-        self.batch_in(place, &(bridge + &addresses.replace("eth0", "br0")))
+        self.batch_in(namespace, &(bridge + &addresses.replace("eth0", "br0")))
     }
 
-    /// Limits what the wire carries to a place.
+    /// Limits the bandwidth of the wire towards a namespace.
     ///
     /// # Errors
+    ///
     /// When `tc` refuses.
-    pub fn shape(&self, place: DemoNamespace, mbps: u32) -> Result<(), NamespaceError> {
+    pub fn shape(&self, namespace: DemoNamespace, mbps: u32) -> Result<(), NamespaceError> {
         let tc = ["/usr/sbin/tc", "/sbin/tc"].into_iter().find(|path| Path::new(path).exists());
-        let line = format!("qdisc replace dev to-{place} root tbf rate {mbps}mbit burst 32k latency 50ms\n");
+        let line = format!("qdisc replace dev to-{namespace} root tbf rate {mbps}mbit burst 32k latency 50ms\n");
         run(Command::new(tc.unwrap_or("tc")).args(["-n", &self.name(DemoNamespace::Wire), "-batch", "-"]), &line)
     }
 
-    /// Pulls a place's cable.
+    /// Disconnects a namespace from the wire.
     ///
     /// # Errors
+    ///
     /// When `ip` refuses.
-    pub fn unplug(&self, place: DemoNamespace) -> Result<(), NamespaceError> {
-        self.batch_in(DemoNamespace::Wire, &format!("link set to-{place} down\n"))
+    pub fn unplug(&self, namespace: DemoNamespace) -> Result<(), NamespaceError> {
+        self.batch_in(DemoNamespace::Wire, &format!("link set to-{namespace} down\n"))
     }
 
-    /// Puts it back.
+    /// Connects a namespace to the wire again.
     ///
     /// # Errors
+    ///
     /// When `ip` refuses.
-    pub fn plug(&self, place: DemoNamespace) -> Result<(), NamespaceError> {
-        self.batch_in(DemoNamespace::Wire, &format!("link set to-{place} up\n"))
+    pub fn plug(&self, namespace: DemoNamespace) -> Result<(), NamespaceError> {
+        self.batch_in(DemoNamespace::Wire, &format!("link set to-{namespace} up\n"))
     }
 
     /// Removes what was created. Programs that still run inside keep their namespace alive, without
@@ -264,8 +261,8 @@ impl Namespaces {
     /// With the first refusal, after trying all.
     pub fn remove(&mut self) -> Result<(), NamespaceError> {
         let mut result = Ok(());
-        while let Some(place) = self.created.pop() {
-            let removed = run(Command::new(&self.ip).args(["netns", "del", &self.name(place)]), "");
+        while let Some(namespace) = self.created.pop() {
+            let removed = run(Command::new(&self.ip).args(["netns", "del", &self.name(namespace)]), "");
             result = result.and(removed);
         }
         result
@@ -277,31 +274,31 @@ impl Namespaces {
         let mut wire = "link add br0 type bridge forward_delay 0 mcast_snooping 0\n\
                         link set lo up\nlink set br0 addrgenmode none\nlink set br0 up\n"
             .to_owned();
-        for place in DemoNamespace::ALL.into_iter().filter(|place| place.number().is_some()) {
-            let netns = self.name(place);
+        for namespace in DemoNamespace::ALL.into_iter().filter(|namespace| namespace.number().is_some()) {
+            let netns = self.name(namespace);
             wire.push_str(&format!(
-                "link add to-{place} type veth peer name eth0 netns {netns}\n\
-                 link set to-{place} addrgenmode none\nlink set to-{place} master br0 up\n"
+                "link add to-{namespace} type veth peer name eth0 netns {netns}\n\
+                 link set to-{namespace} addrgenmode none\nlink set to-{namespace} master br0 up\n"
             ));
         }
         self.batch_in(DemoNamespace::Wire, &wire)?;
-        for place in DemoNamespace::ALL {
-            let addresses = [place.ipv4().map(IpAddr::V4), place.ipv6().map(IpAddr::V6)];
+        for namespace in DemoNamespace::ALL {
+            let addresses = [namespace.ipv4().map(IpAddr::V4), namespace.ipv6().map(IpAddr::V6)];
             let lines: String = addresses.into_iter().flatten().map(address_line).collect();
             if !lines.is_empty() {
                 let up = "link set lo up\nlink set eth0 addrgenmode none\nlink set eth0 up\n";
-                self.batch_in(place, &format!("{up}{lines}"))?;
+                self.batch_in(namespace, &format!("{up}{lines}"))?;
             }
         }
         Ok(())
     }
 
-    fn batch_in(&self, place: DemoNamespace, lines: &str) -> Result<(), NamespaceError> {
-        run(Command::new(&self.ip).args(["-n", &self.name(place), "-batch", "-"]), lines)
+    fn batch_in(&self, namespace: DemoNamespace, lines: &str) -> Result<(), NamespaceError> {
+        run(Command::new(&self.ip).args(["-n", &self.name(namespace), "-batch", "-"]), lines)
     }
 }
 
-/// The way into a namespace. It keeps the namespace alive.
+/// A handle for entering a namespace. It keeps the namespace alive.
 #[derive(Debug)]
 pub struct NamespaceHandle {
     namespace: File,
@@ -323,7 +320,7 @@ impl NamespaceHandle {
 
 impl Drop for Namespaces {
     fn drop(&mut self) {
-        // A failure here has no receiver; the next start lists what stayed.
+        // A failure cannot be reported from here. The next start lists what was left behind.
         let _removed = self.remove();
     }
 }
@@ -361,8 +358,8 @@ fn left_behind(names: Vec<String>, alive: impl Fn(u32) -> bool) -> Vec<String> {
 
 /// The process id in a name of ours.
 fn maker(name: &str) -> Option<u32> {
-    let (made_by, place) = name.strip_prefix(PREFIX)?.split_once('-')?;
-    DemoNamespace::ALL.iter().find(|known| known.name() == place)?;
+    let (made_by, namespace) = name.strip_prefix(PREFIX)?.split_once('-')?;
+    DemoNamespace::ALL.iter().find(|known| known.name() == namespace)?;
     made_by.split('.').next()?.parse().ok()
 }
 
@@ -402,7 +399,7 @@ fn run(command: &mut Command, input: &str) -> Result<(), NamespaceError> {
     let ran = |source| NamespaceError::Run { command: text.clone(), source };
     let mut child =
         command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().map_err(ran)?;
-    // A program that refuses the first line does not read the rest; its words say why.
+    // A program that refuses the first line does not read the rest, and its error output says why.
     let written = child.stdin.take().map_or(Ok(()), |mut pipe| pipe.write_all(input.as_bytes()));
     let output = child.wait_with_output().map_err(ran)?;
     if !output.status.success() {

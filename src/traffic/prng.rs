@@ -6,7 +6,7 @@
 pub struct Prng(u64);
 
 impl Prng {
-    /// Dice that roll the same numbers for the same seed.
+    /// A generator that produces the same numbers for the same seed.
     pub const fn new(seed: u64) -> Self {
         Self(seed)
     }
@@ -30,7 +30,7 @@ impl Prng {
         format!("{:016x}{:016x}", self.next_u64(), self.next_u64())
     }
 
-    /// Dice for another part, independent of this one's later rolls.
+    /// A generator for another part, independent of this one's later output.
     pub const fn fork(&mut self) -> Self {
         Self(self.next_u64())
     }

@@ -28,7 +28,7 @@ const CONNECTIONS: usize = 64;
 const CHUNK_BYTES: usize = 16 << 10;
 /// How long a copying thread waits before it looks at the stop flag again.
 const LOOK_UP: Duration = Duration::from_millis(200);
-/// Time for a connection inside the machine to come about.
+/// The timeout for a connection inside the machine.
 const CONNECT: Duration = Duration::from_secs(2);
 
 /// What the relay could not do.
@@ -174,7 +174,7 @@ fn pump(from: &mut impl Side, to: &mut impl Side, stop: &Stop) -> io::Result<()>
 }
 
 /// Whether an accept or a read failed only because nothing was there, or because a peer had gone
-/// before its turn.
+/// before it was accepted.
 fn transient(error: &io::Error) -> bool {
     use io::ErrorKind::{ConnectionAborted, Interrupted, TimedOut, WouldBlock};
     [ConnectionAborted, Interrupted, TimedOut, WouldBlock].contains(&error.kind())

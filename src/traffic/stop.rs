@@ -1,4 +1,4 @@
-//! How a traffic program is asked to end, and to report its figures meanwhile.
+//! How a traffic program is asked to end, and to report its statistics meanwhile.
 
 #![expect(
     clippy::disallowed_methods,
@@ -28,7 +28,6 @@ struct Shared {
 }
 
 impl Stop {
-    /// No request yet.
     pub fn new() -> Self {
         Self::default()
     }
@@ -54,12 +53,12 @@ impl Stop {
         self.ended()
     }
 
-    /// Asks for the figures so far.
+    /// Asks for the statistics so far.
     pub fn ask_for_report(&self) {
         self.shared.report.store(true, Ordering::SeqCst);
     }
 
-    /// Whether figures were asked for since the last call.
+    /// Whether statistics were asked for since the last call.
     pub fn report_wanted(&self) -> bool {
         self.shared.report.swap(false, Ordering::SeqCst)
     }

@@ -52,7 +52,7 @@ pub enum TapError {
     TooLong(usize),
 }
 
-/// Which address stands for which in the record.
+/// Maps real addresses to those that are recorded.
 #[derive(Debug, Clone, Default)]
 pub struct AddressMap {
     endpoints: BTreeMap<SocketAddr, SocketAddr>,
@@ -60,8 +60,8 @@ pub struct AddressMap {
 }
 
 impl AddressMap {
-    /// Maps one address and port, for instance a registrar's free port to 5060. Stronger than an
-    /// address.
+    /// Maps one address and port, for instance a registrar's free port to 5060. This takes
+    /// precedence over the mapping of an address.
     #[must_use]
     pub fn endpoint(mut self, real: SocketAddr, recorded: SocketAddr) -> Self {
         self.endpoints.insert(real, recorded);
@@ -75,7 +75,7 @@ impl AddressMap {
         self
     }
 
-    /// What stands in the record; what is not mapped stands for itself.
+    /// The address to record. One that is not mapped is recorded as it is.
     pub fn recorded(&self, real: SocketAddr) -> SocketAddr {
         if let Some(endpoint) = self.endpoints.get(&real) {
             return *endpoint;

@@ -27,7 +27,7 @@ use crate::{clock, rtp, sdp};
 const REGISTER_LIMIT: Duration = Duration::from_secs(4);
 /// How long the echo may ring.
 const ANSWER_LIMIT: Duration = Duration::from_secs(8);
-/// A call without any audio for so long has failed.
+/// A call without any audio for this long has failed.
 const SILENCE_LIMIT: Duration = Duration::from_secs(5);
 /// How long after the registration's begin the echo must have begun. An announcement may come
 /// first. With the rest, a call stays below the 30 s in which one host must answer another.
@@ -152,7 +152,8 @@ fn receive<'a>(
         return Ok(None);
     }
     match socket.recv_from(buffer) {
-        Ok((length, sender)) => Ok(buffer.get(..length).filter(|_| sender.ip() == from)),
+        Ok((length, sender)) if sender.ip() == from => Ok(buffer.get(..length)),
+        Ok(_) => Ok(None),
         Err(error) if clock::passes(&error) => Ok(None),
         Err(error) => Err(error),
     }

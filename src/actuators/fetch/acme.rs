@@ -1,4 +1,5 @@
-//! Gets certificates by ACME (RFC 8555). The library speaks the protocol, through a [`Fetcher`].
+//! Gets certificates from a certificate authority (CA) by ACME (RFC 8555). The library implements
+//! the protocol, and sends its requests through a [`Fetcher`].
 
 mod link;
 mod renewal;
@@ -25,34 +26,36 @@ use self::link::Link;
 pub use self::renewal::Window;
 use super::Fetcher;
 
-/// How the authority is asked whether it has checked the proofs, and whether it has signed.
+/// How the CA is polled until it has validated the challenges, and until it has issued the
+/// certificate.
 const POLLING: RetryPolicy = RetryPolicy::new().backoff(1.5).timeout(Duration::from_secs(180));
-/// A chain goes into the log, with its key.
+/// The size of a chain is limited, because it is stored in the cluster's log with its key.
 const MAX_CHAIN_BYTES: usize = 32 << 10;
-/// The longest common name.
+/// The maximum length of a common name (RFC 5280, appendix A).
 const MAX_COMMON_NAME: usize = 64;
 const PEM_LINE_BYTES: usize = 48;
 
+/// An ACME client for one certificate authority (CA), identified by its directory URL.
 pub struct Authority {
     link: Link,
     directory: String,
 }
 
-/// The ways in which a name can be proven.
+/// The challenges that the CA offers for one name.
 #[derive(Debug)]
 pub struct Challenge {
     pub name: String,
-    /// What port 80 must answer: the token, a dot, and the account's thumbprint.
+    /// The response for HTTP-01 on port 80: the token, a dot, and the account's thumbprint.
     pub http: Option<String>,
-    /// The text of the record in DNS.
+    /// The text of the TXT record for DNS-01.
     pub dns: Option<String>,
 }
 
-/// An order that waits for its proofs.
+/// An order whose challenges are not validated yet.
 pub struct Order {
     order: instant_acme::Order,
     names: Vec<String>,
-    /// The names that the authority does not remember as proven.
+    /// The challenges of the names for which the CA has no valid authorization yet.
     pub challenges: Vec<Challenge>,
 }
 
@@ -62,14 +65,13 @@ pub struct Issued {
     pub pem: String,
     /// The serial number, in hexadecimal.
     pub serial: String,
-    /// The end of two thirds of its life.
+    /// The end of two thirds of the certificate's lifetime.
     pub renew_at: Timestamp,
-    /// Its end.
     pub expires_at: Timestamp,
 }
 
 impl Authority {
-    /// It sends nothing yet.
+    /// Creates a client. No request is sent yet.
     pub fn new(fetcher: &Fetcher, settings: &AcmeSettings) -> Self {
         let fetcher = Fetcher {
             authorities: settings.directory_ca.clone(),
@@ -78,14 +80,14 @@ impl Authority {
         Self { link: Link::new(fetcher), directory: settings.directory.clone() }
     }
 
-    /// Until when its last answer has asked to wait.
+    /// The time before which the CA wants no further request, according to its last `Retry-After`.
     pub fn not_before(&self, now: Timestamp) -> Option<Timestamp> {
         self.link.not_before(now)
     }
 
-    /// Agrees to the authority's terms, and returns the key of an account with this contact. The
-    /// account of a former key stays unless it is closed, since CAA records may name it. `binding` has
-    /// the id and the key of an external account (RFC 8555, 7.3.4).
+    /// Agrees to the CA's terms of service, and returns the key of an account with this contact.
+    /// The account of a former key is kept unless it is closed, since CAA records may name it.
+    /// `binding` has the id and the key of an external account (RFC 8555, 7.3.4).
     pub async fn register(
         &self,
         email: &str,
@@ -95,7 +97,7 @@ impl Authority {
         let binding = binding.map(external_account).transpose()?;
         let address = format!("mailto:{email}");
         let contact = &[address.as_str()];
-        if let Some(key) = former_key.filter(|_| binding.is_none()) {
+        if binding.is_none() && let Some(key) = former_key {
             match self.account(&key).await {
                 Ok(account) => return account.update_contacts(contact).await.map(|()| key).map_err(explain),
                 Err(Error::Api(Problem { status: Some(400..=403), .. })) => {}
@@ -112,23 +114,24 @@ impl Authority {
         Account::builder_with_http(Box::new(self.link.clone()))
     }
 
-    /// Finds the account of a key, or makes it again if the authority has forgotten it.
+    /// Finds the account of a key, or creates it again if the CA has forgotten it.
     async fn account(&self, key: &[u8]) -> Result<Account, Error> {
-        let both = || {
+        let key_pair = || {
             Ok::<_, Error>((Key::from_pkcs8_der(key.into())?, PrivatePkcs8KeyDer::from(key.to_vec()).into()))
         };
-        // An authority that binds accounts may take any other request for one without a binding.
-        match self.builder().from_key(both()?, self.directory.clone()).await {
+        // Look the account up first: a CA that requires external account binding may refuse a
+        // request to create one without it.
+        match self.builder().from_key(key_pair()?, self.directory.clone()).await {
             Err(Error::Api(Problem { status: Some(400), .. })) => {
-                self.builder().create_from_key(both()?, self.directory.clone()).await
+                self.builder().create_from_key(key_pair()?, self.directory.clone()).await
             }
             found => found,
         }
         .map(|(account, _)| account)
     }
 
-    /// Revokes a certificate, as DER, whose key others have. Returns the reason of a refusal that
-    /// no further attempt would change.
+    /// Revokes a certificate, given as DER, whose key is compromised. Returns the reason of a
+    /// refusal that no retry would change.
     pub async fn revoke(&self, account_key: &[u8], certificate: &[u8]) -> anyhow::Result<Option<String>> {
         let account = self.account(account_key).await.map_err(explain)?;
         let certificate = CertificateDer::from(certificate);
@@ -164,7 +167,8 @@ impl Authority {
                 return Err(explain(error));
             }
             Some(Ok(order)) => order,
-            // It has no ARI, or knows that certificate under another account or as replaced.
+            // The CA has no renewal information (ARI), or knows the former certificate under
+            // another account or as already replaced.
             Some(Err(_)) | None => account.new_order(&plain()).await.map_err(explain)?,
         };
         ensure!(
@@ -185,18 +189,14 @@ impl Authority {
                 Some(format!("{}.{}", found.token, account.key_thumbprint()))
             });
             let dns = dns.map(|answer| URL_SAFE_NO_PAD.encode(Sha256::digest(answer)));
-            challenges.extend((handle.status == AuthorizationStatus::Pending).then_some(Challenge {
-                name,
-                http,
-                dns,
-            }));
+            if handle.status == AuthorizationStatus::Pending { challenges.push(Challenge { name, http, dns }); }
         }
         Ok(Order { order, names: names.to_vec(), challenges })
     }
 }
 
 impl Order {
-    /// Has the authority check the proofs: of these names in DNS, and of the others by HTTP.
+    /// Has the CA validate the challenges: DNS-01 for these names, and HTTP-01 for the others.
     pub async fn validate(&mut self, in_dns: &[String]) -> anyhow::Result<()> {
         let mut all = self.order.authorizations();
         while let Some(mut handle) = all.next().await.transpose().map_err(explain)? {
@@ -223,18 +223,18 @@ impl Order {
         bail!("the authority has refused the order without a reason")
     }
 
-    /// Has the authority sign this key.
+    /// Finalizes the order: has the CA issue a certificate for this key.
     pub async fn finish(mut self, key_pem: &str) -> anyhow::Result<Issued> {
         let key = KeyPair::from_pem(key_pem)?;
         let mut request = CertificateParams::new(self.names.clone())?;
         request.distinguished_name = DistinguishedName::new();
-        // Older phones look only there.
+        // Older phones check only the common name, and not the alternative names.
         if let Some(name) = self.names.iter().find(|name| name.len() <= MAX_COMMON_NAME) {
             request.distinguished_name.push(DnType::CommonName, name);
         }
         self.order.finalize_csr(request.serialize_request(&key)?.der()).await.map_err(explain)?;
         let chain = self.order.poll_certificate(&POLLING).await.map_err(explain)?;
-        checked(&chain, &key, &self.names).context("the authority's certificate cannot be used")
+        verify_chain(&chain, &key, &self.names).context("the authority's certificate cannot be used")
     }
 }
 
@@ -243,7 +243,8 @@ pub fn first_certificate(pem: &[u8]) -> anyhow::Result<Vec<u8>> {
     Ok(CertificateDer::from_pem_slice(pem)?.to_vec())
 }
 
-/// Authorities show the key in either alphabet of Base64, with or without padding.
+/// Decodes the key of an external account. CAs show it in either alphabet of Base64, with or
+/// without padding.
 fn external_account((id, key): &(String, String)) -> anyhow::Result<ExternalAccountKey> {
     let key = URL_SAFE_NO_PAD.decode(key.trim().trim_end_matches('=').replace('+', "-").replace('/', "_"));
     let key = key.ok().filter(|key| !key.is_empty());
@@ -252,8 +253,9 @@ fn external_account((id, key): &(String, String)) -> anyhow::Result<ExternalAcco
     Ok(ExternalAccountKey::new(id.trim().to_owned(), &key))
 }
 
-/// Keeps only the certificates of a chain, as RFC 8555, 11.4 asks.
-fn checked(chain: &str, key: &KeyPair, names: &[String]) -> anyhow::Result<Issued> {
+/// Checks that a chain is for this key and these names. Keeps only its certificates, as RFC 8555,
+/// 11.4 asks.
+fn verify_chain(chain: &str, key: &KeyPair, names: &[String]) -> anyhow::Result<Issued> {
     ensure!(chain.len() <= MAX_CHAIN_BYTES, "its chain has more than {MAX_CHAIN_BYTES} bytes");
     let chain: Vec<_> = CertificateDer::pem_slice_iter(chain.as_bytes()).collect::<Result<_, _>>()?;
     let first = chain.first().context("it is not PEM")?;
@@ -304,11 +306,11 @@ mod tests {
         params.not_before = rcgen::date_time_ymd(2027, 1, 1);
         params.not_after = rcgen::date_time_ymd(2027, 4, 1);
         let chain = params.self_signed(&key).unwrap().pem();
-        let issued = checked(&(other.serialize_pem() + &chain), &key, &names).unwrap();
+        let issued = verify_chain(&(other.serialize_pem() + &chain), &key, &names).unwrap();
         assert_eq!(issued.pem, key.serialize_pem() + &chain);
         assert_eq!(issued.expires_at.since(issued.renew_at).as_secs(), 30 * 86_400);
-        assert!(checked(&chain, &other, &names).is_err());
-        assert!(checked(&chain, &key, &["other.example.com".to_owned()]).is_err());
-        assert!(checked("<html>", &key, &names).is_err());
+        assert!(verify_chain(&chain, &other, &names).is_err());
+        assert!(verify_chain(&chain, &key, &["other.example.com".to_owned()]).is_err());
+        assert!(verify_chain("<html>", &key, &names).is_err());
     }
 }

@@ -37,8 +37,8 @@ pub(super) fn special(address: IpAddr) -> Option<&'static str> {
     known.or_else(|| (address.is_ipv6() && !GLOBAL_V6.contains(&address)).then_some("not for everybody"))
 }
 
-/// Whether an address is this machine's. The kernel tells without sending a packet: to itself a
-/// machine speaks from the same address.
+/// Whether an address is this machine's. No packet is sent: for a local destination, the kernel
+/// chooses that same address as the source.
 pub fn is_own(address: IpAddr) -> bool {
     let any = match address {
         IpAddr::V4(_) => IpAddr::V4(Ipv4Addr::UNSPECIFIED),

@@ -31,18 +31,17 @@ const MICROSOFT_SCOPE: &str = "https://outlook.office365.com/.default";
 const GOOGLE_SCOPE: &str = "https://mail.google.com/";
 /// How long a signed request is valid. Google takes an hour at most.
 const ASSERTION_SECONDS: u64 = 1_800;
-/// How long the token endpoint may take.
+/// The timeout of the token endpoint.
 const TOKEN_TIME: Duration = Duration::from_secs(20);
-/// Bytes of its answer: Microsoft's tokens have some thousands.
+/// The maximum size of the endpoint's response in bytes. Microsoft's tokens have some thousands.
 const MAX_ANSWER: usize = 64 << 10;
-/// The longest time for which a token is used again, whatever the endpoint says.
+/// The longest time for which a token is reused, whatever the endpoint says.
 const MAX_LIFE: Duration = Duration::from_secs(3_600);
 
 #[derive(Clone)]
 pub struct AccessToken {
-    /// The token itself.
     pub text: String,
-    /// How long it is valid.
+    /// How long the token is valid.
     pub life: Duration,
 }
 
@@ -57,7 +56,8 @@ struct Answer {
 }
 
 impl Fetcher {
-    /// Asks the server's token endpoint. An error is for people, and holds no secret.
+    /// Requests a token from the server's endpoint. An error is a text for people, and contains no
+    /// secret.
     pub async fn access_token(
         &self,
         server: &MailServer,
@@ -97,7 +97,8 @@ impl Fetcher {
         let request = Request::post("/").header(header::CONTENT_TYPE, "application/x-www-form-urlencoded");
         let target = Target::parse(url).ok_or(Reason::NoUrl)?;
         let addresses = self.resolve(&target).await?;
-        // A server inside may be plain, but the secret must not cross the internet in the clear.
+        // An endpoint in a private network may use plain HTTP, but the secret must not cross the
+        // internet unencrypted.
         if !target.is_secure() && addresses.iter().any(|address| super::address::special(*address).is_none())
         {
             return Err(Reason::InClear);

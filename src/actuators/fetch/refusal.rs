@@ -23,10 +23,10 @@ const OF_THE_GREETING: [&str; 3] = ["helo", "ehlo", "greet"];
 /// Codes with which providers refuse a sign-in by password as such.
 const NO_PASSWORDS: [&str; 3] = ["5.7.30", "5.7.139", "5.7.9"];
 
-/// What waits after a server has refused the recipient or the text of a mail.
+/// Which mails must wait after a server has refused the recipient or the text of one.
 pub(super) fn scope(code: u16, text: &str) -> FailureScope {
     match code {
-        // The server closes, or wants a sign-in.
+        // The server is closing the connection, or requires authentication.
         421 | 530 => FailureScope::Server,
         _ if has_code(text, &OF_THE_ACCOUNT)
             || has_word(text, &OF_A_LIMIT)
@@ -39,7 +39,8 @@ pub(super) fn scope(code: u16, text: &str) -> FailureScope {
     }
 }
 
-/// The way out of a refusal, if its text shows one. It goes before the text, whose end may be cut.
+/// Advice on a refusal, if its text suggests any. It is shown before the text, whose end may be cut
+/// off.
 pub(super) fn advice(text: &str) -> Option<&'static str> {
     if has_code(text, &NO_PASSWORDS) {
         Some("the provider takes no such sign-in: use OAuth 2, and allow SMTP AUTH for the mailbox")
@@ -54,7 +55,8 @@ fn has_code(text: &str, codes: &[&str]) -> bool {
     text.split_whitespace().next().is_some_and(|code| codes.contains(&code))
 }
 
-/// An address in the text is left out: the mailbox `daily@…` may simply not exist.
+/// Whether the text has one of these words. Mail addresses are ignored: the mailbox `daily@…` may
+/// simply not exist.
 fn has_word(text: &str, words: &[&str]) -> bool {
     let text =
         Vec::from_iter(text.split_whitespace().filter(|word| !word.contains('@'))).join(" ").to_lowercase();

@@ -1,7 +1,8 @@
-//! Hands one mail to an SMTP server, and writes down the dialogue.
+//! Sends one mail to an SMTP server, and records the dialogue.
 //!
-//! lettre writes the message and the commands and reads the answers. The connection is ours: it
-//! goes only to a checked address, and lettre's own would not show the dialogue.
+//! lettre writes the message and the commands and parses the replies. The connection is made here,
+//! because it must go only to a checked address, and because lettre's own would not show the
+//! dialogue.
 
 use std::fmt::Display;
 use std::io;
@@ -27,53 +28,52 @@ use tokio_rustls::TlsConnector;
 
 use super::{CONNECT_TIME, Fetcher, Reason, Stream, Target, address, refusal};
 
-/// Bytes of one answer: many times the longest list of extensions.
+/// The maximum size of one reply in bytes: many times the longest list of extensions.
 const MAX_ANSWER: u64 = 16_384;
-/// How long a server may take to say goodbye; the mail is delivered by then.
+/// The timeout of QUIT. The mail is delivered by then.
 const QUIT_TIME: Duration = Duration::from_secs(1);
-/// Questions of a sign-in: LOGIN has two.
+/// The maximum number of challenges during authentication. LOGIN has two.
 const MAX_CHALLENGES: usize = 3;
 
-/// A mail and its way.
+/// A mail and the server through which it is sent.
 pub struct OutgoingMail<'a> {
     pub server: &'a MailServer,
-    /// Its password in the clear, or the access token if it has OAuth.
+    /// The account's password in clear text, or the access token if it uses OAuth.
     pub password: Option<String>,
     /// This machine's hostname.
     pub hostname: &'a str,
     /// The recipient.
     pub to: &'a str,
-    /// What it says.
     pub letter: &'a RenderedMail,
-    /// Its Message-ID, without the angle brackets.
+    /// The Message-ID, without the angle brackets.
     pub id: &'a str,
-    /// Its date.
+    /// The time for the Date header.
     pub at: Timestamp,
 }
 
 /// A message was not delivered, or may not have been.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Undelivered {
-    /// What that means for the next attempts.
+    /// What the failure means for the next attempts.
     pub setback: FailureScope,
-    /// Why, for people.
+    /// The reason, as a text for people.
     pub reason: String,
     /// How long the server wants no further attempt.
     pub retry_after: Option<Duration>,
 }
 
 impl Undelivered {
-    /// The server takes nothing now.
+    /// A failure after which the server accepts no message for now.
     pub fn by_server(reason: impl Display) -> Self {
         Self { setback: FailureScope::Server, reason: reason.to_string(), retry_after: None }
     }
 
-    /// This message can never be sent.
+    /// A failure after which this message can never be sent.
     pub fn permanent(reason: impl Display) -> Self {
         Self { setback: FailureScope::Final, ..Self::by_server(reason) }
     }
 
-    /// This message waits, and others go on.
+    /// A failure after which this message waits, while others are still sent.
     pub fn temporary(reason: impl Display) -> Self {
         Self { setback: FailureScope::Message, ..Self::by_server(reason) }
     }
@@ -176,7 +176,8 @@ impl Fetcher {
         Err(failed)
     }
 
-    /// Starts TLS. Unread bytes from before it are dropped, since they are not the server's for sure.
+    /// Starts TLS. Unread bytes from before it are dropped, since an attacker may have injected
+    /// them.
     async fn secure<'a>(
         &self,
         session: Session<'a>,
@@ -253,7 +254,8 @@ impl Session<'_> {
         Err(Undelivered::by_server("the server does not end the sign-in"))
     }
 
-    /// From here on a refusal may be about this mail, and not about the server.
+    /// Sends the recipient and the body. From here on, a refusal may be about this mail and not
+    /// about the server.
     async fn hand_over(&mut self, to: Address, body: &[u8]) -> Result<(), Undelivered> {
         let for_this_mail = |answer: Response| {
             let setback = refusal::scope(answer.code().into(), &words(&answer));
@@ -332,7 +334,7 @@ fn broke_off(error: io::Error) -> Undelivered {
 /// The mail with its headers, as text and as HTML.
 fn formatted(parcel: &OutgoingMail<'_>, from: &Address, to: &Address) -> Result<Vec<u8>, Undelivered> {
     let OutgoingMail { letter, id, at, .. } = parcel;
-    // RFC 3834: it gets no out-of-office replies.
+    // This header suppresses out-of-office replies (RFC 3834).
     let automatic =
         HeaderValue::new(HeaderName::new_from_ascii_str("Auto-Submitted"), "auto-generated".to_owned());
     let message = Message::builder()

@@ -24,7 +24,7 @@ struct MockHttpServer {
 }
 
 impl MockHttpServer {
-    /// Its certificate is for `localhost` and 127.0.0.1.
+    /// Starts the server with a certificate for `localhost` and 127.0.0.1.
     async fn start(name: &str) -> Self {
         let mut params = CertificateParams::new(Vec::new()).unwrap();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -138,8 +138,10 @@ async fn a_server_may_lead_elsewhere_only_below_its_own_name() {
     assert_eq!(server.get("/old/place").await, file(Some("\"one\"")));
     for (path, asked) in [("/elsewhere", 1), ("/in-clear", 1), ("/round", 4)] {
         let before = server.asked();
-        let refused = server.get(path).await.unwrap_err();
-        assert!(refused.contains("another host or goes on for ever"), "{refused}");
+        let url = format!("https://localhost:{}{path}", server.port);
+        let wanted = Wanted { url: &url, max_bytes: MOST, within: Duration::from_secs(20), known: None };
+        let refused = server.fetcher().fetch(wanted).await.unwrap_err();
+        assert!(matches!(refused.reason, Reason::Redirect(_)), "{refused}");
         assert_eq!(server.asked() - before, asked, "{path}");
     }
 }

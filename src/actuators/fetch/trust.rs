@@ -1,4 +1,4 @@
-//! Which servers outside the cluster are believed.
+//! Verifies the certificates of servers outside the cluster.
 
 use std::sync::Arc;
 
@@ -7,10 +7,10 @@ use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, Server
 use rustls::{DigitallySignedStruct, Error, SignatureScheme};
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 
-/// Trusts what the authorities have signed, and the certificates that the administrator has named.
+/// Trusts certificates that a CA has signed, and those that the administrator has named.
 ///
-/// `openssl req -x509` marks a server's certificate as an authority, which the usual check refuses.
-/// A named one could sign any other name, so its own names and dates are not compared.
+/// `openssl req -x509` marks a server's certificate as a CA, which the usual check refuses. A named
+/// certificate could sign any other name, so its own names and dates are not compared.
 #[derive(Debug)]
 pub(super) struct NamedOrSigned {
     pub(super) named: Vec<CertificateDer<'static>>,

@@ -19,40 +19,41 @@ use super::sets::Family;
 /// router (DHCP, neighbour discovery).
 const BUILT_IN_NEVER_BLOCK: [&str; 5] = ["127.0.0.0/8", "0.0.0.0/32", "::1/128", "::/128", "fe80::/10"];
 
-/// The ranges of each country that a partition names, which neither overlap nor touch; under `None`
+/// The ranges of each country that a customer names, which neither overlap nor touch; under `None`
 /// those of all countries together.
 pub type CountryNetworks = BTreeMap<Option<log_format::event::Country>, Vec<(IpAddr, IpAddr)>>;
 
 /// Everything that the kernel shall hold.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Desired {
-    /// Dropped until then.
+    /// Addresses that are dropped, each until its time.
     pub blocked: BTreeMap<IpAddr, Timestamp>,
-    /// Dropped on SIP ports until then.
+    /// Addresses that are dropped on SIP ports, each until its time.
     pub soft_blocked: BTreeMap<IpAddr, Timestamp>,
-    /// Single ports of addresses, dropped on SIP ports until then.
+    /// Single source ports that are dropped on SIP ports, each until its time.
     pub narrow: BTreeMap<(IpAddr, u16), Timestamp>,
-    /// Sources that are dropped at one destination until then.
+    /// Sources that are dropped at one destination, each until its time.
     pub pairs: BTreeMap<Pair, Timestamp>,
     /// Sources that are dropped at one telephone system, each with the phones that pass.
     pub at_systems: SystemBlocks,
-    /// Dropped until then, as decided by this host alone. Blocks installed by
-    /// [`Change::Provisional`] need not be repeated.
+    /// Addresses that are dropped by the decision of this host alone, each until its time. Blocks
+    /// installed by [`Change::Provisional`] need not be repeated.
     pub provisional: BTreeMap<IpAddr, Timestamp>,
     /// Networks of IPv6 that are dropped, unless a network in `allowed` holds the address.
     pub blocked_nets: BTreeSet<IpNet>,
     /// Dropped, unless a more specific or equal network is in `allowed`.
     pub denied: BTreeSet<IpNet>,
-    /// Addresses for which the networks in `denied` do not hold. An entry for the address does.
+    /// Addresses to which the networks in `denied` do not apply. An entry for the address itself
+    /// still does.
     pub spared: BTreeSet<IpAddr>,
     /// Not dropped, unless a more specific network is in `denied`.
     pub allowed: BTreeSet<IpNet>,
     /// Not dropped, whatever the other lists say: own addresses, peers, gateways.
     pub never_block: BTreeSet<IpNet>,
-    /// What partitions let through or drop at their own systems.
+    /// What customers let through or drop at their own systems.
     #[serde(rename = "partitions")]
     pub customers: Vec<projections::plan::customers::CustomerRules>,
-    /// Flooded protected addresses, and until when unknown sources are rationed there.
+    /// Flooded protected addresses, and until when unknown sources are rate-limited there.
     pub flooded: BTreeMap<IpAddr, Timestamp>,
     /// Addresses of blocklist feeds, dropped unless they are exempt or allowed; `None`: the kernel
     /// keeps what it has. They are many and rarely change, so they are not encoded with the rest.
@@ -60,51 +61,45 @@ pub struct Desired {
     pub feeds: Option<Arc<Dropped>>,
 }
 
-/// One step. Steps are idempotent; of several steps about one address the last holds.
+/// One change of the contents. Changes are idempotent; of several about one address, the last one
+/// wins. `lasts` counts from the moment in which the change is applied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Change {
-    /// Drop an address on the ports that blocks close, from now on, for so long.
+    /// Drop what an address sends to the ports that blocks close.
     Block {
         address: IpAddr,
-        /// How long.
         lasts: Duration,
     },
-    /// Drop what an address sends to SIP ports, from now on, for so long.
+    /// Drop what an address sends to SIP ports.
     SoftBlock {
         address: IpAddr,
-        /// How long.
         lasts: Duration,
     },
-    /// Do the same until the cluster has decided; at most
+    /// Block an address until the cluster has decided, for at most
     /// [`PROVISIONAL_LONGEST`](super::PROVISIONAL_LONGEST).
     Provisional {
         address: IpAddr,
-        /// How long.
         lasts: Duration,
     },
-    /// Drop what one port of an address sends to SIP ports, from now on, for so long.
+    /// Drop what one port of an address sends to SIP ports.
     BlockPort {
         address: IpAddr,
         port: u16,
-        /// How long.
         lasts: Duration,
     },
-    /// Drop what a source sends to one destination, from now on, for so long.
+    /// Drop what a source sends to one destination.
     BlockPair {
         /// The two addresses, and which packets.
         pair: Pair,
-        /// How long.
         lasts: Duration,
     },
     /// Take back a [`Change::BlockPair`].
     UnblockPair(Pair),
-    /// Drop the SIP that a source sends to one system, from now on, for so long. A block around
-    /// phones comes with a [`Change::Spare`] for each of them; if one finds no room, nothing is
-    /// dropped.
+    /// Drop the SIP that a source sends to one system. A block around phones comes with a
+    /// [`Change::Spare`] for each of them; if one does not fit into its set, nothing is dropped.
     BlockAtSystem {
         /// The source, the system, and which ports.
         at: AtSystem,
-        /// How long.
         lasts: Duration,
     },
     /// Take back a [`Change::BlockAtSystem`].
@@ -123,18 +118,17 @@ pub enum Change {
         phone: SocketAddr,
         system: IpAddr,
     },
-    /// Do not drop an address for its country or for a feed, from now on, for so long.
+    /// Exempt an address from the blocks by country and by feed.
     ExemptRegistered {
         address: IpAddr,
-        /// How long.
         lasts: Duration,
     },
-    /// Drop what one port of an address sends over UDP, whatever allows it: a test of this host. It
-    /// is no block, and ends by itself after at most [`PROBE_LONGEST`](super::PROBE_LONGEST).
+    /// Drop what one port of an address sends over UDP, even if it is allowlisted, for a self-test
+    /// of this host. A probe is not a block, and ends by itself after at most
+    /// [`PROBE_LONGEST`](super::PROBE_LONGEST).
     Probe {
         address: IpAddr,
         port: u16,
-        /// How long.
         lasts: Duration,
     },
     /// Take back a [`Change::Probe`].
@@ -142,13 +136,12 @@ pub enum Change {
         address: IpAddr,
         port: u16,
     },
-    /// Ration what unknown sources send to a flooded protected address: SIP over UDP from sources
-    /// that are neither allowed nor [registered](Change::ExemptRegistered).
+    /// Rate-limit what unknown sources send to a flooded protected address: SIP over UDP from
+    /// sources that are neither allowed nor [registered](Change::ExemptRegistered).
     #[serde(rename = "Ration")]
     RateLimit {
         /// The protected address.
         address: IpAddr,
-        /// How long.
         lasts: Duration,
     },
     /// Take an address out of every set of single addresses that are dropped. Its ports stay.
@@ -174,18 +167,18 @@ pub enum Change {
     Disallow(IpNet),
 }
 
-/// The lists that hold networks, each in one spelling.
+/// The lists that hold networks, each network in its canonical form.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Lists {
     /// Networks to drop for a time.
     blocked: BTreeSet<IpNet>,
     /// Single addresses and networks to drop.
     denied: BTreeSet<IpNet>,
-    /// Left out of the denied networks.
+    /// Addresses that are exempt from the denied networks.
     spared: BTreeSet<IpAddr>,
-    /// To let through.
+    /// Networks to let through.
     allowed: BTreeSet<IpNet>,
-    /// To let through in any case.
+    /// Networks to let through whatever the other lists say.
     never_block: BTreeSet<IpNet>,
 }
 
@@ -202,14 +195,13 @@ impl Lists {
         }
     }
 
-    /// Blocks a network; returns its one spelling, as do the next five.
+    /// Blocks a network. Returns its canonical form, as do the next five methods.
     pub(super) fn block(&mut self, net: IpNet) -> IpNet {
         let net = canonical(net);
         self.blocked.insert(net);
         net
     }
 
-    /// Blocks a network no longer.
     pub(super) fn unblock(&mut self, net: IpNet) -> IpNet {
         let net = canonical(net);
         self.blocked.remove(&net);
@@ -252,7 +244,7 @@ impl Lists {
     /// The networks to drop, without the spared addresses.
     pub(super) fn denied_nets(&self, of: Family) -> Ranges {
         let mut denied = ranges(self.denied.iter().filter(|net| single(net).is_none()), of);
-        self.spared_addresses(of).for_each(|address| denied.remove(&address));
+        for address in self.spared_addresses(of) { denied.remove(&address); }
         denied
     }
 
@@ -279,8 +271,8 @@ impl Lists {
     pub(super) fn passing(&self, of: Family) -> Ranges {
         let mut steps: Vec<(u8, Verdict, &IpNet)> = Vec::new();
         for (nets, verdict) in [(&self.denied, Verdict::Drop), (&self.allowed, Verdict::Pass)] {
-            let own = nets.iter().filter(|net| family(net) == of);
-            steps.extend(own.map(|net| (net.prefix_len(), verdict, net)));
+            let of_family = nets.iter().filter(|net| family(net) == of);
+            steps.extend(of_family.map(|net| (net.prefix_len(), verdict, net)));
         }
         steps.sort();
         let mut ranges = Ranges::default();
@@ -306,7 +298,7 @@ impl Lists {
 
 fn ranges<'a>(nets: impl Iterator<Item = &'a IpNet>, of: Family) -> Ranges {
     let mut ranges = Ranges::default();
-    nets.filter(|net| family(net) == of).for_each(|net| ranges.insert(net));
+    for net in nets.filter(|net| family(net) == of) { ranges.insert(net); }
     ranges
 }
 
@@ -314,11 +306,10 @@ fn ranges<'a>(nets: impl Iterator<Item = &'a IpNet>, of: Family) -> Ranges {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Verdict {
     Drop,
-    /// Let through.
     Pass,
 }
 
-/// [`BUILT_IN_NEVER_BLOCK`] as networks; a test holds that none is lost.
+/// [`BUILT_IN_NEVER_BLOCK`] as networks. A test checks that all of them parse.
 fn built_in_never_block() -> Vec<IpNet> {
     BUILT_IN_NEVER_BLOCK.iter().filter_map(|net| net.parse().ok()).collect()
 }

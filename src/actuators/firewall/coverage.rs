@@ -1,7 +1,9 @@
-//! Which devices the chain hooks into. Frames that a bridge passes on between its ports never meet
-//! a hook on the bridge itself, so a bridge brings its ports with it: on a hypervisor the guests
-//! are behind them. And routed packets only leave through a bridge, so one without a way out of the
-//! machine, such as Docker's, brings the devices from which the kernel routes.
+//! Which devices the chain hooks into.
+//!
+//! Frames that a bridge forwards between its ports never pass a hook on the bridge itself, so its
+//! ports are hooked too: on a hypervisor the guests are behind them. Routed packets only leave
+//! through a bridge. So for a bridge without an uplink, such as Docker's, the devices from which
+//! the kernel routes are hooked as well.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -11,25 +13,28 @@ use serde::{Deserialize, Serialize};
 use super::layout::{DeviceName, Layout, MAX_DEVICES};
 use super::links::{Kind, Link};
 
-/// Devices, and ports of each, that a text names; a hypervisor may have hundreds.
+/// The maximum number of devices, and of ports of each, that a message names. A hypervisor may have
+/// hundreds.
 const NAMED: usize = 12;
 
 /// A device of the configuration that is hooked.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Covered {
     pub device: DeviceName,
-    /// Of a bridge: its ports that are hooked, too.
+    /// For a bridge, its ports that are hooked too.
     pub ports: Vec<DeviceName>,
 }
 
-/// What a layout comes to with the devices that are there.
+/// The result of applying a layout to the devices that exist.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Coverage {
     /// Devices to hook into.
     pub(super) hooked: Vec<DeviceName>,
-    /// Those of them that get frames which another one has shown before: bridges, and VLAN devices.
+    /// The hooked devices that get frames which another one has already seen: bridges and VLAN
+    /// devices.
     pub(super) repeats: Vec<DeviceName>,
-    /// Those of them where a fast path pays: it is for what comes from outside.
+    /// The hooked devices on which a fast path is worthwhile, because outside traffic arrives
+    /// there.
     pub(super) fast: Vec<DeviceName>,
     /// The bridges that only routed packets reach from outside, whose addresses NAT may hide.
     pub(super) inner: Vec<DeviceName>,
@@ -37,11 +42,12 @@ pub(super) struct Coverage {
     pub(super) covered: Vec<Covered>,
     /// Devices of the layout that are not there.
     pub(super) missing: Vec<DeviceName>,
-    /// Devices for which a chain has no room, or whose name no script can hold.
+    /// Devices that exceed a chain's limit, or whose name cannot be written in a script.
     pub(super) left_out: Vec<String>,
 }
 
-/// Whether this is a fence agent's port, which no attack passes. It must displace no guest's.
+/// Whether this is a fence agent's port. No attack passes it, so it must not displace a guest's
+/// port.
 fn is_probe(link: &Link) -> bool {
     link.name
         .strip_prefix("probe")
@@ -72,8 +78,8 @@ fn routing_devices<'a>(layout: &Layout, links: &'a [Link]) -> Vec<&'a Link> {
 }
 
 impl Coverage {
-    /// Of more devices than a chain takes those go first that the layout names, or that lead out of
-    /// the machine.
+    /// Computes the coverage. If there are more devices than a chain takes, those that the layout
+    /// names and the uplinks are preferred.
     pub(super) fn of(layout: &Layout, links: &[Link]) -> Self {
         let is_named = |link: &Link| is_named(layout, link);
         let is_chosen = |link: &&Link| {
@@ -83,7 +89,7 @@ impl Coverage {
         };
         let chosen: Vec<&Link> = links.iter().filter(is_chosen).collect();
         let ports = |bridge: &Link| {
-            let number = Some(bridge.number).filter(|_| bridge.kind == Kind::Bridge);
+            let number = (bridge.kind == Kind::Bridge).then_some(bridge.number);
             links.iter().filter(move |link| link.master.is_some() && link.master == number && !is_probe(link))
         };
         let routing = routing_devices(layout, links);
@@ -156,7 +162,7 @@ fn sorted(names: impl Iterator<Item = DeviceName>) -> Vec<DeviceName> {
     names
 }
 
-/// Names with commas between them; of many the first ones.
+/// Displays names separated by commas; of a long list only the first ones.
 pub(super) struct Names<'a, T>(pub(super) &'a [T]);
 
 impl<T: fmt::Display> fmt::Display for Names<'_, T> {
@@ -212,8 +218,7 @@ mod tests {
         }
     }
 
-    /// A hypervisor with two guests on a bridge, one of its own, and a device that has nothing to
-    /// do with it.
+    /// A hypervisor with two guests on a bridge, one guest outside it, and an unrelated device.
     fn hypervisor() -> Vec<Link> {
         vec![
             link(1, "lo", Kind::Loopback, 0),
@@ -261,7 +266,7 @@ mod tests {
         links.extend([link(8, "docker0", Kind::Bridge, 0), link(9, "veth1", Kind::Other, 8)]);
         links.push(link(10, "docker1", Kind::Bridge, 0));
         assert_eq!(names(&Coverage::of(&on(&["docker0"]), &links).hooked), ["docker0", "veth1"]);
-        links.iter_mut().for_each(|link| link.forwards = true);
+        for link in links.iter_mut() { link.forwards = true; }
         let coverage = Coverage::of(&on(&["docker0"]), &links);
         assert_eq!(DevicePorts(&coverage.covered).to_string(), "docker0 and its port veth1; eno2, vmbr0, vmbr0.7");
         assert_eq!(names(&coverage.hooked), ["docker0", "eno2", "veth1", "vmbr0", "vmbr0.7"]);

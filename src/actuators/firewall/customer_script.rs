@@ -1,10 +1,10 @@
-//! The chains with the rules of partitions. A packet costs one lookup of its destination, however
-//! many partitions there are.
+//! The chains with the rules of customers. A packet costs one lookup of its destination, however
+//! many customers there are.
 //!
 //! ```text
-//! chain partitions                     destination -> the chain of its partition
+//! chain partitions                     destination -> the chain of its customer
 //! chain partition_NAME                 accept allowed and unblocked; drop denied; jump to its countries
-//! chain partitions_countries_HASH      shared by all partitions with the same countries
+//! chain partitions_countries_HASH      shared by all customers with the same countries
 //! ```
 //!
 //! The first rule of each chain has a hash of all its rules as its comment.
@@ -25,9 +25,10 @@ pub(super) const CUSTOMERS: &str = "partitions";
 pub(super) const COUNTERS: [&str; 4] =
     ["partition_denied4", "partition_denied6", "partition_countries4", "partition_countries6"];
 
-/// Whether a chain or a set is one of these.
+/// Whether a chain or a set belongs to the rules of customers.
 pub(super) fn is_of_customers(name: &str) -> bool {
-    // A name from the kernel goes into the script that deletes it.
+    // The characters are checked because a name from the kernel goes into the script that deletes
+    // it.
     name.starts_with("partition") && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
 }
 
@@ -39,8 +40,8 @@ pub fn sets_of(geo: &GeoProtection) -> impl Iterator<Item = Option<Country>> {
     geo.countries.iter().copied().map(Some).chain((geo.policy == GeoPolicy::Allow).then_some(None))
 }
 
-/// The chains for these partitions. Countries whose sets are not loaded have no rule: a country
-/// that is half there would be dropped by an allowlist.
+/// The chains for these customers. Countries whose sets are not fully loaded get no rule, since an
+/// allowlist of countries would drop the missing part.
 pub(super) fn chains(
     customers: &[CustomerRules],
     block_ports: &[PortRange],
@@ -71,7 +72,7 @@ pub(super) fn chains(
     chains
 }
 
-/// Tells the rules of one chain from all others.
+/// A hash that identifies the rules of a chain.
 pub(super) fn hash(rules: &[String]) -> String {
     data_encoding::HEXLOWER.encode(Sha256::digest(rules.join("\n")).split_at(8).0)
 }
@@ -112,8 +113,8 @@ fn country_rules(geo: &GeoProtection, block_ports: &[PortRange]) -> Vec<String> 
 
 /// The ranges of one family in braces, each with a text behind it; `None` if there are none.
 fn elements<'a>(ranges: impl Iterator<Item = (AddressRange, &'a str)>, family: Family) -> Option<String> {
-    let own = ranges.filter(|(range, _)| Family::of(range.first) == family);
-    let texts = Vec::from_iter(own.map(|(AddressRange { first, last }, behind)| match first == last {
+    let of_family = ranges.filter(|(range, _)| Family::of(range.first) == family);
+    let texts = Vec::from_iter(of_family.map(|(AddressRange { first, last }, behind)| match first == last {
         true => format!("{first}{behind}"),
         false => format!("{first}-{last}{behind}"),
     }));

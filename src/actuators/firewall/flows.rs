@@ -22,20 +22,20 @@ use super::parse;
 
 /// Where distributions put iproute2's ss.
 const PROGRAMS: [&str; 3] = ["/usr/bin/ss", "/bin/ss", "/usr/sbin/ss"];
-/// Sources for one run of ss: its filter stays below the longest argument, and short enough for the
-/// kernel.
+/// The maximum number of sources for one run of `ss`. Its filter must fit into one argument, and be
+/// short enough for the kernel.
 const SOURCES_AT_ONCE: usize = 64;
 
 /// A connection as connection tracking remembers it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Tracked {
-    /// Who began it.
+    /// The address that opened the connection.
     pub(super) source: IpAddr,
-    /// To which port; `None`: its protocol has none.
+    /// The destination port; `None` if the protocol has no ports.
     pub(super) port: Option<u16>,
-    /// What identifies it: the kernel's own bytes.
+    /// The kernel's own bytes that identify the connection.
     pub(super) tuple: Vec<u8>,
-    /// The zone that it belongs to, if not the standard one: the kernel's own bytes.
+    /// The kernel's own bytes for the connection's zone, if that is not the default one.
     pub(super) zone: Option<Vec<u8>>,
 }
 
@@ -46,7 +46,7 @@ pub struct Flows {
 }
 
 impl Flows {
-    /// Works in the calling thread's network namespace.
+    /// Opens a socket in the calling thread's network namespace.
     pub fn open() -> Result<Self, FirewallError> {
         let netlink = Netlink::open().map_err(FirewallError::netlink("open connection tracking"))?;
         Ok(Self { netlink })

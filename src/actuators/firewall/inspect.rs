@@ -1,4 +1,4 @@
-//! What stands in the kernel, compared with what a layout asks for.
+//! Compares what is installed in the kernel with what a layout asks for.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -14,33 +14,31 @@ use super::script::{self, CHAIN, MARK, TRANSLATED};
 use super::sets::SetId;
 use super::wire::{TableRef, Verb, attribute};
 
-/// How often a set is listed until no element is named twice. Resizing takes the kernel
-/// milliseconds, a listing longer.
+/// The maximum number of times that a set is listed to get a listing without duplicates. Resizing
+/// takes the kernel milliseconds, and a listing takes longer.
 const MAX_LISTINGS: u32 = 16;
 
-/// Whose a table is.
+/// Who owns a table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Owner {
     /// There is no such table.
     Nobody,
-    /// Palisade's: it carries the mark.
+    /// The table carries Palisade's mark.
     Ours,
-    /// Another program's.
+    /// The table is another program's.
     Foreign,
 }
 
 /// How a table of ours compares with a layout.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Comparison {
-    /// As it should be.
     Intact,
-    /// The chain, a rule or a counter is not; the sets can stay.
+    /// The chain, a rule or a counter differs; the sets can stay.
     RulesDiffer,
     /// A set differs, or the table has something else in it: it has to be rebuilt.
     TableDiffers,
 }
 
-/// Whose a table is.
 pub(super) fn owner(netlink: &mut Netlink, table_ref: TableRef<'_>) -> Result<Owner, NetlinkError> {
     let marked =
         netlink.table(table_ref, |table| parse::comment(table, attribute::TABLE_USERDATA) == Some(MARK))?;
@@ -51,17 +49,16 @@ pub(super) fn owner(netlink: &mut Netlink, table_ref: TableRef<'_>) -> Result<Ow
     })
 }
 
-/// Compares a table of ours with a layout, and with what it comes to with the devices that are
-/// there.
+/// Compares a table of ours with a layout and its coverage of the present devices.
 pub(super) fn compare(
     netlink: &mut Netlink,
     layout: &Layout,
-    (coverage, links): (&Coverage, &[Link]),
+    coverage: &Coverage, links: &[Link],
 ) -> Result<Comparison, NetlinkError> {
     let table_ref = table_ref(layout);
     let mut chains = netlink.list(Verb::GetChain, table_ref, |chain| parse::chain(table_ref.table, chain))?;
     let mut sets = netlink.list(Verb::GetSet, table_ref, parse::set)?;
-    // These come and go, and are compared at each convergence.
+    // These chains come and go, and are compared at each convergence.
     chains.retain(|chain| !is_of_customers(&chain.name) && chain.name != TRANSLATED);
     sets.retain(|set| !is_of_customers(&set.name));
     let counters: BTreeSet<String> = netlink
@@ -85,16 +82,16 @@ pub(super) fn compare(
     }
 }
 
-/// Where the table of a layout stands.
+/// The family and name of a layout's table.
 pub(super) fn table_ref(layout: &Layout) -> TableRef<'_> {
     TableRef { family: layout.family(), table: layout.table().get() }
 }
 
-/// The elements of a set of single ones: how long each stays yet, if not for good.
+/// The elements of a set of single elements, each with its remaining time unless it is permanent.
 ///
 /// While the kernel resizes a set's hash table, a listing names some elements twice and leaves as
 /// many out (seen with 50,000 elements right after their insertion), and the kernel does not say
-/// so. A listing with an element twice is therefore made again.
+/// so. A listing with a duplicate is therefore repeated.
 pub(super) fn singles(
     netlink: &mut Netlink,
     table_ref: TableRef<'_>,

@@ -1,4 +1,6 @@
-//! The firewall of a process that may change the kernel: plans against what stands there, and acts.
+//! The firewall of a process that may change the kernel. [`Kernel`] plans the edits that a change
+//! needs, given its mirror of the installed sets, and sends them in one transaction. The files of
+//! this folder each keep one kind of list in step.
 
 mod at_systems;
 mod countries;
@@ -35,9 +37,10 @@ use crate::xdp::FastPath;
 use countries::Countries;
 use feeds::Feeds;
 
-/// A block ends at the latest after a year; it is renewed long before.
+/// The longest timeout of a block is a year. The block is renewed long before.
 const LONGEST: Duration = Duration::from_secs(366 * 24 * 3_600);
-/// The kernel counts milliseconds, and zero means for ever: what ends sooner has ended.
+/// The shortest timeout. The kernel counts milliseconds and takes zero for "permanent", so anything
+/// shorter counts as ended.
 const SHORTEST: Duration = Duration::from_millis(1);
 /// Tolerated difference between the end of a block and the desired one: listing a full set takes a
 /// second, and clocks are corrected in small steps.
@@ -53,7 +56,7 @@ pub(super) struct Kernel {
     passing: Passing,
     mirror: Mirror,
     provisional: BTreeMap<IpAddr, Timestamp>,
-    /// Sources that belong here, until then.
+    /// The registered sources, which are exempt from countries and feeds, each until its time.
     home: BTreeMap<IpAddr, Timestamp>,
     countries: Countries,
     fast_path: FastPath,
@@ -90,22 +93,21 @@ impl Passing {
 /// What a batch of changes asks of the kernel.
 #[derive(Debug, Default)]
 struct Batch {
-    /// The last intention about each element.
+    /// The last intent for each element.
     wanted: BTreeMap<(SetId, Range), Intent>,
-    /// What was not granted.
+    /// The elements that were refused.
     refused: Vec<Refused>,
 }
 
-/// What an address shall be in a set.
+/// Whether an address shall be in a set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Intent {
-    /// In it, with this time from now on.
+    /// In the set, with this timeout from now on.
     Held { timeout: Option<Duration> },
-    /// Not in it.
     Absent,
 }
 
-/// What became of edits.
+/// Counts the outcomes of edits.
 #[derive(Debug, Default)]
 struct Tally {
     added: usize,
@@ -115,7 +117,7 @@ struct Tally {
 }
 
 impl Kernel {
-    /// Takes over a table of ours that stands there, or builds one.
+    /// Takes over an installed table of ours, or builds one.
     pub(super) fn open(layout: Layout) -> Result<Self, FirewallError> {
         let lists = Lists::default();
         let mut kernel = Self {
@@ -138,7 +140,7 @@ impl Kernel {
         Ok(kernel)
     }
 
-    /// What the layout comes to with the devices that are there.
+    /// The layout's coverage of the present devices.
     pub(super) const fn coverage(&self) -> &Coverage {
         &self.coverage
     }
@@ -150,7 +152,7 @@ impl Kernel {
         self.ensure()
     }
 
-    /// Brings changes to the kernel.
+    /// Applies changes to the kernel.
     pub(super) fn apply(&mut self, changes: &[Change], now: Timestamp) -> Result<Applied, FirewallError> {
         self.wake_for(changes)?;
         let networks = self.note(changes);
@@ -240,12 +242,12 @@ impl Kernel {
         Self::take_out(&self.layout)
     }
 
-    /// The same without having opened it.
+    /// Deletes the table of a layout, if it is ours, without opening it first.
     pub(super) fn take_out(layout: &Layout) -> Result<(), FirewallError> {
         let removing = FirewallError::netlink("remove the firewall's table");
         let mut netlink = Netlink::open().map_err(removing)?;
         let table_ref = inspect::table_ref(layout);
-        // Which family it has may depend on the devices that there were.
+        // The table's family may depend on the devices that existed when it was made.
         let other = TableRef { family: table_ref.family.other(), table: table_ref.table };
         if inspect::owner(&mut netlink, other).map_err(removing)? == Owner::Ours {
             netlink.delete_table(other).map_err(removing)?;
@@ -276,9 +278,9 @@ impl Kernel {
         Ok(tally)
     }
 
-    /// The edits that intentions need, given what is known of the kernel. An element for which the
-    /// set has no room is not tried: a refusal of the kernel costs as much as thousands of blocks,
-    /// and a set is full during an attack, when there is no time for that.
+    /// The edits that these intents need, given what is known of the kernel. An element for a full
+    /// set is not even tried: a refusal of the kernel costs as much as thousands of blocks, and a
+    /// set is full during an attack, when there is no time for that.
     fn plan_steps(
         &mut self,
         intents: BTreeMap<(SetId, Range), Intent>,
@@ -386,7 +388,7 @@ impl Kernel {
         }
     }
 
-    /// A block replaces a provisional one.
+    /// Plans a block, which replaces a provisional one.
     fn plan_block(&mut self, list: List, address: IpAddr, lasts: Duration, batch: &mut Batch) {
         let address = address.to_canonical();
         if self.provisional.remove(&address).is_some() {
@@ -446,15 +448,15 @@ impl Kernel {
         Granted::Yes
     }
 
-    /// The list that holds a block: one behind the rules of partitions, if one of them lets the
-    /// source through.
+    /// The list that holds a block. If some customer lets the source through, that is a list which
+    /// is checked after the rules of customers.
     fn list_for(&self, list: List, address: IpAddr) -> List {
         let is_block = matches!(list, List::Blocked | List::Provisional);
         if is_block && self.customers.passing.hold(address) { List::PartlyBlocked } else { list }
     }
 
-    /// Compares the interval sets of a family with the lists. Removals precede additions, for they
-    /// may overlap.
+    /// Compares the interval sets of a family with the lists. Removals precede additions, because
+    /// they may overlap.
     fn plan_networks(&mut self, family: Family, edits: &mut Vec<Edit>) -> Result<(), FirewallError> {
         let denied = self.lists.denied_nets(family);
         let blocked = self.lists.blocked_nets(family);
@@ -529,8 +531,9 @@ impl Kernel {
             List::Provisional => (&desired.provisional, &self.provisional),
             List::Home => (&none, &self.home),
         };
-        let ports = desired.narrow.iter().filter(|_| set.list == List::PortBlocks);
-        let ports = ports.map(|((address, port), until)| (address, *port, until));
+        let no_ports = BTreeMap::new();
+        let ports = if set.list == List::PortBlocks { &desired.narrow } else { &no_ports };
+        let ports = ports.iter().map(|((address, port), until)| (address, *port, until));
         let timed = timed.iter().chain(more).map(|(address, until)| (address, 0, until));
         for (address, port, until) in timed.chain(ports) {
             let address = address.to_canonical();
@@ -607,7 +610,7 @@ fn no_room(set: SetId, range: Range) -> Refused {
     Refused { address: address(set.family, range.first), cause: Refusal::Full(set.name()) }
 }
 
-/// A time that the kernel can keep; `None`: it is over.
+/// Converts a duration into a timeout that the kernel can keep; `None` if it is over.
 fn timeout(lasts: Duration) -> Option<Duration> {
     (SHORTEST <= lasts).then(|| lasts.min(LONGEST))
 }
@@ -630,7 +633,7 @@ const fn longest(list: List) -> Duration {
     }
 }
 
-/// Whether the kernel's end of an element is what is wanted.
+/// Whether the kernel's end of an element is within [`TOLERANCE`] of the wanted one.
 fn close(until: Timestamp, wanted: Option<Duration>, now: Timestamp) -> bool {
     match wanted {
         None => until == Timestamp::MAX,

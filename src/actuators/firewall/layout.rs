@@ -1,5 +1,5 @@
-//! Where and how the firewall hooks into the kernel. These types can carry only names into a
-//! script.
+//! Where and how the firewall hooks into the kernel. These types are validated, so that nothing but
+//! names can get into a script.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -10,23 +10,23 @@ use serde::{Deserialize, Serialize};
 
 use super::sets::List;
 
-/// Devices of one host: a chain holds no more (`NFT_NETDEVICE_MAX` of the kernel).
+/// The maximum number of devices in a chain (`NFT_NETDEVICE_MAX` of the kernel).
 pub const MAX_DEVICES: usize = 256;
-/// Bytes of a device name: the kernel's `IFNAMSIZ` without its closing zero.
+/// The maximum length of a device name: the kernel's `IFNAMSIZ` without its closing zero.
 const MAX_DEVICE_NAME: usize = 15;
-/// Bytes of a table name; the kernel takes more, people do not.
+/// The maximum length of a table name. The kernel allows more than anybody needs.
 const MAX_TABLE_NAME: usize = 32;
-/// Ranges of ports that a block closes: those of SIP in the cluster's settings, and as many of each
-/// of this host's other kinds.
+/// The maximum number of port ranges that a block closes: those of SIP in the cluster's settings,
+/// and as many for each of this host's other kinds.
 const MAX_BLOCK_PORT_RANGES: usize = 4 * MAX_PORT_RANGES;
 
-/// A layout that cannot be.
+/// Why a layout is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum LayoutError {
-    /// Not a device name that is safe to write down.
+    /// The device name is not safe to put into a script.
     #[error("device name {0:?}: letters, digits, '.', '_', '-' and at most {MAX_DEVICE_NAME} bytes")]
     Device(String),
-    /// Not a table name that is safe to write down.
+    /// The table name is not safe to put into a script.
     #[error("table name {0:?}: a letter, then letters, digits and '_', at most {MAX_TABLE_NAME} bytes")]
     Table(String),
     #[error("{0} devices, at most {MAX_DEVICES}")]
@@ -40,9 +40,7 @@ pub enum LayoutError {
     /// A range that ends before it begins.
     #[error("ports {first}-{last} end before they begin")]
     PortOrder {
-        /// First port.
         first: u16,
-        /// Last port.
         last: u16,
     },
 }
@@ -72,7 +70,6 @@ impl DeviceName {
         }
     }
 
-    /// The name.
     pub fn get(&self) -> &str {
         &self.0
     }
@@ -100,7 +97,6 @@ impl TableName {
         }
     }
 
-    /// The name.
     pub fn get(&self) -> &str {
         &self.0
     }
@@ -117,18 +113,19 @@ impl Default for TableName {
 pub struct Traffic {
     /// The ports that soft blocks, and blocks of single ports, close.
     pub sip_ports: Vec<PortRange>,
-    /// The ports that blocks close; none: everything, also what has no ports.
+    /// The ports that blocks close. If empty, they close everything, including protocols without
+    /// ports.
     pub block_ports: Vec<PortRange>,
     /// Whether a blocked address also loses all other ports of what lies behind the host.
     pub closes_servers: bool,
-    /// The ports that blocks at one system close: SIP of every transport. None: nothing.
+    /// The ports that blocks at one system close: SIP of every transport. If empty, they close
+    /// nothing.
     pub system_ports: Vec<PortRange>,
-    /// What each source may have only so much of.
     #[serde(rename = "shaped")]
     pub rate_limited: RateLimited,
 }
 
-/// What each source may have only so much of.
+/// The protocols that are rate-limited for each source.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct RateLimited {
     /// Files over TFTP.
@@ -156,12 +153,12 @@ pub struct Layout {
     traffic: Traffic,
     fast_path: UseFastPath,
     is_everywhere: bool,
-    /// The lists of those that are nearly always empty which hold something: the others have no
-    /// rule, for each rule makes every packet dearer.
+    /// The nearly always empty lists that hold something at present. The others get no rule, since
+    /// each rule slows down every packet.
     awake: BTreeSet<List>,
 }
 
-/// A layout on its way from another process.
+/// A layout that was received from another process and is not validated yet.
 #[derive(Serialize, Deserialize)]
 struct Unchecked {
     devices: Vec<String>,
@@ -207,33 +204,31 @@ impl Layout {
         Ok(Self { devices, table, traffic, fast_path, is_everywhere: false, awake: BTreeSet::new() })
     }
 
-    /// The same layout with or without a fast path.
     pub fn with_fast_path(self, fast_path: UseFastPath) -> Self {
         Self { fast_path, ..self }
     }
 
-    /// The same layout, if it names no device, on every device that there is: also where a bridge
-    /// passes frames on, which what the host receives itself does not show.
+    /// Extends a layout that names no device to all devices. That also covers the frames that a
+    /// bridge forwards, which the host itself never receives.
     pub fn everywhere(self) -> Self {
         Self { is_everywhere: self.devices.is_empty(), ..self }
     }
 
-    /// The same layout about other packets.
+    /// A copy of this layout with other traffic settings.
     pub fn with_traffic(&self, traffic: Traffic) -> Result<Self, LayoutError> {
         Ok(Self { traffic: traffic.checked()?, ..self.clone() })
     }
 
-    /// The devices, sorted; none: all packets that the host receives.
+    /// The devices, sorted. If empty, all packets that the host receives are filtered.
     pub fn devices(&self) -> &[DeviceName] {
         &self.devices
     }
 
-    /// The table's name.
     pub fn table(&self) -> &TableName {
         &self.table
     }
 
-    /// Which packets the rules are about; ports are sorted, and ranges apart from each other.
+    /// Which packets the rules are about. Ports are sorted, and ranges neither overlap nor touch.
     pub fn traffic(&self) -> &Traffic {
         &self.traffic
     }
@@ -243,7 +238,7 @@ impl Layout {
         self.fast_path == UseFastPath::Auto && !self.devices.is_empty()
     }
 
-    /// The same layout with rules for these lists that are nearly always empty, and for no others.
+    /// This layout with rules for these nearly always empty lists, and for no others.
     pub(super) fn with_awake(self, awake: BTreeSet<List>) -> Self {
         Self { awake, ..self }
     }
@@ -270,7 +265,7 @@ impl Layout {
 }
 
 impl Traffic {
-    /// That of a layout whose blocks close everything.
+    /// The traffic settings of a layout whose blocks close everything.
     fn of_sip(sip_ports: Vec<PortRange>) -> Self {
         Self {
             system_ports: sip_ports.clone(),
@@ -281,7 +276,7 @@ impl Traffic {
         }
     }
 
-    /// The same with its ports in order, if the kernel can take them.
+    /// Sorts and merges the ports, and checks that the kernel can take them.
     fn checked(self) -> Result<Self, LayoutError> {
         let Self { sip_ports, block_ports, system_ports, rate_limited, closes_servers } = self;
         let system_ports = merged_ports(&system_ports)?;

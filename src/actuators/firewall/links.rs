@@ -9,7 +9,7 @@ use std::net::IpAddr;
 
 use plumbing::netlink;
 
-/// Devices on top of each other: the kernel's `MAX_NEST_DEV`.
+/// The maximum depth of stacked devices: the kernel's `MAX_NEST_DEV`.
 const MAX_STACKED: usize = 8;
 
 /// `ARPHRD_ETHER`
@@ -20,20 +20,20 @@ const LOOPBACK: u16 = 772;
 /// A network device.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Link {
-    /// Its name, perhaps one that no script can hold.
+    /// The device's name, which may not be safe for a script.
     pub(crate) name: String,
-    /// Its number; a device that is made again has another one.
+    /// The interface index. A device that is created again gets another one.
     pub(crate) number: u32,
-    /// The number of the bridge or bond that it is a port of.
+    /// The index of the bridge or bond of which this is a port.
     pub(super) master: Option<u32>,
-    /// The number of the device on which a VLAN device stands.
+    /// The index of the device below a VLAN device.
     pub(super) lower: Option<u32>,
     pub(super) kind: Kind,
     /// Whether its frames begin with an Ethernet header: those of ppp, wg and tun devices do not.
     pub(crate) has_ethernet: bool,
-    /// Whether it is a bridge with a tunnel of the cluster's, or the tunnel between the hosts.
+    /// Whether this is a bridge with a tunnel of the cluster, or the tunnel between the hosts.
     pub(super) is_tunnelled: bool,
-    /// Whether the kernel routes packets on that arrive through it.
+    /// Whether the kernel forwards packets that arrive through this device.
     pub(super) forwards: bool,
 }
 
@@ -43,7 +43,7 @@ pub(super) enum Kind {
     Loopback,
     Bridge,
     Vlan,
-    /// Leads out of the machine: a network card, a bond, a tunnel of Ethernet frames.
+    /// Leads out of the machine: a NIC, a bond, a tunnel of Ethernet frames.
     Uplink,
     /// Leads to a guest, as a rule: tap, veth.
     Other,
@@ -60,10 +60,10 @@ impl Link {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Device {
     pub name: String,
-    /// Its addresses, without those that are valid on its link only.
+    /// The device's addresses, without link-local ones.
     pub addresses: Vec<IpAddr>,
     /// Other devices on which a capture sees its packets, too: the bridge or bond that it is a port
-    /// of, or the card below a VLAN device.
+    /// of, or the NIC below a VLAN device.
     pub seen_on: Vec<String>,
 }
 
@@ -90,27 +90,27 @@ pub fn devices() -> io::Result<Vec<Device>> {
 }
 
 /// The devices that show the packets of this one. A VLAN device takes its frames before the bridge
-/// of its card does, so that bridge is not among them.
+/// of its NIC does, so that bridge is not among them.
 fn seen_on<'a>(link: &'a Link, links: &'a [Link]) -> Vec<&'a Link> {
-    let find = |number: Option<u32>| number.and_then(|number| links.iter().find(|it| it.number == number));
+    let find = |number: Option<u32>| number.and_then(|number| links.iter().find(|other| other.number == number));
     // A VRF or Open vSwitch is a master, too, but a capture on it lacks the frames of its ports.
-    let master = |it: &&Link| find(it.master).filter(|it| matches!(it.kind, Kind::Bridge | Kind::Uplink));
-    let lower = |it: &&Link| find(it.lower).filter(|_| it.kind == Kind::Vlan);
-    let below = |it: &Link| successors(lower(&it), lower).take(MAX_STACKED).collect::<Vec<_>>();
+    let master = |port: &&Link| find(port.master).filter(|master| matches!(master.kind, Kind::Bridge | Kind::Uplink));
+    let lower = |upper: &&Link| if upper.kind == Kind::Vlan { find(upper.lower) } else { None };
+    let below = |upper: &Link| successors(lower(&upper), lower).take(MAX_STACKED).collect::<Vec<_>>();
     let above: Vec<&Link> = successors(master(&link), master).take(MAX_STACKED).collect();
     let mut found = [above.clone(), below(link)].concat();
-    // A bridge that leads out only through VLANs of one card gets all outside traffic from it.
+    // A bridge that leads out only through VLANs of one NIC gets all outside traffic from it.
     let bridge = above.last().copied().unwrap_or(link);
     if bridge.kind == Kind::Bridge {
         let mut nics =
-            links.iter().filter(|it| it.master == Some(bridge.number) && it.is_uplink()).map(below);
+            links.iter().filter(|port| port.master == Some(bridge.number) && port.is_uplink()).map(below);
         let first = nics.next().unwrap_or_default();
         found.extend(nics.fold(first, |mut shared, other| {
             shared.retain(|nic| other.contains(nic));
             shared
         }));
     }
-    found.sort_by_key(|it| it.number);
+    found.sort_by_key(|device| device.number);
     found.dedup();
     found
 }
@@ -143,7 +143,7 @@ fn classified(link: netlink::Link) -> Link {
         name: link.name,
         number: link.number,
         master: link.master,
-        lower: link.parent.filter(|_| link.peer_namespace.is_none()),
+        lower: if link.peer_namespace.is_none() { link.parent } else { None },
         kind,
         has_ethernet: matches!(link.hardware, ETHERNET | LOOPBACK),
         is_tunnelled: kind != Kind::Other && link.group == log_format::event::NetworkRouting::DEVICE_GROUP,
@@ -191,7 +191,7 @@ mod tests {
         };
         let links: Vec<Link> = rows.into_iter().zip(1..).map(link).collect();
         for (link, (name, .., expected)) in links.iter().zip(rows) {
-            let names: Vec<&str> = seen_on(link, &links).iter().map(|it| it.name.as_str()).collect();
+            let names: Vec<&str> = seen_on(link, &links).iter().map(|device| device.name.as_str()).collect();
             assert_eq!(names.join(" "), expected, "{name}");
         }
     }

@@ -1,8 +1,9 @@
-//! Which single addresses the kernel holds, as far as this process knows, so that it need not ask.
+//! This process's copy of the single addresses that the kernel holds, which saves listing them.
 //!
 //! Listing a large set is slow: the kernel walks it from the beginning for every 32 KiB, so 100,000
-//! elements take seconds. But it counts changes of the namespace's rules. While this process's own
-//! transactions explain that number, the copy here is right; otherwise everything is read back.
+//! elements take seconds. But the kernel counts changes of the namespace's rules. While this
+//! process's own transactions explain that number, the copy is right; otherwise everything is read
+//! back.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,8 +18,8 @@ use super::transaction::{Edit, Outcome, Want};
 use super::wire::TableRef;
 
 /// How long after its end an element may still be there: the caller's clock is not the kernel's.
-const DOUBT: Duration = Duration::from_secs(5);
-/// How often everything is read again because rules changed meanwhile.
+const CLOCK_SLACK: Duration = Duration::from_secs(5);
+/// The maximum number of times that everything is read again because rules changed meanwhile.
 const MAX_READINGS: u32 = 8;
 
 /// What is known of the kernel's sets.
@@ -26,7 +27,7 @@ const MAX_READINGS: u32 = 8;
 pub(super) struct Mirror {
     /// Single elements, and when the kernel forgets them ([`Timestamp::MAX`]: never).
     singles: BTreeMap<SetId, BTreeMap<Single, Timestamp>>,
-    /// The count of foreign changes at which this was true; `None`: it is not known to be true.
+    /// The count of foreign changes at which this copy was accurate; `None` if it may not be.
     known_at: Option<u32>,
 }
 
@@ -56,7 +57,7 @@ impl Mirror {
         Err(NetlinkError::Restless)
     }
 
-    /// Says that nothing is known any more.
+    /// Marks the kernel's contents as unknown.
     pub(super) fn invalidate(&mut self) {
         self.known_at = None;
     }
@@ -115,7 +116,7 @@ impl Mirror {
     /// Forgets what the kernel has surely forgotten.
     pub(super) fn forget_ended(&mut self, now: Timestamp) {
         for held in self.singles.values_mut() {
-            held.retain(|_, until| now < until.after(DOUBT));
+            held.retain(|_, until| now < until.after(CLOCK_SLACK));
         }
     }
 

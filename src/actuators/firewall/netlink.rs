@@ -17,9 +17,9 @@ pub(super) const PROTOCOL: isize = 12;
 const RECEIVE_BUFFER: i32 = 4 * 1024 * 1024;
 /// Bytes of one datagram: the kernel fills at most 32 KiB at a time.
 pub(super) const DATAGRAM_BYTES: usize = 64 * 1024;
-/// How often a listing is asked for again that changed halfway.
+/// The maximum number of times that a listing is repeated because it changed halfway.
 const MAX_LISTINGS: u32 = 16;
-/// Answers to one request before it is given up: the elements of a full set, one a datagram.
+/// The maximum number of replies to one request: the elements of a full set, one in each datagram.
 const MAX_DATAGRAMS: u32 = 1_048_576;
 
 /// Linux error numbers that mean something here (the same on every architecture that Rust's tier 1
@@ -40,16 +40,14 @@ pub(super) mod errno {
 /// What failed between this process and the kernel.
 #[derive(Debug, thiserror::Error)]
 pub enum NetlinkError {
-    /// No socket.
+    /// The socket cannot be opened.
     #[error("open netlink socket")]
     Open(#[source] io::Error),
-    /// A request did not leave.
     #[error("send to netlink socket")]
     Send(#[source] io::Error),
-    /// An answer did not arrive.
     #[error("receive from netlink socket")]
     Receive(#[source] io::Error),
-    /// The kernel said no.
+    /// The kernel refused the request.
     #[error("kernel refused")]
     Refused(#[source] io::Error),
     /// The kernel's answer makes no sense.
@@ -64,12 +62,12 @@ pub enum NetlinkError {
 }
 
 impl NetlinkError {
-    /// Whether the kernel said that there is no such thing.
+    /// Whether the kernel reported that the object does not exist.
     pub(super) fn is_not_found(&self) -> bool {
         matches!(self, Self::Refused(error) if error.kind() == io::ErrorKind::NotFound)
     }
 
-    /// Whether the kernel said that this process may not.
+    /// Whether the kernel refused for lack of permission.
     pub(super) fn is_forbidden(&self) -> bool {
         matches!(self, Self::Refused(error) if error.kind() == io::ErrorKind::PermissionDenied)
     }
@@ -78,19 +76,18 @@ impl NetlinkError {
 /// How a transaction ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Reply {
-    /// All of it holds.
+    /// All steps took effect.
     Committed,
-    /// None of it holds: which steps the kernel refused, and the error's number.
+    /// No step took effect. Lists the steps that the kernel refused, each with its errno.
     Refused(Vec<(usize, i32)>),
-    /// None of it holds: the steps, or the reasons for refusing them, did not fit into the socket's
-    /// buffers.
+    /// No step took effect, because the steps or the reasons for refusing them did not fit into the
+    /// socket's buffers.
     Overflow,
 }
 
 /// How a request ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Ending {
-    /// Complete.
     Whole,
     /// Something changed meanwhile.
     Interrupted,
@@ -147,8 +144,8 @@ impl Netlink {
         }
     }
 
-    /// The same for many single addresses of each set; a message, whose attributes hold 64 KiB,
-    /// takes all of them.
+    /// Like [`Self::transact`], for many single addresses of each set. They must fit into one
+    /// message, whose attributes hold 64 KiB.
     pub(super) fn transact_many(
         &mut self,
         table_ref: TableRef<'_>,
@@ -191,7 +188,7 @@ impl Netlink {
         Ok(generation.wrapping_sub(self.commits))
     }
 
-    /// Counts a change by a program that this process ran as its own.
+    /// Counts a change as this process's own, because a program that it ran has made it.
     pub(super) const fn adopt_change(&mut self) {
         self.commits = self.commits.wrapping_add(1);
     }
@@ -263,7 +260,7 @@ where {
         self.ask(|request, sequence| request.delete_flow(flow, sequence), &mut |_| {}).map(drop)
     }
 
-    /// Asks again until nothing changed while the kernel listed.
+    /// Repeats a listing until nothing has changed while the kernel listed.
     fn listing<T>(
         &mut self,
         write: impl Fn(&mut Encoder, u32),
@@ -394,7 +391,8 @@ where {
         }
     }
 
-    /// Numbers go round; answers are matched with what was just asked.
+    /// The next sequence number. It may wrap around, since replies are only matched with the latest
+    /// request.
     fn next_sequence(&mut self) -> u32 {
         self.sequence = self.sequence.wrapping_add(1);
         self.sequence

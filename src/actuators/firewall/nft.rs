@@ -11,13 +11,13 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::thread;
 use std::time::Duration;
 
-/// Where distributions put the program. The search path of the environment is not asked.
+/// Where distributions put the program. `PATH` is not searched.
 const PROGRAMS: [&str; 4] = ["/usr/sbin/nft", "/sbin/nft", "/usr/bin/nft", "/usr/local/sbin/nft"];
-/// How often it is asked whether it is done.
+/// The interval at which the program is polled for its exit.
 const POLL: Duration = Duration::from_millis(1);
-/// How often at most: 60 seconds, for a script may carry a full set of elements.
+/// The timeout in polls: 60 seconds, because a script may carry a full set of elements.
 const MAX_POLLS: u32 = 60_000;
-/// How much of its complaint is kept.
+/// The maximum number of bytes that are kept of the program's error output.
 const MAX_ERROR_OUTPUT: u64 = 2_048;
 
 /// Why a script did not run.
@@ -26,24 +26,21 @@ pub enum NftError {
     /// The program is not installed.
     #[error("find nft: in none of {PROGRAMS:?}; install nftables")]
     Missing,
-    /// It does not start, or cannot be spoken to.
+    /// The program does not start, or its pipes fail.
     #[error("run {program}")]
     Run {
         program: &'static str,
-        /// Why not.
         #[source]
         source: io::Error,
     },
-    /// It does not end.
+    /// The program did not exit in time.
     #[error("run {0}: not done after 60 seconds, ended it")]
     TooSlow(&'static str),
-    /// It did not like the script, or the kernel did not.
+    /// The program or the kernel refused the script.
     #[error("run {program}: {status}: {error_output}")]
     Refused {
         program: &'static str,
-        /// How it ended.
         status: ExitStatus,
-        /// What it said.
         error_output: String,
     },
 }
@@ -73,7 +70,7 @@ pub(super) fn run(script: &str) -> Result<(), NftError> {
     Err(NftError::Refused { program, status, error_output: error_output(child) })
 }
 
-/// What the program says of its version.
+/// The output of the program's version option.
 pub(super) fn version() -> Result<String, NftError> {
     let program = program()?;
     let said = Command::new(program).arg("--version").env_clear().current_dir("/").output();
@@ -94,7 +91,7 @@ fn write(child: &mut Child, script: &str) -> io::Result<()> {
     }
 }
 
-/// Waits for the end, up to a bound.
+/// Waits for the program's exit; `None` after the timeout.
 fn wait(child: &mut Child) -> io::Result<Option<ExitStatus>> {
     for _ in 0..MAX_POLLS {
         if let Some(status) = child.try_wait()? {
@@ -110,11 +107,11 @@ fn end(child: &mut Child) -> io::Result<()> {
     child.wait().map(drop)
 }
 
-/// The beginning of what the program said, on one line.
+/// The beginning of the program's error output, on one line.
 fn error_output(mut child: Child) -> String {
     let mut bytes = Vec::new();
     if let Some(pipe) = child.stderr.take() {
-        // Half a complaint is better than none.
+        // A read error is ignored, since partial output is better than none.
         let _read = pipe.take(MAX_ERROR_OUTPUT).read_to_end(&mut bytes);
     }
     let text = String::from_utf8_lossy(&bytes);

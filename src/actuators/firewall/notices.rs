@@ -37,7 +37,7 @@ impl Notices {
         loop {
             datagram.clear();
             match self.socket.recv(&mut datagram, 0) {
-                Ok(_) if Messages(&datagram).flatten().any(|it| self.concerns_table(&it)) => return Ok(()),
+                Ok(_) if Messages(&datagram).flatten().any(|message| self.concerns_table(&message)) => return Ok(()),
                 Ok(_) => {}
                 Err(error) if error.raw_os_error() == Some(errno::NO_BUFFERS) => return Ok(()),
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
@@ -46,8 +46,9 @@ impl Notices {
         }
     }
 
-    /// Does work without notices, and misses those of other programs meanwhile. While the group has
-    /// a member, the kernel writes a message for each element, which slows the loading of feeds.
+    /// Runs `work` with notices switched off, and misses those of other programs meanwhile. While
+    /// the group has a member, the kernel writes a message for each element, which slows the
+    /// loading of feeds.
     pub fn muted<T>(&self, work: impl FnOnce() -> T) -> T {
         // If either fails, the regular convergence still repairs the table.
         let _ = self.socket.drop_membership(GROUP);

@@ -1,4 +1,4 @@
-//! What nf_tables and connection tracking answer.
+//! Parses the replies of nf_tables and connection tracking.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -36,7 +36,6 @@ pub(super) fn comment(attributes: Attributes<'_>, kind: u16) -> Option<&str> {
 /// A chain with its hook, if it has one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct HeldChain {
-    /// The chain's name.
     pub(super) name: String,
     /// Hook number and priority.
     pub(super) hook: Option<(u32, i32)>,
@@ -44,7 +43,7 @@ pub(super) struct HeldChain {
     pub(super) devices: Vec<String>,
 }
 
-/// Reads a chain; `None` if it stands in another table.
+/// Reads a chain; `None` if it belongs to another table.
 pub(super) fn chain(of_table: &str, attributes: Attributes<'_>) -> Option<HeldChain> {
     if attributes.text(attribute::TABLE) != Some(of_table) {
         return None;
@@ -70,7 +69,6 @@ pub(super) fn chain(of_table: &str, attributes: Attributes<'_>) -> Option<HeldCh
 /// A set's definition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct HeldSet {
-    /// The set's name.
     pub(super) name: String,
     /// `NFT_SET_…` flags.
     pub(super) flags: u32,
@@ -124,7 +122,7 @@ pub(super) struct HeldElement {
     pub(super) port: u16,
     /// The destination, in sets of pairs; elsewhere 0.
     pub(super) to: u128,
-    /// How long the kernel keeps it yet; `None`: it has no end.
+    /// The element's remaining time; `None` if it is permanent.
     pub(super) left: Option<Duration>,
 }
 

@@ -10,7 +10,8 @@ use std::io;
 
 /// The bit of `CAP_NET_ADMIN` in a capability mask.
 const NET_ADMIN: u32 = 12;
-/// What the kernel says of the calling thread: namespaces and capabilities belong to threads.
+/// The status of the calling thread, and not of the process: namespaces and capabilities belong to
+/// threads.
 const STATUS: &str = "/proc/thread-self/status";
 
 /// Whether this thread holds `CAP_NET_ADMIN`.

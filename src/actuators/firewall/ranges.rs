@@ -24,7 +24,7 @@ pub(super) struct Range {
     pub(super) to: u128,
 }
 
-/// An element of a set of single ones.
+/// An element of a set that holds single addresses, ports or pairs instead of ranges.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Single {
     /// The address as a number.
@@ -41,7 +41,7 @@ impl Single {
         Self { at: number(address), port, to: 0 }
     }
 
-    /// The same at one destination.
+    /// This element, restricted to one destination.
     pub(super) fn to(self, destination: IpAddr) -> Self {
         Self { to: number(destination), ..self }
     }
@@ -82,7 +82,7 @@ impl Range {
         Self::between(number(first), number(last))
     }
 
-    /// The same of addresses as numbers.
+    /// Like [`Self::spanning`], for addresses as numbers.
     pub(super) const fn between(first: u128, last: u128) -> Self {
         Self { first, last, port: 0, to: 0 }
     }
@@ -122,7 +122,7 @@ pub(super) fn address(family: Family, number: u128) -> IpAddr {
     }
 }
 
-/// The same network without IPv4 hidden in IPv6 and without host bits: one thing, one spelling.
+/// The canonical form of a network: IPv4-mapped addresses become IPv4, and host bits are cleared.
 pub(super) fn canonical(net: IpNet) -> IpNet {
     let net = net.trunc();
     let IpNet::V6(v6) = net else { return net };
@@ -147,7 +147,7 @@ pub(super) fn family(net: &IpNet) -> Family {
 /// Ranges of one family that neither overlap nor touch.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Ranges {
-    /// The last address by the first.
+    /// Maps the first address of each range to its last.
     last: BTreeMap<u128, u128>,
 }
 
@@ -169,7 +169,7 @@ impl Ranges {
         self.last.insert(whole.first, whole.last);
     }
 
-    /// Those of a feed, which are apart already.
+    /// The ranges of a feed, which neither overlap nor touch already.
     pub(super) fn of_spans(spans: &[Span]) -> Self {
         Self { last: spans.iter().map(|span| (span.first, span.last)).collect() }
     }

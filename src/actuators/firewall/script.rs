@@ -8,7 +8,7 @@
 //!     1. accept  allowed_nets   (the allowlist decides before every list that drops)
 //!     2. drop    blocked and provisional, to the ports that blocks close, and perhaps to all of servers
 //!     3. drop    denied, denied_nets
-//!        jump    partitions     (their own lists and countries, if any partition has some)
+//!        jump    partitions     (their own lists and countries, if any customer has some)
 //!        drop    partly_blocked, to the ports that blocks close
 //!        accept  UDP to ports that no later rule names, such as audio
 //!        drop    blocked_nets, to the ports that blocks close
@@ -23,14 +23,14 @@
 //!     9. drop    strangers: SIP over UDP from outside home, over the rate of a flooded address
 //! ```
 //!
-//! A rate's set is filled by the rule itself. When it is full, who comes next is not limited.
+//! A rate's set is filled by the rule itself. When it is full, further sources are not limited.
 //!
 //! `accept` ends this chain only: tables of other owners see the packet as before.
 //!
-//! On a device, `ip saddr` also matches frames with one VLAN tag, for the kernel has removed the
-//! tag before the hook. Frames with two tags pass on the outer device and are checked on the VLAN
-//! device, if that is named. A first fragment has the ports, later ones do not: a soft block drops
-//! the first, and nothing is reassembled.
+//! On a device, `ip saddr` also matches frames with one VLAN tag, because the kernel has removed
+//! the tag before the hook. Frames with two tags pass on the outer device and are checked on the
+//! VLAN device, if that is named. A first fragment has the ports, later ones do not: a soft block
+//! drops the first, and nothing is reassembled.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -51,7 +51,8 @@ pub(super) const MARK: &str = "palisade: blocked addresses";
 pub(super) const CHAIN: &str = "ingress";
 /// The chain that repeats the blocks at systems behind the host's own NAT.
 pub(super) const TRANSLATED: &str = "translated";
-/// Ports that a rule's comment names; the kernel takes 128 bytes with its end.
+/// The maximum length of the ports in a rule's comment. The kernel takes 128 bytes with the closing
+/// zero.
 const NAMED_PORTS: usize = 96;
 /// The port of name servers.
 const DNS: u16 = 53;
@@ -72,18 +73,15 @@ const DYNAMIC: u32 = 0x20;
 const UNKNOWN_SOURCE_RATE: Rate = Rate { per_second: 20, burst: 100 };
 
 struct Rate {
-    /// Packets.
     per_second: u32,
-    /// Packets at once.
     burst: u32,
 }
 
 /// One rule of the chain, recognised by its comment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Rule {
-    /// What it does, with everything that can differ between two layouts.
+    /// What the rule does, with everything that can differ between two layouts.
     pub(super) comment: String,
-    /// The rule.
     statement: String,
 }
 
@@ -119,12 +117,12 @@ pub(super) fn rules(layout: &Layout, repeats: &[DeviceName]) -> Vec<Rule> {
         }
     }
     let limits: Vec<Rule> = Meter::ALL.into_iter().filter(is_on).map(|meter| limit(meter, &sip)).collect();
-    rules.extend(count_once(repeats).filter(|_| !limits.is_empty()));
+    if !limits.is_empty() { rules.extend(count_once(repeats)); }
     rules.extend(limits);
     rules
 }
 
-/// Spares audio and tunnels the later rules, which are all about ports of signalling unless blocks
+/// Accepts audio and tunnels early. The later rules are all about signalling ports, unless blocks
 /// close everything.
 fn pass_other_ports(Traffic { sip_ports, block_ports, system_ports, .. }: &Traffic) -> Option<Rule> {
     let limited = [DNS, TFTP].map(|port| PortRange { first: port, last: port });
@@ -140,7 +138,7 @@ fn rule(set: SetId, sip: &str, block: &str) -> Option<Rule> {
     let protocol = protocol(set.family);
     let pair = format!("{protocol} saddr . {protocol} daddr");
     Some(match set.list {
-        // Without a counter: what it drops is no attack.
+        // This rule has no counter, since what it drops is not an attack.
         List::Probe => Rule {
             comment: format!("drop {name}"),
             statement: format!("{protocol} saddr . udp sport @{name} drop"),
@@ -157,13 +155,14 @@ fn rule(set: SetId, sip: &str, block: &str) -> Option<Rule> {
             let Rule { comment, statement } = drop_unless_home(set, block);
             Rule { comment: format!("{comment} -home"), statement }
         }
-        // Before connection tracking a later fragment has no port: it is no narrow block's.
+        // Before connection tracking, a later fragment has no port, so no block of a port matches
+        // it.
         List::PortBlocks => {
             let source = format!("meta l4proto {{ tcp, udp }} {protocol} saddr . th sport @{name}");
             drop_rule(name, &source, sip)
         }
         List::Soft => drop_rule(name, &format!("{protocol} saddr @{name}"), sip),
-        // A server's trunks need its name server, which may be a server of another partition.
+        // A server's trunks need its name server, which may be a server of another customer.
         List::Pairs => {
             let source = format!("{pair} @{name} meta l4proto {{ tcp, udp }} th dport != {DNS}");
             drop_rule(name, &source, block)
@@ -202,7 +201,7 @@ fn rule_at_systems(set: SetId, ports: &str) -> Option<Rule> {
     (!ports.is_empty()).then(|| drop_rule(name, &source, ports))
 }
 
-/// Drops what matches and goes to one of these ports; if no ports are named, to wherever.
+/// Drops what matches and goes to one of these ports, or to any port if none is named.
 fn drop_rule(name: &str, source: &str, ports: &str) -> Rule {
     if ports.is_empty() {
         return Rule {
@@ -284,8 +283,8 @@ pub(super) const fn protocol(family: Family) -> &'static str {
     }
 }
 
-/// The ports in a comment, by which a rule is recognised: of many, how they begin and a hash of
-/// them all.
+/// The ports as a rule's comment names them. A long list is cut, and followed by a hash of the
+/// whole.
 fn named(ports: &str) -> String {
     if ports.len() <= NAMED_PORTS {
         return ports.to_owned();
@@ -349,12 +348,10 @@ pub(super) struct Script {
 }
 
 impl Script {
-    /// An empty one.
     pub(super) const fn new() -> Self {
         Self { text: String::new() }
     }
 
-    /// The script.
     pub(super) fn text(&self) -> &str {
         &self.text
     }
@@ -462,7 +459,7 @@ impl Script {
         }
     }
 
-    /// One command.
+    /// Appends one command.
     pub(super) fn line(&mut self, line: std::fmt::Arguments<'_>) {
         // Writing to a text cannot fail.
         let _written = writeln!(self.text, "{line}");
@@ -480,7 +477,6 @@ const fn kind(family: Family) -> &'static str {
 /// An element as a script carries it from a table to its successor.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Element {
-    /// What it holds.
     pub(super) range: Range,
     /// When the kernel forgets it.
     pub(super) timeout: Option<Duration>,

@@ -7,49 +7,51 @@ use std::sync::LazyLock;
 use projections::decide::MAX_SPARED;
 use projections::plan::firewall::MAX_PAIRS;
 
-/// Elements of a set of dynamic blocks: about 24 MiB of kernel memory when full, and 4 MiB of
+/// The capacity of a set of dynamic blocks: about 24 MiB of kernel memory when full, and 4 MiB of
 /// buckets when empty.
 const BLOCKED_SIZE: u32 = 262_144;
-/// Elements of a set of blocked sources that some partition allows or has unblocked.
+/// The capacity of a set of blocked sources that some customer allows or has unblocked.
 const PARTLY_BLOCKED_SIZE: u32 = 65_536;
-/// Elements of a set of unproven, soft-blocked sources: forged sources can fill this set and no
+/// The capacity of a set of unproven, soft-blocked sources. Forged sources can fill this set and no
 /// other.
 const SOFT_SIZE: u32 = 65_536;
-/// Elements of a set of provisional blocks: they live for minutes, and this host alone makes them.
+/// The capacity of a set of provisional blocks. They last for minutes, and this host alone makes
+/// them.
 pub const PROVISIONAL_SIZE: u32 = 16_384;
-/// Elements of a set of single ports: each is one phone behind an address, for minutes.
+/// The capacity of a set of single ports. Each is one phone behind an address, blocked for minutes.
 const NARROW_SIZE: u32 = 65_536;
-/// Elements of a set of pairs of virtual servers.
+/// The capacity of a set of pairs of servers.
 const PAIRS_SIZE: u32 = MAX_PAIRS as u32;
-/// Elements of a set of blocks at one system.
+/// The capacity of a set of blocks at one system.
 const AT_SYSTEM_SIZE: u32 = 16_384;
-/// Elements of a set of spared phones: those of the log, and as many of provisional blocks.
+/// The capacity of a set of spared phones: those of the log, and as many for provisional blocks.
 const SPARED_SIZE: u32 = 2 * MAX_SPARED as u32;
-/// Single addresses that are denied for good.
+/// The capacity of a set of permanently denied addresses.
 const DENIED_SIZE: u32 = 262_144;
-/// Interval ends of networks: two for each of the 262,144 that people may deny; fewer may be
-/// allowed.
+/// The capacity of a set of networks, in interval ends: two for each of the 262,144 networks that
+/// people may deny. Fewer may be allowed.
 const NETS_SIZE: u32 = 524_288;
 
-/// Sources that belong here: as many as the sensors remember.
+/// The capacity of a set of registered sources: as many as the sensors remember.
 pub(super) const HOME_SIZE: u32 = 65_536;
-/// Interval ends of countries: the largest one has 200,000, and no choice of countries more than
-/// twice that.
+/// The capacity of a set of countries, in interval ends. The largest country has 200,000, and no
+/// choice of countries has more than twice that.
 const COUNTRIES_SIZE: u32 = 524_288;
 
-/// Probes at once: a test of this host makes one or two, for seconds.
+/// The maximum number of probes at once. A self-test of this host makes one or two, for seconds.
 const PROBE_SIZE: u32 = 64;
-/// Telephone systems at which unknown sources are rationed at once.
+/// The maximum number of telephone systems at which unknown sources are rate-limited at once.
 pub(super) const FLOODED_SIZE: u32 = 1_024;
 
-/// Sources whose rate is known at once. A source that is not heard for ten minutes goes.
+/// The maximum number of sources whose rate is tracked. A source is forgotten after ten silent
+/// minutes.
 const METER_SIZE: u32 = 65_536;
 
 /// What the addresses of a set have in common.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum List {
-    /// Single ports of addresses that a test of this host has dropped for seconds, whatever else is
-    /// said of them.
+    /// Single source ports that a self-test of this host drops for seconds, whatever the other
+    /// lists say.
     Probe,
     /// Never dropped.
     AllowedNets,
@@ -63,11 +65,11 @@ pub(super) enum List {
     PortBlocks,
     /// Dropped for a time.
     Blocked,
-    /// Blocked or provisionally blocked, and let through to the systems of some partition. With a
-    /// set of their own, the rules of partitions cost the other blocked sources nothing.
+    /// Blocked or provisionally blocked, and let through to the systems of some customer. With a
+    /// set of their own, the rules of customers cost the other blocked sources nothing.
     PartlyBlocked,
-    /// The networks of a country that a partition names; `None`: those of all countries. These
-    /// sets exist only while they are needed.
+    /// The networks of a country that a customer names; `None`: those of all countries. These sets
+    /// exist only while they are needed.
     OfCountry(Option<Country>),
     /// Dropped at once by this host, until the cluster has decided.
     Provisional,
@@ -75,31 +77,31 @@ pub(super) enum List {
     Soft,
     /// Sources that are dropped at one destination, for a time.
     Pairs,
-    /// The same on SIP ports only.
+    /// Like `Pairs`, on SIP ports only.
     SoftPairs,
-    /// The same for one port of the source.
+    /// Like `SoftPairs`, for one port of the source.
     PairPorts,
     /// Single ports of sources, dropped at one system on SIP of every transport.
     SystemPorts,
-    /// The same for all ports of a source but those in [`List::SparedPhones`]. For IPv6 a source is
-    /// a /64.
+    /// Like `SystemPorts`, for all ports of a source but those in [`List::SparedPhones`]. For IPv6
+    /// a source is a /64.
     AroundPhones,
     /// Address, system and port of the phones that [`List::AroundPhones`] lets through.
     SparedPhones,
-    /// Single addresses that others name, perhaps a million.
+    /// Single addresses from feeds, perhaps a million.
     Feeds,
-    /// Networks that others name.
+    /// Networks from feeds.
     FeedNets,
-    /// Not dropped for the country that they are in, for a time.
+    /// Registered sources, which are exempt from countries and feeds for a time.
     Home,
     /// Networks of countries that do not get through.
     Countries,
-    /// Protected addresses at which unknown sources are rationed for a time.
+    /// Protected addresses at which unknown sources are rate-limited for a time.
     Flooded,
 }
 
 impl List {
-    /// The list whose being awake gives this one its rules; `None`: it always has them.
+    /// The list that must be awake for this one to have rules; `None` if it always has them.
     pub(super) const fn woken_with(self) -> Option<Self> {
         match self {
             Self::Probe | Self::Flooded | Self::PartlyBlocked => Some(self),
@@ -114,17 +116,13 @@ impl List {
     }
 }
 
-/// The two address families.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Family {
-    /// IPv4.
     V4,
-    /// IPv6.
     V6,
 }
 
 impl Family {
-    /// Both.
     pub(super) const ALL: [Self; 2] = [Self::V4, Self::V6];
 
     /// The family of an address.
@@ -160,7 +158,7 @@ pub(super) enum Holds {
     TimedPorts,
     /// Pairs of source and destination that the kernel forgets by itself.
     TimedPairs,
-    /// The same with a port of the source.
+    /// Like `TimedPairs`, with a port of the source.
     TimedPairPorts,
     /// Single addresses that stay.
     Addresses,
@@ -183,9 +181,7 @@ impl Holds {
 /// One set in the kernel.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct SetId {
-    /// What it is for.
     pub(super) list: List,
-    /// The family of its addresses.
     pub(super) family: Family,
 }
 
@@ -291,7 +287,6 @@ impl SetId {
         }
     }
 
-    /// How it holds its elements.
     pub(super) const fn holds(self) -> Holds {
         match self.list {
             List::AllowedNets | List::DeniedNets | List::BlockedNets | List::FeedNets | List::Countries => {
@@ -315,7 +310,7 @@ impl SetId {
         !matches!(self.list, List::Feeds) && !matches!(self.holds(), Holds::Ranges)
     }
 
-    /// Bytes of a key. A port takes four: the kernel fills each part of a key up.
+    /// The length of a key in bytes. A port takes four, since the kernel pads each part of a key.
     pub(super) const fn key_bytes(self) -> u32 {
         let address = self.family.address_bytes();
         match self.holds() {
@@ -326,8 +321,8 @@ impl SetId {
         }
     }
 
-    /// How many elements it may have; the kernel refuses more. 0: no limit, and no memory is taken
-    /// in advance.
+    /// The set's capacity, beyond which the kernel refuses elements. 0 means no limit, and no
+    /// memory is taken in advance.
     pub(super) const fn size(self) -> u32 {
         match self.list {
             List::Feeds => 0,
@@ -363,7 +358,7 @@ fn name_of_country(country: Option<Country>, family: Family) -> &'static str {
     if family == Family::V4 { v4 } else { v6 }
 }
 
-/// What there may be only so much of.
+/// The traffic that is rate-limited.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum MeterKind {
     /// Files over TFTP.
@@ -377,14 +372,11 @@ pub(super) enum MeterKind {
 /// A set that a rule fills by itself, with the rate of each source or target.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Meter {
-    /// What it counts.
     pub(super) meter_kind: MeterKind,
-    /// The family of its addresses.
     pub(super) family: Family,
 }
 
 impl Meter {
-    /// Every one.
     pub(super) const ALL: [Self; 6] = [
         Self { meter_kind: MeterKind::Tftp, family: Family::V4 },
         Self { meter_kind: MeterKind::Tftp, family: Family::V6 },
@@ -406,7 +398,7 @@ impl Meter {
         }
     }
 
-    /// How many rates it may hold.
+    /// The maximum number of rates in the set.
     pub(super) const fn size(self) -> u32 {
         match self.meter_kind {
             MeterKind::Tftp | MeterKind::Dns => METER_SIZE,

@@ -1,10 +1,10 @@
 //! Edits of single elements, applied whatever the kernel holds already.
 //!
 //! A transaction is applied as a whole or not at all, and the kernel names every step that it
-//! refused. A failed transaction costs about 20 ms, for the kernel waits for its readers before it
-//! discards it: a thousand times a success. So the forms for elements that may exist cannot fail:
-//! an element that was touched first (added if it is missing) can be removed. If the kernel refuses
-//! all the same, the form changes and the transaction is sent again:
+//! refused. A failed transaction costs about 20 ms, because the kernel waits for its readers before
+//! it discards it: a thousand times a success. So the forms for elements that may exist cannot
+//! fail: an element that was touched first (added if it is missing) can be removed. If the kernel
+//! refuses all the same, the form changes and the transaction is sent again:
 //!
 //! ```text
 //!   Add  (add)                ── exists ──> Put
@@ -19,13 +19,15 @@ use super::ranges::Range;
 use super::sets::{Holds, SetId};
 use super::wire::{ElementStep, TableRef, Step};
 
-/// Edits of one transaction: three steps of 128 bytes each stay below the 208 KiB that a socket
-/// usually sends at once. A transaction with more bytes than the socket takes is halved.
+/// The maximum number of edits in one transaction. With three steps of 128 bytes each, they stay
+/// below the 208 KiB that a socket usually sends at once. A transaction with more bytes than the
+/// socket takes is halved.
 pub(super) const MAX_EDITS: usize = 500;
-/// The same where all of them are about ranges, which take a single step each. The kernel sorts all
-/// of a set's ranges after each transaction, so a large set loads faster in few.
+/// Replaces [`MAX_EDITS`] if all edits are of ranges, which take a single step each. The kernel
+/// sorts all of a set's ranges after each transaction, so a large set loads faster in few.
 pub(super) const MAX_RANGES: usize = 3 * MAX_EDITS;
-/// How often a transaction is sent: once per form, and again for elements that end in between.
+/// The maximum number of times that a transaction is sent: once for each form, and again for
+/// elements that expire in between.
 const MAX_ROUNDS: u32 = 6;
 
 /// What one element of a set shall be.
@@ -34,24 +36,23 @@ pub(super) struct Edit {
     pub(super) set: SetId,
     /// The range; in sets of single addresses one address.
     pub(super) range: Range,
-    /// There, or not.
     pub(super) want: Want,
 }
 
 /// What is wanted of an element.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Want {
-    /// It is there, and as far as known was not before.
+    /// The element shall be present, and is not known to be present already.
     Added {
         /// When the kernel forgets it.
         timeout: Option<Duration>,
     },
-    /// It is there with this time from now on, and may have been before.
+    /// The element shall be present with this timeout from now on, and may be present already.
     Put {
         /// When the kernel forgets it.
         timeout: Option<Duration>,
     },
-    /// It is not there.
+    /// The element shall be absent.
     Gone,
 }
 
@@ -66,7 +67,7 @@ pub(super) enum Outcome {
     Removed,
     /// There was nothing to do.
     Nothing,
-    /// The set has no room.
+    /// The set is full.
     Full,
 }
 
@@ -80,11 +81,10 @@ pub enum TransactionError {
     #[error("change set {set}")]
     Refused {
         set: &'static str,
-        /// Why.
         #[source]
         source: std::io::Error,
     },
-    /// The kernel changes its mind again and again.
+    /// The kernel kept refusing different steps for [`MAX_ROUNDS`] rounds.
     #[error("elements change faster than they can be set")]
     Unsettled,
     /// The kernel cannot be reached.

@@ -28,7 +28,7 @@ pub(super) const INTERVAL_END: u32 = 1;
 
 /// Asks connection tracking for connections (`NFNL_SUBSYS_CTNETLINK`, `IPCTNL_MSG_CT_GET`).
 const GET_FLOW: u16 = 0x101;
-/// Has it forget one (`IPCTNL_MSG_CT_DELETE`).
+/// Deletes a tracked connection (`IPCTNL_MSG_CT_DELETE`).
 const DELETE_FLOW: u16 = 0x102;
 /// `AF_INET`
 const AF_INET: u8 = 2;
@@ -154,21 +154,21 @@ const COUNTER_OBJECT: u32 = 1;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct TableRef<'a> {
     pub(super) family: TableFamily,
-    /// Its name.
+    /// The table's name.
     pub(super) table: &'a str,
 }
 
-/// Whether an element comes or goes.
+/// An operation on a set's elements.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Step {
-    /// Add it; refused if it is there.
+    /// Add the element; refused if it is present.
     Add {
         /// When the kernel forgets it again.
         timeout: Option<Duration>,
     },
-    /// Add it without a time, unless it is there.
+    /// Add the element without a timeout, unless it is present.
     Touch,
-    /// Remove it; refused if it is not there.
+    /// Remove the element; refused if it is absent.
     Remove,
     /// Remove everything that the set holds.
     Flush,
@@ -199,7 +199,6 @@ pub(super) struct ElementStep {
     pub(super) set: SetId,
     /// The range; in sets of single addresses its first one.
     pub(super) range: Range,
-    /// Add or remove.
     pub(super) step: Step,
 }
 
@@ -234,7 +233,7 @@ impl Encoder {
         self.writer.end_message(begun);
     }
 
-    /// Many single addresses that come or go, in one message within a transaction.
+    /// Adds or removes many single addresses with one message, within a transaction.
     pub(super) fn addresses(
         &mut self,
         table_ref: TableRef<'_>,
@@ -248,9 +247,8 @@ impl Encoder {
         self.writer.text(attribute::TABLE, table_ref.table);
         self.writer.text(attribute::LIST_SET, set.name());
         let list = self.writer.begin_nest(attribute::LIST_ELEMENTS);
-        addresses
-            .iter()
-            .for_each(|at| self.set_element(set, Single { at: *at, port: 0, to: 0 }, Side::Opening, timeout));
+        for at in addresses
+            .iter() { self.set_element(set, Single { at: *at, port: 0, to: 0 }, Side::Opening, timeout); }
         self.writer.end_attribute(list);
         self.writer.end_message(begun);
     }

@@ -18,7 +18,6 @@ pub(super) type HoldValue = [u64; REASONS + 2];
 /// For each port the reasons for which it is closed, a bit for each.
 pub(super) type Ports = [u8; 65_536];
 
-/// All of them.
 pub(super) struct Maps {
     v4: FamilyMaps<[u8; 4]>,
     v6: FamilyMaps<[u8; 16]>,
@@ -32,17 +31,16 @@ struct FamilyMaps<A: Pod> {
     denied: LpmTrie<MapData, A, u32>,
 }
 
-/// Whether something found its place.
+/// Whether an entry fitted into its map.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Room {
-    /// It did.
     Found,
     /// The map is full.
     None,
 }
 
 impl Maps {
-    /// Takes the maps of a program that is read.
+    /// Takes the maps out of a loaded program.
     pub(super) fn of(ebpf: &mut Ebpf) -> Result<Self, Failure> {
         Ok(Self {
             v4: FamilyMaps {
@@ -68,7 +66,7 @@ impl Maps {
         })
     }
 
-    /// Lets an address go.
+    /// Removes a held address.
     pub(super) fn release(&mut self, address: IpAddr) -> Result<(), Failure> {
         gone(match address {
             IpAddr::V4(v4) => self.v4.held.remove(&v4.octets()),
@@ -124,7 +122,7 @@ fn take<M: TryFrom<aya::maps::Map, Error = MapError>>(ebpf: &mut Ebpf, name: &st
     M::try_from(ebpf.take_map(name).ok_or_else(lacking)?).map_err(Failure::of(operation))
 }
 
-/// A full map is nothing unusual.
+/// Converts the result of an insertion. A full map is not an error.
 fn room(inserted: Result<(), MapError>) -> Result<Room, Failure> {
     match inserted {
         Ok(()) => Ok(Room::Found),
@@ -137,7 +135,7 @@ fn room(inserted: Result<(), MapError>) -> Result<Room, Failure> {
     }
 }
 
-/// What is not there need not be removed.
+/// Converts the result of a removal. A missing entry is not an error.
 fn gone(removed: Result<(), MapError>) -> Result<(), Failure> {
     match removed {
         Ok(()) | Err(MapError::KeyNotFound) => Ok(()),

@@ -74,7 +74,7 @@ impl Program {
             let cause = "this binary was built without clang".to_owned();
             return Err(Failure { operation: "look for the program", cause });
         }
-        // Before Linux 5.11 maps count as locked memory. Who may not raise the limit need not.
+        // Before Linux 5.11, maps count as locked memory. A failure to raise that limit is ignored.
         let _raised = setrlimit(Resource::Memlock, Rlimit { current: None, maximum: None });
         let loading = Failure::of("bring the program into the kernel");
         // `Ebpf::load` would read the kernel's description of its types twice.
@@ -116,7 +116,7 @@ impl Program {
 
     pub(super) fn attach(&mut self, devices: &[DeviceName]) -> Result<(), Failure> {
         let links = links().map_err(Failure::of("look at the network devices"))?;
-        // One that has just gone is no failure.
+        // A device that has just vanished is not a failure.
         let here = |device| Some((device, links.iter().find(|link| link.name == DeviceName::get(device))?));
         let here: BTreeMap<&DeviceName, &Link> = devices.iter().filter_map(here).collect();
         let xdp = xdp(&mut self.ebpf, self.name)?;
@@ -166,7 +166,7 @@ impl Program {
         self.put(address, entry)
     }
 
-    /// What goes makes room for what comes.
+    /// Holds these addresses and no others. Removals come first, to make room for additions.
     pub(super) fn converge(&mut self, holds: impl Iterator<Item = Hold>) -> Result<(), Failure> {
         let now = monotonic();
         let mut wanted: BTreeMap<IpAddr, Entry> = BTreeMap::new();
@@ -211,7 +211,8 @@ impl Program {
         last.is_some_and(|network| network.contains(&address))
     }
 
-    /// What is allowed now is held no more, and what was allowed is held again.
+    /// Updates the holds within networks whose allowlisting has changed: allowed addresses are
+    /// released, and formerly allowed ones are held again.
     fn hold_again(&mut self, changed: &[IpNet]) -> Result<(), Failure> {
         for network in changed {
             let inside = self.held.range(network.network()..=network.broadcast());
@@ -295,8 +296,8 @@ impl Entry {
         self.ports_only == other.ports_only && self.until.iter().zip(&other.until).all(is_close)
     }
 
-    /// The next packet of a source that is only soft-blocked is passed to the sensors: it may be
-    /// the proof.
+    /// The entry as the map's value. The next packet of a source that is only soft-blocked is
+    /// passed to the sensors, since it may be the proof.
     fn words(&self, now: u64) -> HoldValue {
         let [denied, blocked, provisional, soft] = self.until;
         let shown_at = if [denied, blocked, provisional] == [0; 3] { 0 } else { now };
@@ -304,9 +305,9 @@ impl Entry {
     }
 }
 
-/// Native mode first: it alone spares the kernel's work. A refusal by both says why. Where frames
-/// begin with the IP header the kernel takes the program, too, and the program takes no frame for
-/// what it is.
+/// Attaches the program. Native mode is tried first, since only that saves the kernel work. If both
+/// modes are refused, the error says why. The kernel also accepts the program on devices without
+/// Ethernet headers, but there the program would misread every frame.
 fn attach(xdp: &mut Xdp, &Link { number, has_ethernet, .. }: &Link) -> Result<(XdpLinkId, XdpMode), String> {
     if !has_ethernet {
         return Err("its frames have no Ethernet header; nftables drops there".to_owned());
@@ -328,7 +329,7 @@ fn xdp<'a>(ebpf: &'a mut Ebpf, name: &str) -> Result<&'a mut Xdp, Failure> {
     ebpf.program_mut(name).ok_or_else(lacking)?.try_into().map_err(Failure::of(operation))
 }
 
-/// The place of a reason in the program's order.
+/// The index of a reason in the program's order.
 const fn slot(reason: Reason) -> usize {
     match reason {
         Reason::Denied => 0,

@@ -12,7 +12,8 @@ use log_format::time::Timestamp;
 use sensors::signalling::{Hop, Signal, Transport};
 
 const SYSTEMS: u64 = 1_000;
-/// Time passes a minute at a step for so long, so that each system has the calls of a working day.
+/// For this long, time passes in steps of a minute, so that each system has the calls of a working
+/// day.
 const WARMING_SECONDS: u64 = 8 * 3_600;
 const MEASURED_SECONDS: u64 = 900;
 const START: Timestamp = Timestamp::from_seconds(1_800_000_000);
@@ -35,7 +36,7 @@ impl System {
             let system = ([10, 0, 0, 1], 5060).into();
             let peer = ([10, 0, 0, 2], 5060).into();
             let hop = Hop { at: now, system, peer, is_sent, transport: Transport::Udp };
-            Signal::read(text.as_bytes(), hop).into_iter().for_each(|signal| self.ledger.take(signal));
+            if let Some(signal) = Signal::read(text.as_bytes(), hop) { self.ledger.take(signal); }
         }
     }
 
@@ -49,12 +50,12 @@ impl System {
         }
     }
 
-    /// As a host does it: with a copy of the terms from the log's state.
+    /// Judges the calls as a host does: with a copy of the policy from the log's state.
     fn judge(&mut self, now: Timestamp) {
         let policy = TollPolicy { is_judged: true, may_stop: true, ..self.policy.clone() };
         let actions = self.toll_fraud.step(&mut self.ledger, &policy, now);
-        actions.baseline.into_iter().for_each(|habits| self.policy.baseline = habits);
-        actions.dialling.into_iter().for_each(|dialling| self.policy.dialling = dialling);
+        if let Some(baseline) = actions.baseline { self.policy.baseline = baseline; }
+        if let Some(dialling) = actions.dialling { self.policy.dialling = dialling; }
     }
 }
 
@@ -63,16 +64,16 @@ fn main() {
     let mut spent = Duration::ZERO;
     for second in 0..WARMING_SECONDS + MEASURED_SECONDS {
         let now = START.after(Duration::from_secs(second));
-        (0..).zip(&mut systems).for_each(|(place, system)| system.telephone(second + place, now));
+        for (place, system) in (0..).zip(&mut systems) { system.telephone(second + place, now); }
         if second < WARMING_SECONDS && !second.is_multiple_of(60) {
             continue;
         }
         let began = Instant::now();
-        systems.iter_mut().for_each(|system| system.judge(now));
+        for system in systems.iter_mut() { system.judge(now); }
         if WARMING_SECONDS <= second {
             spent += began.elapsed();
         }
-        systems.iter_mut().for_each(|system| drop(system.ledger.pending_records(now)));
+        for system in systems.iter_mut() { system.ledger.pending_records(now); }
     }
     println!(
         "{SYSTEMS} systems take {:.2} % of a core",

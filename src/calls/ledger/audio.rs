@@ -14,13 +14,15 @@ use crate::call::Call;
 use crate::leg::Leg;
 use crate::timeline::Span;
 
-/// The clocks of messages and of audio may differ, and a phone may go on sending, for so long.
+/// How much the clocks of messages and of audio may differ, and how long a phone may go on sending
+/// after a call.
 const SLACK: Duration = Duration::from_secs(2);
-/// The most legs that are tried for one port: the newest.
+/// The maximum number of legs that are tried for one port: the newest.
 const MAX_LEGS_OF_A_PORT: usize = 16;
-/// Audio from an address that nothing names counts after so many packets, if no other comes.
+/// Audio from an address that no SDP names counts after this many packets, if no other audio comes.
 const UNNAMED_PACKETS: u32 = 50;
-/// The fewest peers whose bad audio blames the uplink. They must have two thirds of all legs, too.
+/// The minimum number of peers whose bad audio blames the uplink. They must have two thirds of all
+/// legs, too.
 const UPLINK_PEERS: usize = 3;
 
 /// The number of a call, and the position of its leg.
@@ -31,7 +33,8 @@ type LegIndex = (u64, usize);
 pub(super) struct Readings {
     number: u64,
     at: Timestamp,
-    /// The streams that have found their leg. The others count whole, once they have.
+    /// The last counts of the streams that have a leg. The others are counted in full once they
+    /// have one.
     counts: BTreeMap<StreamId, StreamCounts>,
     pressure: Option<ResourcePressure>,
 }
@@ -59,7 +62,8 @@ impl Ledger {
                         || leg.is_peer(id.source)
                         || (UNNAMED_PACKETS <= counts.packets && leg.leg_audio.arriving.packets == 0)
                 });
-                if leg.map(|leg| leg.count((*id, is_inbound, reading), [&before, counts])).is_some() {
+                if let Some(leg) = leg {
+                    leg.count(*id, is_inbound, reading, [&before, counts]);
                     self.readings.counts.insert(*id, *counts);
                 } else if 0 < before.packets {
                     self.readings.counts.entry(*id).or_insert(before);
@@ -101,30 +105,29 @@ impl Ledger {
                     leg.leg_audio.arriving.unsettle();
                     leg.leg_audio.leaving.unsettle();
                 }
-                leg.own
+                for address in leg.own
                     .addresses
-                    .iter()
-                    .for_each(|address| ports.entry(address.port()).or_default().push((*number, position)));
+                    .iter() { ports.entry(address.port()).or_default().push((*number, position)); }
             }
         }
         Ports(ports, addresses)
     }
 
-    /// The leg that has had this way between two times.
+    /// The leg that has used this stream's addresses between two times.
     fn leg_index_of(
         &self,
         Ports(ports, addresses): &Ports<'_>,
         id: &StreamId, is_inbound: bool,
         (from, until): (Timestamp, Timestamp),
     ) -> Option<LegIndex> {
-        let (own, far) = if is_inbound { (id.destination, id.source) } else { (id.source, id.destination) };
-        let fitting = ports.get(&own.port())?.iter().take(MAX_LEGS_OF_A_PORT).filter_map(|leg_index| {
+        let (near, far) = if is_inbound { (id.destination, id.source) } else { (id.source, id.destination) };
+        let fitting = ports.get(&near.port())?.iter().take(MAX_LEGS_OF_A_PORT).filter_map(|leg_index| {
             let leg = self.calls.get(&leg_index.0)?.legs.get(leg_index.1)?;
             let is_in_time = leg.ended.is_none_or(|(end, _)| from <= end.after(SLACK));
             // With direct media, SDP names a peer, whose last packets still come to the system.
-            let is_named = leg.own.addresses.contains(&own) && !addresses.contains(&far.ip());
+            let is_named = leg.own.addresses.contains(&near) && !addresses.contains(&far.ip());
             // A phone that has missed or refused the BYE goes on with its stream.
-            let fits = (addresses.contains(&own.ip()) || is_named)
+            let fits = (addresses.contains(&near.ip()) || is_named)
                 && leg.hop.at <= until.after(SLACK)
                 && (is_in_time || leg.leg_audio.streams.iter().any(|known| known.id == *id));
             fits.then(|| {
@@ -149,7 +152,7 @@ impl Ledger {
     fn end_reading(&mut self, audio: &ServerAudio, addresses: &[IpAddr], now: Timestamp) {
         let since = std::mem::replace(&mut self.readings.at, now);
         let strains = std::mem::replace(&mut self.readings.pressure, audio.pressure).zip(audio.pressure);
-        self.calls.values_mut().for_each(|call| extend_timelines(call, (since, now), addresses, !audio.is_partial));
+        for call in self.calls.values_mut() { extend_timelines(call, (since, now), addresses, !audio.is_partial); }
         let is_troubled = |call: &Call| call.legs.iter().any(|leg| leg.leg_audio.arrives_troubled());
         let troubled = self.calls.values().filter(|call| is_troubled(call)).count();
         for call in self.calls.values_mut() {
@@ -211,16 +214,17 @@ fn grown(sum: ResourcePressure, before: ResourcePressure, after: ResourcePressur
     }
 }
 
-/// Notes it on the calls of a host if most audio has arrived bad at the last reading. Where several
-/// systems have calls, most must show it, since a customer chooses his peers.
+/// Marks the calls of a host if most audio arrived degraded at the last reading, which blames the
+/// uplink. Where several systems have calls, most must show it, since a customer chooses its own
+/// peers.
 pub fn mark_bad_uplink<'a>(ledgers: impl Iterator<Item = &'a mut Ledger>) {
     let (mut bad_peers, [mut systems, mut bad_systems]): (BTreeSet<IpAddr>, [BTreeSet<usize>; 2]) =
         Default::default();
     let mut legs = 0;
     let mut troubled = Vec::new();
     for (system, ledger) in ledgers.enumerate() {
-        let own = ledger.calls.values_mut().flat_map(|call| &mut call.legs);
-        for leg in own.filter(|leg| leg.leg_audio.arriving.has_flowed) {
+        let legs_of_system = ledger.calls.values_mut().flat_map(|call| &mut call.legs);
+        for leg in legs_of_system.filter(|leg| leg.leg_audio.arriving.has_flowed) {
             legs += 1;
             systems.insert(system);
             if leg.leg_audio.arrives_troubled() {
@@ -238,7 +242,7 @@ pub fn mark_bad_uplink<'a>(ledgers: impl Iterator<Item = &'a mut Ledger>) {
         && 2 * legs <= 3 * troubled.len()
         && systems.len() < 2 * bad_systems.len()
     {
-        troubled.into_iter().for_each(|leg| leg.leg_audio.troubled_with_others += 1);
+        for leg in troubled { leg.leg_audio.troubled_with_others += 1; }
     }
 }
 

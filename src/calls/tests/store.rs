@@ -154,20 +154,20 @@ fn a_damaged_block_costs_only_its_calls_and_is_told() {
 fn a_copy_in_small_parts_has_all_calls_and_cuts_those_that_went_on() {
     let (_first, mut source) = Scratch::new("source");
     let (_second, mut copy) = Scratch::new("copy");
-    let own = folder("acme");
+    let acme = folder("acme");
     let mut wire = Wire::default();
     wire.leg(10, "sendrecv", [CLEAN; 2]).0.remove(2);
-    source.add(&own, &PendingRecords { announced: wire.calls(), ..refused() }, at(30_000)).unwrap();
-    while copy.revision(&own) != source.revision(&own) {
-        let parts = source.parts(&own, &copy.held(&own, CallRetention::USUAL, at(40_000)), &mut 100).unwrap();
+    source.add(&acme, &PendingRecords { announced: wire.calls(), ..refused() }, at(30_000)).unwrap();
+    while copy.revision(&acme) != source.revision(&acme) {
+        let parts = source.parts(&acme, &copy.held(&acme, CallRetention::USUAL, at(40_000)), &mut 100).unwrap();
         assert!(!parts.is_empty());
-        (0..2).for_each(|_| copy.take_parts(&own, &parts).unwrap());
+        for _ in 0..2 { copy.take_parts(&acme, &parts).unwrap(); }
     }
     let host = HostId::new(1);
     let since = crate::micros(at(40_000));
     let gap = MissingCalls { host, since, until: since + 9, open_since: crate::micros(at(0)) };
-    copy.change_gaps(&own, |gaps| gaps.push(gap)).unwrap();
-    copy.cut(&own, host, CallRetention::USUAL, at(60_000)).unwrap();
+    copy.change_gaps(&acme, |gaps| gaps.push(gap)).unwrap();
+    copy.cut(&acme, host, CallRetention::USUAL, at(60_000)).unwrap();
     let calls = search(&copy, "acme", 60_000).calls(&all(), Vec::new());
     assert_eq!(Vec::from_iter(calls.iter().map(|call| call.state.as_str())), ["dropped", "failed"]);
     assert_eq!(calls[0].legs[0].outcome, Some(LegOutcome::Cut));

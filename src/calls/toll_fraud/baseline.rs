@@ -1,4 +1,5 @@
-//! Weighs a system's calls to foreign and premium numbers against its habits, and learns those.
+//! Compares a system's calls to foreign and premium numbers with its baseline, and learns that
+//! baseline.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,20 +10,20 @@ use log_format::time::Timestamp;
 pub(super) const MINUTE: Duration = Duration::from_secs(60);
 pub(super) const HOUR: Duration = Duration::from_secs(3_600);
 pub(super) const DAY: Duration = Duration::from_secs(86_400);
-/// What a system may not reach with costly destinations that are new to it, in the order of
-/// [`TollLoad`]. A quarter of its peak is added.
+/// The limits for costly destinations that are new to a system, in the order of [`TollLoad`]. A
+/// quarter of the system's peak is added.
 const LIMITS: Load = [10, 90, 5, 60, 400];
-/// All its destinations together may have so many times these limits and its peak.
+/// All destinations together may have this many times these limits and the peak.
 const FACTOR: u32 = 3;
-/// While the peak is not known, it is taken to be so many times the limits.
+/// While the peak is not known, it is taken to be this many times the limits.
 const UNKNOWN_PEAK: u32 = 10;
 const LEARNING: Duration = Duration::from_secs(8 * 86_400);
-/// A destination is usual once two calls to it were so far apart.
+/// A destination is usual once two calls to it were this far apart.
 const APART: Duration = Duration::from_secs(16 * 3_600);
-/// Habits are renewed so often, and each time the peak may fall by a quarter.
+/// The interval at which the baseline is renewed. Each time, the peak may fall by a quarter.
 const RENEWAL: Duration = Duration::from_secs(30 * 86_400);
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(400 * 86_400);
-/// So many calls of one caller to such destinations within a minute are a burst too. A stop takes
+/// This many calls of one caller to such destinations within a minute are a burst too. A stop takes
 /// a second or two, in which a program would get far beyond the limit of an hour.
 const CALLS_A_MINUTE: u32 = 5;
 
@@ -32,7 +33,7 @@ type Load = [u32; 5];
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Charge {
     pub(super) toll: Toll,
-    /// Tells those who begin calls apart.
+    /// Identifies the caller.
     pub(super) caller: u32,
     pub(super) began: Timestamp,
     pub(super) answered: Option<Timestamp>,
@@ -40,7 +41,7 @@ pub(super) struct Charge {
 }
 
 impl Charge {
-    /// Its seconds of talk in the last `span`.
+    /// The call's seconds of talk in the last `span`.
     pub(super) fn seconds(&self, span: Duration, now: Timestamp) -> u64 {
         self.answered.map_or(0, |at| self.ended.unwrap_or(now).since(at.max(now.before(span))).as_secs())
     }
@@ -59,7 +60,7 @@ pub(super) struct BaselineLearner {
     /// The first and the last call to each destination, and the peak, since `known` was made.
     called: BTreeMap<Toll, (Timestamp, Timestamp)>,
     peak: Load,
-    /// When they were last compared with it.
+    /// When `called` and the peak were last compared with `known`.
     compared_at: Timestamp,
 }
 
@@ -105,7 +106,7 @@ impl BaselineLearner {
         let excess = self.excess_of_new(&new, now).map(|_| Excess::ToNewDestinations);
         let excess = excess.or(is_too_much.then_some(Excess::InAll));
         if excess.is_none() {
-            self.peak.iter_mut().zip(all).for_each(|(peak, candidate)| *peak = candidate.max(*peak));
+            for (peak, candidate) in self.peak.iter_mut().zip(all) { *peak = candidate.max(*peak); }
             for call in calls.iter().filter(|call| call.answered.is_some()) {
                 let times = self.called.entry(call.toll).or_insert((call.began, call.began));
                 times.1 = times.1.max(call.began);
@@ -114,16 +115,16 @@ impl BaselineLearner {
         excess
     }
 
-    /// Forgets what a thief may have taught it.
+    /// Forgets what was learned from calls that may be a thief's.
     pub(super) fn distrust(&mut self, now: Timestamp) {
         self.called.retain(|_, (first, _)| DAY <= now.since(*first));
-        // One earlier call and the thief's would make a destination usual.
-        self.called.values_mut().for_each(|(first, last)| *last = *first);
+        // Otherwise one earlier call and the thief's would make a destination usual.
+        for (first, last) in self.called.values_mut() { *last = *first; }
         self.peak = Load::default();
     }
 
-    /// Once a day, makes habits of what was noted. They change only if that is news, since each
-    /// change is an entry of the log.
+    /// Once a day, updates the baseline from the noted calls. It is changed only if it really
+    /// differs, since each change is an entry of the log.
     pub(super) fn learn(&mut self, now: Timestamp) {
         if self.known.since == Timestamp::ZERO && !self.called.is_empty() {
             self.known.since = now;
@@ -158,9 +159,8 @@ impl BaselineLearner {
         let is_faded = is_due && (before != [0; 5] || !self.called.is_empty());
         if has_grown || is_faded || usual.keys().any(|toll| self.is_new(*toll)) {
             let mut peak = before.map(|candidate| if is_due { candidate - candidate.div_ceil(4) } else { candidate });
-            peak.iter_mut()
-                .zip(std::mem::take(&mut self.peak))
-                .for_each(|(peak, candidate)| *peak = candidate.max(*peak));
+            for (peak, candidate) in peak.iter_mut()
+                .zip(std::mem::take(&mut self.peak)) { *peak = candidate.max(*peak); }
             let [calls, minutes, at_once, calls_a_day, minutes_a_day] = peak;
             let mut usual = Vec::from_iter(usual.into_iter().map(|(toll, at)| UsualToll { toll, at }));
             usual.sort_by_key(|toll| std::cmp::Reverse(toll.at));
@@ -182,9 +182,9 @@ fn load<'a>(calls: impl Iterator<Item = &'a Charge>, now: Timestamp) -> Load {
     for call in calls {
         let began_within = |span| u64::from(now.since(call.began) < span);
         let is_up = u64::from(call.answered.is_some() && call.ended.is_none());
-        let own =
+        let of_call =
             [began_within(HOUR), call.seconds(HOUR, now), is_up, began_within(DAY), call.seconds(DAY, now)];
-        sums.iter_mut().zip(own).for_each(|(sum, other_sum)| *sum += other_sum);
+        for (sum, amount) in sums.iter_mut().zip(of_call) { *sum += amount; }
     }
     let [calls, seconds, at_once, calls_a_day, seconds_a_day] = sums;
     [calls, seconds / 60, at_once, calls_a_day, seconds_a_day / 60]

@@ -9,7 +9,7 @@ use log_format::time::Timestamp;
 use super::baseline::BaselineLearner;
 use super::{TollCall, TollPolicy};
 
-/// The stop that these calls ask for; `None` if that of the log is enough. They are in their order.
+/// The stop that these calls, which are in order, require; `None` if that of the log is enough.
 pub(super) fn wider_stop(
     calls: &[&TollCall],
     baseline: &BaselineLearner,
@@ -48,8 +48,8 @@ pub(super) fn wider_stop(
     (!stop.burst.is_empty() && policy.stop.as_ref() != Some(&stop)).then_some(stop)
 }
 
-/// The calls that make the burst. An office may call its own partner just before a thief begins, or
-/// beside him, so these are only the calls from one address to the destinations that came last.
+/// The calls that make the burst. An office may call its own partner just before or during a
+/// thief's calls, so these are only the calls from one address to the destinations that came last.
 fn burst_among<'a>(calls: &[&'a TollCall], span: Duration, now: Timestamp) -> Vec<&'a TollCall> {
     let is_recent = |call: &&TollCall| call.charge.ended.is_none_or(|ended| now.since(ended) < span);
     let recent = Vec::from_iter(calls.iter().copied().filter(is_recent));
@@ -58,7 +58,7 @@ fn burst_among<'a>(calls: &[&'a TollCall], span: Duration, now: Timestamp) -> Ve
     for call in calls {
         first_calls.entry(call.charge.toll).or_insert(call.charge.began);
     }
-    recent.iter().for_each(|call| *counts.entry(call.charge.toll).or_default() += 1);
+    for call in recent.iter() { *counts.entry(call.charge.toll).or_default() += 1; }
     let first_call = |call: &TollCall| first_calls.get(&call.charge.toll).copied();
     let is_repeated = |call: &&&TollCall| counts.get(&call.charge.toll).is_some_and(|count| 1 < *count);
     // A thief who takes another country for each call has no destination that comes again.

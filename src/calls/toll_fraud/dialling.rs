@@ -12,14 +12,14 @@ use numbering::{Plan, Reading, TrunkFormat, Written};
 use super::TollPolicy;
 use super::baseline::{DAY, HOUR};
 
-/// A prefix is learned once so many different numbers were answered behind it.
+/// A prefix is learned once this many different numbers were answered behind it.
 const NUMBERS_OF_A_PREFIX: usize = 3;
-/// The most prefixes that wait for that, and the most carriers that are remembered.
+/// The maximum number of unconfirmed prefixes, and of remembered carriers.
 const MAX_GUESSES: usize = 64;
 const MAX_CARRIERS: usize = 64;
-/// The most unreadable numbers that are counted.
+/// The maximum number of unreadable numbers that are counted.
 const MAX_UNREADABLE: usize = 1_024;
-/// So many of them within an hour are a burst.
+/// This many unreadable numbers within an hour are a burst.
 const BURST: usize = 10;
 
 /// What a plan is made of.
@@ -35,14 +35,14 @@ pub(super) struct Reader {
     pub(super) known: Dialling,
     /// Rises with each new plan.
     pub(super) version: u32,
-    /// `None` while it is outdated.
+    /// `None` while the plan is outdated.
     plan: Option<Plan>,
     plan_inputs: PlanInputs,
     /// The numbers behind each prefix that is only a guess yet.
     guesses: BTreeMap<String, BTreeSet<String>>,
     /// The carriers that have answered a domestic call, and so take numbers as the plan reads them.
     carriers: BTreeSet<IpAddr>,
-    /// Those of the last day, the oldest first.
+    /// The unreadable numbers of the last day, the oldest first.
     unreadable: VecDeque<(Timestamp, String)>,
 }
 
@@ -95,7 +95,7 @@ impl Reader {
         self.carriers.contains(&carrier)
     }
 
-    /// `own_number` is the one that the system shows in this call.
+    /// Reads a dialled number. `own_number` is the one that the system shows in this call.
     pub(super) fn read(&self, dialled: &str, own_number: &str, carrier: IpAddr) -> Reading {
         let reading = self.plan.as_ref().map_or(Reading::Unreadable, |plan| plan.read(dialled));
         let Reading::Costly(costly) = &reading else { return reading };
@@ -109,7 +109,8 @@ impl Reader {
         }
     }
 
-    /// The first own number decides for good, so that a thief cannot move the home.
+    /// Learns the home from the system's own number. The first one decides for good, so that a
+    /// thief cannot move the home.
     pub(super) fn learn_home(
         &mut self,
         own_numbers: [&str; 2],
@@ -163,7 +164,8 @@ impl Reader {
         }
         self.known.is_e164 |= is_e164;
         let is_full = TrunkPrefixes::MAX <= self.known.prefixes.len();
-        // Each change is an entry of the log, so a system with ever new prefixes gets one an hour.
+        // Each change is an entry of the log, so a system with ever new prefixes may add only one
+        // an hour.
         if self.known.prefixes.contains(&prefix) || (is_full && now.since(self.known.at) < HOUR) {
             return;
         }
@@ -177,7 +179,8 @@ impl Reader {
         self.known.prefixes.push(prefix);
     }
 
-    /// The log hears of them whenever their count has doubled, and when they become a burst.
+    /// Counts an unreadable number. The log is updated whenever their count has doubled, and when
+    /// they become a burst.
     pub(super) fn add_unreadable(&mut self, dialled: &str, now: Timestamp) {
         if MAX_UNREADABLE <= self.unreadable.len() {
             self.unreadable.pop_front();
@@ -213,7 +216,8 @@ impl Reader {
         spans.any(|((first, _), (last, _))| last.since(*first) < HOUR)
     }
 
-    /// The log takes only what is later than its own, which another host's clock may have dated.
+    /// Dates a change after the log's state. The log accepts only later changes, and another host's
+    /// clock may have dated that state.
     fn touch(&mut self, now: Timestamp) {
         self.known.at = now.max(self.known.at.after(Duration::from_nanos(1)));
     }

@@ -4,12 +4,13 @@ use std::collections::VecDeque;
 
 use sensors::signalling::{Hop, Signal};
 
-/// The most that wait to be judged, and the most that are remembered to tell a retransmission.
+/// The maximum number of diversions that wait to be judged, and that are remembered to recognise a
+/// retransmission.
 const MAX_DIVERSIONS: usize = 256;
 
 #[derive(Default)]
 pub(crate) struct Diversions {
-    /// Each with its number.
+    /// The diversions that wait, each with its target number.
     waiting: Vec<(Hop, String)>,
     /// The Call-ID and the CSeq of the last ones.
     seen: VecDeque<(String, u32)>,

@@ -9,13 +9,13 @@ use sensors::signalling::{Dialog, Hop};
 /// The pause after each of the first tries, and after later ones.
 const PAUSES: [Duration; 2] = [Duration::from_secs(2), Duration::from_secs(30)];
 const QUICK_TRIES: u32 = 5;
-/// So many requests over UDP come before the hook, whose system can answer a challenge.
+/// This many requests over UDP are tried before the hook, whose system can answer a challenge.
 const TRIES_WITHOUT_HOOK: u32 = 2;
 
 pub(super) struct Ending {
     pub(super) hop: Hop,
     pub(super) hooked: HookedCall,
-    /// As the INVITE, and then its answer, has told it.
+    /// The dialog data from the INVITE, and later from its answer.
     pub(super) dialog: Dialog,
     pub(super) tries: u32,
     pub(super) due: Timestamp,
@@ -37,10 +37,10 @@ impl Ending {
 
     /// Once the carrier has confirmed the end, the server learns of it too, and frees its caller.
     pub(super) fn finish(&self, orders: &mut TollOrders) {
-        orders.for_server.extend(self.request(&self.dialog.for_system).filter(|_| self.tries != 0));
+        if self.tries != 0 { orders.for_server.extend(self.request(&self.dialog.for_system)); }
     }
 
-    /// Whether the quick tries have not ended it.
+    /// Whether the quick tries have failed to end the call.
     pub(super) const fn has_failed(&self) -> bool {
         QUICK_TRIES <= self.tries
     }

@@ -19,8 +19,8 @@ const COUNTRIES: &str = "AT:43664123 CH:4178123 FR:3361234 US:1212555 NL:3161234
 struct Office {
     name: &'static str,
     own_number: &'static str,
-    /// How it writes a domestic number, without the last four digits, and what precedes a calling
-    /// code.
+    /// How the office writes a domestic number, without the last four digits, and what precedes a
+    /// calling code.
     domestic: &'static str,
     exit: &'static str,
     domestic_a_day: u64,

@@ -1,4 +1,4 @@
-//! Tells the log of a fraud, and of what becomes of it.
+//! Reports a fraud, and what becomes of it, to the log.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -14,14 +14,14 @@ use super::{Origin, TollCall, TollPolicy, TollFraudDetector};
 const NOTE_PAUSES: [Duration; 2] = [Duration::from_secs(4), Duration::from_secs(600)];
 const GOING_ON: &str = "some are in progress";
 
-/// A fraud that the log was told of.
+/// A fraud that has been reported to the log.
 pub(super) struct ReportedFraud {
     excess: Excess,
-    /// From when its calls count.
+    /// From when the fraud's calls count.
     since: Timestamp,
     pub(super) at: Timestamp,
     pause: Duration,
-    /// The calls, and what was said of those in progress.
+    /// The number of calls in the last note, and its text about those in progress.
     said: (usize, &'static str),
 }
 
@@ -57,7 +57,7 @@ impl TollFraudDetector {
         let is_news = reported.said.1 != state || reported.said.0 < calls.len();
         let is_reminder_due = self.excess.is_some() && is_any_open && NOTE_PAUSES[1] <= now.since(reported.at);
         let is_due = reported.pause <= now.since(reported.at) && (is_news || is_reminder_due);
-        // What a stop achieves is told quickly again.
+        // The effect of a new stop is reported quickly again.
         let is_stop_new = policy.closed().has_any() && reported.said.1 == GOING_ON && state != GOING_ON;
         if !is_due && !is_stop_new {
             return None;
@@ -73,13 +73,13 @@ impl TollFraudDetector {
 /// The commonest ones first.
 fn ranked<T: Ord>(all: impl Iterator<Item = T>) -> Vec<T> {
     let mut counts = BTreeMap::<T, usize>::new();
-    all.for_each(|one| *counts.entry(one).or_default() += 1);
+    for one in all { *counts.entry(one).or_default() += 1; }
     let mut counts = Vec::from_iter(counts);
     counts.sort_by_key(|(_, count)| Reverse(*count));
     counts.into_iter().map(|(one, _)| one).collect()
 }
 
-/// It has no dialled number, since it enters the log.
+/// The note about these calls. It has no dialled number, since it is stored in the log.
 fn note(calls: &[&TollCall], state: &str, now: Timestamp) -> Option<NoteObserved> {
     let destinations = ranked(calls.iter().map(|call| call.charge.toll));
     let names = Toll::describe(&destinations);

@@ -30,7 +30,7 @@ impl System {
         Self { policy, own_number: "+49305550100", ..Self::default() }
     }
 
-    /// One that has made a domestic call.
+    /// A system that has made a domestic call.
     fn confirmed() -> Self {
         let mut system = Self::new();
         system.short_call("0405550101");
@@ -79,8 +79,8 @@ impl System {
         self.now += seconds;
         let actions = self.toll_fraud.step(&mut self.ledger, &self.policy, at(self.now));
         self.events += usize::from(actions.baseline.is_some()) + usize::from(actions.dialling.is_some());
-        actions.baseline.iter().for_each(|baseline| self.policy.baseline.clone_from(baseline));
-        actions.dialling.iter().for_each(|dialling| self.policy.dialling.clone_from(dialling));
+        if let Some(baseline) = &actions.baseline { self.policy.baseline.clone_from(baseline); }
+        if let Some(dialling) = &actions.dialling { self.policy.dialling.clone_from(dialling); }
         self.policy.stop = actions.stop.clone().or(self.policy.stop.take());
         actions
     }
@@ -153,7 +153,7 @@ fn a_restriction_ends_only_the_foreign_calls_and_says_what_the_carrier_confirms(
 fn two_long_calls_are_fraud_and_one_is_not() {
     for (calls, is_fraud) in [(1, false), (2, true)] {
         let mut system = System::new();
-        (0..calls).for_each(|call| _ = system.call(&format!("002529012340{call}")));
+        for call in 0..calls { system.call(&format!("002529012340{call}")); }
         assert_eq!(system.wait(3_500).is_fraud, is_fraud);
     }
 }
@@ -163,7 +163,7 @@ const PARTNER: &str = "00905325550101";
 #[test]
 fn a_burst_closes_its_own_and_new_destinations_and_spares_a_partner_of_a_moment_ago() {
     let mut system = System::confirmed();
-    numbered("009053255501", 3).for_each(|number| _ = system.short_call(&number));
+    for number in numbered("009053255501", 3) { system.short_call(&number); }
     assert_eq!(system.steal(numbered("002526123456", 60)), 2);
     assert_eq!(system.burst(), "+252 SO");
     let closed = ["005352345678", PARTNER, "0033142685300", "0405550101", "112"]

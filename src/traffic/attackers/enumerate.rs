@@ -15,7 +15,7 @@ use super::{AttackError, AttackStats, AttackOptions, Ended};
 /// Requests whose account is remembered until the answer comes; the oldest are forgotten first.
 const OPEN_REQUESTS: usize = 8_192;
 
-/// How long it looks for the first answer before it asks whether the attack is over.
+/// How long to wait for the first answer before checking whether the attack is over.
 const REFERENCE_WAIT: Duration = Duration::from_millis(50);
 
 /// What to do when the server answers an account that cannot exist as it answers any other.
@@ -30,7 +30,6 @@ pub enum Persistence {
 /// What to enumerate.
 #[derive(Debug, Clone)]
 pub struct EnumerateOptions {
-    /// How to send.
     pub attack: AttackOptions,
     /// The registrar.
     pub target: SocketAddr,

@@ -13,10 +13,10 @@ use super::super::prng::Prng;
 use super::super::stop::Stop;
 use super::{AttackError, AttackStats, AttackOptions, Ended, FOUND};
 
-/// Requests that wait for an answer: some seconds of the fastest tool. Older ones count as
-/// unanswered.
+/// The maximum number of requests that wait for an answer: some seconds of the fastest tool. Older
+/// ones count as unanswered.
 const OPEN_REQUESTS: usize = 8_192;
-/// Longest answer taken.
+/// The maximum length of an answer.
 const DATAGRAM_BYTES: usize = 4 << 10;
 /// How long the last answers are waited for after a stop, or after giving up.
 const LINGER: Duration = Duration::from_millis(300);
@@ -86,7 +86,7 @@ impl Exchange {
         self.options.give_up < self.last_heard.elapsed()
     }
 
-    /// Sends one request; then it is the next one's turn a pace later.
+    /// Sends one request, and schedules the next one a pace later.
     pub(super) fn send(&mut self, attempt: Attempt, target: SocketAddr) {
         self.sent += 1;
         self.next_send = (self.next_send + self.options.pace).max(Instant::now());
@@ -97,11 +97,11 @@ impl Exchange {
         {
             self.open.remove(&oldest);
         }
-        // A request that the own kernel refuses will be unanswered, which it is.
+        // A request that the local kernel refuses correctly counts as unanswered.
         let _sent = self.socket.send_to(&attempt.datagram, target);
     }
 
-    /// Listens until the next request's turn, and takes at least what is there.
+    /// Listens until the next request is due, and takes at least the answers that have arrived.
     pub(super) fn listen(
         &mut self,
         mut receive: impl FnMut(&mut Self, &Message<'_>, SocketAddr),
@@ -114,7 +114,7 @@ impl Exchange {
         }
     }
 
-    /// Waits for one answer although it is the next request's turn.
+    /// Waits for one answer although the next request is due.
     pub(super) fn wait_for_answer(
         &mut self,
         at_most: Duration,
@@ -133,7 +133,7 @@ impl Exchange {
         }
     }
 
-    /// Listens for the last answers and returns the figures.
+    /// Listens for the last answers and returns the statistics.
     pub(super) fn finish(
         mut self,
         ended: Ended,

@@ -11,13 +11,13 @@ use super::exchange::{Attempt, Exchange};
 use super::layout::{self, Ends, Guess, SavedChallenge};
 use super::{AttackError, AttackStats, AttackOptions, Ended};
 
-/// Challenges kept, and guesses remembered until their answer, at most. svcrack rarely has more
-/// than a few.
+/// The maximum number of kept challenges, and of guesses that wait for their answer. svcrack rarely
+/// has more than a few.
 const KEPT: usize = 64;
 /// How long the guesser waits for a challenge before it asks for another: svcrack's own time.
 const IDLE: Duration = Duration::from_millis(5);
 
-/// Which tool's behaviour.
+/// The tool whose behaviour is imitated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Tool {
     /// svcrack: one Call-ID, CSeq 2 for every guess, a fresh nonce for each.
@@ -31,9 +31,8 @@ pub enum Tool {
 /// The passwords to try.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Wordlist {
-    /// These.
     List(Vec<String>),
-    /// Numbers from `first`, with at least so many digits, until the attack ends.
+    /// Numbers from `first`, with at least this many digits, until the attack ends.
     Numbers {
         first: u32,
         /// Shorter ones get zeros in front.
@@ -55,14 +54,11 @@ impl Wordlist {
 /// What to guess.
 #[derive(Debug, Clone)]
 pub struct GuessOptions {
-    /// How to send.
     pub attack: AttackOptions,
     /// The registrar.
     pub target: SocketAddr,
     pub account: String,
-    /// The passwords.
     pub wordlist: Wordlist,
-    /// The manner.
     pub tool: Tool,
 }
 
@@ -159,7 +155,7 @@ impl Guesser<'_> {
         let (Some(status), Some(cseq)) = (answer.status(), answer.cseq()) else {
             return;
         };
-        // CSeq 1 asks for a challenge, CSeq 2 guesses: so it is in both tools.
+        // In both tools, CSeq 1 asks for a challenge and CSeq 2 is the guess.
         let is_guess = cseq.number == 2;
         match status {
             200..=299 if is_guess => {
@@ -179,7 +175,7 @@ impl Guesser<'_> {
             // One transaction at a time: a challenge belongs to the newest one.
             Tool::Fpbx => !is_guess && self.kept.is_empty(),
         };
-        if let Some(challenge) = answer.challenge().filter(|_| wants_challenge) {
+        if wants_challenge && let Some(challenge) = answer.challenge() {
             self.kept.push(SavedChallenge::of(&challenge));
         }
     }

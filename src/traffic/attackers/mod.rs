@@ -23,12 +23,12 @@ use serde::{Deserialize, Serialize};
 /// How an attacker sends.
 #[derive(Debug, Clone)]
 pub struct AttackOptions {
-    /// Where it sends from; port 0 takes a free one. The tools use 5060.
+    /// The source address; port 0 takes a free one. The tools use 5060.
     pub source: SocketAddr,
     /// Shortest time from one request to the next; without a challenge at hand a guesser waits for
     /// one. svcrack manages 171 requests a second, svwar 134.
     pub pace: Duration,
-    /// Requests to send at most.
+    /// The maximum number of requests.
     pub requests: u64,
     /// Silence after which the attacker gives up; svcrack waits for 10 s.
     pub give_up: Duration,
@@ -46,7 +46,7 @@ pub enum Ended {
     Silence,
     /// The server gives nothing away.
     Hopeless,
-    /// It was asked to stop.
+    /// The attacker was asked to stop.
     Stopped,
 }
 
@@ -63,13 +63,11 @@ pub struct AttackStats {
     pub rejected: u64,
     /// What was found: passwords, accounts or servers. At most [`FOUND`].
     pub found: Vec<String>,
-    /// Why it ended.
     pub ended: Ended,
-    /// How long it took, in milliseconds.
     pub milliseconds: u64,
 }
 
-/// Findings kept: more than a demo has accounts.
+/// The maximum number of findings that are kept: more than a demo has accounts.
 pub const FOUND: usize = 1_000;
 
 /// What an attacker could not do.

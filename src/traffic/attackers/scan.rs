@@ -10,7 +10,6 @@ use super::{AttackError, AttackStats, AttackOptions, Ended};
 /// What to scan.
 #[derive(Debug, Clone)]
 pub struct ScanOptions {
-    /// How to send.
     pub attack: AttackOptions,
     /// The addresses, in order.
     pub targets: Vec<SocketAddr>,

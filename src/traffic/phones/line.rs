@@ -46,14 +46,14 @@ pub(super) struct Line {
     phone: PhoneOptions,
     plan: Calls,
     audio: SocketAddr,
-    /// The numbers that it dials; none if it only answers.
+    /// The numbers to dial; none if the phone only answers.
     numbers: std::iter::Cycle<Range<u32>>,
     next_call: Timestamp,
     prng: Prng,
     dialog: Dialog,
     pending: Option<PendingRequest>,
     voice: Option<Voice>,
-    /// The calls that have reached it.
+    /// The number of calls that have reached the phone.
     pub(super) rings: u64,
 }
 
@@ -101,13 +101,13 @@ impl Line {
         }
     }
 
-    /// Has it call these numbers in turn, beginning a pause after `from`.
+    /// Makes the phone call these numbers in turn, beginning a pause after `from`.
     pub(super) fn call(&mut self, numbers: Range<u32>, from: Timestamp) {
         self.numbers = numbers.cycle();
         self.next_call = from.after(self.plan.pause);
     }
 
-    /// When its next packet of audio is due. All else can wait for the phone's next turn.
+    /// When the next packet of audio is due. All else can wait for the phone's next poll.
     pub(super) fn next_packet(&self) -> Option<Timestamp> {
         self.voice.as_ref().map(|voice| voice.next)
     }
@@ -115,7 +115,7 @@ impl Line {
     /// Does the next thing that is due.
     pub(super) fn poll(&mut self, now: Timestamp) -> Option<Outgoing> {
         if self.pending.is_none() && self.voice.is_none() {
-            return (self.next_call <= now).then(|| self.dial(now)).flatten();
+            return if self.next_call <= now { self.dial(now) } else { None };
         }
         self.next_call = now.after(self.plan.pause);
         if let Some(mut pending) = self.pending.take_if(|pending| pending.again_at <= now) {
@@ -132,7 +132,7 @@ impl Line {
         (self.plan.loss_percent <= self.prng.next_u32() % 100).then_some(packet)
     }
 
-    /// Takes a datagram and gives those to send. `None`: it is not about a call.
+    /// Takes a datagram and returns those to send; `None` if it is not about a call.
     pub(super) fn receive(&mut self, datagram: &[u8], now: Timestamp) -> Option<Vec<Outgoing>> {
         let message = sip::parse(datagram).ok()?;
         let cseq = message.cseq().filter(|cseq| matches!(cseq.method, b"INVITE" | b"ACK" | b"BYE"))?;
@@ -189,7 +189,7 @@ impl Line {
             self.talk(response, now, self.plan.talk);
         }
         let mut out = vec![Outgoing::Sip(self.request("ACK").build())];
-        if let Some(challenge) = response.challenge().filter(|_| self.dialog.cseq == 1) {
+        if self.dialog.cseq == 1 && let Some(challenge) = response.challenge() {
             let name = if response.status() == Some(407) { "Proxy-Authorization" } else { "Authorization" };
             let proof =
                 Nonce::of(&challenge).answer(&self.phone, "INVITE", &self.dialog.target, &mut self.prng);

@@ -6,7 +6,7 @@
 //!    ^                │ 401 again, not stale; 403, 404; silence      │ a renewal tries the old nonce first
 //!    └────────────────┴──────────────────────────────────────────────┘
 //! ```
-//! A phone answers OPTIONS and keeps its NAT's door open with blank lines. [`Phone`] decides and
+//! A phone answers OPTIONS and keeps its NAT binding open with blank lines. [`Phone`] decides and
 //! knows no clock and no socket; [`office`] runs many.
 
 mod line;
@@ -25,7 +25,8 @@ use super::prng::Prng;
 
 /// First wait for an answer (RFC 3261, T1); it doubles with each repetition.
 const FIRST_WAIT: Duration = Duration::from_millis(500);
-/// Transmissions of one request before the phone gives up until its next turn.
+/// The number of transmissions of one request before the phone gives up until its next
+/// registration.
 const TRANSMISSIONS: u32 = 4;
 /// The agent of the phones: an honest name from no list of scanners.
 const USER_AGENT: &str = "Yealink SIP-T46U 108.86.0.45";
@@ -127,17 +128,16 @@ impl Phone {
         }
     }
 
-    /// What it did.
     pub const fn stats(&self) -> PhoneStats {
         self.stats
     }
 
-    /// Whether its last registration succeeded.
+    /// Whether the phone's last registration succeeded.
     pub const fn is_registered(&self) -> bool {
         self.registered
     }
 
-    /// When it wants to be polled.
+    /// When the phone next needs to be polled.
     pub fn next_wake(&self) -> Timestamp {
         let turn = match &self.state {
             State::Waiting { until } => *until,
@@ -280,7 +280,7 @@ impl Nonce {
 }
 
 impl PhoneStats {
-    /// Adds another's figures.
+    /// Adds another phone's statistics.
     pub(super) fn add(&mut self, other: Self) {
         let Self { successes, refusals, silences, challenges, stale, options, keep_alives } = other;
         self.successes += successes;

@@ -16,13 +16,13 @@ use super::super::stop::Stop;
 use super::line::{Calls, Line, Outgoing};
 use super::{Phone, PhoneStats, PhoneOptions};
 
-/// Phones of one office: each has a thread that mostly sleeps.
+/// The maximum number of phones in an office. Each has a thread that mostly sleeps.
 pub const PHONES: u32 = 500;
 /// Stack of a phone's thread; it holds one datagram.
 const STACK_BYTES: usize = 256 << 10;
 /// Longest datagram a phone takes.
 const DATAGRAM_BYTES: usize = 4 << 10;
-/// Packets of audio that a phone takes in one turn: those of a second.
+/// The maximum number of audio packets that a phone reads in one iteration: those of a second.
 const HEARD_AT_ONCE: usize = 50;
 /// Longest sleep before a phone checks its stop flag; half a second of a hundred phones is little
 /// work.
@@ -87,7 +87,7 @@ pub enum OfficeError {
     Socket(SocketAddr, #[source] io::Error),
 }
 
-/// Runs the phones until stopped. `report` receives the figures on request and at the end.
+/// Runs the phones until stopped. `report` receives the statistics on request and at the end.
 ///
 /// # Errors
 /// When a phone cannot be started or its socket breaks; the others are stopped then.
@@ -202,10 +202,10 @@ fn seats(options: &OfficeOptions, calls: Option<Calls>) -> Result<Vec<PhoneSocke
             keep_alive: options.keep_alive,
         };
         let first = now.after(options.spread.mul_f64(f64::from(index) / f64::from(options.phones)));
-        let own = calls.map(|calls| Calls { loss_percent: calls.loss_percent * (index % 2), ..calls });
+        let calls_of_phone = calls.map(|calls| Calls { loss_percent: calls.loss_percent * (index % 2), ..calls });
         let mut handset =
-            own.map(|calls| Handset::open(&settings, calls, prng.fork())).transpose().map_err(bind)?;
-        if let Some(handset) = handset.as_mut().filter(|_| index == 0) {
+            calls_of_phone.map(|calls| Handset::open(&settings, calls, prng.fork())).transpose().map_err(bind)?;
+        if index == 0 && let Some(handset) = handset.as_mut() {
             let number = |index| options.first_account.saturating_add(index);
             handset.line.call(number(1)..number(options.phones), now.after(options.spread));
         }
@@ -222,7 +222,7 @@ impl Handset {
         Ok(Self { line: Line::new(phone.clone(), calls, audio.local_addr()?, prng), audio, heard: 0 })
     }
 
-    /// What the kernel refuses is lost, as on the wire.
+    /// Sends a packet. One that the kernel refuses is lost, as on the wire.
     fn send(&self, outgoing: Outgoing, sip: &UdpSocket, registrar: SocketAddr) {
         let _sent = match outgoing {
             Outgoing::Sip(datagram) => sip.send_to(&datagram, registrar),
@@ -239,9 +239,9 @@ impl PhoneSocket {
         while !stop.ended() {
             let now = clock::now();
             let (out, wake) = self.with_phone(|phone| (phone.poll(now), phone.next_wake()));
-            out.iter().for_each(|datagram| self.send(datagram, registrar));
+            for datagram in out.iter() { self.send(datagram, registrar); }
             let wake = self.talk(registrar, now).map_or(wake, |packet| packet.min(wake));
-            if !clock::readable(&self.socket, patience(now, wake)).map_err(broken)? {
+            if !clock::readable(&self.socket, sleep_time(now, wake)).map_err(broken)? {
                 continue;
             }
             let received = match self.socket.recv_from(&mut buffer) {
@@ -253,7 +253,7 @@ impl PhoneSocket {
             if let Some(mut handset) = self.handset()
                 && let Some(out) = handset.line.receive(received, clock::now())
             {
-                out.into_iter().for_each(|outgoing| handset.send(outgoing, &self.socket, registrar));
+                for outgoing in out { handset.send(outgoing, &self.socket, registrar); }
             } else if let Some(answer) = self.with_phone(|phone| phone.receive(received, clock::now())) {
                 self.send(&answer, registrar);
             }
@@ -267,8 +267,10 @@ impl PhoneSocket {
         if let Some(outgoing) = handset.line.poll(now) {
             handset.send(outgoing, &self.socket, registrar);
         }
-        let heard = (0..HEARD_AT_ONCE).take_while(|_| handset.audio.recv(&mut [0]).is_ok()).count();
-        handset.heard += heard as u64;
+        for _ in 0..HEARD_AT_ONCE {
+            if handset.audio.recv(&mut [0]).is_err() { break; }
+            handset.heard += 1;
+        }
         handset.line.next_packet()
     }
 
@@ -288,6 +290,6 @@ impl PhoneSocket {
 }
 
 /// How long a phone may sleep.
-fn patience(now: Timestamp, wake: Timestamp) -> Duration {
+fn sleep_time(now: Timestamp, wake: Timestamp) -> Duration {
     wake.since(now).min(LOOK_UP)
 }

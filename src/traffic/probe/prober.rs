@@ -1,4 +1,4 @@
-//! Sends the numbers and notes when.
+//! Sends the numbered probes, and records when each was sent.
 
 #![expect(
     clippy::disallowed_methods,
@@ -15,7 +15,8 @@ use super::super::stop::Stop;
 use super::report::SentTimes;
 use super::{ProbeNumber, RunId, datagram};
 
-/// Most numbers per target: five minutes at the default pace, 12 MB of times for each target.
+/// The maximum number of numbers per target: five minutes at the default pace, 12 MB of times for
+/// each target.
 pub const NUMBERS: u32 = 1_500_000;
 /// The default pace, the resolution of the measurement.
 pub const PACE: Duration = Duration::from_micros(200);
@@ -59,12 +60,13 @@ pub fn run(options: &ProberOptions, stop: &Stop) -> Result<Vec<SentTimes>, Probe
         options.targets.iter().map(|target| SentTimes::new(options.run, *target)).collect();
     let mut next_send = Instant::now();
     for number in (0..options.numbers.min(NUMBERS)).map(ProbeNumber) {
-        // One number follows the stop, and so meets every block that the caller has waited for.
+        // One more number is sent after the stop, and so meets every block that the caller has
+        // waited for.
         let is_last = stop.ended();
         for times in &mut sent {
             let text = datagram(options.run, number, source, times.target);
             times.at.push(clock::now());
-            // See above: a refusal is a drop.
+            // A number that the local kernel refuses correctly counts as dropped.
             let _sent = socket.send_to(text.as_bytes(), times.target);
         }
         if is_last {

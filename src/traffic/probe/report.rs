@@ -1,4 +1,5 @@
-//! What prober and sink print, and the figure that follows from both.
+//! What prober and sink print, and the delay of a block that follows from both. The *tip* is the
+//! moment at which the attacker reaches a rule's limit.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -20,7 +21,6 @@ pub struct SentTimes {
 }
 
 impl SentTimes {
-    /// Nothing sent yet.
     pub(super) const fn new(run: RunId, target: SocketAddr) -> Self {
         Self { run, target, at: Vec::new() }
     }
@@ -44,8 +44,8 @@ pub struct FirstDrop {
     pub number: ProbeNumber,
     /// From the tip to the sending of that number.
     pub delay: Duration,
-    /// Numbers lost before it, when nothing dropped them: a busy machine does that. The noise of
-    /// the measurement.
+    /// The count of earlier numbers that were lost although nothing dropped them, as happens on a
+    /// busy machine. It is the noise of the measurement.
     pub lost: u64,
 }
 
@@ -73,7 +73,7 @@ impl ArrivalFlags {
         for (from, to) in &arrived.stretches {
             let from = from.0 as usize;
             let to = to.0 as usize;
-            flags.iter_mut().take(to.saturating_add(1)).skip(from).for_each(|flag| *flag = true);
+            for flag in flags.iter_mut().take(to.saturating_add(1)).skip(from) { *flag = true; }
         }
         Self(flags)
     }

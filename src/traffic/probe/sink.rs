@@ -9,7 +9,7 @@ use super::super::stop::Stop;
 use super::report::Arrived;
 use super::{ProbeNumber, RunId, identify};
 
-/// Runs remembered; a measurement has about fifty. Later ones are not recorded, and counted.
+/// The maximum number of runs; a measurement has about fifty. Later ones are only counted.
 const RUNS: usize = 1_024;
 /// Unbroken stretches remembered for a run: every second number lost for six seconds. Later ones
 /// count as lost.
@@ -79,7 +79,7 @@ impl Arrivals {
             .collect()
     }
 
-    /// Probes that found no room.
+    /// The number of probes that were not recorded because a limit was reached.
     pub const fn not_recorded(&self) -> u64 {
         self.not_recorded
     }

@@ -52,9 +52,9 @@ pub struct Registrar {
 
 #[derive(Debug, Clone, Copy)]
 struct Binding {
-    /// Where its REGISTER came from: behind a NAT the only way back.
+    /// Where the contact's REGISTER came from. Behind a NAT, that is the only way back.
     source: SocketAddr,
-    /// Our address that it talked to.
+    /// The registrar's address to which the REGISTER was sent.
     local: SocketAddr,
     until: Timestamp,
 }
@@ -77,21 +77,19 @@ pub struct OwnRequest {
     pub local: SocketAddr,
     /// The phone.
     pub target: SocketAddr,
-    /// The request.
     pub datagram: Vec<u8>,
 }
 
-/// Who asks, at which of our addresses, when.
+/// The source, the local address and the time of a datagram.
 #[derive(Debug, Clone, Copy)]
 pub struct Arrival {
-    /// The sender.
     pub source: SocketAddr,
     /// The address that received it.
     pub local: SocketAddr,
     pub at: Timestamp,
 }
 
-/// How a request with protection stands.
+/// The result of authenticating a request.
 enum Verdict {
     Right(String),
     Stale,
@@ -116,7 +114,7 @@ impl Registrar {
         }
     }
 
-    /// Figures since the start.
+    /// Statistics since the start.
     pub const fn stats(&self) -> RegistrarStats {
         self.stats
     }
@@ -337,7 +335,7 @@ fn plain(message: &Message<'_>, status: u16, reason: &str) -> Handled {
     Handled::answer(Response::to(message, status, reason).header("Server", SERVER))
 }
 
-/// Asks a phone whether it is alive, as PBXs do to keep a NAT's door open.
+/// Asks a phone whether it is alive, as PBXs do to keep a NAT binding open.
 fn qualify(contact: &str, binding: Binding, prng: &mut Prng) -> OwnRequest {
     let Binding { source: target, local, until: _ } = binding;
     let datagram = Request::new("OPTIONS", contact)

@@ -4,7 +4,7 @@
 //! ```text
 //! socket ─┐                       ┌─> answers
 //! socket ─┼─> core::Registrar ────┼─> bindings, nonces      (one core behind a lock, one thread per socket)
-//! socket ─┘    decides            └─> Incident: who was rejected, when, for the how manieth time
+//! socket ─┘    decides            └─> Incident: who was rejected, when, and how often so far
 //! ```
 //! It answers REGISTER, OPTIONS and INVITE, ignores ACK, and can ask its phones whether they are
 //! alive. It connects calls between them. [`core`] decides and knows no clock and no socket;
@@ -22,7 +22,7 @@ use std::time::Duration;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-/// Accounts a registrar takes; a demo has a few hundred.
+/// The maximum number of accounts; a demo has a few hundred.
 pub const ACCOUNTS: usize = 10_000;
 
 /// What a wrong password gets.
@@ -39,7 +39,7 @@ pub enum WrongPassword {
 pub enum UnknownUser {
     /// The same as a wrong password, so that the answer does not reveal which accounts exist.
     AsWrongPassword,
-    /// 404 before any challenge: enumeration pays.
+    /// 404 before any challenge, which makes enumeration possible.
     NotFound,
 }
 
@@ -50,9 +50,7 @@ pub struct RegistrarOptions {
     pub realm: String,
     /// User names and passwords; those beyond [`ACCOUNTS`] do not exist.
     pub accounts: BTreeMap<String, String>,
-    /// What a wrong password gets.
     pub wrong_password: WrongPassword,
-    /// What an unknown user gets.
     pub unknown_user: UnknownUser,
     /// How long a challenge can be answered. Kamailio's default is 300 s.
     pub nonce_lifetime: Duration,
@@ -91,21 +89,18 @@ pub fn password_of(account: &str) -> String {
 pub enum Incident {
     /// A request with credentials was answered negatively, and not because its nonce was old.
     Rejected {
-        /// Who sent it.
         source: IpAddr,
-        /// The account it named.
         account: String,
         /// The answer.
         status: u16,
-        /// Which rejection of this source it is, from 1: the tenth is the one that tips a rule of
-        /// ten.
+        /// The number of this rejection among those of its source, from 1. The tenth triggers a
+        /// rule with a limit of ten.
         count: u64,
         /// When the answer was handed to the kernel.
         at: Timestamp,
     },
     /// A phone registered, or renewed.
     Registered {
-        /// Who sent it.
         source: IpAddr,
         account: String,
         at: Timestamp,
@@ -113,7 +108,7 @@ pub enum Incident {
 }
 
 impl Incident {
-    /// The same, at the time at which its answer was sent.
+    /// This incident, dated at the time at which its answer was sent.
     fn with_time(mut self, sent: Timestamp) -> Self {
         match &mut self {
             Self::Rejected { at, .. } | Self::Registered { at, .. } => *at = sent,
@@ -122,7 +117,7 @@ impl Incident {
     }
 }
 
-/// Figures since the start.
+/// Statistics since the start.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct RegistrarStats {
     /// Datagrams received, probes excepted.

@@ -11,7 +11,7 @@ use super::super::prng::Prng;
 /// forgotten first, and then counts as stale, as after a restart.
 const NONCES: usize = 65_536;
 
-/// How a nonce in credentials stands.
+/// Whether a nonce in credentials is still valid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum NonceState {
     /// Given out and young enough.

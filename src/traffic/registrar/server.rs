@@ -28,9 +28,8 @@ const HOUSEKEEPING: Duration = Duration::from_millis(50);
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Report {
-    /// Something happened.
     Incident(Incident),
-    /// The figures so far: on request, and at the end.
+    /// The statistics so far: on request, and at the end.
     #[serde(rename = "figures")]
     Stats(RegistrarStats),
     /// The probes so far, one line for each run: on request, and at the end.
@@ -43,7 +42,7 @@ pub enum ServerError {
     /// No address, or too many.
     #[error("listen on {0} addresses: a registrar takes 1 to {SOCKETS}")]
     Addresses(usize),
-    /// An address that means all of them cannot be written into a record or a Via header.
+    /// The unspecified address cannot be written into a record or a Via header.
     #[error("listen on {0}: name one address")]
     Unspecified(SocketAddr),
     /// An address cannot be used.
@@ -109,12 +108,12 @@ impl RegistrarServer {
         Ok(Self { ports, registrar: Mutex::new(registrar), tap })
     }
 
-    /// Where it listens, in the order in which it was asked.
+    /// The addresses on which the registrar listens, in the order in which they were given.
     pub fn addresses(&self) -> impl Iterator<Item = SocketAddr> + '_ {
         self.ports.iter().map(|port| port.local)
     }
 
-    /// Serves until stopped; `tell` receives every incident, and the figures at the end.
+    /// Serves until stopped; `tell` receives every incident, and the statistics at the end.
     ///
     /// # Errors
     /// When a socket breaks; the others are stopped then.
@@ -145,7 +144,7 @@ impl RegistrarServer {
         held(&self.registrar).bound(clock::now())
     }
 
-    /// Figures since the start.
+    /// Statistics since the start.
     pub fn stats(&self) -> RegistrarStats {
         held(&self.registrar).stats()
     }
@@ -203,14 +202,14 @@ impl RegistrarServer {
                 continue;
             };
             self.record(now, (port.local, request.target), &request.datagram);
-            // As above; the phone is asked again.
+            // A request that the kernel refuses is lost too, and the phone is asked again later.
             let _sent = port.socket.send_to(&request.datagram, request.target);
         }
     }
 
     fn record(&self, at: log_format::time::Timestamp, ends: (SocketAddr, SocketAddr), datagram: &[u8]) {
         if let Some(tap) = &self.tap {
-            // What no packet can carry did not come over this socket.
+            // Recording cannot fail: a datagram that came over this socket fits into a packet.
             let _recorded = tap.record(at, ends, datagram);
         }
     }
@@ -218,7 +217,7 @@ impl RegistrarServer {
     fn report(&self, tell: &impl Fn(Report)) {
         tell(Report::Stats(self.stats()));
         for port in &self.ports {
-            held(&port.probes).report(port.local).into_iter().map(Report::Arrived).for_each(tell);
+            for arrived in held(&port.probes).report(port.local) { tell(Report::Arrived(arrived)); }
         }
     }
 }
@@ -232,6 +231,7 @@ impl Port {
 }
 
 fn held<T>(lock: &Mutex<T>) -> MutexGuard<'_, T> {
-    // A receiver that died is reported by its thread; what it held is whole after every step.
+    // A thread that panicked is reported when it is joined, and the state is consistent after every
+    // step.
     lock.lock().unwrap_or_else(PoisonError::into_inner)
 }

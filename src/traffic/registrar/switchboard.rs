@@ -32,7 +32,7 @@ pub(super) struct Switchboard(BTreeMap<Vec<u8>, Call>);
 
 #[derive(Debug)]
 struct Call {
-    /// The caller's first.
+    /// The caller's leg is the first.
     legs: [Leg; 2],
     carriers: [JoinHandle<()>; 2],
     stop: Stop,
@@ -45,7 +45,8 @@ struct Leg {
 }
 
 impl Switchboard {
-    /// Begins the call of an INVITE, which [`Self::pass`] then takes. `None`: there is no room.
+    /// Begins the call of an INVITE, which [`Self::pass`] then takes. Returns `None` if there are
+    /// too many calls.
     pub(super) fn connect(&mut self, invite: &[u8], caller: SocketAddr, callee: SocketAddr) -> Option<()> {
         self.0.retain(|_, call| !call.stop.ended() && !call.carriers.iter().all(JoinHandle::is_finished));
         let id = sip::parse(invite).ok()?.call_id()?;
@@ -110,10 +111,10 @@ impl Leg {
         Ok(Self { phone, audio: Arc::new(clock::udp((route.local_addr()?.ip(), 0).into())?) })
     }
 
-    /// A message of the other phone, as this one gets it.
+    /// Rewrites a message of the other phone for this one.
     fn rewrite(&self, message: &Message<'_>, sip_port: u16) -> Option<String> {
         let audio = self.audio.local_addr().ok()?;
-        let own = SocketAddr::new(audio.ip(), sip_port);
+        let own_address = SocketAddr::new(audio.ip(), sip_port);
         let mut lines = match message.start {
             StartLine::Request { method, .. } => vec![
                 format!(
@@ -122,7 +123,7 @@ impl Leg {
                     text(Some(message.to()?.user())),
                     self.phone
                 ),
-                format!("Via: SIP/2.0/UDP {own};branch={}.1", text(message.branch())),
+                format!("Via: SIP/2.0/UDP {own_address};branch={}.1", text(message.branch())),
             ],
             StartLine::Response { status, reason, .. } => {
                 vec![format!("SIP/2.0 {status} {}", text(Some(reason)))]
@@ -135,7 +136,7 @@ impl Leg {
             if name == HeaderName::Via && std::mem::take(&mut has_own_via) {
                 lines.extend(value.split_once(',').map(|(_, others)| format!("Via: {others}")));
             } else if name == HeaderName::Contact {
-                lines.push(format!("Contact: <sip:{own}>"));
+                lines.push(format!("Contact: <sip:{own_address}>"));
             } else if !matches!(
                 name,
                 HeaderName::ContentLength | HeaderName::Authorization | HeaderName::ProxyAuthorization

@@ -68,7 +68,8 @@ impl Echo {
         (self.tone_samples / u32::from(SAMPLES)).min(self.sent)
     }
 
-    /// Jitter and light loss are no fault: a busy host has them, and they must roll no update back.
+    /// The result of the call. Jitter and light loss are not a fault: a busy host has them, and
+    /// they must not cause the rollback of an update.
     pub(super) fn result(&self) -> TestCall {
         let fault = if !self.has_audio() {
             Some(TestCallFault::NoAudio)

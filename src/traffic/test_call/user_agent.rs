@@ -21,12 +21,13 @@ const USER_AGENT: &str = "Palisade test call";
 pub(super) struct UserAgent<'a> {
     caller: &'a Caller<'a>,
     socket: UdpSocket,
-    own: SocketAddr,
+    own_address: SocketAddr,
     audio: SocketAddr,
     user: &'a str,
     domain: String,
     prng: Prng,
-    /// Its registration has one Call-ID, so that the registrar knows it again at its end.
+    /// The registration keeps one Call-ID, so that the registrar recognises the request that ends
+    /// it.
     registration: Dialog,
 }
 
@@ -60,7 +61,7 @@ impl Answer {
 impl<'a> UserAgent<'a> {
     pub(super) fn new(caller: &'a Caller<'a>, audio: SocketAddr) -> io::Result<Self> {
         let socket = clock::udp(SocketAddr::new(caller.from, 0))?;
-        let own = socket.local_addr()?;
+        let own_address = socket.local_addr()?;
         let mut prng = clock::prng()?;
         let (user, domain) = match caller.account.split_once('@') {
             Some((user, domain)) => (user, domain.to_owned()),
@@ -72,14 +73,14 @@ impl<'a> UserAgent<'a> {
             target: format!("sip:{domain}"),
             ..Dialog::default()
         };
-        Ok(Self { caller, socket, own, audio, user, domain, prng, registration })
+        Ok(Self { caller, socket, own_address, audio, user, domain, prng, registration })
     }
 
     pub(super) const fn server(&self) -> SocketAddr {
         self.caller.server
     }
 
-    /// Registers for so many seconds, and returns the status. With 0 it removes its own contact.
+    /// Registers for this many seconds, and returns the status. With 0 it removes its own contact.
     pub(super) fn register(&mut self, seconds: u32, limit: Duration) -> io::Result<Option<u16>> {
         let mut dialog = self.registration.clone();
         let contact = self.contact();
@@ -214,12 +215,16 @@ impl<'a> UserAgent<'a> {
         self.send(dialog.ack.insert(ack))
     }
 
-    /// A server checks a new contact with OPTIONS, sends NOTIFY, and may renew or end the call.
+    /// Handles an unsolicited message. A server checks a new contact with OPTIONS, sends NOTIFY,
+    /// and may renew or end the call.
     fn take_unasked(&self, dialog: &mut Dialog, message: &Message<'_>) -> io::Result<()> {
         let is_of_dialog = message.call_id() == Some(dialog.id.as_bytes());
         let Some(method) = message.method() else {
             let is_answer = is_of_dialog && message.cseq().is_some_and(|cseq| cseq.method == b"INVITE");
-            return dialog.ack.as_ref().filter(|_| is_answer).map_or(Ok(()), |ack| self.send(ack));
+            return match &dialog.ack {
+                Some(ack) if is_answer => self.send(ack),
+                _ => Ok(()),
+            };
         };
         let response = match method {
             b"ACK" => return Ok(()),
@@ -254,7 +259,7 @@ impl<'a> UserAgent<'a> {
     fn request(&self, dialog: &Dialog, method: &str) -> Request {
         let Dialog { id, to, target, routes, cseq, branch, .. } = dialog;
         let request = Request::new(method, target)
-            .header("Via", format!("SIP/2.0/UDP {};branch=z9hG4bK{branch:x};rport", self.own))
+            .header("Via", format!("SIP/2.0/UDP {};branch=z9hG4bK{branch:x};rport", self.own_address))
             .header("From", format!("<sip:{}@{}>;tag={id:.8}", self.user, self.domain))
             .header("To", to)
             .header("Call-ID", id)
@@ -265,7 +270,7 @@ impl<'a> UserAgent<'a> {
     }
 
     fn contact(&self) -> String {
-        format!("<sip:{}@{}>", self.user, self.own)
+        format!("<sip:{}@{}>", self.user, self.own_address)
     }
 
     fn send(&self, datagram: &[u8]) -> io::Result<()> {

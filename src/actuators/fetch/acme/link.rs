@@ -1,4 +1,5 @@
-//! Carries the library's requests, with the checks of every request to the outside.
+//! The HTTP client of the ACME library. It applies the same checks as for every request to the
+//! outside.
 
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -24,7 +25,7 @@ const MAX_ANSWER_BYTES: usize = 256 << 10;
 #[derive(Clone)]
 pub(super) struct Link {
     fetcher: Fetcher,
-    /// The `Retry-After` of the last answer. The library drops that of a refusal.
+    /// The `Retry-After` of the last response. The library drops it from error responses.
     wait: Arc<Mutex<Option<String>>>,
 }
 
@@ -37,7 +38,7 @@ impl Link {
         retry_after(self.wait.lock().unwrap_or_else(PoisonError::into_inner).as_ref()?, now)
     }
 
-    /// A JSON document that needs no account.
+    /// Gets a JSON document that needs no account.
     pub(super) async fn get(&self, url: &str) -> anyhow::Result<Value> {
         let asked = timeout(ANSWER_TIME, self.fetch(Request::get(url).body(Full::default())?)).await;
         let (parts, body) = asked.map_err(|_| Reason::Late(ANSWER_TIME))??;
@@ -52,7 +53,8 @@ impl Link {
         let response = self.fetcher.send(&target, &self.fetcher.resolve(&target).await?, request).await?;
         let (mut parts, body) = response.into_parts();
         let wait = text(&parts.headers, &RETRY_AFTER);
-        // The library panics at a wait beyond the end of time, and at a `newNonce` that is no URL.
+        // The library panics on a wait that overflows its clock, and on a `newNonce` that is not a
+        // URL.
         if wait.as_ref().and_then(|other_wait| other_wait.trim().parse::<u64>().ok()) > Some(u32::MAX.into()) {
             parts.headers.remove(RETRY_AFTER);
         }
@@ -75,9 +77,10 @@ impl Link {
             json.get("newNonce").and_then(Value::as_str).filter(|url| url.parse::<hyper::Uri>().is_ok());
         ensure!(!is_directory || nonces.is_some(), "it is no directory of ACME");
         // The library takes a refusal's status from its body, where that member is optional.
-        if let Some(members) = json.as_object_mut().filter(|_| !parts.status.is_success()) {
+        if !parts.status.is_success() && let Some(members) = json.as_object_mut() {
             members.insert("status".to_owned(), parts.status.as_u16().into());
-            // It also drops the page at which a person agrees to new terms (RFC 8555, 7.3.3).
+            // The library also drops the URL at which a person agrees to new terms (RFC 8555,
+            // 7.3.3).
             if let (Some(Value::String(page)), Some(Value::String(detail))) =
                 (members.get("instance").cloned(), members.get_mut("detail"))
             {

@@ -1,5 +1,5 @@
-//! Asks an authority when to renew a certificate (ARI, RFC 9773). The library would sign in
-//! for each question, which needs no account.
+//! Asks a CA when to renew a certificate (ARI, RFC 9773). The request needs no account, but the
+//! library would sign in for each one, so it is sent directly.
 
 use anyhow::{Context, ensure};
 use base64::Engine as _;
@@ -13,10 +13,10 @@ use x509_parser::extensions::ParsedExtension;
 
 use super::Authority;
 
-/// The time in which an authority wants a certificate renewed.
+/// The period in which the CA wants a certificate renewed.
 pub type Window = std::ops::Range<Timestamp>;
 
-/// What names the first certificate of a PEM text to its authority.
+/// The identifier by which the CA knows the first certificate of a PEM text.
 pub(super) fn identifier(pem: &[u8]) -> Option<CertificateIdentifier<'static>> {
     let first = CertificateDer::from_pem_slice(pem).ok()?;
     let (_, parsed) = x509_parser::parse_x509_certificate(&first).ok()?;
@@ -30,7 +30,7 @@ pub(super) fn identifier(pem: &[u8]) -> Option<CertificateIdentifier<'static>> {
 }
 
 impl Authority {
-    /// The window for the first certificate of a PEM text; `None` if the authority offers none.
+    /// The window for the first certificate of a PEM text; `None` if the CA offers none.
     pub async fn renewal_window(&self, pem: &[u8]) -> anyhow::Result<Option<Window>> {
         let directory = self.link.get(&self.directory).await?;
         let Some((url, certificate)) =

@@ -1,5 +1,5 @@
-//! Blocks at one telephone system, and the phones that they let through. An exception is in the
-//! kernel before its block, and leaves it after that.
+//! Blocks at one telephone system, and the exceptions for the phones that they let through. An
+//! exception enters the kernel before its block, and leaves after it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
@@ -15,12 +15,13 @@ use super::super::transaction::{Edit, TransactionError, Want};
 use super::super::{Refusal, Refused};
 use super::{Batch, Intent, Kernel, Tally, timeout};
 
-/// How much longer an exception lasts than its block: more than a convergence tolerates at both.
+/// How much longer an exception lasts than its block: more than a convergence tolerates for both
+/// together.
 const OUTLASTS: Duration = Duration::from_secs(10);
 
 impl Kernel {
-    /// Sends edits to the kernel: new exceptions first, ended ones last. A source one of whose
-    /// exceptions has no room, now or in `refused`, loses its blocks around phones.
+    /// Sends edits to the kernel: new exceptions first, ended ones last. If an exception does not
+    /// fit into its set, now or according to `refused`, its source loses its blocks around phones.
     pub(super) fn settle_sparing(
         &mut self,
         edits: &[Edit],
@@ -63,7 +64,7 @@ impl Batch {
         self.intend(block(at), timeout(lasts));
     }
 
-    /// Spares a phone from a block that lasts so long; `None`: no longer.
+    /// Spares a phone from a block that lasts this long; `None` ends the exception.
     pub(super) fn spare(&mut self, phone: SocketAddr, system: IpAddr, lasts: Option<Duration>) {
         self.intend(
             exception(phone, system),
@@ -86,8 +87,8 @@ pub(super) fn wanted(
     let mut wanted = BTreeMap::new();
     for (at, sparing) in blocks {
         let Some(lasts) = timeout(sparing.until.since(now)) else { continue };
-        let phones = sparing.phones.iter().filter(|_| set.list == List::SparedPhones);
-        let exceptions = phones.map(|phone| (exception(*phone, at.system), lasts.saturating_add(OUTLASTS)));
+        let phones: &[_] = if set.list == List::SparedPhones { &sparing.phones } else { &[] };
+        let exceptions = phones.iter().map(|phone| (exception(*phone, at.system), lasts.saturating_add(OUTLASTS)));
         for (element, lasts) in exceptions.chain([(block(*at), lasts)]) {
             wanted.extend(element.filter(|(set_id, _)| *set_id == set).map(|(_, single)| (single, Some(lasts))));
         }
@@ -95,7 +96,7 @@ pub(super) fn wanted(
     wanted
 }
 
-/// The sources of the exceptions that have found no room.
+/// The sources of the exceptions that did not fit into their set.
 fn without_exception(refused: &[Refused]) -> impl Iterator<Item = IpAddr> {
     let is_exception = |refused: &&Refused| {
         refused.cause == Refusal::Full(SetId::new(List::SparedPhones, Family::of(refused.address)).name())

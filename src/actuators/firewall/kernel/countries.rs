@@ -19,14 +19,15 @@ use super::Kernel;
 pub(super) struct Countries {
     wanted: BTreeSet<(SetId, Range)>,
     held: BTreeSet<(SetId, Range)>,
-    /// The count of foreign changes at which `held` was true; `None`: it is not known to be true.
+    /// The count of foreign changes at which `held` was accurate; `None` if it may not be.
     known_at: Option<u32>,
-    /// What leads from the one to the other. What goes precedes what comes, for ranges may overlap.
+    /// The edits that lead from the held ranges to the desired ones. Removals precede additions,
+    /// because ranges may overlap.
     steps: VecDeque<Edit>,
 }
 
 impl Countries {
-    /// Says that nothing is known any more of what the kernel holds.
+    /// Marks the kernel's contents as unknown.
     pub(super) fn invalidate(&mut self) {
         self.known_at = None;
     }
@@ -40,7 +41,8 @@ impl Countries {
 
     fn note(&mut self, edit: Edit, outcome: Outcome) {
         match (edit.want, outcome) {
-            // It stays out. The sets have room for any choice of countries.
+            // The range stays out. This is not expected, since the sets have room for any choice of
+            // countries.
             (_, Outcome::Full) => {}
             (Want::Gone, _) => drop(self.held.remove(&(edit.set, edit.range))),
             (Want::Added { .. } | Want::Put { .. }, _) => drop(self.held.insert((edit.set, edit.range))),
@@ -72,15 +74,15 @@ impl Kernel {
             let ranges = inspect::ranges(&mut self.netlink, table_ref, set)?;
             held.extend(ranges.into_iter().map(|range| (set, range)));
         }
-        // Who changes rules meanwhile is found out at the next convergence.
+        // If another program changes rules meanwhile, the next convergence notices it.
         self.countries.held = held;
         self.countries.known_at = Some(before);
         self.countries.plan();
         Ok(())
     }
 
-    /// Loads a few more ranges into the kernel; returns how many are left. Before the first
-    /// convergence it is not known which.
+    /// Loads a few more ranges into the kernel, and returns how many are left. Before the first
+    /// convergence, it is unknown which ranges are missing.
     pub(in super::super) fn step_countries(&mut self) -> Result<usize, FirewallError> {
         if self.countries.known_at.is_none() {
             return Ok(0);

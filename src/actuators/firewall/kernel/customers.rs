@@ -1,4 +1,4 @@
-//! Keeps the chains of partitions, and the sets of their countries, as they are wanted.
+//! Keeps the chains of customers, and the sets of their countries, as they are wanted.
 //!
 //! Chains are compared with the kernel by the hashes in their comments, and only those that differ
 //! are written. The sets of countries are large, so they are loaded in steps and never read back.
@@ -21,21 +21,21 @@ use super::{Kernel, Passing};
 #[derive(Debug, Default)]
 pub(super) struct WantedCustomerRules {
     rules: Vec<CustomerRules>,
-    /// The sources that some partition lets through.
+    /// The sources that some customer lets through.
     pub(super) passing: Passing,
     countries: CountryNetworks,
     /// How many ranges of each country the kernel holds. The sets of a country without an entry
     /// may hold anything.
     loaded: BTreeMap<Option<Country>, usize>,
-    /// Whether the kernel is known to have nothing of all this.
+    /// Whether the kernel is known to have no chains or sets of customers.
     is_clean: bool,
     /// Whether the rules have been set; until then those of a former run stay.
     is_known: bool,
 }
 
-/// The chains and sets of partitions in the kernel.
+/// The chains and sets of customers in the kernel.
 struct Installed {
-    /// Each with the comments of its rules.
+    /// Each chain with the comments of its rules.
     chains: BTreeMap<String, Vec<String>>,
     sets: BTreeSet<String>,
 }
@@ -59,7 +59,7 @@ impl WantedCustomerRules {
 }
 
 impl Kernel {
-    /// Whether a former run has left chains of partitions.
+    /// Whether a former run has left chains of customers.
     pub(super) fn has_customer_chains(&mut self) -> Result<bool, NetlinkError> {
         let table_ref = inspect::table_ref(&self.layout);
         let chains = self.netlink.list(Verb::GetChain, table_ref, |chain| parse::chain(table_ref.table, chain))?;
@@ -76,7 +76,7 @@ impl Kernel {
         self.converge_customers()
     }
 
-    /// The blocked sources that some partition lets through, and for how long they are blocked.
+    /// The blocked sources that some customer lets through, and for how long they are blocked.
     pub(super) fn wanted_partly_blocked(
         &self,
         family: Family,
@@ -89,7 +89,7 @@ impl Kernel {
             let is_wanted = Family::of(address) == family
                 && self.customers.passing.hold(address)
                 && !self.passing.hold(address);
-            if let Some(left) = super::timeout(until.since(now)).filter(|_| is_wanted) {
+            if is_wanted && let Some(left) = super::timeout(until.since(now)) {
                 let longest: &mut Option<_> = wanted.entry(super::Single::new(address, 0)).or_default();
                 *longest = (*longest).max(Some(left));
             }
@@ -118,7 +118,8 @@ impl Kernel {
         for country in self.customers.countries.keys() {
             self.customers.loaded.entry(*country).or_default();
         }
-        // Some kernels release a chain only a moment after its last rule; the next time it goes.
+        // Some kernels release a chain only a moment after its last rule. The next convergence then
+        // removes it.
         let script = self.removals_of_customers(&chains, &installed);
         let is_removed = script.text().is_empty() || nft::run(script.text()).is_ok();
         if is_removed && !script.text().is_empty() {
@@ -128,7 +129,7 @@ impl Kernel {
         Ok(())
     }
 
-    /// Loads a few more ranges of the partitions' countries; returns how many are left.
+    /// Loads a few more ranges of the customers' countries; returns how many are left.
     pub(super) fn step_customer_countries(&mut self) -> Result<usize, FirewallError> {
         let WantedCustomerRules { countries, loaded, .. } = &mut self.customers;
         let mut unloaded = loaded.iter_mut().filter_map(|(country, count)| {
@@ -159,17 +160,15 @@ impl Kernel {
     fn installed_customers(&mut self) -> Result<Installed, NetlinkError> {
         let table_ref = inspect::table_ref(&self.layout);
         let chains = self.netlink.list(Verb::GetChain, table_ref, |chain| parse::chain(table_ref.table, chain))?;
-        let own = chains.into_iter().filter(|chain| is_of_customers(&chain.name));
-        let mut chains = BTreeMap::from_iter(own.map(|chain| (chain.name, Vec::new())));
-        self.netlink
+        let customer_chains = chains.into_iter().filter(|chain| is_of_customers(&chain.name));
+        let mut chains = BTreeMap::from_iter(customer_chains.map(|chain| (chain.name, Vec::new())));
+        for (chain, comment) in self.netlink
             .list(Verb::GetRule, table_ref, |rule| {
                 let comment = parse::comment(rule, attribute::RULE_USERDATA).unwrap_or_default().to_owned();
                 Some((rule.text(attribute::RULE_CHAIN)?.to_owned(), comment))
-            })?
-            .into_iter()
-            .for_each(|(chain, comment)| {
+            })? {
                 _ = chains.entry(chain).and_modify(|comments| comments.push(comment))
-            });
+            }
         let sets = self.netlink.list(Verb::GetSet, table_ref, parse::set)?.into_iter().map(|set| set.name);
         Ok(Installed { chains, sets: sets.filter(|name| is_of_customers(name)).collect() })
     }

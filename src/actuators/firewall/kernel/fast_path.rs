@@ -17,18 +17,17 @@ use crate::firewall::layout::Traffic;
 use crate::xdp::{Dropped, FastPath, FastPathState, Hold, Networks, Reason, Scope};
 
 impl Kernel {
-    /// What the fast path does.
     pub(in super::super) fn fast_path(&self) -> FastPathState {
         self.fast_path.state()
     }
 
-    /// Packets that it has dropped.
+    /// The number of packets that the fast path has dropped.
     pub(in super::super) fn fast_path_drops(&self) -> u64 {
         let sets = SetId::ALL.into_iter().filter(|set| script::counts(*set));
         sets.fold(0, |sum, set| sum.saturating_add(self.dropped_earlier(set).packets))
     }
 
-    /// Carries over the outcome of edits.
+    /// Applies the outcome of edits to the fast path.
     pub(super) fn fast_path_follows(&mut self, edits: &[Edit], outcomes: &[Outcome]) {
         if !self.fast_path.is_loaded() {
             return;
@@ -56,7 +55,7 @@ impl Kernel {
     /// tried again.
     pub(super) fn converge_fast_path(&mut self, now: Timestamp) {
         if !self.layout.wants_fast_path() {
-            // A program that was loaded for an earlier layout leaves its devices with this.
+            // Dropping the old value detaches a program that was loaded for an earlier layout.
             self.fast_path = FastPath::default();
             return;
         }
@@ -76,7 +75,8 @@ impl Kernel {
                 })
             },
         );
-        // The program does not know destinations, so nftables decides on what a partition lets through.
+        // The program does not know destinations, so nftables decides on what a customer lets
+        // through.
         let passing = &self.customers.passing;
         self.fast_path
             .converge(holds.filter(|hold| hold.reason != Reason::Soft || !passing.hold(hold.address)));
@@ -104,7 +104,7 @@ impl Kernel {
         ]);
     }
 
-    /// What was dropped for being in a set, by whomever.
+    /// Adds the fast path's drops to those of the set's nftables rule.
     pub(super) fn with_fast_path(&self, count: DropCount) -> DropCount {
         let set = SetId::ALL.into_iter().find(|set| set.name() == count.set);
         let earlier = set.map(|set| self.dropped_earlier(set)).unwrap_or_default();
@@ -125,7 +125,7 @@ impl Kernel {
     }
 }
 
-/// What is dropped of an address that is held for a reason.
+/// Which packets the fast path drops of an address that it holds for this reason.
 const fn scope(traffic: &Traffic, reason: Reason) -> Scope {
     let is_everything = match reason {
         Reason::Denied => true,
@@ -150,7 +150,7 @@ const fn reason(list: List) -> Option<Reason> {
     }
 }
 
-/// How long an element stays yet (`None` within: for good); `None`: it is over.
+/// The remaining time of an element: `Some(None)` if it is permanent, `None` if it has ended.
 fn left(until: Timestamp, now: Timestamp) -> Option<Option<Duration>> {
     if until == Timestamp::MAX {
         return Some(None);

@@ -1,9 +1,9 @@
-//! Loads the addresses of feeds, a piece at a time: a million take a second, and no block waits for
-//! that.
+//! Loads the addresses of feeds in chunks: a million take a second, and no block may wait that
+//! long.
 //!
-//! Reading so many back takes too long. The kernel is taken to hold what was loaded, unless one of
-//! four addresses is missing: then the sets were emptied, and everything is loaded again. The same
-//! happens when the process starts.
+//! Reading so many back takes too long. The kernel is assumed to hold what was loaded, unless one
+//! of four sample addresses is missing: then the sets were emptied, and everything is loaded again.
+//! The same happens when the process starts.
 
 use std::sync::Arc;
 
@@ -18,16 +18,16 @@ use super::super::wire::{ElementStep, Step};
 use super::super::{FirewallError, inspect};
 use super::{Kernel, plan_ranges};
 
-/// Addresses loaded into the kernel at once: about a millisecond, and of IPv6 as many as one
-/// message takes.
-const PIECE: usize = 2_000;
+/// The number of addresses in one chunk. It takes about a millisecond, and one message holds this
+/// many of IPv6.
+const CHUNK: usize = 2_000;
 
-/// What is on its way to the kernel.
+/// The state of loading the feeds into the kernel.
 #[derive(Debug, Default)]
 pub(super) struct Feeds {
-    /// What shall be there; `None`: whatever is there.
+    /// The desired addresses; `None` keeps whatever the kernel has.
     wanted: Option<Arc<Dropped>>,
-    /// From what to what the sets are being changed; `None`: it is not known what they hold.
+    /// The change of the sets that is in progress; `None` if their contents are unknown.
     load: Option<FeedLoad>,
 }
 
@@ -71,7 +71,7 @@ impl Kernel {
         Ok(())
     }
 
-    /// Brings some more addresses to the kernel; says whether there are more.
+    /// Loads the next chunk into the kernel. Returns whether there are more.
     pub(in super::super) fn load_feeds(&mut self) -> Result<bool, FirewallError> {
         let Some(wanted) = self.feeds.wanted.clone() else { return Ok(false) };
         let table_ref = inspect::table_ref(&self.layout);
@@ -80,7 +80,7 @@ impl Kernel {
             Some(load) => load,
             None => {
                 // The kernel does not count a transaction that changes nothing, but this process
-                // counts its own: so there is always a change.
+                // counts all of its own. So every transaction must contain a change.
                 let steps = Family::ALL.into_iter().flat_map(|family| {
                     let set = SetId::new(List::Feeds, family);
                     let range = Range::between(0, 0);
@@ -118,10 +118,10 @@ impl Kernel {
 }
 
 impl FeedLoad {
-    /// What is different, as far as one piece goes: what goes and what comes, of each family.
+    /// The next chunk of differences: the removals and the additions of each family.
     fn piece(&mut self) -> Vec<(SetId, Step, Vec<u128>)> {
-        let v4 = compare(&self.from.v4, &self.to.v4, &mut self.v4, PIECE);
-        let left = PIECE.saturating_sub(v4.gone.len() + v4.new.len());
+        let v4 = compare(&self.from.v4, &self.to.v4, &mut self.v4, CHUNK);
+        let left = CHUNK.saturating_sub(v4.gone.len() + v4.new.len());
         let v6 = compare(&self.from.v6, &self.to.v6, &mut self.v6, left);
         let of_both = [(Family::V4, v4), (Family::V6, v6)].into_iter();
         let steps = of_both.flat_map(|(family, Difference { gone, new })| {
@@ -151,7 +151,7 @@ struct Difference {
     new: Vec<u128>,
 }
 
-/// Goes on comparing two lists in order, until so many addresses are different.
+/// Continues to compare two sorted lists, until a chunk's worth of addresses differ.
 fn compare<N: Copy + Ord + Into<u128>>(
     from: &[N], to: &[N],
     compared: &mut Compared,

@@ -1,4 +1,4 @@
-//! Blocks of what one virtual server sends to another.
+//! Blocks of what one server sends to another.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -11,7 +11,7 @@ use super::super::wire::TableRef;
 use super::super::{FirewallError, NetlinkError, TableState, nft};
 use super::{Kernel, SHORTEST};
 
-/// How often the table is set up again because devices went meanwhile.
+/// How often setting up the table is retried because devices vanished meanwhile.
 const MAX_TRIES: u32 = 4;
 
 impl Kernel {
@@ -21,7 +21,7 @@ impl Kernel {
         for _ in 1..MAX_TRIES {
             let before = self.coverage.clone();
             match self.try_ensure() {
-                // A device may have gone between the look and the hook.
+                // A device may have vanished between listing and hooking it.
                 Err(FirewallError::Nft(_)) if before != self.coverage => {}
                 ensured => return ensured,
             }
@@ -29,8 +29,8 @@ impl Kernel {
         self.try_ensure()
     }
 
-    /// Hooks into devices that came since the last look, such as the port of a guest that was
-    /// started, and leaves those that are no ports any more. Says whether there were any.
+    /// Hooks into devices that have appeared since the last call, such as the port of a guest that
+    /// was started, and leaves those that are no longer ports. Returns whether there were any.
     pub(in super::super) fn follow_devices(&mut self) -> Result<bool, FirewallError> {
         if !self.layout.is_on_devices() {
             return Ok(false);
@@ -44,14 +44,14 @@ impl Kernel {
         Ok(true)
     }
 
-    /// Whether the table is what the layout asked for when the devices were last looked at.
+    /// Whether the table is what the layout asked for when the devices were last listed.
     pub(in super::super) fn is_intact(&mut self) -> Result<bool, FirewallError> {
         let links = links().map_err(FirewallError::Devices)?;
         let reading = FirewallError::netlink("read the firewall's table");
         if inspect::owner(&mut self.netlink, inspect::table_ref(&self.layout)).map_err(reading)? != Owner::Ours {
             return Ok(false);
         }
-        let installed = inspect::compare(&mut self.netlink, &self.layout, (&self.coverage, &links));
+        let installed = inspect::compare(&mut self.netlink, &self.layout, &self.coverage, &links);
         Ok(installed.map_err(reading)? == Comparison::Intact)
     }
 
@@ -67,8 +67,7 @@ impl Kernel {
             Owner::Foreign => return Err(FirewallError::not_ours(table_ref)),
             Owner::Nobody => None,
             Owner::Ours => {
-                let wanted = (&self.coverage, &links[..]);
-                Some(inspect::compare(&mut self.netlink, &self.layout, wanted).map_err(reading)?)
+                Some(inspect::compare(&mut self.netlink, &self.layout, &self.coverage, &links).map_err(reading)?)
             }
         };
         if installed == Some(Comparison::Intact) && former != Owner::Ours {
@@ -82,7 +81,8 @@ impl Kernel {
         }
         nft::run(script.text())?;
         if keeps_sets {
-            // What is known of the sets still holds: large ones take seconds to read.
+            // The mirror of the sets stays valid, which matters because large sets take seconds to
+            // read.
             self.netlink.adopt_change();
         }
         Ok(TableState::Rebuilt)
@@ -110,7 +110,8 @@ impl Kernel {
         }
         script.build(layout, &self.coverage);
         if let Some(source) = source {
-            // Those of countries are many, and come by themselves.
+            // The elements of countries are not carried over: they are many, and are loaded again
+            // in steps.
             for set in SetId::ALL.into_iter().filter(|set| set.list != List::Countries) {
                 script.elements(layout, set, &carried(netlink, source, set)?);
             }

@@ -1,4 +1,4 @@
-//! What lasts for moments: a test's probe, and the rationing of unknown sources at a flooded
+//! Short-lived entries: a self-test's probe, and the rate limit for unknown sources at a flooded
 //! address. Neither is a block, and the allowlist does not apply to them.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,21 +15,21 @@ use super::super::{FirewallError, PROBE_LONGEST};
 use super::{Batch, Intent, Kernel, timeout};
 
 impl Kernel {
-    /// Keeps the rules of such lists of a former run that hold something yet.
+    /// Keeps the rules of those nearly always empty lists in which a former run has left elements.
     pub(super) fn recall(&mut self) -> Result<(), FirewallError> {
         let reading = FirewallError::netlink("read the firewall's addresses");
         let mut awake = BTreeSet::new();
         for set in SetId::ALL {
             let Some(list) = set.list.woken_with() else { continue };
             let held = inspect::singles(&mut self.netlink, inspect::table_ref(&self.layout), set);
-            awake.extend((!held.map_err(reading)?.is_empty()).then_some(list));
+            if !held.map_err(reading)?.is_empty() { awake.insert(list); }
         }
-        awake.extend(self.has_customer_chains().map_err(reading)?.then_some(List::PartlyBlocked));
+        if self.has_customer_chains().map_err(reading)? { awake.insert(List::PartlyBlocked); }
         self.layout = self.layout.clone().with_awake(awake);
         Ok(())
     }
 
-    /// Sees that changes find the rules of lists that are nearly always empty.
+    /// Installs the rules of the nearly always empty lists that these changes add to.
     pub(super) fn wake_for(&mut self, changes: &[Change]) -> Result<(), FirewallError> {
         let mut awake = self.layout.awake().clone();
         if changes.iter().any(|change| matches!(change, Change::Probe { .. })) {
@@ -44,7 +44,7 @@ impl Kernel {
         self.keep_awake(awake)
     }
 
-    /// Takes those rules out whose lists are empty again.
+    /// Removes the rules of those lists that are empty again.
     pub(super) fn let_sleep(&mut self, desired: &Desired, now: Timestamp) -> Result<(), FirewallError> {
         let probes = Family::ALL.map(|family| SetId::new(List::Probe, family));
         let is_probed =
@@ -66,7 +66,7 @@ impl Kernel {
 }
 
 impl Batch {
-    /// Drops what a port sends, for seconds.
+    /// Drops what a source port sends, for some seconds.
     pub(super) fn probe(&mut self, source: (IpAddr, u16), lasts: Duration) {
         if let Some(timeout) = timeout(lasts.min(PROBE_LONGEST)) {
             self.wanted.insert(probe(source), Intent::Held { timeout: Some(timeout) });
@@ -78,7 +78,7 @@ impl Batch {
         self.wanted.insert(probe(source), Intent::Absent);
     }
 
-    /// Rations unknown sources at an address.
+    /// Rate-limits unknown sources at an address.
     pub(super) fn rate_limit(&mut self, address: IpAddr, lasts: Duration) {
         if let Some(timeout) = timeout(lasts) {
             self.edit(List::Flooded, address.to_canonical(), Intent::Held { timeout: Some(timeout) });
@@ -91,14 +91,14 @@ fn probe((address, port): (IpAddr, u16)) -> (SetId, super::Range) {
     (SetId::new(List::Probe, Family::of(address)), Single::new(address, port).into())
 }
 
-/// The flooded addresses of a family, and how long each is one yet.
+/// The flooded addresses of a family, each with its remaining time.
 pub(super) fn flooded(
     family: Family,
     flooded: &BTreeMap<IpAddr, Timestamp>,
     now: Timestamp,
 ) -> BTreeMap<Single, Option<Duration>> {
-    let own = flooded.iter().map(|(address, until)| (address.to_canonical(), until));
-    own.filter(|(address, _)| Family::of(*address) == family)
+    let canonical = flooded.iter().map(|(address, until)| (address.to_canonical(), until));
+    canonical.filter(|(address, _)| Family::of(*address) == family)
         .filter_map(|(address, until)| Some((Single::new(address, 0), Some(timeout(until.since(now))?))))
         .collect()
 }

@@ -40,8 +40,9 @@ impl Kernel {
         Ok(())
     }
 
-    /// None while nothing is blocked at a system. The chain does not ask the rules of partitions,
-    /// so it also yields while one of them lets such a source through.
+    /// The bridges that need the chain; none while nothing is blocked at a system. The chain
+    /// ignores the rules of customers, so it is also left out while one of them lets such a source
+    /// through.
     fn translating_bridges(&self, now: Timestamp) -> Vec<DeviceName> {
         if self.coverage.inner.is_empty() {
             return Vec::new();

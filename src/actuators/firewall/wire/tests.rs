@@ -1,4 +1,4 @@
-//! The exact bytes, on a machine that counts from the little end.
+//! The exact bytes on a little-endian machine.
 
 #![cfg(target_endian = "little")]
 
