@@ -96,6 +96,12 @@ pub struct Trunk {
 }
 
 /// What became of a trunk's REGISTER.
+///
+/// ```text
+/// any state ─ REGISTER ─┬─ accepted ──────────> Registered ─ not renewed ─> Expired
+///                       ├─ refused ───────────> Refused
+///                       └─ no final response ─> Unanswered
+/// ```
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TrunkState {
     /// The carrier has accepted the registration.

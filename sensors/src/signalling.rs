@@ -83,7 +83,7 @@ pub struct Signal {
     pub user_name: Option<String>,
     /// Whether the message is a challenge that only asks for a new nonce.
     pub is_stale: bool,
-    /// Its User-Agent or Server.
+    /// The User-Agent or Server header.
     pub user_agent: String,
     /// What its SDP says about audio.
     pub media: Option<Media>,

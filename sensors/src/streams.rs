@@ -91,7 +91,7 @@ impl Segment<'_> {
         self.has(FIN | RST)
     }
 
-    /// Whether it is a part of the handshake.
+    /// Whether the segment is part of the handshake.
     pub(crate) const fn is_opening(&self) -> bool {
         self.has(SYN)
     }

@@ -17,7 +17,7 @@ pub enum Packet<'a> {
     Request(Request<'a>),
     /// A block of a file.
     Data {
-        /// Its number, from 1.
+        /// The block number, from 1.
         block: u16,
         /// Number of file bytes in it.
         length: usize,

@@ -45,7 +45,7 @@ pub enum Reason {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Scope {
     Everything,
-    /// What it sends to the closed ports, over UDP and TCP.
+    /// What the address sends to the closed ports, over UDP and TCP.
     ClosedPorts,
 }
 

@@ -1,4 +1,6 @@
 //! The open calls of one telephone system: gives each message its leg, and each leg its call.
+//!
+//! The main type is [`Ledger`]. Its open legs are bounded, for each system and for the whole host.
 
 mod audio;
 

@@ -7,7 +7,7 @@
 //!                       bridge `br0` in namespace `wire`
 //! ```
 //! Names carry the process id, so that several demos run side by side and what a dead one left
-//! behind can be told. Nothing appears in the root namespace: the links are born inside. Only what
+//! behind can be found. Nothing appears in the root namespace: the links are made inside. Only what
 //! was created here is removed.
 
 #![expect(

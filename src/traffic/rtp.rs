@@ -4,7 +4,7 @@ use std::time::Duration;
 
 /// The audio of one packet.
 pub(super) const PACKET_TIME: Duration = Duration::from_millis(20);
-/// Its samples, of one byte each.
+/// The number of samples in a packet, of one byte each.
 pub(super) const SAMPLES: u8 = 160;
 /// The payload type of µ-law.
 pub(super) const PCMU: u8 = 0;

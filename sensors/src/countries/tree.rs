@@ -32,7 +32,7 @@ pub(super) struct Endless;
 #[derive(Clone, Copy)]
 pub(super) struct Part {
     pub(super) record: u32,
-    /// Its first address, as a number.
+    /// The first address of the subtree, as a number.
     pub(super) first: u128,
     /// Number of address bits below it.
     pub(super) open: u32,

@@ -59,6 +59,7 @@ pub(super) struct Phone {
 
 #[derive(Default)]
 struct Failures {
+    /// The failures of the phone's own account.
     first: Tries,
     /// Another account that fails at the same port, and its hash.
     second: Tries,

@@ -154,7 +154,7 @@ impl Number {
         Some(number)
     }
 
-    /// Whether it is a national or international number with at most one exit code or trunk prefix.
+    /// Whether this is a national or international number with at most one exit code or trunk prefix.
     fn is_usual(&self) -> bool {
         let digits = self.digits.get(..self.length).unwrap_or_default();
         let exits = [&b"+"[..], b"00", b"011", b"0"];

@@ -264,7 +264,7 @@ impl System {
         self.calls.sweep(now);
     }
 
-    /// Whether it has phones, calls or trunks, or has had phones.
+    /// Whether the system has phones, calls or trunks, or has had phones.
     pub(super) fn is_in_use(&self) -> bool {
         self.len() != 0 || !self.trunks.is_empty() || self.registrations != Registrations::default()
     }

@@ -20,7 +20,7 @@ pub struct Media {
     pub address: SocketAddr,
     /// Whether audio is to flow both ways, unlike on hold.
     pub is_two_way: bool,
-    /// Whether it offers SRTP.
+    /// Whether the stream uses SRTP.
     pub is_encrypted: bool,
     /// The payload types that have an `a=rtpmap`.
     pub codecs: Vec<Codec>,
@@ -29,7 +29,6 @@ pub struct Media {
 /// One `a=rtpmap`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Codec {
-    /// Its number in RTP.
     pub payload_type: u8,
     /// Such as `opus`.
     pub name: String,
