@@ -15,7 +15,7 @@ const BUFFER_BYTES: usize = 128 << 10;
 /// How much of a file's start is examined. The signature of an ISO image comes after 32 KiB.
 const START_BYTES: u64 = 33 << 10;
 const XZ_MEMORY_LIMIT: &str = "--memlimit-decompress=512MiB";
-/// Files that are no image for a container: the offset and bytes of a signature, and the advice.
+/// Formats that cannot be a container's image, as (offset, signature, advice for the user).
 const UNSUPPORTED_FORMATS: [(usize, &[u8], &str); 8] = [
     (0, b"hsqs", "a squashfs; convert it: `sqfs2tar FILE >rootfs.tar`, from the package squashfs-tools-ng"),
     (0, b"QFI\xfb", "the qcow2 disk of a virtual machine; create the server in a pool of the store qcow2"),
@@ -96,14 +96,14 @@ fn through_xz<T>(
     }
     let (input, mut feed) = io::pipe().failed_to("start xz")?;
     thread::scope(|scope| {
-        // A read error is ignored here: it cuts the input short, and `xz` then reports that.
+        // A read error is ignored here: it truncates the input, which `xz` then reports.
         let feeding = move || drop(io::copy(&mut source, &mut feed));
         thread::Builder::new().spawn_scoped(scope, feeding).failed_to("start a thread")?;
         let mut xz = user.command("xz");
         xz.args(["--decompress", "--stdout", XZ_MEMORY_LIMIT]).stdin(input);
         let mut early_problem = None;
         let ended = program::read_from(&mut xz, context, |pipe| match read(pipe) {
-            // If `xz` still has output, the error is not its fault, and it must be killed.
+            // If `xz` still has output, it did not cause the error, and must be killed.
             Err(problem) if pipe.read(&mut [0])? != 0 => {
                 early_problem = Some(problem);
                 Err(io::ErrorKind::Other.into())
@@ -119,7 +119,7 @@ fn through_xz<T>(
     })
 }
 
-/// A decompressor whose own errors say that the archive is damaged.
+/// Wraps a decompressor, and reports its errors as a damaged archive.
 pub(super) struct Decoder<R>(pub(super) R);
 
 impl<R: Read> Read for Decoder<R> {

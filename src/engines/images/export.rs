@@ -1,9 +1,8 @@
-//! The stream in which an unpacked image goes from one pool to another, of any store.
-//!
-//! ```text
-//! SIGNATURE │ one line of JSON: the Preamble │ the root folder as a tar archive in zstd
-//! ```
-//! The archive has the ids as a container sees them. The importer treats it like any other image.
+//! The stream that copies an unpacked image from one pool to another, whatever their stores.
+
+```text
+SIGNATURE │ one line of JSON: the Preamble │ the root folder as a tar archive in zstd
+```
 
 use std::io::{BufRead, BufReader, BufWriter, Read, Write};
 use std::path::Path;
