@@ -1,9 +1,10 @@
-//! The engine service: the only part of Palisade that needs root. It takes the typed requests of
+//! The engine service: the only part of Palisade that needs root. It receives the typed requests of
 //! [`engine_protocol`] over a local socket, and drives engines and stores.
 //!
-//! It knows nothing of the log, and trusts neither its host nor an image nor a snapshot. It can be
-//! killed at any moment: servers run on, and the next service finds them. [`serve`] runs it,
-//! [`Client`] talks to it, and docs/internals/engines.md gives an overview.
+//! It knows nothing of the cluster's log, and trusts neither the host process nor images nor
+//! snapshots. It can be killed at any moment: servers keep running, and the next service finds
+//! them. [`serve`] runs it, [`Client`] talks to it, and docs/internals/engines.md gives an
+//! overview.
 
 #![expect(clippy::disallowed_methods, reason = "this is a shell: it starts programs and uses files")]
 

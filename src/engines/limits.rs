@@ -22,7 +22,7 @@ pub(crate) struct Limits {
     pub(crate) processes: u32,
     /// The maximum size of the server's files.
     pub(crate) disk_bytes: Option<u64>,
-    /// The maximum number of bytes a second that the server reads, and that it writes.
+    /// The limit in bytes per second, which applies separately to reads and to writes.
     pub(crate) io_rate: Option<u64>,
     /// The pool's disks as `major:minor`, if a container's I/O is limited on them.
     pub(crate) devices: Vec<String>,

@@ -148,7 +148,7 @@ impl ServerEngine for Lxc {
         let Some(cgroups) = container.as_ref().and_then(Container::cgroups) else {
             return store.snapshot(server_dir.server, point, None, context);
         };
-        // Several subvolumes show one moment only if nothing writes between their snapshots.
+        // Snapshots of several subvolumes are consistent only if nothing writes between them.
         let volume = store.volume(server_dir.server)?;
         let may_go_on = !volume.as_deref().is_some_and(has_subvolumes);
         let listener = audio::AudioDetector::default();
@@ -163,7 +163,7 @@ impl ServerEngine for Lxc {
         if let Some(volume) = volume {
             File::open(volume).and_then(|open| Ok(rustix::fs::syncfs(open)?)).failed_to("flush the pool")?;
         }
-        // A call may have begun during the flush.
+        // Check again, since a phone call may have begun during the flush.
         let pause: Pause<'_> = &|instant| if has_call() { instant() } else { cgroups.while_frozen(instant) };
         store.snapshot_paused(server_dir.server, point, pause, context)
     }
@@ -192,16 +192,16 @@ fn check_volume(volume: &Path) -> Result<Launch, Problem> {
     Ok(launch)
 }
 
-/// Brings the name servers, addresses and time zone in a running container's files up to date. The
-/// files keep the name of the last start, as the container's kernel does.
+/// Updates the name servers, addresses and time zone in a running container's files. The host name
+/// stays that of the last start, as it does in the container's kernel.
 pub(crate) fn update_files(server_dir: &ServerDir, volume: &Path, definition: &RunConfig) {
     let config = fs::read_to_string(server_dir.folder.join("config")).unwrap_or_default();
     let name = config::host_name_in(&config).unwrap_or(&definition.name).to_owned();
     crate::guest::update(volume, &RunConfig { name, ..definition.clone() }, &NicNames::read(&server_dir.folder));
 }
 
-/// Limits the monitor of a running container to a fiftieth of a CPU, or lifts that limit. With the
-/// limit it writes about a megabyte of output a second.
+/// Limits a running container's LXC monitor to 2% of a CPU, or lifts that limit. With the limit the
+/// monitor writes about a megabyte of console output a second.
 pub(crate) fn slow_down_monitor(server_dir: &ServerDir, is_slow: bool) {
     if let Some(Err(error)) = Container::find(server_dir)
         .and_then(|found| cgroup::limit_monitor(&found.monitor, is_slow.then_some(Cpus(2))))

@@ -16,11 +16,11 @@ use crate::records;
 pub(crate) const GUEST_FILE: &str = "etc/palisade/interfaces";
 /// The record in a server's folder with the names of its present run.
 const RECORD_FILE: &str = "card-names.json";
-/// The kernel's limit.
+/// The kernel's limit on the length of an interface name.
 const MAX_NAME_BYTES: usize = 15;
-/// Names that the kernel keeps for itself.
+/// The interface names that the kernel reserves.
 const RESERVED: [&str; 3] = ["lo", "all", "default"];
-/// The starts of the names of interfaces that the kernel or a program in the guest makes.
+/// The name prefixes of interfaces that the kernel or a program in the guest creates.
 const VIRTUAL: [&str; 21] = [
     "tun",
     "tap",
@@ -44,9 +44,9 @@ const VIRTUAL: [&str; 21] = [
     "zt",
     "bonding_",
 ];
-/// The starts of the names that are certainly those of NICs.
+/// The name prefixes that certainly belong to NICs.
 const PHYSICAL: [&str; 4] = ["en", "em", "eth", "bond"];
-/// What is added to a NIC's number if another NIC has taken its usual name.
+/// Added to the number in a NIC's name if another NIC already has that name.
 const SPARE_OFFSET: u16 = 100;
 
 /// A NIC of the machine from which a container was imported.
@@ -63,7 +63,8 @@ impl FormerNic {
         for line in text.lines() {
             let mut words = line.split_whitespace();
             let Some(name) = words.next().filter(|name| is_usable(name)) else { continue };
-            // A further interface with a name of the administrator's choice may be a tunnel.
+            // Any other interface with a custom name may be a tunnel, so it does not count as a
+            // NIC.
             let is_nic = nics.is_empty() || PHYSICAL.iter().any(|start| name.starts_with(start));
             if is_nic && nics.len() < ServerSpec::MAX_NICS && nics.iter().all(|nic| nic.name != name) {
                 let addresses = words.filter_map(|word| word.parse().ok()).collect();
@@ -74,7 +75,7 @@ impl FormerNic {
     }
 }
 
-/// Whether a NIC can have this name, which then gets into LXC's configuration and into commands.
+/// Whether a name is valid for a NIC, and safe to use in LXC's configuration and in commands.
 fn is_usable(name: &str) -> bool {
     name.len() <= MAX_NAME_BYTES
         && name.starts_with(|first: char| first.is_ascii_alphabetic())
@@ -83,13 +84,13 @@ fn is_usable(name: &str) -> bool {
         && !VIRTUAL.iter().any(|start| name.starts_with(start))
 }
 
-/// The former names by the numbers of the NICs that have them. They last for one run.
+/// The former names that NICs keep, by NIC number. They are fixed for one run of the container.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct NicNames(BTreeMap<u8, String>);
 
 impl NicNames {
-    /// A NIC gets the name of the former NIC with its address. With a new address, the primary NIC
-    /// gets that of the former primary one.
+    /// Gives each NIC the name of the former NIC that had its address. A primary NIC with a new
+    /// address gets the name of the former primary NIC.
     pub(crate) fn choose(former: &[FormerNic], definition: &RunConfig) -> Self {
         let addresses = Vec::from_iter(definition.addresses().map(|nic| (nic.number, nic.address.addr())));
         Self::choose_for(former, &addresses)
@@ -109,7 +110,7 @@ impl NicNames {
         names
     }
 
-    /// The names of the container that runs in this folder.
+    /// Reads the NIC names of the container that runs in `folder`.
     pub(crate) fn read(folder: &Path) -> Self {
         records::read(&folder.join(RECORD_FILE)).ok().flatten().unwrap_or_default()
     }

@@ -1,4 +1,9 @@
 //! The stream that copies an unpacked image from one pool to another, whatever their stores.
+//!
+//! ```text
+//! SIGNATURE │ one line of JSON: the Preamble │ the root folder as a tar archive in zstd
+//! ```
+//! The archive has the ids as a container sees them. The importer treats it like any other image.
 
 ```text
 SIGNATURE │ one line of JSON: the Preamble │ the root folder as a tar archive in zstd
@@ -27,8 +32,7 @@ const COMPRESSION_LEVEL: i32 = 1;
 
 #[derive(Serialize, Deserialize)]
 struct Preamble {
-    /// The bytes of the image's files. The importer uses the number only to reserve space in
-    /// advance.
+    /// The total size of the image's files. The importer uses it only to reserve space in advance.
     bytes: u64,
     launch: Launch,
 }

@@ -8,7 +8,7 @@ use log_format::event::Problem;
 
 use crate::problem::{invalid, quoted};
 
-/// The maximum number of changes that are listed, and of characters of the path of each.
+/// The maximum number of listed changes, and the maximum length of each one's path in characters.
 const MAX_CHANGES: usize = 1_000;
 const MAX_PATH_CHARACTERS: usize = 140;
 /// The maximum number of causes of a refusal, and of entries that are named for each.
@@ -17,7 +17,8 @@ const MAX_NAMED_ENTRIES: usize = 3;
 
 #[derive(Default)]
 pub(super) struct Findings {
-    /// Each change by its path and description, and whether entries below that path have it too.
+    /// The changes, keyed by path and description. The value is true if entries below the path were
+    /// changed in the same way.
     changes: BTreeMap<(PathBuf, String), bool>,
     unlisted_changes: u64,
     causes: BTreeMap<String, Entries>,
@@ -59,7 +60,8 @@ impl Findings {
         }
     }
 
-    /// Fails if `other` has failed or an entry was refused, and then names all causes.
+    /// Passes `other` through, unless it is an error or an entry was refused. The error then names
+    /// all causes.
     pub(super) fn join<T>(&self, other: Result<T, Problem>) -> Result<T, Problem> {
         if self.causes.is_empty() {
             return other;

@@ -25,16 +25,15 @@ use crate::problem::{invalid, quoted};
 use crate::records;
 use crate::volume::root::Access;
 
-/// The maximum size of the paths of files with several names, which stay in memory.
+/// The maximum total size of the paths of hard-linked files, which are kept in memory.
 const MAX_HARD_LINK_PATH_BYTES: usize = 128 << 20;
-/// The maximum number of files with several names that a measurement counts only once.
+/// The maximum number of hard-linked files that [`measure`] tracks to count them only once.
 const MAX_HARD_LINKED_FILES: usize = 1 << 20;
 /// The file system type that `statfs` returns for FUSE.
 const FUSE_MAGIC: u32 = 0x6573_5546;
 /// A file on FUSE is searched for holes in blocks of this size.
 const HOLE_BYTES: usize = 64 << 10;
-/// Top folders such as /proc, which count as empty if the kernel's file systems are mounted on
-/// them.
+/// Top-level folders that are treated as empty if a kernel file system is mounted on them.
 const KERNEL_FOLDERS: [&str; 4] = ["dev", "proc", "run", "sys"];
 
 /// A file, a folder or a link that a walk has reached.
@@ -130,12 +129,12 @@ fn packer(
     }
 }
 
-/// A file's time since 1970; zero for an earlier one.
+/// A file's modification time since 1970; zero for an earlier time.
 pub(super) fn modified(metadata: &Metadata) -> Duration {
     metadata.modified().ok().and_then(|time| time.duration_since(UNIX_EPOCH).ok()).unwrap_or_default()
 }
 
-/// The bytes of all plain files below `top`. A file with several names counts once.
+/// The total size of the regular files below `top`. A hard-linked file counts once.
 pub(super) fn measure(top: &OwnedFd, context: &CallContext) -> Result<u64, Problem> {
     let mut bytes = 0_u64;
     let mut counted = BTreeSet::new();
@@ -151,7 +150,7 @@ pub(super) fn measure(top: &OwnedFd, context: &CallContext) -> Result<u64, Probl
     Ok(bytes)
 }
 
-/// Calls `visit` with the path and the state of everything below `top`.
+/// Calls `visit` with the path and the metadata of everything below `top`.
 pub(super) fn visit_all(
     top: &OwnedFd,
     context: &CallContext,
@@ -160,7 +159,7 @@ pub(super) fn visit_all(
     walk(top, Path::new(""), context, &mut |found| visit(found.path, found.metadata))
 }
 
-/// Hashes the name and the state of everything below `top`.
+/// Hashes the name and the metadata of everything below `top`.
 pub(super) fn hash_tree(
     top: &OwnedFd,
     hasher: &mut blake3::Hasher,
@@ -180,7 +179,7 @@ pub(super) fn hash_state(metadata: &Metadata, hasher: &mut blake3::Hasher) {
     hasher.update([metadata.dev(), metadata.ino(), metadata.len()].map(u64::to_le_bytes).as_flattened());
 }
 
-/// Opens a folder, and refuses a link in its place.
+/// Opens a folder. Fails if the path is a symbolic link.
 pub(super) fn open(path: &Path) -> io::Result<OwnedFd> {
     let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
     Ok(rustix::fs::open(path, flags, Mode::empty())?)

@@ -1,7 +1,7 @@
-//! Recognises the form of an image by its contents, and unpacks it into a draft volume.
+//! Recognises the format of an image by its contents, and unpacks it into a draft volume.
 //!
-//! An archive can be read only from start to end. So it is first unpacked into a scratch folder in
-//! the draft. A root file system is then moved into place, and a layout is read from there.
+//! An archive can only be read sequentially, so it is first unpacked into a scratch folder in the
+//! draft. A root file system is then moved into place, and an OCI layout is read from there.
 
 use std::fs::{self, File};
 use std::io::{self, BufReader, BufWriter, PipeWriter, Read, Write};
@@ -37,7 +37,7 @@ const BUFFER_BYTES: usize = 128 << 10;
 const NO_KNOWN_FORM: &str = "the image is no root file system with /sbin/init, no OCI layout with index.json, \
                              and no archive of `docker save` with manifest.json";
 
-/// The kind of image that a folder holds, and the subfolder in which it lies.
+/// The kind of image in a folder, with the subfolder that contains the image.
 enum ImageFormat {
     RootFileSystem(PathBuf),
     /// An OCI layout, or the files of `docker save`.
@@ -99,7 +99,7 @@ pub(super) fn hash_folder(
     match recognise(&path)? {
         ImageFormat::RootFileSystem(_) | ImageFormat::Export(_) => folder::hash_tree(top, hasher, context),
         ImageFormat::Layout(inner) => {
-            // Hashing the lists is enough, since they hold the digests of all other files.
+            // Hashing the index files is enough, since they contain the digests of all other files.
             let lists =
                 IMAGE_INDEX_FILES.iter().filter_map(|name| fs::metadata(path.join(&inner).join(name)).ok());
             for list in lists {
@@ -319,7 +319,7 @@ fn refuse_tag(source: &Source<'_>) -> Result<(), Problem> {
     })
 }
 
-/// Makes a root file system fit for a container, and returns how it is started.
+/// Adapts a root file system to a container, and returns its launch settings.
 pub(super) fn prepare_system(root: &Root) -> Result<Launch, Problem> {
     refuse_old_systemd(root)?;
     catalogue::mask_units(root)?;

@@ -41,7 +41,7 @@ const GROUP_BITS: u32 = 0o070;
 const WHITEOUT: &[u8] = b".wh.";
 const OPAQUE_WHITEOUT: &[u8] = b".wh..opq";
 
-/// What an archive is, which decides how it is unpacked.
+/// The kind of archive, which decides how it is unpacked.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Role {
     /// A layer: the caller checks its digest, and its whiteouts remove files of lower layers.
@@ -61,8 +61,8 @@ impl Role {
         matches!(self, Self::Server | Self::Machine)
     }
 
-    /// Whether an entry that no container can have is changed or left out. Layers and exports were
-    /// made for containers, so one with such an entry is refused instead.
+    /// Whether entries that a container cannot have are changed or skipped. Layers and exports were
+    /// made for containers, so they are refused instead if they have such an entry.
     const fn adapts(self) -> bool {
         matches!(self, Self::Whole | Self::Machine)
     }
@@ -93,7 +93,7 @@ pub(super) struct Unpacker<'a> {
 /// An entry that has been created, but still lacks its contents and its attributes.
 struct Created {
     path: PathBuf,
-    /// Open if it is a plain file.
+    /// The open file, if the entry is a regular file.
     file: Option<File>,
     mode: u32,
 }
@@ -103,7 +103,7 @@ enum Acl {
     Attribute(Vec<u8>),
 }
 
-/// Unpacks an uncompressed archive of a root file system. Returns what [`Unpacker::finish`] does.
+/// Unpacks an uncompressed archive of a root file system. Returns a line for each changed entry.
 pub(super) fn apply(source: impl Read, root: &Root, context: &CallContext) -> Result<Vec<String>, Problem> {
     Unpacker::run(source, Role::Whole, root, &mut SpaceGuard::around(root)?, context)?.finish(root)
 }
@@ -159,8 +159,8 @@ impl<'a> Unpacker<'a> {
         self.findings.join(outcome)
     }
 
-    /// Sets the ACLs and the remaining times, and fails if any entry was refused. `system` is the
-    /// root file system whose accounts they name. Returns a line for each change to an entry.
+    /// Sets the ACLs and the remaining times, and fails if any entry was refused. The names in ACLs
+    /// are looked up in the root file system `system`. Returns a line for each change to an entry.
     pub(super) fn finish(mut self, system: &Root) -> Result<Vec<String>, Problem> {
         let names = if self.is_from_vzdump {
             AclNames::ProxmoxHost
@@ -177,7 +177,7 @@ impl<'a> Unpacker<'a> {
         }
         for (path, time) in &self.times {
             self.context.check()?;
-            // A later entry may have taken the place of its folder.
+            // A later entry may have replaced this entry's parent folder.
             let outcome = self.set_time(path, *time);
             outcome.or_else(|error| {
                 if is_fault_of_entry(&error) { Ok(()) } else { Err(entry_problem(path, error)) }
@@ -190,8 +190,8 @@ impl<'a> Unpacker<'a> {
         self.with_refusals(Ok(self.findings.lines()))
     }
 
-    /// Writes one entry, whose contents `data` gives. What is wrong with the entry alone is only
-    /// noted, so that [`Self::finish`] can name all such entries.
+    /// Writes one entry, with its contents from `data`. An error that concerns only this entry is
+    /// recorded and not returned, so that [`Self::finish`] can list all such entries.
     pub(super) fn add(&mut self, entry: &Entry, data: &mut impl Read) -> io::Result<()> {
         self.is_from_vzdump |= entry.path.ends_with(PROXMOX_SETTINGS);
         let Created { path, file, mode } = match self.create(entry) {
@@ -211,13 +211,13 @@ impl<'a> Unpacker<'a> {
         self.add_attributes(&path, entry)
     }
 
-    /// Creates an entry. Returns `None` if nothing more is to be done for it.
+    /// Creates an entry. Returns `None` if it needs neither contents nor attributes.
     fn create(&mut self, entry: &Entry) -> io::Result<Option<Created>> {
         let path = safe_relative_path(&entry.path)?;
         if self.role.is_whole_server()
             && matches!(entry.kind, Kind::Folder | Kind::Symlink(_) | Kind::Fifo | Kind::Whiteout)
         {
-            self.remember(path.as_os_str().len())?;
+            self.charge_memory(path.as_os_str().len())?;
             self.times.push((path.clone(), entry.modified));
         }
         let (Some(folder), Some(name)) = (path.parent(), path.file_name()) else { return Ok(None) };
@@ -269,8 +269,8 @@ impl<'a> Unpacker<'a> {
         fs::hard_link(&original.path, &self.root.resolve_and_remove(path)?.path)
     }
 
-    /// Gives an entry to `nobody` if its owner is outside a container's ids. A program must then
-    /// not run as that user.
+    /// Returns an entry's owner and mode. An owner outside the container's id range becomes
+    /// `nobody`, and a program must then not run as that user.
     fn access_in_container(&mut self, path: &Path, entry: &Entry) -> Access {
         let Access { uid, gid, mode } = entry.access;
         if uid.max(gid) < IDS {
@@ -280,7 +280,7 @@ impl<'a> Unpacker<'a> {
         let lost_bits = if matches!(entry.kind, Kind::Folder) { SET_USER_ID_BIT } else { SET_ID_BITS };
         let access = Access { uid: inside(uid), gid: inside(gid), mode: mode & !lost_bits };
         let without = if access.mode == mode { "" } else { ", without set-id bits" };
-        self.note(
+        self.record_unsupported(
             path,
             format!("its owner {uid}:{gid} is not below {IDS}"),
             &format!("now {}:{} (nobody){without}", access.uid, access.gid),
@@ -288,7 +288,8 @@ impl<'a> Unpacker<'a> {
         access
     }
 
-    /// Notes an entry that could not be made. Fails if the error is not one of that entry alone.
+    /// Records an entry that could not be created. Fails if the error concerns more than this
+    /// entry.
     fn skip(&mut self, entry: &Entry, error: io::Error) -> io::Result<()> {
         let cause = match (error.kind(), &entry.kind) {
             _ if !is_fault_of_entry(&error) => return Err(error),
@@ -301,13 +302,13 @@ impl<'a> Unpacker<'a> {
                 return Ok(());
             }
         };
-        self.note(&entry.path, cause, "LEFT OUT");
+        self.record_unsupported(&entry.path, cause, "LEFT OUT");
         Ok(())
     }
 
     /// Records an entry that no container can have: as a change with its remedy, or as a cause for
     /// refusing the archive.
-    fn note(&mut self, path: &Path, cause: String, remedy: &str) {
+    fn record_unsupported(&mut self, path: &Path, cause: String, remedy: &str) {
         if self.role.adapts() {
             self.findings.note_change(path, format!("{cause}; {remedy}"));
         } else {
@@ -330,7 +331,7 @@ impl<'a> Unpacker<'a> {
         Ok(())
     }
 
-    /// Refuses a folder that links put deeper than a path may be.
+    /// Refuses a folder that is deeper than [`MAX_DEPTH`] once links are resolved.
     fn check_depth(&self, folder: &Path) -> io::Result<()> {
         match self.root.is_deeper_through_links(folder, MAX_DEPTH)? {
             true => Err(bad_data("links make its path too deep")),
@@ -360,20 +361,20 @@ impl<'a> Unpacker<'a> {
         for (name, value) in &entry.attributes {
             self.space_guard.take(value.len() as u64)?;
             if attributes::is_acl(name) {
-                self.remember(path.as_os_str().len() + name.len() + value.len())?;
+                self.charge_memory(path.as_os_str().len() + name.len() + value.len())?;
                 self.acls.push((path.to_owned(), name.clone(), Acl::Attribute(value.clone())));
             } else {
                 self.set_attribute(path, name, value)?;
             }
         }
         for (name, text) in &entry.text_acls {
-            self.remember(path.as_os_str().len() + name.len() + text.len())?;
+            self.charge_memory(path.as_os_str().len() + name.len() + text.len())?;
             self.acls.push((path.to_owned(), (*name).to_owned(), Acl::Text(text.clone())));
         }
         Ok(())
     }
 
-    /// Returns whether the file has the attribute now.
+    /// Sets an extended attribute, and returns whether it was stored.
     fn set_attribute(&mut self, path: &Path, name: &str, value: &[u8]) -> io::Result<bool> {
         let outcome =
             self.root.resolve(path).and_then(|spot| attributes::set(&spot.path, name, value, self.role));
@@ -385,7 +386,7 @@ impl<'a> Unpacker<'a> {
                     .note_change(path, format!("the pool cannot store its attribute {}", quoted(name)));
             }
             Err(error) if is_fault_of_entry(&error) => {
-                self.note(path, error.to_string(), "it comes without that")
+                self.record_unsupported(path, error.to_string(), "it comes without that")
             }
             Err(error) => return Err(error),
         }
@@ -394,7 +395,7 @@ impl<'a> Unpacker<'a> {
 
     fn set_acl(&mut self, path: &Path, name: &str, acl: &AdaptedAcl) -> io::Result<()> {
         for rule in &acl.lost_rules {
-            self.note(path, rule.clone(), "it comes without that rule");
+            self.record_unsupported(path, rule.clone(), "it comes without that rule");
         }
         if self.set_attribute(path, name, &acl.value)? || name != ACCESS_ACL || !self.role.adapts() {
             return Ok(());
@@ -412,7 +413,7 @@ impl<'a> Unpacker<'a> {
     }
 
     /// Counts memory that stays in use until the archive's end, and fails above the limit.
-    fn remember(&mut self, bytes: usize) -> io::Result<()> {
+    fn charge_memory(&mut self, bytes: usize) -> io::Result<()> {
         self.remembered_bytes += bytes + size_of::<(PathBuf, Acl)>();
         if self.remembered_bytes > MAX_BYTES_IN_MEMORY {
             return Err(io::Error::other("its archive has too many files"));
@@ -425,7 +426,7 @@ impl<'a> Unpacker<'a> {
             if !self.layer_paths.insert(part.to_owned()) {
                 break;
             }
-            self.remember(part.as_os_str().len())?;
+            self.charge_memory(part.as_os_str().len())?;
         }
         Ok(())
     }

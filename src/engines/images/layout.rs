@@ -38,7 +38,7 @@ pub(super) struct Layout<'a> {
 struct Layer {
     path: PathBuf,
     digest: String,
-    /// Whether the digest is that of the decompressed archive, and not that of the file.
+    /// Whether the digest covers the decompressed archive instead of the compressed file.
     is_digest_of_archive: bool,
 }
 
@@ -59,8 +59,8 @@ struct ProgressReader<F> {
 impl Layout<'_> {
     /// Unpacks the image for this machine's architecture. After an error the files are unusable.
     pub(super) fn unpack(&self, root: &Root) -> Result<Launch, Problem> {
-        // Docker 25 and later write both lists, and their index may name images that were not
-        // saved.
+        // Prefer Docker's manifest. Docker 25 and later also write an OCI index, but it may name
+        // images that were not saved.
         let (image, layers) = match (self.open)(Path::new(docker::MANIFEST)) {
             Ok(manifest) => self.read_docker_image(manifest)?,
             Err(_) => self.read_oci_image()?,

@@ -1,5 +1,5 @@
-//! The passes in which a machine's root is imported into a volume; see docs/internals/transfers.md.
-//! The first pass brings all files, and later ones bring only changes.
+//! Imports a machine's root file system into a volume in several *passes*. The first pass copies
+//! all files, and later ones only the changes. See docs/internals/transfers.md.
 //!
 //! A later pass is unpacked beside the root folder, and renamed into it only once it is complete.
 
@@ -35,18 +35,18 @@ const STAGE: &str = "incoming";
 /// The files of a pass, which are removed when this is dropped.
 pub(crate) struct Staged {
     stage: PathBuf,
-    /// The old machine's root: the stage, or a folder in it.
+    /// The imported machine's root: the [`STAGE`] folder, or a subfolder of it.
     top: PathBuf,
     /// The paths that the pass removes; `None` if the pass has the whole root.
     removed: Option<Vec<PathBuf>>,
-    /// A line for each file that was changed or left out, since no container could have it.
+    /// A line for each file that was changed or skipped because a container cannot have it.
     adapted: Vec<String>,
 }
 
 /// The data of a pass.
 pub(crate) struct Incoming<R> {
     pub(crate) input: R,
-    /// Whether the input has only changes, after the paths that are to be removed.
+    /// Whether the input is incremental: the paths to remove, followed by the changed files.
     pub(crate) has_changes: bool,
     /// The maximum size of the files.
     pub(crate) disk_bytes: Option<u64>,
@@ -82,7 +82,7 @@ impl<R: Read + Send> Incoming<R> {
             });
             staged.top = unpacker.with_refusals(top)?;
         }
-        // The names in ACLs are those of the machine's accounts, which a later pass may not have.
+        // ACLs name the machine's accounts, but an incremental pass may lack /etc/passwd.
         let has_accounts = !self.has_changes || files.find(Path::new("etc/passwd"), OFlags::empty()).is_ok();
         let system = if has_accounts { staged.top.join(".") } else { volume.join(ROOTFS) };
         staged.adapted = unpacker.finish(&Root::open(&system)?)?;
@@ -110,7 +110,7 @@ impl Staged {
     /// Moves the staged files into the volume's root. No container may run on the volume.
     pub(crate) fn apply(self, volume: &Path) -> Result<ImportResult, Problem> {
         let rootfs = volume.join(ROOTFS);
-        // A pass of changes brings only some of the listed files again.
+        // An incremental pass contains only some of the files, so keep the earlier list.
         let mut adapted = if self.removed.is_some() { guest::adapted_files(volume)? } else { Vec::new() };
         adapted.extend_from_slice(&self.adapted);
         match &self.removed {
@@ -133,7 +133,7 @@ impl Drop for Staged {
     }
 }
 
-/// Reads paths that each end with a zero byte, up to an empty one.
+/// Reads NUL-terminated paths up to the first empty one.
 fn read_removed(input: &mut impl BufRead) -> io::Result<Vec<PathBuf>> {
     let mut paths = Vec::new();
     let mut left = Listing::MAX_BYTES;
@@ -171,7 +171,7 @@ fn apply_changes(top: &Path, removed: &[PathBuf], rootfs: &Path) -> io::Result<(
     merge(&folder::open(top)?, &folder::open(rootfs)?, 0)
 }
 
-/// Moves all that is in one folder into another. It follows no link in either.
+/// Moves the contents of one folder into another, without following links in either.
 fn merge(from: &OwnedFd, into: &OwnedFd, depth: usize) -> io::Result<()> {
     if depth > MAX_DEPTH {
         return Err(bad_data("a path is too deep"));

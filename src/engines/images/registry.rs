@@ -15,15 +15,15 @@ use crate::user::User;
 pub(super) const PREFIX: &str = "docker://";
 /// The name of the layout that a download makes in its folder.
 pub(super) const LAYOUT: &str = "layout";
-/// Only root may enter a pool. So the download's folder is mounted here, in a mount namespace of
-/// its own. skopeo also keeps its temporary files here, which thus end up in the same folder.
+/// Where the download's folder is mounted for skopeo, in a private mount namespace, since only root
+/// may enter a pool. skopeo also keeps its temporary files here, so they land in that folder.
 const MOUNT_POINT: &str = "/var/tmp";
 /// The script that mounts the folder `$0` on `$1`, and then runs the remaining arguments.
 const MOUNT_SCRIPT: &str = r#"mount --no-mtab --bind "$0" "$1" && shift && exec "$@""#;
-/// How long a registry may take to answer for a manifest, and for a whole image.
+/// The timeouts for fetching a manifest, and for fetching a whole image.
 const MANIFEST_TIMEOUT: &str = "--command-timeout=2m";
 const DOWNLOAD_TIMEOUT: &str = "--command-timeout=6h";
-/// The maximum number of characters of skopeo's error that are quoted. Its end has the cause.
+/// How many characters are quoted from the end of skopeo's error, which names the cause.
 const MAX_REASON_CHARACTERS: usize = 300;
 
 pub(super) fn check(reference: &str) -> Result<(), Problem> {
@@ -46,7 +46,7 @@ pub(super) fn manifest(reference: &str, user: User, context: &CallContext) -> Re
     result.map_err(|problem| explain(reference, problem))
 }
 
-/// Downloads the image as the layout [`LAYOUT`] in `folder`, which is given to the user.
+/// Downloads the image as the layout [`LAYOUT`] into `folder`, and makes the user its owner.
 pub(super) fn download(
     reference: &str,
     folder: &Path,
@@ -70,8 +70,7 @@ pub(super) fn download(
     let mut interruption = Ok(());
     let mut counted_bytes = 0;
     let result = program::run_watched(&mut command, &download, || {
-        // Measuring fails if skopeo renames a file meanwhile. That is ignored, since it is
-        // repeated.
+        // Measuring fails if skopeo renames a file meanwhile. The next measurement makes up for it.
         let bytes = folder::measure(&downloads, context).unwrap_or_default().max(counted_bytes);
         let taken = space_guard.take(bytes - std::mem::replace(&mut counted_bytes, bytes));
         if let Err(problem) =

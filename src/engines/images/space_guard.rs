@@ -18,8 +18,8 @@ const BYTES_BETWEEN_MEASUREMENTS: u64 = 4 << 20;
 const DISK_BLOCK_BYTES: usize = 4 << 10;
 /// The space that is counted for the name and the inode of an entry.
 const METADATA_BYTES: u64 = 1 << 10;
-/// The count may exceed a disk's size by this fraction, so that the export of a full disk fits into
-/// it.
+/// The counted bytes may exceed the disk size by that size divided by this number, so that the
+/// export of a full disk fits into a disk of the same size.
 const DISK_TOLERANCE_DIVISOR: u64 = 16;
 
 /// Counts the bytes that are written into a pool. A file system reports its free space only for
@@ -47,8 +47,8 @@ impl SpaceGuard {
         Self { disk: disk_bytes.map(|bytes| (bytes, 0)), ..self }
     }
 
-    /// Counts the data of a file, or a chunk of it. A file system keeps small files beside their
-    /// names, so the server's quota has counted less for them than a whole block.
+    /// Counts the data of a file, or a chunk of it. File systems store small files inline, so the
+    /// server's quota has charged less than a whole block for them.
     pub(super) fn take_data(&mut self, bytes: usize) -> io::Result<()> {
         let blocks = bytes.next_multiple_of(DISK_BLOCK_BYTES) as u64;
         self.count(blocks, if bytes <= DISK_BLOCK_BYTES / 2 { bytes as u64 } else { blocks })

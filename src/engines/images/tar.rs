@@ -1,7 +1,7 @@
 //! Reads and writes tar archives.
 //!
-//! The crate `tar` only decodes and encodes the header blocks here. Its own reader cannot tell a
-//! cut archive from a whole one, and fails on a PAX record that holds a newline, as attributes may.
+//! The crate `tar` is used only to decode and encode header blocks. Its own reader cannot detect a
+//! truncated archive, and fails on a PAX record with a newline, which attributes may contain.
 
 mod extensions;
 mod reader;
@@ -31,7 +31,7 @@ pub(super) struct Entry {
     pub(super) path: PathBuf,
     pub(super) kind: Kind,
     pub(super) access: Access,
-    /// The time of the last change, since 1970.
+    /// The modification time, since 1970.
     pub(super) modified: Duration,
     /// The extended attributes, as names and values.
     pub(super) attributes: Vec<(String, Vec<u8>)>,
@@ -69,7 +69,7 @@ pub(super) struct Extent {
     pub(super) length: u64,
 }
 
-/// The number of zeros that fill the last block of this many bytes.
+/// The number of zeros that pad `bytes` bytes of data to a whole block.
 const fn padding_after(bytes: u64) -> u64 {
     (BLOCK_BYTES - bytes % BLOCK_BYTES) % BLOCK_BYTES
 }

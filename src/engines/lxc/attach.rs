@@ -54,7 +54,7 @@ pub(crate) struct Attached {
     pidfd: OwnedFd,
     log: File,
     program: String,
-    /// `nsenter` opens the monitor's namespaces through this handle, so it stays open.
+    /// Kept open, since `nsenter` opens the monitor's namespaces through this handle.
     container: Container,
     is_reaped: bool,
 }
@@ -140,8 +140,8 @@ pub(crate) fn pipe(invocation: &Invocation) -> io::Result<(OwnedFd, OwnedFd)> {
     Ok((reader.into(), writer.into()))
 }
 
-/// A shell that runs its further arguments with the usual umask in place of the service's 077, and
-/// without the descriptors that the service has inherited, which the guest would get otherwise.
+/// Builds a shell command that runs its remaining arguments with the usual umask instead of the
+/// service's 077. It closes the service's inherited descriptors, so that the guest gets none.
 fn shell_without_inherited_state() -> Command {
     static INHERITED: LazyLock<Vec<u32>> = LazyLock::new(inherited_descriptors);
     let closings: String = INHERITED.iter().map(|number| format!(" {number}>&-")).collect();
@@ -181,12 +181,13 @@ impl Attached {
         pidfd_open(Pid::from_raw(command.id().try_into().ok()?)?, PidfdFlags::empty()).ok()
     }
 
-    /// Makes `lxc-attach` close the terminal, which it would relay while any process has it open.
+    /// Makes `lxc-attach` close the terminal. It would otherwise relay until all processes close
+    /// it.
     pub(crate) fn close_terminal(&self) {
         let _ended = rustix::process::pidfd_send_signal(&self.pidfd, rustix::process::Signal::TERM);
     }
 
-    /// Waits for the command's end. Processes that the command has left behind run on.
+    /// Waits for the command to exit. Processes that it has left behind keep running.
     pub(crate) fn finish(mut self) -> Result<CommandExit, Problem> {
         let status = self.lxc_attach.wait().failed_to("wait for lxc-attach")?;
         self.is_reaped = true;

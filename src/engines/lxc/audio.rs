@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use crate::process::Process;
 
-/// Longer than the time between two RTP packets of any usual codec.
+/// How long a sample lasts: longer than the gap between two RTP packets of any usual codec.
 const SAMPLE_TIME: Duration = Duration::from_millis(70);
 
 /// Detects the traffic of one container. It can be asked repeatedly.
@@ -20,8 +20,9 @@ pub(super) struct AudioDetector {
 }
 
 impl AudioDetector {
-    /// Whether the network of this process sends, receives or forwards a datagram during a short
-    /// wait. If none has passed since an earlier silence, the answer needs no wait.
+    /// Whether the network namespace of `init` sends, receives or forwards a datagram during a
+    /// short wait. The wait is skipped if the counters have not changed since an earlier silent
+    /// sample.
     pub(super) fn has_traffic(&self, init: &Process) -> bool {
         let count = || Some(datagrams(&init.read("net/snmp")?, &init.read("net/snmp6").unwrap_or_default()));
         self.counter_advances(count, || thread::sleep(SAMPLE_TIME))

@@ -52,7 +52,7 @@ pub(super) fn cpu_limit(cpus: Option<Cpus>, is_v1: bool) -> (&'static str, Strin
     (file, cpus.map_or(none.to_owned(), |Cpus(hundredths)| (u64::from(hundredths) * 1_000).to_string()))
 }
 
-/// Limits the processor time of a container's monitor; `None` if that has no cgroup of its own.
+/// Limits the CPU time of a container's monitor; `None` if the monitor has no cgroup of its own.
 pub(super) fn limit_monitor(monitor: &Process, cpus: Option<Cpus>) -> Option<std::io::Result<()>> {
     let membership = monitor.read("cgroup")?;
     let (hierarchy, path) =
@@ -96,7 +96,8 @@ impl<'a> Cgroups<'a> {
         Some(Freezer { frozen_state: (switch.clone(), "FROZEN"), switch, frozen: "FROZEN", thawed: "THAWED" })
     }
 
-    /// The file of each cgroup version that shows a freeze. The paths hold while the monitor runs.
+    /// The files that show a freeze in cgroup v1 and v2. The paths are valid while the monitor
+    /// runs.
     pub(super) fn freezer_files(&self) -> Vec<PathBuf> {
         let monitor = Path::new("/proc").join(self.monitor.id().to_string());
         let path = |(controller, file)| {

@@ -1,7 +1,7 @@
-//! Finds out whether a running container has changed since a moment: in its files, or its services.
+//! Detects whether the files or services of a running container have changed since a given time.
 //!
-//! It cannot tell who has written a file. So what a service writes by itself counts too, except in
-//! the places for logs, caches and temporary files.
+//! The writer of a file is unknown, so a service's own writes count too, except in the folders for
+//! logs, caches and temporary files.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -21,8 +21,8 @@ use crate::problem::{IoContext, failed, quoted};
 use crate::records;
 use crate::volume::ROOTFS;
 
-/// The paths whose changes a rollback need not undo. apt and dpkg write to theirs before they
-/// change a package.
+/// The paths whose changes a rollback need not undo. They include those to which apt and dpkg write
+/// before they change a package.
 const TRANSIENT_PATHS: [&str; 12] = [
     "run",
     "tmp",
@@ -44,7 +44,7 @@ const MAX_DEPTH: usize = 128;
 
 pub(crate) struct Watch {
     server_dir: ServerDir,
-    /// The time since 1970.
+    /// When the watch began, as the time since 1970.
     began_at: Duration,
     services: BTreeSet<u32>,
 }
@@ -79,8 +79,8 @@ fn services_of(server_dir: &ServerDir) -> Option<BTreeSet<u32>> {
     Some(children.map(|child| child.id()).chain([init.id()]).collect())
 }
 
-/// The first file at or below `place` whose inode has changed since a time. No program can set that
-/// time back, and a removal changes its folder. `path` is the name of `place` in the container.
+/// Finds the first file at or below `place` whose ctime is after a given time. No program can set a
+/// ctime back, and a removal changes the parent's. `path` names `place` in the container.
 fn changed_file(
     server_dir: &Path,
     path: &Path,
@@ -100,7 +100,7 @@ fn changed_file(
     if !state.is_dir() {
         return Ok(None);
     }
-    // The guest may put a link in the folder's place meanwhile.
+    // Follow no link: the guest may replace the folder with one meanwhile.
     let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
     let folder: OwnedFd = rustix::fs::open(server_dir, flags, Mode::empty())?;
     for entry in fs::read_dir(records::path_of(&folder))? {

@@ -58,8 +58,8 @@ pub(super) fn render(
         // `start.sh` makes this device file.
         "mount.entry = /run/tun dev/net/tun none bind,optional,create=file 0 0".to_owned(),
         "pty.max = 1024".to_owned(),
-        // These work only in the host's user namespace. Units such as chrony's ask for them, and
-        // are skipped without them instead of failing.
+        // Drop the capabilities that work only in the host's user namespace. Units that ask for
+        // them, such as chrony's, are then skipped instead of failing.
         "cap.drop = sys_time sys_module sys_rawio sys_pacct mac_admin mac_override syslog wake_alarm block_suspend audit_read".to_owned(),
         format!("console.logfile = /run/vps/{name}/console.log"),
         format!("console.size = {}", crate::console::FILE_BYTES),

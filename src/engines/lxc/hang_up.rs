@@ -1,7 +1,7 @@
-//! Ends the processes of a command whose client is gone, or whose service was killed.
+//! Terminates the processes of a command whose client is gone, or whose service was killed.
 //!
 //! The command's processes are the descendants of its `lxc-attach`, and all members of the process
-//! sessions that `lxc-attach` or those descendants lead. A daemon that has left both stays.
+//! sessions that `lxc-attach` or those descendants lead. A daemon that is neither keeps running.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -55,14 +55,15 @@ pub(super) fn end_command(server_dir: &ServerDir, lxc_attach: &Process, grace: D
     }
 }
 
-/// A command that an earlier service has started.
+/// A command that was started by an earlier run of the engine service.
 pub(crate) struct AbandonedCommand {
     container_name: String,
     lxc_attach: Process,
 }
 
 impl AbandonedCommand {
-    /// The commands of all services of this machine. Call it before this service starts a command.
+    /// Finds the commands of all engine services on this machine. Call it before starting a
+    /// command.
     pub(crate) fn all() -> Vec<Self> {
         let is_lxc_attach = |process: &Process| {
             process.status("Uid").is_some_and(|ids| ids.starts_with("0\t"))
@@ -111,7 +112,7 @@ impl CommandProcesses {
     /// Adds the processes that have started since the last search, and forgets those that are gone.
     fn search(&mut self) -> BTreeSet<(u32, u64)> {
         let mut all: Vec<(u32, Stat)> = all_pids().filter_map(|id| Some((id, Stat::of(id)?))).collect();
-        // In this order a parent comes before its children.
+        // Sort by start time, so that a parent comes before its children.
         all.sort_by_key(|(id, stat)| (stat.started_ticks, *id));
         let known = std::mem::take(&mut self.ids_and_start_times);
         let mut ids = BTreeSet::new();

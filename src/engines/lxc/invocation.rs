@@ -70,8 +70,8 @@ impl Invocation {
         Ok(invocation)
     }
 
-    /// `lxc-attach` cannot set supplementary groups. So the command starts as the container's root,
-    /// and a program of the container changes to the user.
+    /// Gives the command the user's supplementary groups, which `lxc-attach` cannot set. The
+    /// command starts as the container's root, and a program in the container switches to the user.
     fn add_groups(&mut self, account: &Account<'_>, accounts: &Accounts, files: &GuestFiles) {
         let mut groups = accounts.groups_of(account.name);
         groups.retain(|gid| *gid < IDS && *gid != account.gid);

@@ -30,7 +30,7 @@ const MEMORY_FILE_V2: &str = "memory.max";
 /// first, such as the page cache of a backup. The whole limit cannot be protected, since hosts
 /// overcommit.
 const PROTECTED_MEMORY_DIVISOR: u64 = 4;
-/// Version 1 limits the sum of memory and swap.
+/// The cgroup v1 file for swap, which limits the sum of memory and swap.
 const SWAP_FILE_V1: &str = "memory.memsw.limit_in_bytes";
 const SWAP_FILE_V2: &str = "memory.swap.max";
 const IO_FILES_V1: [&str; 2] = ["blkio.throttle.read_bps_device", "blkio.throttle.write_bps_device"];
@@ -165,14 +165,14 @@ impl Cgroup {
         (used.unwrap_or(0).saturating_sub(cache), swap.unwrap_or(0))
     }
 
-    /// Sets the limits for memory and swap. If they would leave the guest less than a quarter more
-    /// than it uses, they are deferred to the next boot, since the kernel would soon kill its
-    /// processes.
+    /// Sets the limits for memory and swap. If they would leave less than 25% headroom over the
+    /// guest's current use, they are deferred to the next boot, since the kernel would soon kill
+    /// its processes.
     fn limit_memory(&self, server_dir: &ServerDir, limits: &Limits) -> Result<(), Problem> {
         let is_tight = |limit: u64, used: u64| limit < used.saturating_add(used / 4);
         let (used, swapped) = self.memory_and_swap_use();
         let present = self.memory_limit();
-        // What exceeds the new limit for swap would have to fit into the memory.
+        // Swapped pages above the new swap limit would have to fit into memory.
         let returning = swapped.saturating_sub(limits.swap_bytes);
         if (limits.memory_bytes < present || returning > 0) && is_tight(limits.memory_bytes, used + returning)
         {
@@ -185,7 +185,7 @@ impl Cgroup {
             tracing::info!("vps" = %server_dir.server, "this kernel does not count swap, so it is not limited");
             return self.write(&memory);
         }
-        // In version 1 the sum may never be below the memory, which decides the order.
+        // Order the writes so that cgroup v1's memory+swap limit is never below the memory limit.
         let in_order = if present < limits.memory_bytes { [swap, memory] } else { [memory, swap] };
         in_order.iter().try_for_each(|setting| self.write(setting))
     }
@@ -201,7 +201,8 @@ impl Cgroup {
             settings.extend(io_settings(device, limits.io_rate, self.is_v1));
         }
         if self.is_v1 && !limits.devices.is_empty() {
-            // In version 1 a cgroup below would not share this limit, so the guest may make none.
+            // In cgroup v1 a child cgroup would escape this limit, so forbid the guest to create
+            // any.
             let closed = chown(&self.folder, Some(0), Some(0))
                 .and_then(|()| fs::set_permissions(&self.folder, Permissions::from_mode(0o755)));
             closed.failed_to("protect the container's limit for I/O")?;

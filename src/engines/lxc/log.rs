@@ -1,4 +1,4 @@
-//! Reads the log of a container's monitor, which alone learns how the first process has ended.
+//! Reads the log of a container's LXC monitor, the only record of how the first process exited.
 //!
 //! A line is `lxc-start NAME TIME LEVEL part - source - message`.
 
@@ -10,7 +10,7 @@ use engine_protocol::ExitCause;
 use crate::records;
 
 pub(crate) const FILE: &str = "lxc.log";
-/// A larger log is emptied at a reboot. Each boot adds some KiB.
+/// The size above which the log is truncated at a reboot. Each boot adds a few KiB.
 const MAX_BYTES: u64 = 1 << 20;
 /// The signals by which the kernel reports that the guest has rebooted, or has powered itself off.
 const SIGHUP: i32 = 1;
@@ -31,7 +31,7 @@ pub(super) fn first_error(folder: &Path) -> Option<String> {
     messages(&read(folder)).find(|(level, _)| *level == "ERROR").map(|(_, message)| message.to_owned())
 }
 
-/// The PID of the last first process that has got as far as its program.
+/// The PID of the container's most recent init process that managed to start its program.
 pub(crate) fn first_process(folder: &Path) -> Option<u32> {
     first_process_in(&read(folder))
 }
@@ -65,7 +65,7 @@ fn cause_in(log: &str, id: u32, is_complete: bool) -> ExitCause {
     }
 }
 
-/// Keeps a container that reboots again and again from filling the host's disk.
+/// Truncates a large log, so that a container in a reboot loop cannot fill the host's disk.
 pub(crate) fn limit(folder: &Path) {
     let path = folder.join(FILE);
     if fs::metadata(&path).is_ok_and(|found| found.len() > MAX_BYTES) {

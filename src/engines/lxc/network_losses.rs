@@ -1,5 +1,5 @@
-//! Finds the addresses and default routes that a container was given and has lost, as by a restart
-//! of its networking, and decides when they are put back.
+//! Finds the configured addresses and default routes that a container has lost, for example by
+//! restarting its networking, and decides when to restore them.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -54,7 +54,7 @@ impl Losses {
     fn in_tables(tables: &Tables, given: &[IpNet], names: &NicNames) -> Self {
         let present = local_addresses(&tables.fib_trie, &tables.if_inet6);
         let has_v4 = given.iter().any(|network| network.addr().is_ipv4());
-        // A guest that has switched IPv6 off has not even a link-local address on its NICs.
+        // A guest that has disabled IPv6 lacks even a link-local address on its NICs.
         let is_nic =
             |line: &str| line.split_whitespace().last().is_some_and(|name| names.number_of(name).is_some());
         let wants_v6 = !has_v4 || tables.if_inet6.lines().any(is_nic);
@@ -72,7 +72,7 @@ impl Losses {
     }
 }
 
-/// Follows the losses of one run of a container.
+/// Tracks the lost addresses and routes during one run of a container.
 #[derive(Default)]
 pub(crate) struct NetworkRepairer {
     losses: Losses,
@@ -92,7 +92,7 @@ impl NetworkRepairer {
         self.polls % POLLS_BETWEEN_ATTEMPTS == FIRST_ATTEMPT_AT_POLL
     }
 
-    /// Whether the losses have outlasted an attempt.
+    /// Whether the losses persist after an attempt to repair them.
     pub(crate) const fn has_tried(&self) -> bool {
         FIRST_ATTEMPT_AT_POLL < self.polls
     }
@@ -131,21 +131,21 @@ fn local_addresses(routes: &str, v6: &str) -> BTreeSet<IpAddr> {
     found
 }
 
-/// Whether duplicate address detection has failed, so that the kernel has given the address up for
-/// good. A router's proxy causes that after a move. The fifth column of `if_inet6` has the flags.
+/// Whether duplicate address detection has failed, so that the kernel has permanently disabled the
+/// address. A router's proxy causes that after a move. The flags are in column 5 of `if_inet6`.
 fn is_duplicate(line: &str) -> bool {
     const IFA_F_DADFAILED: u32 = 0x08;
     let flags = line.split_whitespace().nth(4).and_then(|flags| u32::from_str_radix(flags, 16).ok());
     flags.is_some_and(|flags| flags & IFA_F_DADFAILED != 0)
 }
 
-/// The eighth column of `route` is the mask.
+/// Whether a line of `/proc/net/route` is a default route. The eighth column is the mask.
 fn is_default_v4(line: &str) -> bool {
     line.split_whitespace().nth(7) == Some("00000000")
 }
 
-/// The second column of `ipv6_route` is the prefix's length. The kernel's own fallback route, which
-/// does not count, has the highest metric.
+/// Whether a line of `/proc/net/ipv6_route` is a default route. The second column is the prefix
+/// length. The kernel's own fallback route, which has the highest metric, does not count.
 fn is_default_v6(line: &str) -> bool {
     let column = |index| line.split_whitespace().nth(index);
     column(1) == Some("00") && column(5) != Some("ffffffff")

@@ -1,4 +1,4 @@
-//! Opens the socket, inside a container's network, on which its telephone system's reports arrive.
+//! Opens the socket inside a container to which its telephone system mirrors its SIP messages.
 
 use std::fs;
 use std::io;
@@ -22,7 +22,7 @@ const BUFFER_BYTES: usize = 1 << 20;
 
 /// An open socket keeps the container's network namespace alive, so drop it when `init` has ended.
 pub(crate) struct ReportSocket {
-    /// Non-blocking.
+    /// The socket is non-blocking.
     pub(crate) socket: UdpSocket,
     /// A pidfd of the container's first process. It becomes readable when that process ends.
     pub(crate) init: OwnedFd,

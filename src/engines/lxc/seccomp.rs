@@ -1,9 +1,9 @@
-//! A container's filter of system calls: LXC's usual one, and bans on the kernel's keys and on
-//! making btrfs subvolumes.
+//! A container's seccomp filter: LXC's default one, plus bans on the kernel's keyrings and on
+//! creating btrfs subvolumes.
 //!
-//! The kernel has one quota of keys for each user id, and all containers have the same ids.
-//! btrfs gives a new subvolume no quota, so a guest could fill its pool through one before the
-//! service has noticed it.
+//! The kernel has one quota of keys for each user id, and all containers have the same ids. btrfs
+//! gives a new subvolume no quota, so a guest could use one to fill its pool before the service
+//! notices.
 
 use std::fs;
 use std::path::Path;
@@ -17,17 +17,18 @@ use crate::stores::has_subvolumes;
 /// The name of the filter's file in a server's folder.
 pub(super) const FILE: &str = "seccomp";
 const USUAL_FILTER: &str = "/usr/share/lxc/config/common.seccomp";
-/// The start of a filter in version 2 of LXC's format that allows all that it does not name.
+/// The header of a filter in version 2 of LXC's format that allows every call it does not list.
 const EMPTY_FILTER: &str = "2\ndenylist\n";
 /// `BTRFS_IOC_SNAP_CREATE` and `BTRFS_IOC_SUBVOL_CREATE`, and the second version of each.
 const SUBVOLUME_IOCTLS: [u32; 4] = [0x5000_9401, 0x5000_940e, 0x5000_9417, 0x5000_9418];
-/// `ENOTTY`, which other file systems answer too. Programs such as systemd then make a folder.
+/// `ENOTTY`, which other file systems return too. Programs such as systemd then create a folder.
 const NOT_SUPPORTED: u32 = 25;
-/// With `ENOSYS`, as from a kernel without keys, systemd, PAM and runc go on without them.
+/// Makes the keyring calls fail with `ENOSYS`, as on a kernel without keyrings. systemd, PAM and
+/// runc tolerate that.
 const NO_KEYS: &str = "add_key errno 38\nkeyctl errno 38\nrequest_key errno 38\n";
 
-/// Writes a container's filter. A guest that has subvolumes already depends on them, as the btrfs
-/// driver of Docker does, and may make more.
+/// Writes a container's filter. A guest that already has subvolumes may create more, since it
+/// depends on them, as Docker's btrfs driver does.
 pub(super) fn write(server_dir: &ServerDir, volume: &Path) -> Result<(), Problem> {
     let usual = fs::read_to_string(USUAL_FILTER).unwrap_or_else(|_| EMPTY_FILTER.to_owned());
     let mut filter = format!("{}\n[all]\n{NO_KEYS}", usual.trim_end());

@@ -1,12 +1,12 @@
-//! Lifts the limits that Linux counts for a user, and so for all containers together.
+//! Lifts Linux's per-user limits, which all containers share because they have the same user ids.
 //!
-//! One guest could use such a count up, and a neighbour's services would then fail to start. Each
-//! of these objects is also charged to the guest that makes it, so its memory limit bounds them.
+//! One guest could exhaust such a limit, and another's services would then fail to start. Each
+//! counted object is also charged to the guest that creates it, so its memory limit still applies.
 
 use std::fs;
 use std::path::Path;
 
-/// The highest value that all of the limits take.
+/// The highest value that all of the limits accept.
 const HIGHEST: u64 = i32::MAX as u64;
 /// The files below `/proc/sys`. Network namespaces keep their limit, since much of their memory is
 /// charged to no cgroup.

@@ -52,7 +52,7 @@ impl Image {
         self.rootfs.as_ref().and_then(|list| list.diff_ids.as_deref()).unwrap_or_default()
     }
 
-    /// How the image is started. `root` holds its unpacked files.
+    /// Returns the image's launch settings. `root` holds its unpacked files.
     pub(super) fn launch(self, root: &Root) -> Result<Launch, Problem> {
         let config = self.config.unwrap_or_default();
         let given = |text: Option<String>| text.filter(|text| !text.is_empty());
@@ -101,7 +101,7 @@ impl Platform {
     }
 }
 
-/// The host's processor, as OCI names it.
+/// The host's CPU architecture, as OCI names it.
 pub(super) fn architecture() -> &'static str {
     match std::env::consts::ARCH {
         "x86_64" => "amd64",

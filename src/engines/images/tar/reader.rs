@@ -1,4 +1,4 @@
-//! Reads a tar archive that may be cut, damaged or hostile.
+//! Reads a tar archive that may be truncated, damaged or hostile.
 
 use std::io::{self, Read};
 use std::time::Duration;
@@ -11,13 +11,13 @@ use crate::volume::root::Access;
 
 /// The maximum size of the headers of one entry, which the reader keeps in memory.
 const MAX_HEADER_BYTES: u64 = 1 << 20;
-/// The maximum number of bytes after the end of an archive. `tar` fills its last record, usually of
-/// 10 KiB.
+/// The maximum number of bytes after the end of an archive. `tar` pads its last record, which
+/// usually has 10 KiB.
 const MAX_TRAILING_BYTES: u64 = 16 << 20;
 /// The maximum number of digits of a number of 64 bits.
 const MAX_DIGITS: usize = 20;
 
-/// What proves that an archive is whole.
+/// How the reader knows that an archive is complete.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(in crate::images) enum EndProof {
     /// The archive must end with a block of zeros.
@@ -43,7 +43,8 @@ impl<R: Read> Reader<R> {
         Self { source, end_proof, unread: 0, padding: 0, has_read_header: false }
     }
 
-    /// The next entry; `None` if the archive is whole, and its source was read to the end.
+    /// Returns the next entry; `None` once the archive is complete and its source is read to the
+    /// end.
     pub(in crate::images) fn next_entry(&mut self) -> io::Result<Option<Entry>> {
         let mut extensions = Extensions::default();
         let mut header_bytes = 0_u64;

@@ -1,4 +1,4 @@
-//! The reader on archives that are cut or damaged at random.
+//! Tests the reader on archives that are truncated or damaged at random.
 
 use std::io::{self, Read};
 

@@ -35,12 +35,12 @@ impl<W: Write> Writer<W> {
         self.write_zeros(padding_after(size))
     }
 
-    /// Marks the archive as whole.
+    /// Writes the end-of-archive marker.
     pub(in crate::images) fn finish(mut self) -> io::Result<W> {
         self.write_zeros(2 * BLOCK_BYTES).map(|()| self.0)
     }
 
-    /// Writes all that comes before an entry's data, and returns the extents that must follow.
+    /// Writes an entry's headers, and returns the extents of the data that must follow.
     fn begin<'a>(&mut self, entry: &'a Entry) -> io::Result<&'a [Extent]> {
         let (entry_type, size, extents): (_, _, &[Extent]) = match &entry.kind {
             Kind::File { size, extents } => (EntryType::Regular, *size, extents),
@@ -61,7 +61,7 @@ impl<W: Write> Writer<W> {
                 add_record(&mut records, &format!("GNU.sparse.{key}"), value.as_bytes());
             }
             add_record(&mut records, "GNU.sparse.name", path);
-            // A program that knows no sparse files must not unpack the map under the true name.
+            // A program without sparse-file support must not unpack the map under the real name.
             fill_field(&mut header.as_old_mut().name, &[b"GNUSparseFile.0/", path].concat());
             map = sparse_map(size, extents);
         } else if !fill_field(&mut header.as_old_mut().name, path) {
