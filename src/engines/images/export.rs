@@ -5,10 +5,6 @@
 //! ```
 //! The archive has the ids as a container sees them. The importer treats it like any other image.
 
-```text
-SIGNATURE │ one line of JSON: the Preamble │ the root folder as a tar archive in zstd
-```
-
 use std::io::{BufRead, BufReader, BufWriter, Read, Write};
 use std::path::Path;
 
