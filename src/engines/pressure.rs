@@ -8,7 +8,8 @@ use engine_protocol::audio::ResourcePressure;
 use crate::cgroups::Cgroup;
 use crate::process::TICK_MILLIS;
 
-/// `folder` finds a container's cgroup of a controller, and `snmp` is its file `net/snmp`.
+/// Reads a container's counters. `folder` returns its cgroup for a controller, and `snmp` is the
+/// path of its `net/snmp`.
 pub(crate) fn of_container(folder: impl Fn(&str) -> Option<PathBuf>, snmp: &Path) -> ResourcePressure {
     let read = |controller, file, name| number_after(&folder(controller)?.join(file), name);
     let v1 = read("cpu", "cpu.stat", "throttled_time ").map(|nanos| nanos / 1_000);
@@ -22,7 +23,7 @@ pub(crate) fn of_container(folder: impl Fn(&str) -> Option<PathBuf>, snmp: &Path
     }
 }
 
-/// A machine without a cgroup of version 2 gets the counters of the whole host.
+/// Reads a virtual machine's counters. Without a cgroup v2, those of the whole host are used.
 pub(crate) fn of_machine(cgroup: &Cgroup) -> ResourcePressure {
     let pressure = |name| {
         let cgroup_file = cgroup.file(&format!("{name}.pressure"));

@@ -1,4 +1,4 @@
-//! Short ways to make a [`Problem`].
+//! Shorthand constructors for a [`Problem`].
 
 use std::fmt::Display;
 use std::io;
@@ -13,7 +13,7 @@ pub(crate) fn invalid(detail: impl Display) -> Problem {
     Problem::new(ProblemCode::Invalid, detail)
 }
 
-/// The refusal of data that needs more than a disk of this size.
+/// The error for data that does not fit on a disk of this size.
 pub(crate) fn too_large_for(disk_bytes: u64) -> Problem {
     let size = format_bytes(disk_bytes);
     invalid(format!("the server needs more than its disk of {size}; give it a larger one with --disk SIZE"))
@@ -27,7 +27,7 @@ pub(crate) fn failed(detail: impl Display) -> Problem {
     Problem::new(ProblemCode::EngineFailed, detail)
 }
 
-/// A value in quotes, short enough to leave room for the rest of the sentence.
+/// Quotes a value for an error message, and truncates it if it is long.
 pub(crate) fn quoted(value: impl Display) -> String {
     format!("'{}'", value.to_string().chars().take(MAX_QUOTED).collect::<String>())
 }

@@ -149,7 +149,7 @@ impl Process {
         stats.any(|stat| stat.is_active)
     }
 
-    /// Sends a signal. A process that has ended is no error.
+    /// Sends a signal. Does nothing if the process has exited.
     pub(crate) fn signal(&self, number: i32) {
         if let Some(signal) = Signal::from_named_raw(number) {
             let _ended = pidfd_send_signal(&self.folder, signal);

@@ -29,7 +29,7 @@ const CHUNK_BYTES: usize = 256 << 10;
 const MAX_BUFFER_DELAY: Duration = Duration::from_millis(100);
 /// The arguments that make `setpriv` kill the program when its parent dies.
 const SETPRIV_ARGUMENTS: [&str; 3] = ["--pdeathsig", "KILL", "--"];
-/// The command prefix that gives a program the usual OOM score.
+/// The command prefix that resets a program's OOM score adjustment to 0.
 const USUAL_OOM_SCORE: [&str; 4] = ["choom", "-n", "0", "--"];
 
 /// The folders in which programs are searched, as a value for `PATH`.
@@ -94,7 +94,7 @@ pub(crate) fn command(name: impl AsRef<OsStr>) -> Command {
     command
 }
 
-/// Runs a program to its end, and returns its output.
+/// Runs a program to completion, and returns its output.
 pub(crate) fn run(command: &mut Command, context: &CallContext) -> Result<String, Problem> {
     run_watched(command, context, || {})
 }
@@ -139,7 +139,7 @@ pub(crate) fn copy_output(
     })
 }
 
-/// Runs a program while `read` takes all of its output.
+/// Runs a program while `read` consumes all of its output.
 pub(crate) fn read_from<T>(
     command: &mut Command,
     context: &CallContext,
@@ -203,7 +203,7 @@ impl Write for Pipe<'_> {
     }
 }
 
-/// A program that is killed when this is dropped.
+/// A child process, which is killed on drop.
 struct RunningProgram {
     child: Child,
     name: String,
@@ -275,7 +275,7 @@ mod tests {
 
     #[test]
     fn a_program_inherits_neither_the_score_for_the_oom_killer_nor_the_way_to_systemd() {
-        // Lowering a score needs a capability, so a raised one stands in for the service's.
+        // Lowering an OOM score needs a capability, so the test raises it instead.
         let mut cat = command("choom");
         cat.args(["-n", "1000", "--"]).args(USUAL_OOM_SCORE).args(["cat", "/proc/self/oom_score_adj"]);
         assert_eq!(run(&mut cat, &CallContext::default()).unwrap(), "0\n");

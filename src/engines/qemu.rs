@@ -150,7 +150,7 @@ impl ServerEngine for Qemu {
     }
 }
 
-/// Starts QEMU. With the hardware of a running machine, it waits for that machine to arrive.
+/// Starts QEMU. If given the hardware of a running machine, QEMU waits for its live migration.
 pub(crate) fn launch(
     server_dir: &ServerDir,
     definition: &RunConfig,
@@ -189,8 +189,8 @@ pub(crate) fn launch(
         Some(_) => _ = command.args(["-incoming", "defer", "-S"]),
         None => image::grow(volume, &definition.options)?,
     }
-    // A guest names its NICs by their slots, so later devices follow them or have slots of their
-    // own.
+    // A guest names its NICs by their PCI slots, so other devices come after the NICs or have fixed
+    // slots.
     command
         .args(uefi::arguments(volume, definition)?)
         .args(cloud_init::arguments(server_dir, volume, definition, &identity)?);
@@ -247,7 +247,8 @@ fn with_port(tap: &str, work: impl FnOnce(&[Link], &Link) -> Result<(), Problem>
     work(&links, port)
 }
 
-/// QEMU in the machine's cgroup. A machine that is on no bridge gets a network of its own.
+/// Builds the command that runs QEMU in the machine's cgroup. A machine that is on no bridge gets
+/// its own network namespace.
 fn jailed_command(server_dir: &ServerDir, definition: &RunConfig) -> Result<Command, Problem> {
     let [shell, join @ ..] = jail::provide_cgroup(server_dir).prefix();
     let mut command = program::command(shell);
@@ -299,7 +300,7 @@ fn add_devices(
     Ok(())
 }
 
-/// The arguments of a QEMU that [`Machine::find`] finds.
+/// The arguments that every QEMU needs so that [`Machine::find`] can find it.
 fn basic_arguments(server_dir: &ServerDir) -> Vec<OsString> {
     let plain =
         ["-name", &server_dir.name, "-nodefaults", "-no-user-config", "-display", "none", "-sandbox", "on"];
@@ -330,7 +331,7 @@ fn qcow2_options(node: &str, path: &str) -> Value {
     json!({"driver": "qcow2", "node-name": node, "backing": null, "file": {"driver": "file", "filename": path}})
 }
 
-/// The arguments for a file that QEMU takes as it is, as the block node with this name.
+/// The arguments that attach a raw file as the block node `node`.
 fn raw_file_arguments(node: &str, path: &Path, is_read_only: bool) -> Result<[String; 2], Problem> {
     let path = path.to_str().ok_or_else(|| invalid("the pool's path is not UTF-8"))?;
     let options = json!({"driver": "file", "node-name": node, "filename": path, "read-only": is_read_only});
@@ -341,8 +342,8 @@ fn help() -> Result<String, Problem> {
     program::run(program::command(PROGRAM).arg("-help"), &CallContext::default())
 }
 
-/// The memory of a new machine. Before version 9, QEMU loses writes of an emulated processor during
-/// a migration, unless the size is no multiple of 256 KiB.
+/// The memory size of a new machine. Before version 9, QEMU loses writes of an emulated CPU during
+/// a migration if the size is a multiple of 256 KiB.
 fn memory_bytes(definition: &RunConfig, accelerator: Accelerator) -> Result<u64, Problem> {
     let major = |help: String| help.split_once("version ")?.1.split('.').next()?.parse::<u32>().ok();
     let loses_writes = accelerator.is_emulated() && major(help()?) < Some(9);
@@ -379,7 +380,7 @@ impl Machine {
         self.connect()?.ask(command, arguments)
     }
 
-    /// Asks QEMU to close its disk and end, and waits for that no longer than `limit`.
+    /// Asks QEMU to close its disk and exit, and waits at most `limit`.
     fn terminate(&self, limit: Duration) {
         self.process.signal(rustix::process::Signal::TERM.as_raw());
         wait_for(limit, || self.has_ended());
@@ -453,7 +454,7 @@ impl Guest for Machine {
         }
     }
 
-    /// QEMU sends its RARP only together with the guest's ARP, so both wait for the budget.
+    /// QEMU sends RARP only together with the guest's ARP, so both wait for the ARP rate limit.
     fn announce_macs(&self) -> Result<(), Problem> {
         Ok(())
     }
@@ -517,7 +518,7 @@ impl Guest for Machine {
 
     fn lower_priority(&self) {
         background::lower_weights(&jail::cgroup(&self.server_dir));
-        // The nice value counts where there is no cgroup.
+        // Also raise the threads' nice value, which applies if the machine has no cgroup.
         let threads = std::fs::read_dir(self.process.path("task")).into_iter().flatten().flatten();
         let ids = threads.filter_map(|entry| Pid::from_raw(entry.file_name().to_str()?.parse().ok()?));
         for id in ids {

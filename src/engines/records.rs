@@ -19,7 +19,7 @@ const MAX_BYTES: u64 = 4 << 20;
 /// How many bytes from the end of a log file an error message quotes.
 const TAIL_BYTES: usize = 300;
 
-/// Puts a draft in its place, with or without a sync.
+/// A function that replaces a file with its temporary draft, with or without a sync.
 type Commit = fn(Draft, &[u8]) -> io::Result<()>;
 
 /// Reads a JSON file; `None` if the file does not exist.
@@ -37,7 +37,7 @@ pub(crate) fn write(path: &Path, value: &impl Serialize) -> Result<(), Problem> 
     replace(path, value, Draft::commit)
 }
 
-/// Like [`write()`], for any bytes.
+/// Replaces a file atomically with these bytes, and syncs it.
 pub(crate) fn write_bytes(path: &Path, bytes: &[u8]) -> Result<(), Problem> {
     replace_bytes(path, bytes, Draft::commit)
 }
@@ -51,15 +51,15 @@ pub(crate) fn replace_without_sync(path: &Path, value: &impl Serialize) -> Resul
 /// Writes a file without a sync, unless it already has these bytes: replacing a file can block on a
 /// busy disk.
 pub(crate) fn provide(path: &Path, bytes: &[u8]) -> Result<(), Problem> {
-    if has(path, bytes) { Ok(()) } else { replace_bytes(path, bytes, Draft::commit_without_sync) }
+    if has_contents(path, bytes) { Ok(()) } else { replace_bytes(path, bytes, Draft::commit_without_sync) }
 }
 
-/// Like [`provide`], with a sync.
+/// Writes and syncs a file, unless it already has these bytes.
 pub(crate) fn provide_synced(path: &Path, bytes: &[u8]) -> Result<(), Problem> {
-    if has(path, bytes) { Ok(()) } else { write_bytes(path, bytes) }
+    if has_contents(path, bytes) { Ok(()) } else { write_bytes(path, bytes) }
 }
 
-fn has(path: &Path, bytes: &[u8]) -> bool {
+fn has_contents(path: &Path, bytes: &[u8]) -> bool {
     open_regular_file(path).and_then(contents).is_ok_and(|found| found == bytes)
 }
 
@@ -113,7 +113,7 @@ pub(crate) fn tail(path: &Path) -> String {
     last_bytes(path, TAIL_BYTES)
 }
 
-/// Like [`tail`], with at most `count` bytes.
+/// The last `count` bytes of a file as text; empty if the file cannot be read.
 pub(crate) fn last_bytes(path: &Path, count: usize) -> String {
     let Ok(mut file) = File::open(path) else { return String::new() };
     let _shorter_than_that = file.seek(SeekFrom::End(-(count as i64)));

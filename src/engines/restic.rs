@@ -38,13 +38,13 @@ use crate::stores::folder_flaw;
 
 /// The subfolder of the service's folder that holds restic's own files.
 const HOME_FOLDER: &str = "restic";
-/// restic's copies of indexes and trees, which are encrypted.
+/// The subfolder for restic's cache of indexes and trees, which are encrypted.
 const CACHE_FOLDER: &str = "cache";
 const ROOT_FOLDER: &str = "root";
-/// What `restic init` makes in a folder, and what a new file system has.
+/// The entries that `restic init` creates in a folder, and those of a new file system.
 const REPOSITORY_ENTRIES: [&str; 7] = ["config", "data", "index", "keys", "locks", "snapshots", "lost+found"];
 
-/// A repository whose address is checked, for the time of one request.
+/// A repository with a validated address. It lives for one request.
 pub(crate) struct Repository<'a> {
     location: Location,
     program: PathBuf,
@@ -54,9 +54,9 @@ pub(crate) struct Repository<'a> {
 }
 
 impl<'a> Repository<'a> {
-    /// Checks the address, and that this host can use it. `service` is the service's folder. If
-    /// `pools` gives the paths of the host's pools, a missing folder is created, unless it lies in
-    /// one of them.
+    /// Validates the address, and checks that this host can use it. `service` is the engine
+    /// service's folder. If `pools` gives the paths of the host's pools, a missing folder is
+    /// created, unless it is inside one of them.
     pub(crate) fn open(
         access: &RepositoryAccess,
         service: &Path,
@@ -135,7 +135,8 @@ fn check_folder(folder: &Path, service: &Path, pools: Option<Vec<String>>) -> Re
     Err(refuse("is neither empty nor a restic repository"))
 }
 
-/// Refuses a server at a forbidden address. restic itself reports a name that has no address.
+/// Refuses a host that resolves to a forbidden address. restic reports a name that does not
+/// resolve.
 fn check_host(host: &str) -> Result<(), Problem> {
     let mut addresses = (host, 0).to_socket_addrs().into_iter().flatten().map(|found| found.ip());
     addresses.find(|address| location::is_forbidden(*address)).map_or(Ok(()), |address| {

@@ -1,5 +1,5 @@
-//! QEMU's guest agent: a program in the machine that takes JSON on a serial port. Its answers are
-//! the guest's, so each is bounded in size and in time.
+//! The client for QEMU's guest agent, a program in the machine that speaks JSON on a serial port.
+//! Its answers are untrusted, so each is limited in size and time.
 
 use std::fs;
 use std::io::{self, BufRead, BufReader, Read, Write};
@@ -24,7 +24,7 @@ const FROZEN_MARKER: &str = "frozen";
 const NOT_FROZEN_MARKER: &str = "not-frozen";
 /// How long the agent may take for one answer.
 const TIMEOUT: Duration = Duration::from_secs(60);
-/// How long the agent may take to freeze before a snapshot, which can do without the agent.
+/// How long the agent may take to freeze the file systems. The snapshot then proceeds without it.
 const FREEZE_TIMEOUT: Duration = Duration::from_secs(20);
 /// The longest answer: 16 MiB of output and as much of errors, in base64.
 const MAX_ANSWER_BYTES: u64 = 48 << 20;
@@ -52,8 +52,8 @@ impl Agent {
         Ok(Self(machine))
     }
 
-    /// Sends a command. The inner error is the agent's refusal. The port takes one connection at a
-    /// time, so each command has its own.
+    /// Sends a command. The inner error is the agent's refusal. The port accepts one connection at
+    /// a time, so each command opens its own.
     pub(crate) fn ask(&self, command: &str, arguments: Value) -> Result<Result<Value, String>, Problem> {
         let ask = || {
             let answer =
@@ -68,7 +68,7 @@ impl Agent {
         }
     }
 
-    /// Like [`Self::ask`], but turns a refusal into a problem.
+    /// Sends a command, and turns the agent's refusal into a problem.
     pub(crate) fn execute(&self, command: &str, arguments: Value) -> Result<Value, Problem> {
         self.ask(command, arguments)?.map_err(|why| refusal(&why))
     }
@@ -91,7 +91,7 @@ fn is_listening(machine: &Machine) -> Result<bool, Problem> {
     Ok(port.is_some_and(|port| port.get("frontend-open") == Some(&json!(true))))
 }
 
-/// A socket whose reads fail from a given time on, however the bytes trickle in.
+/// A socket whose reads fail after a deadline, even if bytes keep trickling in.
 struct Timed(UnixStream, Instant);
 
 impl Read for Timed {
@@ -142,7 +142,7 @@ impl Line {
     }
 }
 
-/// The next line; null if it is no JSON.
+/// Reads the next line as JSON; null if it is not valid JSON.
 fn read_line(stream: &mut impl BufRead) -> io::Result<Value> {
     let mut line = Vec::new();
     stream.take(MAX_ANSWER_BYTES).read_until(b'\n', &mut line)?;
@@ -153,7 +153,7 @@ fn read_line(stream: &mut impl BufRead) -> io::Result<Value> {
         .unwrap_or_default())
 }
 
-/// The inner error is the agent's refusal.
+/// Reads the answer to a command. The inner error is the agent's refusal.
 pub(crate) fn read_answer(stream: &mut impl BufRead) -> io::Result<Result<Value, String>> {
     let mut answer = read_line(stream)?;
     let refusal = answer.pointer("/error/desc").and_then(Value::as_str).unwrap_or("no answer").to_owned();
@@ -166,7 +166,7 @@ pub(crate) struct CommandExit {
     pub(crate) code: u8,
     pub(crate) output: Vec<u8>,
     pub(crate) errors: Vec<u8>,
-    /// Whether the agent has kept only the beginning of the output.
+    /// Whether the agent has truncated the output.
     pub(crate) is_cut: bool,
 }
 
@@ -188,14 +188,14 @@ impl CommandExit {
     }
 }
 
-/// The bytes in a member of an answer.
+/// Decodes the base64 field `name` of an answer.
 pub(crate) fn decoded(answer: &Value, name: &str) -> Result<Vec<u8>, Problem> {
     let text = answer.get(name).and_then(Value::as_str).unwrap_or_default();
     BASE64.decode(text.as_bytes()).map_err(|_| failed("the guest agent sends no base64"))
 }
 
-/// Does `work` while the guest's file systems are flushed and frozen. Without an agent that does
-/// so, the disk is as after a power cut, which is better than no snapshot.
+/// Runs `work` while the guest's file systems are flushed and frozen. If no agent freezes them,
+/// `work` runs anyway: a crash-consistent snapshot is better than none.
 pub(super) fn while_frozen(
     machine: &Machine,
     work: impl FnOnce() -> Result<(), Problem>,
@@ -232,7 +232,7 @@ pub(super) fn thaw(machine: &Machine) -> Result<(), Problem> {
     if !marker.exists() {
         return Ok(());
     }
-    // A freeze outlives the agent that has made it.
+    // A freeze persists even if the agent that made it has exited.
     let answer = match is_listening(machine) {
         Ok(false) => Err(io::Error::other("it does not run")),
         _ => Line::open(machine, TIMEOUT).and_then(|mut line| line.ask("guest-fsfreeze-thaw", json!({}))),
@@ -243,7 +243,7 @@ pub(super) fn thaw(machine: &Machine) -> Result<(), Problem> {
     crate::records::remove(&marker).failed_to("note that the machine is thawed")
 }
 
-/// Like [`thaw`], for any server. Only a running machine can be frozen.
+/// Thaws the server in this folder if it is a running machine, and otherwise does nothing.
 pub(crate) fn thaw_at(server_dir: &ServerDir) -> Result<(), Problem> {
     Machine::find(server_dir).map_or(Ok(()), |machine| thaw(&machine))
 }
@@ -255,7 +255,7 @@ pub(crate) fn trouble(server_dir: &ServerDir) -> Option<SnapshotTrouble> {
     markers.into_iter().find(|(name, _)| server_dir.folder.join(name).exists()).map(|(_, trouble)| trouble)
 }
 
-/// Forgets the freeze of an earlier run.
+/// Removes the freeze markers of an earlier run.
 pub(crate) fn forget(server_dir: &ServerDir) {
     for name in [FROZEN_MARKER, NOT_FROZEN_MARKER] {
         let _there_may_be_none = fs::remove_file(server_dir.folder.join(name));

@@ -14,14 +14,14 @@ use crate::problem::IoContext;
 use crate::program;
 use crate::stores::{Guid, bitmap_name};
 
-/// The maximum number of bitmaps that stay beside a new one. Older ones serve when newer snapshots
-/// are removed.
+/// The maximum number of bitmaps that are kept beside a new one. The older ones are needed if newer
+/// snapshots are removed.
 const MAX_KEPT: usize = 3;
-/// The bytes of the disk for one bit: a cluster of qcow2.
+/// The bytes of the disk that one bit covers: one qcow2 cluster.
 const GRANULARITY: u64 = 64 << 10;
 
-/// Removes the bitmaps that are of no use. Returns the newest of these snapshots that has one, with
-/// the bytes that were written since.
+/// Removes unusable bitmaps. Returns the newest of `snapshots` that has a bitmap, and the number of
+/// bytes written since that snapshot.
 pub(super) fn choose(qmp: &mut Qmp, snapshots: &[Guid]) -> Result<Option<(Guid, u64)>, Problem> {
     let all =
         jobs::node(qmp, DISK_NODE)?.and_then(|node| node.get("dirty-bitmaps").cloned()).unwrap_or_default();
@@ -42,7 +42,7 @@ pub(super) fn choose(qmp: &mut Qmp, snapshots: &[Guid]) -> Result<Option<(Guid, 
     Ok(kept.first().copied())
 }
 
-/// The action of a transaction that begins the bitmap of a new snapshot.
+/// The QMP transaction action that adds the bitmap of a new snapshot.
 pub(super) fn addition(guid: Guid, is_stored: bool) -> Value {
     let data = json!({"node": DISK_NODE, "name": bitmap_name(guid), "granularity": GRANULARITY, "persistent": is_stored});
     json!({"type": "block-dirty-bitmap-add", "data": data})

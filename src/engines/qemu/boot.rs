@@ -1,5 +1,4 @@
-//! Detects a disk that only UEFI can boot. It would leave a machine with a BIOS running without
-//! ever booting.
+//! Detects a disk that only UEFI can boot. With a BIOS, its machine would run but never boot.
 
 use std::fs;
 use std::path::Path;

@@ -1,7 +1,7 @@
-//! What cloud-init finds in a machine: a small disk in the form NoCloud, made again at each start.
+//! Builds a machine's NoCloud disk for cloud-init, which is regenerated at each start.
 //!
-//! The instance's id is the volume's, so cloud-init sets keys, password and user data once, and
-//! again in a clone. Name and addresses follow the server's at every boot.
+//! The instance id belongs to the volume, so cloud-init applies keys, password and user data once,
+//! and again in a clone. The name and addresses are updated from the server's at every boot.
 
 use std::collections::BTreeMap;
 use std::fs::DirBuilder;
@@ -27,7 +27,7 @@ use crate::{program, records};
 const FOLDER: &str = "cloud-init";
 const SEED: &str = "seed.raw";
 
-/// What a machine was given when it was made.
+/// The cloud-init settings with which a machine was created.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 struct Record {
@@ -44,8 +44,8 @@ pub(super) fn record(draft: &Path, source: &VolumeSource<'_>, context: &CallCont
     records::write(&draft.join(CLOUD_INIT_RECORD), &Record { ssh_keys, password_hash, user_data })
 }
 
-/// Makes the disk, and returns QEMU's arguments for it. They must follow those of the machine's own
-/// disk, which so stays the first.
+/// Builds the NoCloud disk, and returns QEMU's arguments for it. They must follow the arguments for
+/// the machine's own disk, so that it remains the first disk.
 pub(super) fn arguments(
     server_dir: &ServerDir,
     volume: &Path,
@@ -77,8 +77,8 @@ pub(super) fn arguments(
     Ok([raw_file_arguments(FOLDER, &folder.join(SEED), true)?, device].concat())
 }
 
-/// Adds a script that renews the machine id to a clone's vendor data, since cloud-init does not
-/// renew it. It is no `bootcmd`, because the user's own list would replace that.
+/// Adds a script to a clone's vendor data that renews the machine id, which cloud-init does not do.
+/// A `bootcmd` would not work, because the user's own list would replace it.
 fn with_machine_id(config: String, Identity { id, is_clone }: &Identity) -> String {
     let hook = format!(
         "#!/bin/sh\ncloud-init-per once machine-id-{id} sh -c 'for file in /etc/machine-id /var/lib/dbus/machine-id; \

@@ -19,13 +19,13 @@ use crate::problem::{IoContext, invalid, too_large_for};
 use crate::stores::{Capacity, DISK, copy_with_holes};
 use crate::{program, records};
 
-/// The user and group of `qemu-img`: the id after that of the running machines.
+/// The user and group id under which `qemu-img` runs. No machine uses this id.
 const USER: u32 = super::jail::SHARED_USER + 1;
 const FOLDER: &str = "import";
 const SOURCE: &str = "source";
-/// The limits for reading a header: a small file can claim huge tables.
+/// The command prefix that limits `qemu-img` while it reads a header, which can claim huge tables.
 const HEADER_LIMITS: [&str; 3] = ["prlimit", "--as=2147483648", "--cpu=60"];
-/// How `qemu-img check` ends if it finds only unused clusters, which do no harm.
+/// The exit status of `qemu-img check` if it finds only leaked clusters, which are harmless.
 const ONLY_LEAKS: &str = "(exit status: 3)";
 const FORMATS: &str = "give a disk as qcow2, raw, VMDK, VHDX or OVA";
 const ADVICE: &str = "make one file of it with `qemu-img convert -O qcow2 OLD NEW`";
@@ -35,7 +35,7 @@ enum DiskFormat {
     /// A disk, with the name that `qemu-img` has for its format.
     Disk(&'static str),
     Ova,
-    /// What the file is instead, and what to do.
+    /// Not a usable disk. The fields say what the file is, and what the user should do.
     Refused(&'static str, &'static str),
 }
 
@@ -73,7 +73,7 @@ const SIGNATURES: [(u64, &[u8], DiskFormat); 19] = [
     (0x438, b"\x53\xef", DiskFormat::Disk("raw")),
 ];
 
-fn form_of(file: &File) -> DiskFormat {
+fn detect_format(file: &File) -> DiskFormat {
     let fits = |offset: u64, signature: &[u8]| {
         let mut found = vec![0; signature.len()];
         file.read_exact_at(&mut found, offset).is_ok() && found == signature
@@ -86,7 +86,7 @@ fn form_of(file: &File) -> DiskFormat {
 pub(super) fn disk(given: &File, draft: &Path, context: &CallContext) -> Result<(), Problem> {
     let what = "copy the machine's disk";
     let folder = draft.join(FOLDER);
-    let form = form_of(given);
+    let form = detect_format(given);
     if !matches!(form, DiskFormat::Ova) {
         format_of(form)?;
     }
@@ -109,15 +109,15 @@ pub(super) fn disk(given: &File, draft: &Path, context: &CallContext) -> Result<
         DiskFormat::Disk(_) | DiskFormat::Refused(..) => copy_with_holes(given, &copy, context).failed_to(what)?,
     }
     // The user's file may have changed meanwhile, so check the format of the copy.
-    let format = format_of(form_of(&copy))?;
+    let format = format_of(detect_format(&copy))?;
     if format == "raw" {
         length::check_raw(&copy)?;
     }
     finish(draft, format, None, context)
 }
 
-/// Makes the disk of a draft from the one with this name and format that an archive or a backup has
-/// put there. Refuses one that is larger than `disk_bytes`.
+/// Converts the disk file that an archive or a backup has put into a draft, given its name and
+/// format. Refuses a disk that is larger than `disk_bytes`.
 pub(crate) fn in_draft(
     name: &str, format: &str,
     draft: &Path,
@@ -140,12 +140,12 @@ fn finish(draft: &Path, format: &str, disk_bytes: Option<u64>, context: &CallCon
     if format == "qcow2" {
         image::disk_bytes(&folder.join(SOURCE))?;
     }
-    // The folder stays root's, so the program can write these two files and make no others.
+    // Root keeps owning the folder, so `qemu-img` can write these two files but create none.
     let output = File::create_new(folder.join(DISK)).failed_to(what)?;
     [&copy, &output].into_iter().try_for_each(|file| fchown(file, Some(USER), Some(USER))).failed_to(what)?;
     fs::set_permissions(&folder, std::os::unix::fs::PermissionsExt::from_mode(0o711)).failed_to(what)?;
 
-    let response = ask(&folder, &["info", "-f", format], context)?;
+    let response = query_qemu_img(&folder, &["info", "-f", format], context)?;
     check_is_one_file(&response)?;
     let size = response.get("virtual-size").and_then(Value::as_u64).unwrap_or(u64::MAX);
     if let Some(most) = disk_bytes.filter(|most| *most < size) {
@@ -155,7 +155,7 @@ fn finish(draft: &Path, format: &str, disk_bytes: Option<u64>, context: &CallCon
         check_tables(&folder, format, context)?;
         length::check(&copy, "disk", end_of_data(&folder, format, context)?)?;
     }
-    let measured = ask(&folder, &["measure", "-f", format, "-O", "qcow2"], context)?;
+    let measured = query_qemu_img(&folder, &["measure", "-f", format, "-O", "qcow2"], context)?;
     let total = measured.get("required").and_then(Value::as_u64);
     Capacity::of(draft)?
         .admit("the machine's disk, which needs twice its room for a moment,", total.unwrap_or(0))?;
@@ -175,7 +175,7 @@ fn format_of(form: DiskFormat) -> Result<&'static str, Problem> {
     }
 }
 
-/// Refuses a disk of which a part is in another file.
+/// Refuses a disk that keeps part of its data in another file.
 fn check_is_one_file(response: &Value) -> Result<(), Problem> {
     let data = |name: &str| response.pointer(&format!("/format-specific/data/{name}"));
     let mut extents = data("extents").and_then(Value::as_array).into_iter().flatten();
@@ -204,7 +204,8 @@ fn check_tables(folder: &Path, format: &str, context: &CallContext) -> Result<()
     }
 }
 
-/// Where the disk's data ends in its file. `qemu-img check` misses a cut inside the last cluster.
+/// The file offset at which the disk's data ends. It is needed since `qemu-img check` misses a
+/// truncation inside the last cluster.
 fn end_of_data(folder: &Path, format: &str, context: &CallContext) -> Result<Option<u64>, Problem> {
     let mut command = confined(folder, &HEADER_LIMITS);
     let ended =
@@ -225,7 +226,7 @@ fn end_of_data(folder: &Path, format: &str, context: &CallContext) -> Result<Opt
 }
 
 /// Runs `qemu-img` on the disk, and returns its JSON output.
-fn ask(folder: &Path, words: &[&str], context: &CallContext) -> Result<Value, Problem> {
+fn query_qemu_img(folder: &Path, words: &[&str], context: &CallContext) -> Result<Value, Problem> {
     let mut command = confined(folder, &HEADER_LIMITS);
     let said = program::run(command.args(words).args(["--output=json", SOURCE]), context);
     serde_json::from_str(&said.map_err(|problem| unreadable(problem, context))?)

@@ -1,8 +1,8 @@
-//! Copies a machine's disk as it is at one instant: what a dirty bitmap names, or else all of it.
+//! Makes a point-in-time copy of a machine's disk: the blocks in a dirty bitmap, or all blocks.
 //!
-//! A backup job of QEMU saves each block before the guest overwrites it. Its target is a qcow2 file
-//! whose data lies in a raw file of its own, at the offsets of the disk. That raw file is the copy,
-//! and the qcow2 file tells which ranges the job has written.
+//! A QEMU backup job saves each block before the guest overwrites it. Its target is a qcow2 file
+//! with an external raw data file, in which each block has the same offset as on the disk. The raw
+//! file is the copy, and the qcow2 file records which ranges the job has written.
 
 use std::fs::File;
 use std::io::{BufRead, BufReader};
@@ -63,7 +63,7 @@ fn copy(
     context: &CallContext,
 ) -> Result<Copied, Problem> {
     let connect = || Qmp::connect(&machine.server_dir.folder, jobs::TIMEOUT);
-    // A killed service may have left a job.
+    // Cancel any block job that a killed service has left behind.
     jobs::end(&connect, JOB)?;
     let base = bitmaps::choose(&mut connect()?, request.earlier)?;
     (request.admit)(base.map(|(_, bytes)| bytes))?;

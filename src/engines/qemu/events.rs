@@ -17,11 +17,11 @@ use crate::wire::MAX_LINE;
 
 /// The name of the socket in a machine's folder. A machine of an earlier version has none.
 pub(super) const SOCKET: &str = "events.sock";
-/// How often the console is read. It is lost when QEMU ends.
+/// How often the console's ring buffer is read. Unread output is lost when QEMU exits.
 const CONSOLE_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(crate) enum Event {
-    /// The machine's state at the connection, and after each change.
+    /// Whether and why the machine is paused. Sent on connecting, and after each change.
     State(Option<Pause>),
     /// What the guest has written to its serial console.
     Output(Vec<u8>),
@@ -34,11 +34,11 @@ pub(crate) enum Event {
 /// The events of a machine. They end when QEMU closes the connection.
 pub(crate) struct Events {
     stream: BufReader<UnixStream>,
-    /// The part of a line that has arrived.
+    /// The incomplete line that has been received so far.
     line: Vec<u8>,
     /// When the console is read next; `None` while QEMU's answer is pending.
     next_read: Option<Instant>,
-    /// The events of the last line, which are at most two.
+    /// The events from the last line that were not returned yet; at most two.
     ready: VecDeque<Event>,
 }
 
@@ -70,7 +70,7 @@ impl Events {
         );
     }
 
-    fn take(&mut self, message: &Value) {
+    fn handle_message(&mut self, message: &Value) {
         let text = |pointer| message.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
         let output = || Event::Output(BASE64.decode(text("/return").as_bytes()).unwrap_or_default());
         match (text("/event"), text("/id")) {
@@ -99,12 +99,12 @@ impl Iterator for Events {
                 self.ask_for_output("output");
             }
             let room = MAX_LINE.saturating_sub(self.line.len() as u64);
-            match (&mut self.stream).take(room).read_until(b'\n', &mut self.line) {
+            match (&mut self.stream).handle_message(room).read_until(b'\n', &mut self.line) {
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {}
                 Ok(0) | Err(_) => return None,
                 Ok(_) => {
-                    let message = serde_json::from_slice(&std::mem::take(&mut self.line)).ok()?;
-                    self.take(&message);
+                    let message = serde_json::from_slice(&std::mem::handle_message(&mut self.line)).ok()?;
+                    self.handle_message(&message);
                 }
             }
         }

@@ -1,4 +1,4 @@
-//! Describes a running machine, and finds out whether this host's QEMU could continue it.
+//! Describes a running machine's hardware, and checks whether this host can accept its live move.
 
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -24,14 +24,14 @@ use crate::{program, records};
 
 /// The file in a machine's folder with the settings of its last start.
 const FILE: &str = "machine.json";
-/// The file beside it with the [`Build`] of that start. Version 0.1.0 wrote none.
+/// The file in a machine's folder with the [`Build`] of its last start. Version 0.1.0 wrote none.
 const BUILD_FILE: &str = "build.json";
 /// The files that a volume may have beside its disk.
 pub(crate) const FILES: [&str; 6] = [IDENTITY, KERNEL, INITRD, CLOUD_INIT_RECORD, UEFI_VARIABLES, ISO];
 /// How many missing features of a processor a refusal names.
 const NAMED_FEATURES: usize = 5;
 
-/// What QEMU gives one run of a machine, beyond its settings.
+/// The virtual hardware of one run of a machine, as far as its settings do not determine it.
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Build {
     pub(super) machine_type: String,
@@ -62,8 +62,8 @@ impl Build {
         })
     }
 
-    /// The build for a machine that arrives by a live move. It is exactly what the machine has, so
-    /// that it can also move back.
+    /// The build for a machine that arrives by a live move. It matches the machine's current
+    /// hardware exactly, so that the machine can also move back.
     pub(super) fn for_arrival(hardware: &Hardware, accelerator: Accelerator) -> Result<Self, Problem> {
         let mut hidden_features = Vec::new();
         if processor::resolved(hardware.devices.cpu_model, hardware.is_emulated) == CpuModel::Host {
@@ -98,7 +98,7 @@ fn has_vhost(accelerator: Accelerator) -> bool {
         && std::fs::File::options().read(true).write(true).open("/dev/vhost-net").is_ok()
 }
 
-/// This host's processor as QEMU offers it. That changes only with a reboot or another QEMU.
+/// This host's CPU as QEMU offers it, which changes only with a reboot or another QEMU version.
 fn own_processor(accelerator: Accelerator) -> Result<Arc<Processor>, Problem> {
     static KNOWN: Mutex<BTreeMap<Accelerator, Arc<Processor>>> = Mutex::new(BTreeMap::new());
     if let Some(known) = held(&KNOWN).get(&accelerator) {
@@ -142,7 +142,7 @@ pub(crate) fn is_recorded(server_dir: &ServerDir) -> bool {
     server_dir.folder.join(FILE).exists()
 }
 
-/// The settings with which a running machine was started; `None` if an earlier version did that.
+/// The settings with which a running machine was started; `None` if an earlier version started it.
 pub(crate) fn started_with(server_dir: &ServerDir) -> Option<RunConfig> {
     let definition: RunConfig = records::read(&server_dir.folder.join(FILE)).ok()??;
     Machine::find(server_dir)?;

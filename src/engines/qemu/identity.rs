@@ -1,5 +1,5 @@
-//! What makes a machine the same one to its guest, wherever and under whatever name it runs. It
-//! lies in the volume, and so in every snapshot, backup and export.
+//! A machine's identity and hardware, which must look the same to its guest on any host and under
+//! any name. They are stored in the volume, and so in every snapshot, backup and export.
 //!
 //! A volume of version 0.1.0 has no such file. Its machine had the id of its server, and the newest
 //! machine type of its host.
@@ -21,7 +21,7 @@ use crate::{program, records};
 /// The type of new machines: the newest that both Debian 12 and Debian 13 have.
 const FIRST_MACHINE_TYPE: &str = "pc-q35-7.2";
 
-/// The contents of the identity file. Missing values are settled at the first start.
+/// The contents of the identity file. Missing values are filled in at the first start.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 struct Record {
@@ -42,7 +42,7 @@ pub(super) struct Settled {
 
 /// The identity of a machine that starts.
 pub(super) struct Identity {
-    /// The id of its instance for cloud-init, and the digits of its UUID.
+    /// The instance id for cloud-init, which also gives the digits of the machine's UUID.
     pub(super) id: ServerId,
     /// Whether the disk has come with the `/etc/machine-id` of another machine.
     pub(super) is_clone: bool,
@@ -101,7 +101,7 @@ pub(crate) fn inherit(draft: &Path, original: ServerId) -> Result<(), Problem> {
     })
 }
 
-/// Makes the draft of a clone another machine with the same hardware.
+/// Gives the draft of a clone a new identity, and keeps its hardware.
 pub(super) fn renew(draft: &Path) -> Result<(), Problem> {
     Record::edit(draft, |record| (record.id, record.is_clone) = (None, true))
 }
@@ -115,8 +115,8 @@ pub(crate) fn note(server_dir: &ServerDir, volume: &Path) -> Result<(), Problem>
     })
 }
 
-/// The machine type and the processor for a start. A host that lacks the type takes its newest for
-/// this run, since a failover must not depend on it.
+/// Chooses the machine type and the CPU for a start. A host that lacks the recorded type uses its
+/// newest one for this run, so that a failover still succeeds.
 pub(super) fn settle(
     server_dir: &ServerDir,
     volume: &Path,

@@ -54,7 +54,7 @@ pub(super) fn fill(draft: &Path, source: &VolumeSource<'_>, context: &CallContex
         Contents::Point { .. } => {}
     }
     let has_kernel = check(draft)?;
-    // A snapshot must be restored whatever it holds, so it is checked no further.
+    // A snapshot must be restorable whatever it contains, so skip the remaining checks.
     if matches!(source.contents, Contents::Point { .. }) {
         return Ok(());
     }
@@ -80,7 +80,7 @@ fn prepare_installation(
 ) -> Result<(), Problem> {
     records::open_regular_file(&draft.join(ISO)).failed_to("read the ISO")?;
     make_disk(&draft.join(DISK), empty_disk_bytes(source), context)?;
-    // An installer would offer the disk for cloud-init as a target, so it is there only on request.
+    // Add cloud-init's disk only on request, since an installer would offer it as a target.
     let setup = source.setup;
     let is_wanted = source.password.is_some() || !setup.ssh_keys.is_empty() || !setup.user_data.is_empty();
     if is_wanted { cloud_init::record(draft, source, context) } else { Ok(()) }
@@ -90,7 +90,7 @@ fn empty_disk_bytes(source: &VolumeSource<'_>) -> u64 {
     ServerOption::disk_bytes(&source.setup.options).map_or(EMPTY_DISK_BYTES, |bytes| bytes / 512 * 512)
 }
 
-/// Gives the disk of a stopped machine the size of its option, if that is more.
+/// Grows the disk of a stopped machine to the size in its options. It never shrinks the disk.
 pub(super) fn grow(volume: &Path, options: &[ServerOption]) -> Result<(), Problem> {
     let disk = volume.join(DISK);
     let wanted = ServerOption::disk_bytes(options).map_or(0, |bytes| bytes / 512 * 512);

@@ -1,5 +1,5 @@
-//! The ISO of an installer. A machine has its own copy in its volume until that is ejected, so it
-//! needs no image on any host.
+//! The ISO of an installer. A machine keeps a copy in its volume until the ISO is ejected, so no
+//! host needs the original image.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -35,7 +35,7 @@ pub(crate) fn import(file: File, draft: &Path, context: &CallContext) -> Result<
     image::copy(file, &draft.join(ISO), context).map(|()| bytes)
 }
 
-/// Writes the ISO of another pool into a draft. It leaves the pool its reserve.
+/// Writes an ISO from another pool into a draft, without using the pool's reserved space.
 pub(crate) fn receive(mut input: impl Read, draft: &Path) -> Result<(), Problem> {
     let pool = Capacity::of(draft)?;
     let what = "receive the ISO";
@@ -47,8 +47,8 @@ pub(super) fn is_inserted(definition: &RunConfig) -> bool {
     ServerOption::iso(&definition.options).is_some()
 }
 
-/// QEMU's arguments for the drive. It comes second in the order of booting, so the installer
-/// starts only while the disk cannot.
+/// QEMU's arguments for the CD drive. The drive is second in the boot order, so the installer
+/// starts only while the disk is not bootable.
 pub(super) fn arguments(volume: &Path, definition: &RunConfig) -> Result<Vec<String>, Problem> {
     if !is_inserted(definition) {
         return remove_if_ejected(volume, definition).map(|()| Vec::new());
@@ -73,7 +73,7 @@ pub(super) fn is_open(machine: &Machine) -> bool {
     machine.connect().and_then(|mut qmp| jobs::node(&mut qmp, NODE)).is_ok_and(|node| node.is_some())
 }
 
-/// Takes the ISO out of the drive, even if the guest has locked that.
+/// Ejects the ISO, even if the guest has locked the drive.
 pub(super) fn eject(machine: &Machine) -> Result<(), Problem> {
     let mut qmp = machine.connect()?;
     let drives = qmp.ask("query-block", json!({}))?;

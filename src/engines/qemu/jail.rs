@@ -1,7 +1,8 @@
-//! Confines each QEMU by itself, so that a guest that takes it over reaches no neighbour.
+//! Confines each QEMU separately, so that a guest that compromises it reaches no other server.
 //!
-//! QEMU opens its files as root. Before the guest runs, it changes its root to an empty folder and
-//! takes a user that no other machine has. It gets later files as descriptors.
+//! QEMU opens its files as root. Before the guest runs, it chroots into an empty folder and
+//! switches to a user that no other machine has. Files that it needs later are passed as
+//! descriptors.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -19,17 +20,17 @@ use crate::records::{self, held};
 /// The user that all machines shared until version 0.2.0. Machines from then keep it until their
 /// next start.
 pub(super) const SHARED_USER: u32 = FIRST_ID + IDS;
-/// The first of the machines' own users, and their number. A group has the id of its user.
+/// The first id and the size of the range of per-machine users. Each group id equals its user id.
 const FIRST_USER: u32 = FIRST_ID + 2 * IDS;
 const USERS: u32 = 1 << 20;
-/// The file in a machine's folder with its user, which it has for as long as the folder exists.
+/// The file in a machine's folder that records its user, which is reserved while the folder exists.
 const USER_FILE: &str = "user.json";
 const ROOT_FOLDER: &str = "root";
 /// The maximum number of threads and processes in a machine's cgroup. A QEMU with 255 processors
 /// has about 350.
 const MAX_PIDS: &str = "2048";
 
-/// Whether a QEMU of ours may run as this user. It is root while it starts.
+/// Whether one of Palisade's QEMUs may run as this user. That includes root, during the start.
 pub(super) fn is_owner(user: u32) -> bool {
     [0, SHARED_USER].contains(&user) || (FIRST_USER..FIRST_USER + USERS).contains(&user)
 }
@@ -80,13 +81,13 @@ fn user_of(folder: &Path, name: &str) -> Result<u32, Problem> {
     records::replace_without_sync(&folder.join(USER_FILE), &user).map(|()| user)
 }
 
-/// A machine's cgroup. One that version 0.2.0 has started has none.
+/// A machine's cgroup. It does not exist for a machine that version 0.2.0 has started.
 pub(super) fn cgroup(server_dir: &ServerDir) -> Cgroup {
     Cgroup::named(&cgroup_name(server_dir))
 }
 
-/// Makes the cgroup for a start. It has no limit for memory: the guest's size is that limit, and a
-/// lower guess at QEMU's own needs would end the machine.
+/// Creates the machine's cgroup for a start. It sets no memory limit: the guest's RAM size is the
+/// limit already, and underestimating QEMU's own overhead would get the machine killed.
 pub(super) fn provide_cgroup(server_dir: &ServerDir) -> Cgroup {
     let cgroup = Cgroup::provide(&cgroup_name(server_dir));
     cgroup.set("pids.max", MAX_PIDS);

@@ -1,4 +1,4 @@
-//! QEMU's block jobs. Each of ours writes to a block node that has the job's name.
+//! QEMU's block jobs. Each job that Palisade starts writes to a block node of the same name.
 
 use std::time::Duration;
 

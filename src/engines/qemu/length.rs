@@ -1,4 +1,4 @@
-//! Checks that a raw disk or an ISO is as long as its own tables say.
+//! Detects a truncated raw disk or ISO, by comparing its length with the size in its own tables.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt;
@@ -10,7 +10,7 @@ use crate::problem::{IoContext, invalid};
 const SECTOR_BYTES: u64 = 512;
 /// The offsets of the four entries of an MBR.
 const MBR_ENTRIES: [u64; 4] = [446, 462, 478, 494];
-/// The type of the entry that covers a disk with a GPT, and need not have its size.
+/// The type of a protective MBR entry, which covers a GPT disk and need not match its size.
 const MBR_PROTECTIVE: u64 = 0xee;
 const MAX_GPT_ENTRIES: u64 = 256;
 const EXT4_SUPERBLOCK: u64 = 1_024;

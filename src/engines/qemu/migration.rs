@@ -18,22 +18,22 @@ use crate::process::{millis, wait_for};
 use crate::records;
 use crate::wire::ShortPath;
 
-/// The QMP socket that a move keeps to itself, so that it never waits for another connection.
+/// The QMP socket that is reserved for a move, so that a move never waits for another client.
 pub(super) const SOCKET: &str = "migration.sock";
 const DISK_SOCKET: &str = "mirror.sock";
 const JOB: &str = "mirror";
-/// How long QEMU is left alone while it sends no event.
+/// How often QEMU is polled while it sends no event.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// The downtime that QEMU aims at first, and the longest that it may aim at, in milliseconds. The
-/// aim doubles after every few passes over the memory that do not reach it.
+/// The initial and the maximum downtime limit of a migration, in milliseconds. The limit doubles
+/// after every few passes over the memory that fail to meet it.
 const PAUSE_MILLIS: (u64, u64) = (10, 2_000);
 const PASSES_PER_DOUBLING: u64 = 3;
 const MAX_PASSES: u64 = 40;
-/// A move is given up when its machine has stood still for this long.
+/// A move is aborted when its machine has been paused for this long.
 const MAX_PAUSE: Duration = Duration::from_secs(20);
-/// A mirror is given up when it has copied this many times the disk's size, and a gigabyte more.
+/// A mirror is aborted when it has copied this many times the disk's size, plus a gigabyte.
 const MAX_DISK_COPIES: u64 = 3;
-/// In bytes a second: more than any link carries.
+/// A bandwidth limit, in bytes per second, that no link reaches.
 const NO_LIMIT: u64 = 1 << 40;
 
 /// A file in a machine's folder that says how far a live move has come. It holds the move's epoch.
@@ -62,12 +62,12 @@ impl Mark {
     }
 }
 
-/// Whether a paused machine must stay so, since the other host of its move may run it.
+/// Whether a paused machine must stay paused, since the other host of its move may be running it.
 pub(super) fn is_held(server_dir: &ServerDir) -> bool {
     [Mark::HandedOver, Mark::Arriving].iter().any(|mark| mark.path(server_dir).exists())
 }
 
-/// One of the two QEMUs.
+/// The source or the target QEMU of a live move.
 pub(crate) struct Side {
     machine: Machine,
     qmp: Qmp,
@@ -75,8 +75,7 @@ pub(crate) struct Side {
     has_mirror: bool,
 }
 
-/// A callback that is called repeatedly while a side waits, and fails if the move is to be given
-/// up.
+/// A callback that is called repeatedly while a side waits. It fails to abort the move.
 pub(crate) type Check<'a> = &'a dyn Fn() -> Result<(), Problem>;
 
 impl Side {
@@ -99,7 +98,7 @@ impl Side {
         }
     }
 
-    /// The QEMU that waits for a machine.
+    /// Connects to the QEMU that waits for the incoming machine.
     pub(crate) fn target(server_dir: &ServerDir) -> Result<Self, Problem> {
         Self::open(server_dir, &["events"])
     }
@@ -126,7 +125,7 @@ impl Side {
         self.qmp.ask("migrate-incoming", json!({"uri": "fd:memory"})).map(drop)
     }
 
-    /// Copies the disk, and returns when the target has it. The mirror then follows the guest.
+    /// Copies the disk, and returns once the target is in sync. New writes are then mirrored too.
     pub(crate) fn mirror_disk(
         &mut self,
         socket: UnixStream,
@@ -153,8 +152,8 @@ impl Side {
         })
     }
 
-    /// Copies the memory. When it returns, the machine has been paused since the returned time, and
-    /// all of it is on its way.
+    /// Copies the memory, and returns the time at which the machine was paused. By then its whole
+    /// state has been sent.
     pub(crate) fn send_memory(&mut self, socket: UnixStream, check: Check<'_>) -> Result<Instant, Problem> {
         self.qmp.name_file("memory", &socket)?;
         drop(socket);
@@ -195,7 +194,7 @@ impl Side {
         if self.has_mirror { self.qmp.ask("nbd-server-stop", json!({})).map(drop) } else { Ok(()) }
     }
 
-    /// Lets the machine that has arrived run.
+    /// Resumes the machine on the target.
     pub(crate) fn resume(&mut self) -> Result<(), Problem> {
         self.qmp.ask("cont", json!({}))?;
         let _done_again_by_the_start = self.machine.announce();
@@ -220,7 +219,7 @@ impl Side {
     }
 }
 
-/// Fails once a machine has stood still for too long.
+/// Fails once a machine has been paused for longer than [`MAX_PAUSE`].
 pub(crate) fn check_pause(since: Instant) -> Result<(), Problem> {
     let is_long = MAX_PAUSE < since.elapsed();
     if is_long {
@@ -230,7 +229,7 @@ pub(crate) fn check_pause(since: Instant) -> Result<(), Problem> {
     }
 }
 
-/// What QEMU says of a migration that has not failed.
+/// Queries the status of the migration. Fails if the migration has failed.
 fn progress(qmp: &mut Qmp) -> Result<Value, Problem> {
     let response = qmp.ask("query-migrate", json!({}))?;
     if has_status(&response, "failed") || has_status(&response, "cancelled") {
@@ -244,7 +243,7 @@ fn has_status(response: &Value, status: &str) -> bool {
     response.get("status").is_some_and(|told| told == status)
 }
 
-/// Whether the QEMU of an arriving machine is there, and has let the machine run.
+/// Whether the QEMU of an incoming machine is still alive, and has resumed the machine.
 pub(crate) fn has_run(server_dir: &ServerDir) -> Result<bool, Problem> {
     let Some(machine) = Machine::find(server_dir) else { return Ok(false) };
     match Qmp::connect(&server_dir.folder, jobs::TIMEOUT).and_then(|mut qmp| status(&mut qmp)) {
@@ -255,7 +254,7 @@ pub(crate) fn has_run(server_dir: &ServerDir) -> Result<bool, Problem> {
     }
 }
 
-/// Ends what is left of a move at its source. The machine goes on unless it was handed over.
+/// Aborts and cleans up a move at its source. The machine continues unless it was handed over.
 pub(crate) fn give_up(server_dir: &ServerDir) -> Result<(), Problem> {
     let Some(machine) = Machine::find(server_dir) else { return Ok(()) };
     let connect = || Qmp::connect(&server_dir.folder, jobs::TIMEOUT);
@@ -274,7 +273,7 @@ pub(crate) fn give_up(server_dir: &ServerDir) -> Result<(), Problem> {
     ended
 }
 
-/// Gives up the move of a killed service.
+/// Aborts a move that a killed service has left unfinished.
 pub(super) fn recover(machine: &Machine) -> Result<(), Problem> {
     let has_mirror = jobs::node(&mut machine.connect()?, JOB)?.is_some();
     let is_stuck = matches!(status(&mut machine.connect()?)?.as_str(), "postmigrate" | "finish-migrate")

@@ -107,7 +107,7 @@ impl<R: Read + Seek> Ova<'_, R> {
         Ok(Joined(&mut self.archive, ranges))
     }
 
-    /// The name and the text of the member with this ending.
+    /// The name and the text of the member with this file extension.
     fn text(&mut self, extension: &str) -> Result<Option<(String, String)>, Problem> {
         let Some(name) = self.members.keys().find(|name| name.to_lowercase().ends_with(extension)).cloned()
         else {
@@ -123,7 +123,8 @@ impl<R: Read + Seek> Ova<'_, R> {
         }
     }
 
-    /// The files of the descriptor's disks. Every file that it lists must be there, with its size.
+    /// The names of the disk files in the descriptor. Fails unless every file that the descriptor
+    /// lists is in the archive, with the listed size.
     fn described_disks(&mut self) -> Result<Vec<String>, Problem> {
         let Some((shown, text)) = self.text(".ovf")? else { return Ok(Vec::new()) };
         let damaged = |why: &dyn std::fmt::Display| {

@@ -1,4 +1,4 @@
-//! The processor that a guest sees, and what this host's can offer.
+//! The CPU model that a guest sees, and the features that this host's CPU can offer.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -10,11 +10,11 @@ use serde_json::{Value, json};
 use super::virtualization;
 use crate::problem::missing;
 
-/// What the levels of the architecture add to `qemu64`. AES is for SRTP and TLS. Linux uses
-/// `pclmulqdq` with it, unchecked, and would crash without.
+/// The features that the x86-64 levels add to `qemu64`. AES is for SRTP and TLS. With AES, Linux
+/// uses `pclmulqdq` without checking for it, and would crash if it were missing.
 const V2_FEATURES: [&str; 6] = ["aes", "pclmulqdq", "popcnt", "sse4.1", "sse4.2", "ssse3"];
 const V3_FEATURES: [&str; 9] = ["abm", "avx", "avx2", "bmi1", "bmi2", "f16c", "fma", "movbe", "xsave"];
-/// The features with which a guest runs machines of its own. They expose more of the host's kernel.
+/// The features for nested virtualization. They expose more of the host's kernel to a guest.
 pub(super) const NESTING_FEATURES: [&str; 2] = ["svm", "vmx"];
 const EMULATED_ADDRESS_BITS: u8 = 40;
 /// The narrowest physical address width of server processors, in bits, and the largest memory that
@@ -54,8 +54,8 @@ impl Processor {
     }
 }
 
-/// What runs a guest's code. A start determines it only once, since the answer can change at any
-/// moment.
+/// Whether KVM or emulation runs a guest's code. A start determines this only once, since the
+/// answer can change at any moment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Accelerator {
     Kvm,
@@ -89,7 +89,7 @@ impl Accelerator {
     }
 }
 
-/// A machine that names no model gets the model of version 0.1.0.
+/// Resolves the CPU model. A machine that names none gets the model that version 0.1.0 used.
 pub(super) fn resolved(model: CpuModel, is_emulated: bool) -> CpuModel {
     match (model, is_emulated) {
         (CpuModel::Kept, true) => CpuModel::Qemu64,

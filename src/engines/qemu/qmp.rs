@@ -1,5 +1,5 @@
-//! QEMU's machine protocol: one JSON line for each command and each answer. QEMU serves one
-//! connection at a time, so each is short.
+//! The client for QMP, QEMU's machine protocol: one JSON line for each command and each answer.
+//! QEMU serves one connection at a time, so connections are kept short.
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, IoSlice, Read};
@@ -83,7 +83,7 @@ impl Qmp {
         Ok(format!("/dev/fdset/{}", set.get("fdset-id").unwrap_or(&Value::Null)))
     }
 
-    /// Passes QEMU a descriptor, which a later command takes by this name.
+    /// Passes a descriptor to QEMU under a name, by which a later command refers to it.
     pub(super) fn name_file(&mut self, name: &str, file: &impl AsFd) -> Result<(), Problem> {
         self.exchange("getfd", json!({"fdname": name}), Some(file.as_fd())).map(drop)
     }

@@ -29,7 +29,7 @@ fn lock(server_dir: &ServerDir) -> Result<File, Problem> {
     file.and_then(|file| file.lock().map(|()| file)).failed_to("lock the machine's disk")
 }
 
-/// The QEMU that has the disk: the machine, or else a new reader.
+/// Returns the QEMU that has the disk open: the running machine, or else a new reader.
 pub(super) fn find_or_start(server_dir: &ServerDir, disk: &Path) -> Result<Machine, Problem> {
     let _lock = end(server_dir)?;
     let reader_dir = server_dir_beside(server_dir);
@@ -45,7 +45,7 @@ pub(super) fn find_or_start(server_dir: &ServerDir, disk: &Path) -> Result<Machi
     Machine::find(&reader_dir).ok_or_else(|| failed("QEMU ended at once"))
 }
 
-/// Ends the reader if there is one. No other starts until the result is dropped.
+/// Stops the reader if there is one. No new reader starts until the returned lock is dropped.
 pub(super) fn end(server_dir: &ServerDir) -> Result<File, Problem> {
     let lock = lock(server_dir)?;
     if let Some(reader) = Machine::find(&server_dir_beside(server_dir)) {

@@ -9,7 +9,7 @@ use crate::problem::{IoContext, invalid};
 use log_format::event::Problem;
 
 const SOCKET: &str = "screen.sock";
-/// How long QEMU may take to accept a connection, or what a user types.
+/// How long QEMU may take to accept a connection or a user's input.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// QEMU's arguments for a USB tablet. VNC sends absolute positions, from which the pointer of a
@@ -20,7 +20,7 @@ pub(super) fn arguments() -> [String; 4] {
     ["-device", "VGA,addr=0x1c", "-vnc", &format!("unix:{SOCKET},share=force-shared")].map(str::to_owned)
 }
 
-/// A connection that speaks the protocol of VNC, without a password.
+/// Opens a VNC connection to the machine's screen. It needs no password.
 pub(crate) fn open(server_dir: &ServerDir) -> Result<UnixStream, Problem> {
     Machine::find(server_dir).ok_or_else(|| invalid("the server does not run; start it first"))?;
     let socket = qmp::open(&server_dir.folder.join(SOCKET), TIMEOUT).failed_to("open the screen")?;

@@ -1,5 +1,5 @@
-//! A machine's serial console. It writes into a ring buffer, except while a user has it: then QEMU
-//! has one end of a pair of sockets in its place.
+//! A machine's serial console. It normally writes into a ring buffer. While a user is attached, one
+//! end of a socket pair replaces the buffer.
 
 use std::fs::File;
 use std::os::unix::net::UnixStream;
@@ -13,7 +13,7 @@ use crate::problem::{IoContext, invalid};
 
 const LOCK_FILE: &str = "serial.lock";
 
-/// The console while one user has it.
+/// One user's exclusive connection to the serial console.
 pub(crate) struct Line {
     pub(crate) socket: UnixStream,
     machine: Machine,
@@ -41,7 +41,7 @@ impl Drop for Line {
     }
 }
 
-/// Gives the console its ring buffer back, if a killed service has left a socket there.
+/// Switches the console back to its ring buffer, if a killed service has left a socket attached.
 pub(super) fn recover(machine: &Machine) {
     let Some(_lock) = lock(&machine.server_dir) else { return };
     let all = machine.ask("query-chardev", json!({})).unwrap_or_default();

@@ -8,13 +8,13 @@ use crate::engine::ServerDir;
 use crate::limits::Limits;
 use crate::problem::failed;
 
-/// Gives a running machine its recorded limit. It holds until QEMU ends, and slows no snapshot.
+/// Applies the recorded I/O limit to a running machine, until QEMU exits. Snapshots are exempt.
 pub(crate) fn apply(server_dir: &ServerDir) -> Result<(), Problem> {
     let (Some(machine), Some(limits)) = (Machine::find(server_dir), Limits::read(server_dir)) else { return Ok(()) };
     let mut qmp = machine.connect()?;
     let rate = limits.io_rate.unwrap_or(0);
     let disks = qmp.ask("query-block", json!({}))?;
-    // The drives of the firmware and of an ISO are listed too.
+    // Skip the drives of the firmware and of an ISO, which QEMU lists too.
     let is_virtio =
         |disk: &&Value| disk.get("qdev").and_then(Value::as_str).is_some_and(|path| path.contains("virtio"));
     let disk = super::qmp::items(&disks)

@@ -1,5 +1,5 @@
-//! UEFI for a machine: the host's OVMF, with variables that lie in the volume and so are part of
-//! every snapshot.
+//! UEFI for a machine, through the host's OVMF. The UEFI variables are stored in the volume, and so
+//! are part of every snapshot.
 
 use std::fs;
 use std::path::Path;
@@ -12,7 +12,7 @@ use crate::problem::{IoContext, invalid, missing};
 use crate::records;
 use crate::volume::UEFI_VARIABLES;
 
-/// The firmware. The variables fit only the build of this size, so no other is tried.
+/// The firmware file. The stored variables fit only the 4 MB build, so no other build is tried.
 const CODE: &str = "/usr/share/OVMF/OVMF_CODE_4M.fd";
 const FIRST_VARIABLES: &str = "/usr/share/OVMF/OVMF_VARS_4M.fd";
 

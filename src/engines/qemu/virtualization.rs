@@ -1,7 +1,7 @@
-//! The virtualization check: whether the processor runs virtual machines.
+//! Checks whether this host can run virtual machines with hardware virtualization.
 //!
-//! That `/dev/kvm` opens proves nothing: a module can provide it in software, and runs a small
-//! guest but boots no kernel.
+//! Opening `/dev/kvm` is not enough: a module can provide it in software, and then runs a small
+//! guest but cannot boot a kernel.
 
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Write};
@@ -21,7 +21,7 @@ use crate::program;
 use crate::records::{self, held};
 
 const HARDWARE_MODULES: [&str; 2] = ["kvm_intel", "kvm_amd"];
-/// The last result of the test guest. It runs again unless it has succeeded.
+/// The last result of the test guest, which is run again at each check until it succeeds.
 static LAST_GUEST: Mutex<Option<Result<(), i32>>> = Mutex::new(None);
 /// The timeout for the test guest. QEMU needs 0.1 s, but a busy host must not fail the check.
 const TEST_GUEST_TIMEOUT: Duration = Duration::from_secs(20);
@@ -59,7 +59,7 @@ impl Facts {
             (Err(Errno::ACCESS | Errno::PERM), _) => Virtualization::KvmPermissionDenied,
             (Err(_), _) => Virtualization::KvmDeviceMissing,
             (Ok(()), _) if !has_hardware_module => Virtualization::SoftwareKvm("unknown".to_owned()),
-            (Ok(()), Some(Err(number))) => Virtualization::KvmRunFailed(number),
+            (Ok(()), Some(Err(errno_of))) => Virtualization::KvmRunFailed(errno_of),
             (Ok(()), Some(Ok(())) | None) => Virtualization::Active,
         }
     }
@@ -76,7 +76,7 @@ impl Facts {
         let mut facts = Self {
             cpu_flags: lines.find(|line| line.starts_with("flags")).unwrap_or_default(),
             modules,
-            device: File::options().read(true).write(true).open("/dev/kvm").map(drop).map_err(number),
+            device: File::options().read(true).write(true).open("/dev/kvm").map(drop).map_err(errno_of),
             guest: None,
         };
         if facts.judge() == Virtualization::Active && program::is_installed(PROGRAM) {
@@ -86,7 +86,7 @@ impl Facts {
     }
 }
 
-/// The result of the check now, so that a module that was just loaded counts at once.
+/// Runs the check now, so that a module that was just loaded is noticed at once.
 pub(crate) fn current() -> Virtualization {
     Facts::probe(|| {
         if *held(&LAST_GUEST) == Some(Ok(())) {
@@ -99,9 +99,9 @@ pub(crate) fn current() -> Virtualization {
     .judge()
 }
 
-/// Like [`current`], for the host's capabilities, and with the processor models that the host
-/// lacks. A test guest that has failed runs again in a thread, so that one that hangs does not make
-/// the service seem unresponsive.
+/// Runs the check for the host's capabilities, and adds the CPU models that the host lacks. A
+/// failed test guest is retried in a thread, so that a hanging one does not make the service seem
+/// unresponsive.
 pub(crate) fn for_capabilities() -> Virtualization {
     static RETRY: Mutex<Option<JoinHandle<Virtualization>>> = Mutex::new(None);
     let failure = held(&LAST_GUEST).filter(Result::is_err);
@@ -125,15 +125,15 @@ pub fn run_guest(accelerator: &str) -> Result<(), i32> {
     firmware.extend(TEST_GUEST_CODE);
     firmware.resize(0x1_0000, 0);
     let mut file = File::from(memfd_create("firmware", MemfdFlags::CLOEXEC).map_err(Errno::raw_os_error)?);
-    file.write_all(&firmware).map_err(number)?;
+    file.write_all(&firmware).map_err(errno_of)?;
     let mut command = program::command(PROGRAM);
     command.args(["-nodefaults", "-no-user-config", "-display", "none", "-no-reboot", "-m", "16"]);
     command.args(["-accel", accelerator, "-device", "isa-debug-exit,iobase=0xf4", "-bios"]);
     command.arg(format!("/proc/{}/fd/{}", std::process::id(), file.as_raw_fd()));
-    let mut child = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().map_err(number)?;
+    let mut child = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().map_err(errno_of)?;
     let is_in_time = wait_for(TEST_GUEST_TIMEOUT, || !matches!(child.try_wait(), Ok(None)));
     let _ended = child.kill();
-    if child.wait().map_err(number)?.code() == Some(GUEST_EXIT) {
+    if child.wait().map_err(errno_of)?.code() == Some(GUEST_EXIT) {
         return Ok(());
     }
     let said = child.stderr.and_then(|pipe| records::contents(pipe).ok()).unwrap_or_default();
@@ -143,12 +143,12 @@ pub fn run_guest(accelerator: &str) -> Result<(), i32> {
 
 /// Finds the errno in QEMU's error output, whose lines end with the `strerror` text.
 fn errno_in_output(said: &str) -> Option<i32> {
-    (1..=Errno::HWPOISON.raw_os_error()).find(|number| {
-        let text = io::Error::from_raw_os_error(*number).to_string();
+    (1..=Errno::HWPOISON.raw_os_error()).find(|errno_of| {
+        let text = io::Error::from_raw_os_error(*errno_of).to_string();
         text.split_once(" (").is_some_and(|(text, _)| said.lines().any(|line| line.ends_with(text)))
     })
 }
 
-fn number(error: io::Error) -> i32 {
+fn errno_of(error: io::Error) -> i32 {
     error.raw_os_error().unwrap_or(Errno::IO.raw_os_error())
 }

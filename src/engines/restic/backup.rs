@@ -29,11 +29,11 @@ struct Report {
 }
 
 impl Repository<'_> {
-    /// Stores a temporary copy of a volume as the backup that the manifest names. It changes the
-    /// top folder of the copy. Returns the bytes of the files.
+    /// Stores a temporary copy of a volume as the backup that the manifest names, and modifies the
+    /// copy's top folder on the way. Returns the total size of the files.
     ///
-    /// A repeated call makes a second snapshot, which the next tidying removes. Looking for the
-    /// first would cost every backup half a second.
+    /// A repeated call makes a second snapshot, which the next cleanup removes. Checking for the
+    /// first one would cost every backup half a second.
     pub(crate) fn back_up(
         &self,
         copy: &Path,
@@ -53,8 +53,8 @@ impl Repository<'_> {
             limit_mbps.map(|mbps| format!("--limit-upload={}", u64::from(mbps) * 1_000_000 / 8 / 1_024)),
         );
         match self.save(&call, point) {
-            // Reading every file again stores what the repository has lost. Version 0.14 does not
-            // say in JSON why a file has failed.
+            // Retry and read every file again, which stores the data that the repository has lost.
+            // restic 0.14 does not say in JSON why a file has failed.
             Err(Failure { cause: Cause::BadParent | Cause::Incomplete, .. }) => {
                 call.arguments.push("--force".to_owned());
                 Ok(self.save(&call, point)?)
@@ -80,8 +80,8 @@ impl Repository<'_> {
 
     /// Makes sure that an incomplete snapshot never counts as a backup.
     fn void(&self, id: &str, point: RecoveryPointId) -> Result<(), Failure> {
-        // An empty snapshot marks it as void. Removing it would need an exclusive lock and the
-        // right to delete, and adding needs neither.
+        // Mark it as void by adding an empty snapshot. Removing it would need an exclusive lock and
+        // the right to delete, and adding needs neither.
         let tags = format!("--tag={TAG},{},{VOIDS}{id}", snapshots::point_tag(point));
         let call = Call::writing(&["backup", "--force", "--host=palisade-incomplete", &tags, "/etc/passwd"]);
         self.run_when_unlocked(&call, &mut |_| {})

@@ -28,12 +28,12 @@ const POLL_INTERVAL: Timespec = Timespec { tv_sec: 0, tv_nsec: 100_000_000 };
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// How long restic gets to remove its lock before it is killed.
 const GRACE_PERIOD: Duration = Duration::from_secs(3);
-/// The bytes read or written that count as progress. Retries and locks take fewer.
+/// The amount of I/O that counts as progress. Retries and locks cause less than this.
 const PROGRESS_BYTES: u64 = 128 << 10;
 /// The processor time that counts as progress, in ticks of 10 ms.
 const PROGRESS_TICKS: u64 = 300;
-/// A folder with less free space counts as full. Some is always left, since restic removes the
-/// files that it could not finish.
+/// A folder with less free space than this counts as full. A little space is always left, since
+/// restic removes the files that it could not finish.
 const FULL_BELOW_BYTES: u64 = 128 << 20;
 
 /// One call of restic.
@@ -51,14 +51,14 @@ pub(super) struct Call<'a> {
     pub(super) watch: Option<&'a dyn Fn(u64) -> Result<(), Problem>>,
     /// Is called with each line of restic's error output.
     pub(super) errors: Option<&'a dyn Fn(&str)>,
-    /// The host name of an `unlock`, which sees no other process.
+    /// For `unlock`: the host name under which restic runs, in a PID namespace of its own.
     pub(super) unlocks_as: Option<&'a str>,
 }
 
-/// A restic that is ended when this is dropped.
+/// A restic process, which is terminated on drop.
 struct Running(Child);
 
-/// One of restic's outputs.
+/// Splits restic's standard output or error into lines.
 struct Lines {
     /// `None` if the output has ended.
     pipe: Option<File>,
@@ -177,7 +177,8 @@ impl Lines {
         Ok(Self { pipe: Some(pipe), unfinished: Vec::new(), total_bytes: 0 })
     }
 
-    /// The lines that have arrived. After restic's end, the last one needs no line break.
+    /// Returns the lines that have arrived. Once restic has exited, the last one needs no line
+    /// break.
     fn take(&mut self, has_ended: bool) -> io::Result<Vec<Vec<u8>>> {
         let mut new = Vec::new();
         match self.pipe.as_ref().map(|pipe| pipe.take(MAX_LINE_BYTES as u64).read_to_end(&mut new)) {
@@ -204,8 +205,9 @@ impl Lines {
 }
 
 impl Work {
-    /// Notes whether the process has made progress, and returns the bytes that it has written. The
-    /// kernel's counters serve for every command and version; restic's own reports do not.
+    /// Records whether the process has made progress, and returns the bytes that it has written. It
+    /// uses the kernel's counters, which unlike restic's reports work for every command and
+    /// version.
     fn measure(&mut self, process: u32, printed_bytes: u64) -> u64 {
         let Some(process) = Process::open(process) else { return 0 };
         let counters = process.read("io").unwrap_or_default();

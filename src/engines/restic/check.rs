@@ -1,8 +1,8 @@
 //! Checks a repository, and repairs it enough for the next backup to be complete.
 //!
-//! restic does not store again what its index lists. So a repair takes lost and changed packs out
-//! of the index. It rewrites no snapshot: an old backup is complete again once a new one has stored
-//! its data.
+//! restic never stores data again that its index lists, so a repair removes lost and corrupt packs
+//! from the index. It rewrites no snapshot: an old backup is complete again once a new one has
+//! stored the same data.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -22,12 +22,13 @@ use super::snapshots::{Listing, TAG, is_id};
 use crate::problem::IoContext;
 use crate::records;
 
-/// One kind of damage can hide another: a bad index, then a lost pack, then a changed one.
+/// The maximum number of repair rounds. One kind of damage can hide another: a bad index, then a
+/// lost pack, then a corrupt one.
 const MAX_REPAIRS: usize = 3;
 /// The maximum number of changed files that one repair handles. restic keeps a copy of each pack in
 /// memory.
 const MAX_CHANGED_FILES: usize = 64;
-/// The subfolder of a repository that gets the changed files which restic cannot remove.
+/// The subfolder of a repository for the corrupt files that restic cannot remove.
 const DAMAGED_FOLDER: &str = "damaged";
 /// The messages of a check about files that the index should no longer name.
 const STALE_INDEX: [&str; 4] = ["does not exist", "unexpected file size", "error loading index", "Load(<"];
@@ -36,11 +37,11 @@ const STALE_INDEX: [&str; 4] = ["does not exist", "unexpected file size", "error
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Changed {
     Pack(String),
-    /// restic names only the first digits of its id.
+    /// A snapshot's file, by the first digits of its id, which are all that restic prints.
     Snapshot(String),
 }
 
-/// What the errors of a check say.
+/// The damage that `restic check` has reported.
 #[derive(Default)]
 struct Damage {
     changed: BTreeSet<Changed>,
@@ -61,7 +62,7 @@ impl Damage {
         if self.changed.len() < MAX_CHANGED_FILES {
         self.changed.extend(changed);
         }
-        // An indented line may hold the name of a guest's file.
+        // Ignore indented lines, which may contain the name of a guest's file.
         self.has_stale_index |=
             !line.starts_with(' ') && STALE_INDEX.iter().any(|words| line.contains(words));
         self.has_unreadable_tree |= line.trim_start().starts_with("decrypting blob");
@@ -100,7 +101,7 @@ impl Repository<'_> {
                 share = Some(DataShare::WHOLE);
             }
             *listing = self.list(TAG)?;
-            repairs = repairs + 1;
+            repairs += 1;
         }
     }
 
@@ -155,7 +156,7 @@ impl Changed {
     }
 }
 
-/// Moves a file out of restic's sight, if its hash proves that it has changed.
+/// Moves a file into [`DAMAGED_FOLDER`], if its hash proves that it is corrupt.
 fn set_aside(repository: &Path, file: &Changed) -> io::Result<()> {
     let (folder, id) = file.place();
     let repository = fs::canonicalize(repository)?;

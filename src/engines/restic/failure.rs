@@ -17,7 +17,7 @@ const MAX_TRIES_TO_OPEN: u32 = 2;
 const MAX_LINES: usize = 16;
 const MAX_LINE_CHARACTERS: usize = 300;
 const MAX_RETRIED_REQUESTS: usize = 256;
-/// A shorter secret is not hidden: the gaps that it left in ordinary words would give it away.
+/// Shorter secrets are not redacted, since the gaps in ordinary words would reveal them.
 const MIN_HIDDEN_BYTES: usize = 4;
 /// The exit code with which Go's runtime ends a program that has crashed.
 const CRASHED: i32 = 2;
@@ -27,7 +27,7 @@ const RETRY: &str = " returned error, retrying";
 /// How restic reports a file that it could not restore, in text and in JSON.
 const SKIPPED_FILE: [&str; 2] = ["ignoring error for", r#""during":"restore""#];
 
-/// How a request for a file of the repository fails if that file is lost or cut.
+/// restic's messages for a repository file that is missing or truncated.
 const LOST_FILE: [&str; 7] =
     ["no such file", "does not exist", "eof", "too short", "(404)", "(416)", "not satisfiable"];
 /// The commands that remove files, and the additional messages with which a removal is refused.
@@ -41,7 +41,7 @@ const NO_REMOVAL: [&str; 6] = [
     "worm protected",
 ];
 
-/// The kinds of failure with their words in lower case. The first match counts.
+/// Each cause of failure, with the lower-case messages that indicate it. The first match wins.
 const SIGNS: [(Cause, &[&str]); 10] = [
     (Cause::WrongPassword, &["wrong password or no key found"]),
     (
@@ -118,14 +118,14 @@ pub(super) enum Cause {
     Locked,
     /// The server's key or certificate is not the expected one.
     Untrusted,
-    /// The server does not accept the keys.
+    /// The server rejects the credentials.
     Refused,
     Unreachable,
     /// The server has answered that there is no repository.
     Absent,
-    /// `ssh` has failed, and restic has ended before it passed the reason on.
+    /// `ssh` has failed, and restic has exited without reporting the reason.
     NoSession,
-    /// A backup cannot build on the one before, whose data is lost.
+    /// The parent snapshot of an incremental backup has lost data.
     BadParent,
     /// A file of the repository is lost or changed.
     Damaged,
@@ -167,7 +167,7 @@ impl<'a> Messages<'a> {
         Self { location, command, lines: VecDeque::new(), retried: BTreeMap::new() }
     }
 
-    /// Notes a line that came at this time. Returns whether waiting for restic is pointless now.
+    /// Records a line of error output. Returns whether it is pointless to keep waiting for restic.
     pub(super) fn add(&mut self, line: &str, now: Duration) -> bool {
         // Cut out the name of a guest's file, which a check quotes. It could be a word such as
         // "timeout".
@@ -208,7 +208,7 @@ impl<'a> Messages<'a> {
             .or(is_lost.then_some(Cause::Damaged))
     }
 
-    /// Before version 0.19, `forget` ends with 0 although it could not remove a snapshot.
+    /// Whether a removal was refused. Before restic 0.19, `forget` exits with 0 even then.
     pub(super) fn has_refused_removal(&self) -> bool {
         REMOVERS.contains(&self.command) && self.lines.iter().any(|(cause, _)| *cause == Some(Cause::Refused))
     }
@@ -218,7 +218,7 @@ impl<'a> Messages<'a> {
     pub(super) fn failure(&self, exit_code: Option<i32>, is_full: bool) -> Failure {
         let line_of = |cause| self.lines.iter().rev().find(|(other_cause, _)| *other_cause == Some(cause));
         match SIGNS.iter().find_map(|(cause, _)| line_of(*cause)) {
-            // The first line names a file, and the last one only sums up.
+            // Quote the first line, which names a file. The last line is only a summary.
             Some((Some(cause @ (Cause::Damaged | Cause::BadParent)), line)) => {
                 let first =
                     self.lines.iter().find(|(other_cause, text)| *other_cause == Some(*cause) || text.starts_with("pack "));

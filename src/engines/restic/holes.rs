@@ -1,5 +1,5 @@
 //! Refuses a backup that would read far more than its volume holds. restic reads every hole of a
-//! sparse file, and every name of a file with several.
+//! sparse file, and reads a hard-linked file once for each link.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;
@@ -14,7 +14,7 @@ use crate::volume::ROOTFS;
 
 /// A backup may read this many times the data of its volume, and [`SPARE_BYTES`] more.
 const FACTOR: u64 = 8;
-/// restic reads this much in about a minute.
+/// The extra bytes that a backup may always read. restic reads this much in about a minute.
 const SPARE_BYTES: u64 = 8 << 30;
 
 /// Checks the files of a container. `disk_bytes` is the size of its disk, if it has one.

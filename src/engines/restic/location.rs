@@ -26,12 +26,12 @@ const SFTP_HOST_KEY: &str = "SFTP_HOST_KEY";
 const CERTIFICATE: &str = "CA_CERTIFICATE";
 /// The variables whose values an error may show.
 const PUBLIC_VARIABLES: [&str; 4] = [S3_REGION, REST_USER, SFTP_HOST_KEY, CERTIFICATE];
-/// The metadata services of clouds that have no link-local address.
+/// The addresses of those cloud metadata services that are not link-local.
 const METADATA_ADDRESSES: [IpAddr; 2] = [
     IpAddr::V4(Ipv4Addr::new(100, 100, 100, 200)),
     IpAddr::V6(Ipv6Addr::new(0xfd00, 0xec2, 0, 0, 0, 0, 0, 0x254)),
 ];
-/// Only the given key signs in, and only the given host key is accepted, on any port.
+/// Makes `ssh` use only the given key, and accept only the given host key, on any port.
 const SSH_CONFIG: &str = "BatchMode yes\nIdentitiesOnly yes\nIdentityFile /etc/ssh/key\n\
     StrictHostKeyChecking yes\nUpdateHostKeys no\nHostKeyAlias repository\n\
     UserKnownHostsFile /etc/ssh/host_key\nConnectTimeout 60\nServerAliveInterval 20\n";
@@ -150,7 +150,7 @@ impl Location {
     }
 
     fn malformed(&self) -> Problem {
-        // What stands before an `@` may be a password.
+        // Hide the text before an `@`, which may contain a password.
         let shown = self.shown.rsplit_once('@').map_or(self.shown.clone(), |(_, rest)| format!("…@{rest}"));
         invalid(format!(
             "{} is no repository; use a full path, s3:https://HOST/BUCKET, sftp:USER@HOST:/PATH or \
@@ -160,7 +160,7 @@ impl Location {
     }
 }
 
-/// Whether no repository may be at this address, since a cloud's metadata service could be.
+/// Whether an address is forbidden for repositories, since it may be a cloud's metadata service.
 pub(super) fn is_forbidden(address: IpAddr) -> bool {
     let address = address.to_canonical();
     let is_link_local = match address {
@@ -187,7 +187,7 @@ fn host_of(server: &str) -> Option<String> {
     }
 }
 
-/// Whether `ssh` takes the name of a host or a user as it is, and never as an option.
+/// Whether `ssh` reads a host or user name literally, and never as an option.
 fn is_plain_name(name: &str) -> bool {
     name.starts_with(|first: char| first.is_ascii_alphanumeric() || first == '_')
         && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))

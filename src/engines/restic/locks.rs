@@ -1,9 +1,9 @@
 //! Removes the locks that killed restic processes have left.
 //!
-//! restic tests a young lock with its own host name by sending SIGHUP to the lock's process id,
-//! which may be another program's by then. So `unlock` runs in a PID namespace, where every such
-//! lock looks stale. It gets the host name of this service's restic processes only while none of
-//! them runs.
+//! restic tests a recent lock of its own host by sending SIGHUP to the lock's PID, which may belong
+//! to another program by then. So `unlock` runs in a PID namespace, where every such lock looks
+//! stale. It runs under this service's host name only while none of the service's restic processes
+//! is running.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -27,10 +27,10 @@ const NAME_FILE: &str = "host-name.json";
 /// A host name that no lock has, so that only its age makes a lock stale.
 const OTHER_NAME: &str = "palisade-unlock";
 
-/// The repositories that requests use now.
+/// The repositories that are in use by requests, each with its lock for writers.
 static OPEN: Mutex<BTreeMap<String, Arc<RwLock<()>>>> = Mutex::new(BTreeMap::new());
 
-/// This service's part in the locks of one repository.
+/// This service's state for the locks of one repository.
 pub(super) struct Locks {
     pub(super) host_name: String,
     /// Each call of restic that may take a repository lock holds this lock for reading.
@@ -65,7 +65,7 @@ impl Repository<'_> {
         self.run(&Call { unlocks_as, ..Call::writing(&["unlock", "--cleanup-cache"]) }, &mut |_| {})
     }
 
-    /// Like [`Self::run`], but removes stale locks that are in the way, and waits for live ones.
+    /// Runs restic, removing stale locks that block it and waiting for live ones.
     pub(super) fn run_when_unlocked(
         &self,
         call: &Call<'_>,

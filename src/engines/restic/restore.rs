@@ -76,7 +76,7 @@ impl Repository<'_> {
         Err(invalid(format!("{} leads through more than {MAX_LINKS} links", quoted(path.display()))))
     }
 
-    /// The first part of a path in a backup that is a link.
+    /// The first prefix of `path` that is a link in the backup.
     fn first_link(&self, backup: &Backup, path: &Path) -> Result<Option<PathBuf>, Problem> {
         let mut call = Call::reading(&["ls", "--json", &backup.id]);
         call.arguments.extend(path.ancestors().skip(1).map(|folder| folder.display().to_string()));
@@ -107,8 +107,8 @@ impl Repository<'_> {
         call.arguments.push("--sparse".to_owned());
         }
         let fetched = self.run(&call, &mut |_| {});
-        // Close the draft again, since a link in the backup may have led restic to change the
-        // draft's own folder.
+        // Restrict the draft's permissions again, since a link in the backup may have led restic to
+        // change the draft's own folder.
         close().failed_to("close the volume")?;
         match fetched {
             Err(Failure { cause: Cause::Full, .. }) => Err(Problem::new(
@@ -120,8 +120,8 @@ impl Repository<'_> {
     }
 }
 
-/// Gives the files beside the root folder back to the host. Refuses anything but plain files
-/// there: through a second name, a guest could change its own `launch.json`.
+/// Makes the host the owner of the files beside the root folder. Refuses anything but plain files
+/// there, since a guest could change its own `launch.json` through a link.
 fn take_top_files(draft: &Path, is_container: bool) -> Result<(), Problem> {
     let what = "read the restored files";
     for (count, entry) in fs::read_dir(draft).failed_to(what)?.enumerate() {
@@ -146,7 +146,7 @@ fn take_top_files(draft: &Path, is_container: bool) -> Result<(), Problem> {
     Ok(())
 }
 
-/// Where `path` leads from `folder`, relative to the container's root, which it never leaves.
+/// Resolves `path` from `folder`. The result is relative to the container's root, and stays in it.
 fn resolved(folder: &Path, path: &Path) -> PathBuf {
     let mut result = folder.to_owned();
     for part in path.components() {
