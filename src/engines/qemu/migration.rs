@@ -75,7 +75,7 @@ pub(crate) struct Side {
     has_mirror: bool,
 }
 
-/// A callback that is called repeatedly while a side waits. It fails to abort the move.
+/// A callback that is called repeatedly while a side waits. An error aborts the move.
 pub(crate) type Check<'a> = &'a dyn Fn() -> Result<(), Problem>;
 
 impl Side {
