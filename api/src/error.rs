@@ -20,10 +20,9 @@ use std::time::Duration;
 use api_types::access::Problem;
 use http::StatusCode;
 use http::header::{ALLOW, CONNECTION, CONTENT_TYPE, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};
-use projections::decide::{Refusal, Refused, Rejection, Unprobed};
+use projections::decide::{Refusal, RefusalText, Refused, Rejection, Unprobed};
 use warp::reply::Response;
 
-use crate::brief::without_shell_advice;
 use crate::ports::{NoRandomness, SecretError};
 
 /// The media type of every error (RFC 9457).
@@ -153,7 +152,9 @@ pub(crate) struct ApiError(Box<ApiErrorInner>);
 
 #[derive(Debug)]
 struct ApiErrorInner {
+    /// Its `detail`, `brief` and `remedy` are filled in from `text` when it is sent.
     problem: Problem,
+    text: RefusalText,
     status: StatusCode,
     retry_after: Option<Duration>,
     allow: Option<String>,
@@ -163,15 +164,15 @@ struct ApiErrorInner {
 
 impl ApiError {
     /// An error with a sentence for people: what is wrong and what to do.
-    pub(crate) fn new(code: Code, detail: impl Into<String>) -> Self {
+    pub(crate) fn new(code: Code, text: impl Into<RefusalText>) -> Self {
         Self(Box::new(ApiErrorInner {
             problem: Problem {
                 title: code.title().to_owned(),
                 status: code.status().as_u16(),
                 code: code.text().into(),
-                detail: detail.into(),
                 ..Problem::default()
             },
+            text: text.into(),
             status: code.status(),
             retry_after: None,
             allow: None,
@@ -183,11 +184,14 @@ impl ApiError {
     /// A refusal by a rule of the cluster, with the rule's text, and its code unless a value is
     /// wrong.
     pub(crate) fn rejected(refusal: &Refusal) -> Self {
-        let Refusal { code, field, detail, unprobed } = refusal;
+        let Refusal { code, field, unprobed, .. } = refusal;
         let field = field.as_deref().map(in_api_words);
-        let mut detail = in_api_words(detail);
-        if code == "allowlisted" {
-            detail.push_str(": `palisade allow remove NETWORK` ends it");
+        let mut detail = refusal.text().map_text(in_api_words);
+        // The command completes the last clause of the rule's text, so the two are the remedy.
+        if code == "allowlisted"
+            && let Some((fault, last)) = detail.as_str().rsplit_once("; ")
+        {
+            detail = RefusalText::advised(fault, format!("{last}: `palisade allow remove NETWORK` ends it"));
         }
         let mut error = match (code.as_str(), field) {
             ("version_conflict", _) => Self::new(Code::ChangedMeanwhile, detail),
@@ -215,8 +219,9 @@ impl ApiError {
     }
 
     /// A value that is not allowed.
-    pub(crate) fn invalid_field(field: &str, reason: impl Into<String>) -> Self {
-        Self::new(Code::InvalidField, format!("{field}: {}", reason.into())).in_field(field)
+    pub(crate) fn invalid_field(field: &str, reason: impl Into<RefusalText>) -> Self {
+        let text = reason.into().map_text(|reason| format!("{field}: {reason}"));
+        Self::new(Code::InvalidField, text).in_field(field)
     }
 
     /// The same error for a member of the body that has fields of its own.
@@ -226,8 +231,8 @@ impl ApiError {
     }
 
     /// A parameter that cannot be read.
-    pub(crate) fn invalid_parameter(name: &str, reason: impl Into<String>) -> Self {
-        Self::new(Code::InvalidParameter, format!("{name}: {}", reason.into()))
+    pub(crate) fn invalid_parameter(name: &str, reason: impl Into<RefusalText>) -> Self {
+        Self::new(Code::InvalidParameter, reason.into().map_text(|reason| format!("{name}: {reason}")))
             .with(|problem| problem.parameter = Some(name.to_owned()))
     }
 
@@ -235,6 +240,13 @@ impl ApiError {
     #[must_use]
     pub(crate) fn with(mut self, set: impl FnOnce(&mut Problem)) -> Self {
         set(&mut self.0.problem);
+        self
+    }
+
+    /// Changes the words around the remedy.
+    #[must_use]
+    pub(crate) fn map_text(mut self, change: impl Fn(&str) -> String) -> Self {
+        self.0.text = self.text().map_text(change);
         self
     }
 
@@ -287,7 +299,12 @@ impl ApiError {
 
     /// What went wrong, for people.
     pub(crate) fn detail(&self) -> &str {
-        &self.0.problem.detail
+        self.0.text.as_str()
+    }
+
+    /// The same with its remedy, for another error or answer that repeats it.
+    pub(crate) fn text(&self) -> RefusalText {
+        self.0.text.clone()
     }
 
     /// What the change would do, if a confirmation lets it through.
@@ -297,10 +314,12 @@ impl ApiError {
 
     /// The answer on the wire.
     pub(crate) fn into_response(self, request_id: &str) -> Response {
-        let ApiErrorInner { mut problem, status, retry_after, allow, must_close, unprobed: _ } = *self.0;
+        let ApiErrorInner { mut problem, text, status, retry_after, allow, must_close, unprobed: _ } = *self.0;
         problem.r#type = format!("urn:palisade:problem:{}", problem.code);
         problem.request_id = request_id.to_owned();
-        problem.brief = without_shell_advice(&problem.detail);
+        problem.detail = text.to_string();
+        problem.brief = text.brief().map(str::to_owned);
+        problem.remedy = text.remedy().map(str::to_owned);
         problem.reason = without_name(&problem).map(str::to_owned);
         // Texts and numbers can always be written.
         let mut response = Response::new(serde_json::to_string(&problem).unwrap_or_default().into());
@@ -337,7 +356,7 @@ impl From<Refused> for ApiError {
 
 impl From<SecretError> for ApiError {
     fn from(SecretError(why): SecretError) -> Self {
-        Self::new(Code::SecretUnavailable, why).retry_soon()
+        Self::new(Code::SecretUnavailable, RefusalText::from_plain_text(why)).retry_soon()
     }
 }
 
@@ -369,4 +388,39 @@ fn in_api_words(text: &str) -> String {
 /// Rounded up, so that a client that waits this long is not early.
 fn whole_seconds(wait: Duration) -> u64 {
     wait.as_secs() + u64::from(wait.subsec_nanos() != 0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn check(error: &ApiError, brief: &str, remedy: &str) {
+        let text = error.text();
+        assert_eq!(text.as_str(), format!("{brief}; {remedy}"));
+        assert_eq!(text.brief(), Some(brief));
+        assert_eq!(text.remedy(), Some(remedy));
+    }
+
+    #[test]
+    fn the_remedy_stays_apart_when_a_field_is_named() {
+        let text = RefusalText::advised("'x' is no host", "`palisade cluster status` shows them");
+        let error = ApiError::invalid_field("host", text);
+        check(&error, "host: 'x' is no host", "`palisade cluster status` shows them");
+    }
+
+    #[test]
+    fn an_allowlisted_address_has_the_command_that_ends_the_allowance_as_its_remedy() {
+        let network = "192.0.2.0/24".parse().unwrap();
+        check(
+            &Rejection::Allowlisted { network, allowed: network }.into(),
+            "address: 192.0.2.0/24 is on the allowlist through 192.0.2.0/24",
+            "shorten that allowance first: `palisade allow remove NETWORK` ends it",
+        );
+    }
+
+    #[test]
+    fn the_remedy_of_a_secret_error_is_found_in_its_text() {
+        let error = SecretError("no host has the key; see `palisade doctor`".to_owned());
+        check(&error.into(), "no host has the key", "see `palisade doctor`");
+    }
 }

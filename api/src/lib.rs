@@ -15,7 +15,6 @@ mod app;
 pub mod audit;
 mod auth;
 mod authorize;
-mod brief;
 mod connections;
 mod console;
 mod dto;

@@ -413,7 +413,7 @@ impl Node {
 }
 
 /// A refusal by the leader itself, not by the rules.
-pub(super) fn refuse(code: &str, detail: String) -> Outcome {
+pub(super) fn refuse(code: &str, detail: impl Into<decide::RefusalText>) -> Outcome {
     Outcome::Rejected(decide::Refusal::new(code, detail))
 }
 

@@ -100,6 +100,19 @@ fn a_rejection_reaches_the_caller_with_its_code_and_field() {
 }
 
 #[test]
+fn a_rejection_keeps_its_remedy_on_the_way_to_a_follower() {
+    let mut cluster = Cluster::led([ONE, TWO, THREE]);
+    for host in [ONE, TWO, THREE] {
+        let network = "192.0.2.0/24".parse().expect("a network");
+        let unnamed = log_format::event::EndpointUnnamed { network, by: Actor::Administrator(Text::new(b"ana")) };
+        let outcome = cluster.submit(host, id(1), CommandBody::UnnameEndpoint(unnamed));
+        let Outcome::Rejected(refusal) = outcome else { panic!("{outcome:?}") };
+        assert_eq!(refusal.remedy.as_deref(), Some("`palisade settings endpoints` lists all names"));
+        assert_eq!(refusal.text().brief(), Some("network: 192.0.2.0/24 has no name"));
+    }
+}
+
+#[test]
 fn a_confirmed_read_shows_what_was_acknowledged_elsewhere() {
     let mut cluster = Cluster::led([ONE, TWO, THREE]);
     let leader = cluster.leader();
@@ -587,7 +600,7 @@ impl Host {
             | Output::Retire { .. }
             | Output::Fetch(_)
             | Output::StateHash { .. }
-            | Output::KnownSources { .. }
+            | Output::Progress { .. }
             | Output::Handover(_) => Vec::new(),
         }
     }

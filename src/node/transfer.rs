@@ -8,6 +8,7 @@
 use consensus::core::Input as CoreInput;
 use consensus::core::membership::CATCH_UP_ENTRIES;
 use log_format::ids::HostId;
+use projections::decide::RefusalText;
 
 use super::submit::{Requester, refuse};
 use super::{Node, Now, Outcome, Output};
@@ -77,9 +78,10 @@ impl Node {
     pub(super) fn can_take_over(&self, to: HostId, now: Now) -> Result<(), Outcome> {
         let status = self.core.status();
         if !status.voters.contains(&to) {
-            let detail = format!(
-                "host {to} has no vote; choose a follower, as `palisade cluster status` shows them, or wait until the \
-                 host has its vote"
+            let detail = RefusalText::advised(
+                format!("host {to} has no vote"),
+                "choose a follower, as `palisade cluster status` shows them, or wait until the host has \
+                 its vote",
             );
             return Err(refuse("not_a_voter", detail));
         }

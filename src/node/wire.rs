@@ -306,11 +306,12 @@ pub fn encode_outcome(outcome: &Outcome) -> Vec<u8> {
             message.set_kind(proto::Outcome_Kind::COMMITTED);
             message.set_index(index.get());
         }
-        Outcome::Rejected(Refusal { code, field, detail, unprobed }) => {
+        Outcome::Rejected(Refusal { code, field, detail, remedy, unprobed }) => {
             message.set_kind(proto::Outcome_Kind::REJECTED);
             message.set_code(code.clone());
             message.set_field(field.clone().unwrap_or_default());
             message.set_detail(detail.clone());
+            message.set_remedy(remedy.clone().unwrap_or_default());
             if let Some(unprobed) = unprobed {
                 message.set_unprobed_host(unprobed.host.get());
                 message.set_unprobed_address(address_bytes(unprobed.address));
@@ -332,11 +333,12 @@ pub fn decode_outcome(bytes: &[u8]) -> Outcome {
             let code = message.take_code();
             let field = message.take_field();
             let detail = message.take_detail();
+            let remedy = Some(message.take_remedy()).filter(|remedy| !remedy.is_empty());
             let host = HostId::new(message.get_unprobed_host());
             let network = message.take_unprobed_network();
             let address = address(message.get_unprobed_address()).ok();
             let unprobed = address.map(|address| Box::new(Unprobed { host, address, network }));
-            Outcome::Rejected(Refusal { code, field: (!field.is_empty()).then_some(field), detail, unprobed })
+            Outcome::Rejected(Refusal { code, field: (!field.is_empty()).then_some(field), detail, remedy, unprobed })
         }
         proto::Outcome_Kind::BUSY => Outcome::Busy,
         proto::Outcome_Kind::UNKNOWN => Outcome::Unknown,
@@ -602,6 +604,7 @@ mod tests {
         for outcome in [
             Outcome::Committed { index: LogIndex::new(7) },
             rejected,
+            Outcome::Rejected(Refusal { remedy: Some("add --force".to_owned()), ..Refusal::new("code", "text") }),
             asking,
             Outcome::Busy,
             Outcome::Unknown,

@@ -57,9 +57,9 @@ use engine_protocol::{FailureSentence, Progress, Recognised};
 use log_format::event::{self};
 use log_format::ids::{HostId, TaskId};
 use log_format::time::Timestamp;
+use projections::decide::RefusalText;
 use projections::read::{Hosting, ReadModels};
 
-use crate::brief::without_shell_advice;
 
 use crate::ports::HostHealth;
 
@@ -69,9 +69,9 @@ pub(crate) struct ComputeView<'a> {
     pub(crate) hosting: Hosting<'a>,
     /// The progress that hosts report for the current step of each running task.
     pub(crate) progress: &'a [(TaskId, Progress)],
-    /// What hosts have last seen of their servers.
+    /// Each host's latest report on the health of its servers.
     pub(crate) health: &'a [(HostId, Arc<HostHealth>)],
-    /// Whether the read models are those of an earlier time, of which no host reports anything.
+    /// Whether the read models show an earlier time, for which there are no live reports.
     pub(crate) is_past: bool,
     /// How long this host has been without contact to a leader.
     pub(crate) staleness: Duration,
@@ -104,7 +104,8 @@ impl<'a> ComputeView<'a> {
 fn server_problem(problem: &event::Problem) -> ServerProblem {
     let detail = escape_for_display(&problem.detail);
     let cause = FailureSentence::recognise(&detail).map(cause);
-    ServerProblem { code: problem.code.name().into(), brief: without_shell_advice(&detail), detail, cause }
+    let brief = RefusalText::from_plain_text(detail.clone()).brief().map(str::to_owned);
+    ServerProblem { code: problem.code.name().into(), detail, brief, cause }
 }
 
 fn cause<C: From<&'static str>>(Recognised { code, name, error }: Recognised<'_>) -> Cause<C> {

@@ -58,6 +58,7 @@ use engine_protocol::Progress;
 use futures_util::future::join_all;
 use http::StatusCode;
 use log_format::ids::{HostId, TaskId, LogIndex, RecoveryPointId, ServerId};
+use projections::decide::RefusalText;
 use projections::decide::{CommandBody, ComputeCommand, HostState, Task, Refused, Rights, quoted};
 use projections::read::{Page, ReadModels};
 
@@ -136,11 +137,14 @@ pub(super) fn find_host(app: &App, field: &str, typed: &str) -> Result<HostId, A
     let found = members().find(|row| row.name.as_bytes() == typed.as_bytes());
     let found = found.or_else(|| members().find(|row| row.host.to_string() == typed));
     let advice =
-        || format!("{} is no host of the cluster; `palisade cluster status` shows them", quoted(typed));
+        || RefusalText::advised(
+            format!("{} is no host of the cluster", quoted(typed)),
+            "`palisade cluster status` shows them",
+        );
     found.map(|row| row.host).ok_or_else(|| ApiError::invalid_field(field, advice()))
 }
 
-/// Whether a request leaves the choice of a host to the cluster. A host may have that name, too.
+/// Whether a request leaves the choice of a host to the cluster. A real host may be named `auto`.
 fn is_auto(app: &App, typed: &str) -> bool {
     typed == "auto" && find_host(app, "host", typed).is_err()
 }
@@ -156,7 +160,8 @@ fn is_name(text: &str) -> bool {
     (1..=LONGEST_NAME).contains(&text.len()) && !text.starts_with('-') && text.bytes().all(is_allowed)
 }
 
-/// Refuses a caller who does not reach every customer, before anything outside the log is asked.
+/// Refuses a caller who cannot access every customer. Call it before contacting anything outside
+/// the log.
 fn require_all_customers(rights: &Rights) -> Result<(), Refused> {
     let advice = "that concerns all customers; ask an administrator of all";
     rights.reaches_all().then_some(()).ok_or_else(|| Refused::Forbidden(advice.to_owned()))
@@ -238,7 +243,7 @@ impl Call {
     }
 }
 
-/// Whether a server has reached the state that it was last told to have, or has failed to.
+/// Whether a server has reached its desired power state, or has failed to.
 fn is_settled(views: &ReadModels, server: &projections::decide::Server) -> bool {
     use projections::decide::ServerPhase::{Failed, Running, Stopped};
     matches!(views.compute.state_of(server), Running | Stopped | Failed)
@@ -252,8 +257,8 @@ fn accepted(started: &StartedTask, body: &impl serde::Serialize) -> Result<Respo
     Ok(response)
 }
 
-/// Waits until a task has ended and its server is in its wanted state, and says how the task
-/// stands.
+/// Waits until a task has ended and its server is in its desired state, and returns the task's
+/// state.
 async fn await_task(app: &App, started: StartedTask, within: std::time::Duration) -> StartedTask {
     let Some(id) = started.task.as_deref().and_then(TaskId::parse) else { return started };
     super::waiting::until(app, within, |views| is_task_done(views, id)).await;
@@ -300,7 +305,8 @@ fn task_started_by(app: &App, write: &IdempotentWrite, index: LogIndex) -> Start
     StartedTask { log_index: index.get(), task, server, lost, ..StartedTask::default() }
 }
 
-/// A bridge that the log calls missing may have been set up a moment ago.
+/// Asks hosts to report again on bridges that the log lists as missing, since one may have been set
+/// up a moment ago.
 async fn request_missing_bridge_reports(app: &App) {
     let lacking = Vec::from_iter(app.ports.reads.views().compute.hosts_without_a_bridge());
     request_bridge_reports(app, lacking).await;

@@ -49,7 +49,7 @@ struct ImportQuery {
     dry_run: bool,
     #[serde(default)]
     confirm: bool,
-    /// Whether to take the lines that need a confirmation; as `confirm` if it is left out.
+    /// Whether to import the lines that need a confirmation. Defaults to the value of `confirm`.
     doubtful: Option<bool>,
     set: Option<String>,
     #[serde(default)]
@@ -86,8 +86,8 @@ async fn import(mut call: Call) -> Result<Response, ApiError> {
     respond::json(StatusCode::OK, &answer)
 }
 
-/// Only a lost leader or another request's change can stop a later batch. The error then says how
-/// much is in the list.
+/// Writes the entries in batches. Only a lost leader or a concurrent change can stop a later batch;
+/// the error then says how many entries were written.
 async fn write_in_batches(app: &App, write: &IdempotentWrite, file: &File) -> Result<Option<u64>, ApiError> {
     let mut last_index = None;
     let mut written = 0;
@@ -109,8 +109,7 @@ fn with_progress(error: ApiError, written: usize) -> ApiError {
         return error;
     }
     let progress = format!("before that, the import has written {written} of its entries");
-    let detail = format!("{}; {progress}. Import the file again for the rest", error.detail());
-    error.with(|problem| problem.detail = detail)
+    error.map_text(|text| format!("{text}; {progress}. Import the file again for the rest"))
 }
 
 /// Reads a file, and hashes it for the identity of the write.
@@ -150,7 +149,7 @@ async fn compare(app: &App, file: &File, remote: IpAddr) -> Result<ImportPlan, A
     let mut compared = ImportPlan { answer: file.answer.clone(), blocks_caller: false };
     for batch in file.entries.chunks(MAX_LISTED) {
         let now = app.ports.reads.now();
-        count(&mut compared, batch, &*app.ports.reads.views(), list, remote, now);
+        count(&mut compared, batch, &app.ports.reads.views(), list, remote, now);
         tokio::task::yield_now().await;
     }
     let now = app.ports.reads.now();
@@ -202,7 +201,7 @@ fn count(
 fn changed_items(app: &App, list: AddressList, batch: &[(usize, FileEntry)]) -> Vec<ListItem> {
     let now = app.ports.reads.now();
     let views = app.ports.reads.views();
-    let effects = batch.iter().map(|(_, entry)| effect(entry, &*views, list, now));
+    let effects = batch.iter().map(|(_, entry)| effect(entry, &views, list, now));
     let items = effects.filter_map(|effect| match effect {
         Effect::New(item) | Effect::Changed(item) => Some(item),
         Effect::Unchanged | Effect::LeftOut(..) => None,
@@ -291,7 +290,7 @@ fn chunks(
             for row in views.denylist.listed_after(list, last, now).take(ROWS_AT_ONCE) {
                 list_file::write_line(format, &row, &mut text);
                 last = Some(row.network);
-                count = count + 1;
+                count += 1;
             }
         });
         is_over = count < ROWS_AT_ONCE;

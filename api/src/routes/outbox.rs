@@ -1,4 +1,4 @@
-//! The outbox: what waits, what failed and why, and what was sent last.
+//! Routes for the outbox: pending, failed and recently sent messages.
 
 use std::cmp::Reverse;
 
@@ -6,7 +6,7 @@ use api_types::Time;
 use api_types::cluster::{MessageState, Outbox, OutboxMessage, OutboxQueue};
 use http::StatusCode;
 use log_format::event::{MessagesRetried, Privilege, Text};
-use projections::decide::{Channel, CommandBody, Message, Queue};
+use projections::decide::{Channel, CommandBody, Message, Queue, RefusalText};
 use projections::read::ReadModels;
 use serde::Deserialize;
 use warp::reply::Response;
@@ -105,10 +105,13 @@ async fn letter(call: Call) -> Result<Response, ApiError> {
             .cloned()
     };
     let unknown =
-        || format!("the outbox has no mail '{}'; `palisade mail queue` lists them", typed.escape_debug());
+        || RefusalText::advised(
+            format!("the outbox has no mail '{}'", typed.escape_debug()),
+            "`palisade mail queue` lists them",
+        );
     let message = found.ok_or_else(|| ApiError::new(Code::NotFound, unknown()))?;
     mail::mail_preview_response(
-        &ports.delivery.letter(message).await.map_err(|why| ApiError::new(Code::NotFound, why))?,
+        &ports.delivery.letter(message).await.map_err(|why| ApiError::new(Code::NotFound, RefusalText::from_plain_text(why)))?,
     )
 }
 

@@ -3,6 +3,7 @@
 use api_types::cluster::{Projection, Rebuild, RebuildEnded, RebuildOutcome, Rebuilding};
 use http::StatusCode;
 use log_format::event::Privilege;
+use projections::decide::RefusalText;
 use warp::reply::Response;
 
 use super::call::Call;
@@ -22,7 +23,10 @@ pub(super) const ROUTES: &[Route] = &[
 ];
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
-    let instead = "this endpoint shows the present; `palisade replay --until` prints the hashes of the past";
+    let instead = RefusalText::advised(
+        "this endpoint shows the present",
+        "`palisade replay --until` prints the hashes of the past",
+    );
     let context = ReadContext::of_present(&mut call, instead).await?;
     let reads = &call.app.ports.reads;
     let views = reads.projections().await.ok_or_else(|| {

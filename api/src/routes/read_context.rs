@@ -15,6 +15,7 @@ use http::header::{HeaderMap, HeaderValue};
 use log_format::event::Country;
 use log_format::ids::LogIndex;
 use log_format::time::Timestamp;
+use projections::decide::RefusalText;
 use projections::read::ReadModels;
 use serde::Serialize;
 use warp::reply::Response;
@@ -39,7 +40,8 @@ pub(super) struct ReadContext {
 }
 
 impl ReadContext {
-    /// Takes the parameters that all reads share out of the query, and waits for what they ask.
+    /// Removes the consistency parameters from the query, and waits until this host is as up to
+    /// date as they demand.
     pub(super) async fn of(call: &mut Call) -> Result<Self, ApiError> {
         match consistency::wait(&call.app, &mut call.request).await? {
             Some(at) => Self::of_past(&call.app, at).await,
@@ -61,7 +63,7 @@ impl ReadContext {
 
     /// Like [`Self::of`], for reads that cannot show the past. `instead` tells the caller where to
     /// find it.
-    pub(super) async fn of_present(call: &mut Call, instead: &str) -> Result<Self, ApiError> {
+    pub(super) async fn of_present(call: &mut Call, instead: impl Into<RefusalText>) -> Result<Self, ApiError> {
         match consistency::wait(&call.app, &mut call.request).await? {
             Some(_) => Err(ApiError::invalid_parameter("at", instead)),
             None => Ok(Self::of_now(&call.app)),
@@ -90,7 +92,7 @@ impl ReadContext {
         Self { app: Arc::clone(app), past: None, behind, freshness_headers }
     }
 
-    /// The time for which the answer is shown.
+    /// The time that counts as "now" in the response.
     pub(super) fn now(&self) -> Timestamp {
         self.past.as_ref().map_or_else(|| self.app.ports.reads.now(), |past| past.now)
     }
@@ -127,7 +129,7 @@ impl ReadContext {
         ComputeView { is_past: self.past.is_some(), ..ComputeView::new(views, now) }
     }
 
-    /// Runs `read` on the read models. It holds a lock: `read` copies what it needs and returns.
+    /// Runs `read` on the read models under their lock, so `read` must only copy what it needs.
     pub(super) fn view<T>(&self, read: impl FnOnce(&ReadModels) -> T) -> T {
         match &self.past {
             Some(past) => read(&past.views),
@@ -140,8 +142,8 @@ impl ReadContext {
         self.app.ports.reads.country_of(address)
     }
 
-    /// Searches a long list on a thread of its own, so that other requests go on. The result is
-    /// cached for a second, so that a reader who turns pages causes only one search.
+    /// Searches a long list on a separate thread, so that other requests are not delayed. The
+    /// result is cached for a second, so that paging through it causes only one search.
     pub(super) fn search<T: Send + Sync + 'static>(
         self: &Arc<Self>,
         kept: fn(&App) -> &SearchCache<T>,
@@ -169,8 +171,8 @@ impl ReadContext {
         kept(&self.app).get(format!("{past:?} {period} {question}"), found).await
     }
 
-    /// Waits until the present has an index that the caller saw elsewhere; the past does not
-    /// change.
+    /// Waits until this host has applied an index that the caller saw elsewhere. A read of the past
+    /// does not wait.
     pub(super) async fn catch_up(&self, index: Option<LogIndex>) -> Result<(), ApiError> {
         match index {
             Some(index) if self.past.is_none() => consistency::catch_up(&self.app, index).await,

@@ -6,7 +6,7 @@ use api_types::access;
 use http::StatusCode;
 use log_format::event::{SessionEnd, SessionsEnded, SignedIn};
 use log_format::ids::CredentialId;
-use projections::decide::{CommandBody, MAX_SESSIONS};
+use projections::decide::{CommandBody, RefusalText, MAX_SESSIONS};
 use warp::reply::Response;
 
 use super::call::Call;
@@ -57,17 +57,15 @@ async fn end_one(mut call: Call) -> Result<Response, ApiError> {
     let text = call.path_value("session");
     let found = open(&call)?.into_iter().find(|began| Some(began.session) == CredentialId::parse(text));
     let found = found.ok_or_else(|| {
-        let advice = "`palisade user sessions` and GET /api/v1/sessions list them";
-        ApiError::new(
-            Code::NotFound,
-            format!("'{}' is not the id of an open session; {advice}", text.escape_debug()),
-        )
+        let fault = format!("'{}' is not the id of an open session", text.escape_debug());
+        let remedy = "`palisade user sessions` and GET /api/v1/sessions list them";
+        ApiError::new(Code::NotFound, RefusalText::advised(fault, remedy))
     })?;
     end(call, &[found]).await
 }
 
-/// Sessions of this host end even without a leader. If others are among them, all end through the
-/// log first, so that a refusal ends none.
+/// Ends the chosen sessions. Those of this host end even without a leader. If others are among
+/// them, all end through the log first, so that a refusal ends none.
 async fn end(call: Call, chosen: &[SignedIn]) -> Result<Response, ApiError> {
     let this = call.app.ports.reads.cluster().this;
     let here = Vec::from_iter(chosen.iter().filter(|began| began.host == this).map(|began| began.session));

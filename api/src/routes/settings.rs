@@ -8,7 +8,7 @@ use api_types::protection::{PutFirewallSettings, SettingsChanged};
 use http::header::{ETAG, HeaderValue, IF_MATCH};
 use http::{HeaderMap, StatusCode};
 use log_format::event::{GeoProtection, PortRange, Privilege, SettingChange, Text};
-use projections::decide::{CommandBody, NO_TRIAL_NEEDED, Settings};
+use projections::decide::{CommandBody, RefusalText, Settings, NO_TRIAL_NEEDED};
 use projections::{not_a_country, read_country};
 use serde::Deserialize;
 use serde_json::{Map, Value};
@@ -59,8 +59,8 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     submit(&app, &write, expected, |current| changes(&app, remote, confirm, wanted, current)).await
 }
 
-/// Changes the settings that the body names. It overwrites no others, so `If-Match` is optional:
-/// without it, the patch is applied again to a version that has come between.
+/// Changes the settings that the body names. `If-Match` is optional, since no others are
+/// overwritten: without it, the patch is applied again after a concurrent change.
 async fn patch(mut call: Call) -> Result<Response, ApiError> {
     let ChangeQuery { confirm } = call.query()?;
     let remote = call.request.address();
@@ -115,14 +115,14 @@ async fn confirm(call: Call) -> Result<Response, ApiError> {
     let is_chosen = app.ports.reads.views().settings.is_chosen();
     submit(&app, &write, version, |current| {
         let on_trial = current.geo_trial.as_ref().map(|_| SettingChange::Geo(current.geo.clone()));
-        // The console offers its first run until a person is the author of a change.
+        // The console offers its first-run setup until a user has changed a setting.
         let defaults = (!is_chosen).then_some(SettingChange::Mode(current.mode));
         Ok(on_trial.or(defaults).into_iter().collect())
     })
     .await
 }
 
-/// Countries that lock out no known address hold at once, without a trial.
+/// Makes a choice of countries permanent at once. Used when it locks out no known address.
 fn without_trial(change: &mut SettingChange) {
     if let SettingChange::Geo(geo) = change {
         *change = SettingChange::GeoTrial { geo: geo.clone(), until: NO_TRIAL_NEEDED };
@@ -139,7 +139,7 @@ fn geo_of(changes: &[SettingChange]) -> Option<&GeoProtection> {
     changes.iter().find_map(|change| if let SettingChange::Geo(geo) = change { Some(geo) } else { None })
 }
 
-/// Refuses new codes that no country has. Those that the settings have already may stay.
+/// Refuses country codes that do not exist, unless the settings already contain them.
 pub(super) fn check_countries_exist(changes: &[SettingChange], current: &Settings) -> Result<(), ApiError> {
     let countries = geo_of(changes).into_iter().flat_map(|geo| &geo.countries);
     let mut codes =
@@ -162,8 +162,10 @@ fn locks_out(app: &App, remote: IpAddr, confirm: bool, geo: &GeoProtection) -> R
     let this_host = cluster.hosts.iter().find(|host| host.id == cluster.this);
     let status = this_host.and_then(|host| host.status.as_ref());
     if status.is_none_or(|status| status.geo.database.is_none()) {
-        let advice = "this host has no country database, so nothing would be blocked; install one first \
-            (`palisade geo update`)";
+        let advice = RefusalText::advised(
+            "this host has no country database, so nothing would be blocked",
+            "install one first (`palisade geo update`)",
+        );
         return Err(ApiError::new(Code::Refused, advice));
     }
     let blocked = |address: IpAddr| reads.country_of(address).filter(|country| geo.drops(*country));
@@ -209,8 +211,8 @@ async fn submit(
         (views.settings.current().clone(), views.applied())
     };
     check_caught_up(&current, expected)?;
-    // With another version this may be the repetition of a change that took effect: the leader
-    // knows it by its key, and refuses any other.
+    // If the version differs, this may repeat a change that has taken effect. The leader recognises
+    // that by the idempotency key, and refuses anything else.
     let is_new = expected == current.version;
     let mut changes = if is_new { changes(&current)? } else { Vec::new() };
     let sealing = seal_webhook(app, &current, &mut changes).await?;
@@ -225,7 +227,7 @@ async fn submit(
     tagged(respond::json(StatusCode::OK, &SettingsChanged { version, log_index: index.get() })?, version)
 }
 
-/// Seals the URL of a new webhook. The URL that the webhook has already is no change.
+/// Seals the URL of a new webhook. The current URL does not count as a change.
 async fn seal_webhook(
     app: &App,
     current: &Settings,
@@ -243,7 +245,8 @@ const fn webhook_of(change: &mut SettingChange) -> Option<&mut Text> {
     if let SettingChange::Webhook(url) = change { Some(url) } else { None }
 }
 
-/// The changes can only be worked out from the version that the caller saw.
+/// Checks that this host has the version that the caller saw, since the changes are computed from
+/// it.
 fn check_caught_up(current: &Settings, expected: u64) -> Result<(), ApiError> {
     if current.version < expected {
         let advice = "this host has not applied the version that you saw yet; try again";

@@ -62,6 +62,10 @@ async fn systems_can_be_named_found_renamed_and_unnamed() {
     assert_eq!(items(&client, "endpoints").await.len(), 1);
     let gone = client.delete(OFFICE).await;
     assert_eq!((gone.status, gone.code().as_str()), (StatusCode::CONFLICT, "not_named"));
+    let problem = gone.json();
+    let remedy = "`palisade settings endpoints` lists all names";
+    assert_eq!(problem["remedy"], remedy);
+    assert_eq!(problem["detail"], format!("{}; {remedy}", problem["brief"].as_str().unwrap()));
 }
 
 #[tokio::test]

@@ -75,7 +75,7 @@ struct State {
     opened: Option<PanicOpened>,
     /// Whether a protection test was started.
     is_tested: bool,
-    /// Commands of others, of which one overtakes each command of the API.
+    /// Commands of other clients. One is decided just before each command of the API.
     overtaking: VecDeque<CommandBody>,
 }
 
@@ -159,7 +159,7 @@ impl World {
         Ok(index)
     }
 
-    /// Stores an entry with an event that no rule has decided. Only readers of the log meet it.
+    /// Stores an event without running any rule. Only readers of the log see it.
     pub(super) fn store(&self, event: log_format::event::Event) -> LogIndex {
         let mut entry = self.last_entry();
         entry.events.clear();
@@ -255,18 +255,18 @@ impl World {
         state.log.clear();
     }
 
-    /// This host has just started: it lacks so many entries, and gets them when a request waits for
-    /// them, or does not.
+    /// Simulates a host that has just started and lacks `entries` entries. If `does_catch_up`, it
+    /// gets them when a request waits for them.
     pub(super) fn lack(&self, entries: u64, does_catch_up: bool) {
         self.state().lacks = (entries, does_catch_up);
     }
 
-    /// This host last heard the leader that long ago.
+    /// Sets the time since this host last heard from the leader.
     pub(super) fn hear_leader(&self, ago: Duration) {
         self.state().staleness = ago;
     }
 
-    /// An order at this host's shell made it block nothing.
+    /// Simulates `palisade panic-open` at this host's shell.
     pub(super) fn open(&self, opened: PanicOpened) {
         self.state().opened = Some(opened);
     }
@@ -298,7 +298,7 @@ impl World {
         Envelope::clone(&self.state().log.last().unwrap().1)
     }
 
-    /// The kinds of the events behind this entry.
+    /// The kinds of the events after this entry.
     pub(super) fn kinds_since(&self, index: LogIndex) -> Vec<log_format::event::Kind> {
         let state = self.state();
         let entries = state.log.iter().filter(|(at, _)| index < *at);
@@ -362,6 +362,7 @@ impl Submit for World {
             (GeoSource::Configured, OnSuspiciousDatabase::Refuse) => Err(Refusal {
                 code: "countries_change".to_owned(),
                 field: None,
+                remedy: None,
                 unprobed: None,
                 detail: "36 % would change; confirm it".to_owned(),
             }),

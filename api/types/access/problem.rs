@@ -24,6 +24,10 @@ pub struct Problem {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schemas", schemars(with = "String"))]
     pub brief: Option<String>,
+    /// The advice for the command line that `brief` leaves out; absent if `detail` has none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schemas", schemars(with = "String"))]
+    pub remedy: Option<String>,
     /// The same for a place beside the field or parameter: without its name in front. Absent if
     /// `detail` does not begin with that name.
     #[serde(skip_serializing_if = "Option::is_none")]

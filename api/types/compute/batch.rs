@@ -123,6 +123,10 @@ pub struct BatchRefusal {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schemas", schemars(with = "String"))]
     pub brief: Option<String>,
+    /// The advice for the command line that `brief` leaves out; absent if `detail` has none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schemas", schemars(with = "String"))]
+    pub remedy: Option<String>,
 }
 
 words! {

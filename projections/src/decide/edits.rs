@@ -105,7 +105,7 @@ impl Edits {
         if events.iter().filter_map(edited_resource).any(is_changed) {
             let advice =
                 "another request has changed this since you read it; read it again, and repeat your change";
-            return Err(Refused::Conflict("version_conflict", advice.to_owned()));
+            return Err(Refused::conflict("version_conflict", advice.to_owned()));
         }
         Ok(())
     }

@@ -31,6 +31,7 @@ mod edits;
 mod mail;
 mod model;
 mod protection;
+mod refusal_text;
 mod rejection;
 #[cfg(test)]
 mod tests;
@@ -70,6 +71,7 @@ pub use mail::{
 };
 pub use model::{Model, Overflows, Verdict};
 pub use protection::*;
+pub use refusal_text::RefusalText;
 pub use rejection::{Refusal, Rejection};
 
 pub(crate) use cluster::join_tokens::JoinTokens;
@@ -98,7 +100,7 @@ pub fn decide(model: &Model, command: &Command, now: Timestamp) -> Result<Decisi
     decide_at(model, command, Times { log: now, clock: now })
 }
 
-/// Like [`decide`], for a leader whose log may be ahead of its clock.
+/// [`decide`] with both the log's time and the clock, for a leader whose log may be ahead.
 pub fn decide_at(model: &Model, command: &Command, now: Times) -> Result<Decision, Rejection> {
     if let Some(index) = model.dedupe.applied_at(command.id, &command.origin) {
         return Ok(Decision::AlreadyApplied { index });
@@ -125,7 +127,7 @@ fn add_consequences(model: &Model, body: &CommandBody, events: &mut Vec<Event>, 
     mail::queue_messages(model, body, events, now.log);
 }
 
-/// Decides on an observation again, with other settings. It is a fact and cannot be refused.
+/// Decides on an observation again, with other settings. An observation is never refused.
 pub(crate) fn decide_again(model: &Model, observation: &Command, at: Timestamp) -> Vec<Event> {
     observation.decide(model, Times { log: at, clock: at }).unwrap_or_default()
 }

@@ -1,6 +1,7 @@
 //! Rejections: why a command was refused, with a stable code and a text that names the field, the
 //! reason and the remedy.
 
+use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 
 use ipnet::IpNet;
@@ -10,10 +11,13 @@ use log_format::time::Timestamp;
 use thiserror::Error;
 
 use super::protection::feeds::MAX_FEED_NAME;
-use super::{Refused, Unprobed};
+use super::{RefusalText, Refused, Unprobed};
 use crate::address::{NeverBlocked, shown};
 use crate::license::LicenseRefused;
 use crate::url::UrlError;
+
+const LIST_NAMES: &str = "`palisade settings endpoints` lists all names";
+const LIST_KNOWN_SOURCES: &str = "`palisade partners list` shows the known sources";
 
 /// Why a command was refused.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -68,15 +72,12 @@ pub enum Rejection {
         list: AddressList,
     },
     /// The telephone system has no name.
-    #[error("network: {} has no name; `palisade settings endpoints` lists all names", shown(.network))]
+    #[error("network: {} has no name; {LIST_NAMES}", shown(.network))]
     NotNamed {
         network: IpNet,
     },
     /// The address has no standing at any telephone system.
-    #[error(
-        "address: {address} is not a known source at any telephone system; `palisade partners list` shows \
-         the known sources"
-    )]
+    #[error("address: {address} is not a known source at any telephone system; {LIST_KNOWN_SOURCES}")]
     NotAKnownSource {
         address: IpAddr,
     },
@@ -371,6 +372,19 @@ impl Rejection {
         if member.is_empty() { self } else { Self::InMember { member, why: Box::new(self) } }
     }
 
+    /// The part of the text that advises a command or an option.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "few rejections name a command")]
+    pub fn remedy(&self) -> Option<&str> {
+        match self {
+            Self::NotNamed { .. } => Some(LIST_NAMES),
+            Self::NotAKnownSource { .. } => Some(LIST_KNOWN_SOURCES),
+            Self::InBatch { why, .. } | Self::InMember { why, .. } => why.remedy(),
+            Self::Access(refused) => refused.remedy(),
+            Self::License(refused) => refused.remedy(),
+            _ => None,
+        }
+    }
+
     /// The stable code for programs.
     pub fn code(&self) -> &'static str {
         match self {
@@ -497,7 +511,7 @@ impl Rejection {
 }
 
 /// A rejection on its way to the client, possibly through another host.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct Refusal {
     /// [`Rejection::code`], or the code of a host on the way.
     pub code: String,
@@ -505,14 +519,37 @@ pub struct Refusal {
     pub field: Option<String>,
     /// The rejection's text.
     pub detail: String,
+    /// The part of `detail` that advises a command or an option. Hosts before 0.4.0 send none.
+    pub remedy: Option<String>,
     /// The address that has to be probed before the command is sent again.
     pub unprobed: Option<Box<Unprobed>>,
 }
 
 impl Refusal {
     /// A refusal that blames no field.
-    pub fn new(code: impl Into<String>, detail: impl Into<String>) -> Self {
-        Self { code: code.into(), field: None, detail: detail.into(), unprobed: None }
+    pub fn new(code: impl Into<String>, text: impl Into<RefusalText>) -> Self {
+        let text = text.into();
+        let detail = text.as_str().to_owned();
+        let remedy = text.remedy().map(str::to_owned);
+        Self { code: code.into(), field: None, detail, remedy, unprobed: None }
+    }
+
+    /// The text with its remedy.
+    pub fn text(&self) -> RefusalText {
+        RefusalText::containing(self.detail.clone(), self.remedy.as_deref())
+    }
+}
+
+/// Leaves out the remedy, which `detail` contains. The simulator hashes this output.
+impl fmt::Debug for Refusal {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { code, field, detail, remedy: _, unprobed } = self;
+        out.debug_struct("Refusal")
+            .field("code", code)
+            .field("field", field)
+            .field("detail", detail)
+            .field("unprobed", unprobed)
+            .finish()
     }
 }
 
@@ -534,6 +571,7 @@ impl From<&Rejection> for Refusal {
         };
         let field = rejection.field().map(|field| format!("{item}{field}"));
         let unprobed = unprobed_in(rejection).cloned().map(Box::new);
-        Self { field, unprobed, ..Self::new(rejection.code(), rejection.to_string()) }
+        let remedy = rejection.remedy().map(str::to_owned);
+        Self { field, remedy, unprobed, ..Self::new(rejection.code(), rejection.to_string()) }
     }
 }

@@ -6,6 +6,11 @@ use thiserror::Error;
 use super::{BEGIN, END, fingerprint};
 use crate::moment::moment;
 
+const CHANGE_ISSUER: &str = "to change the issuer, run `palisade license remove` first";
+const FORCE_OLDER: &str = "use --force to apply it anyway";
+const APPLY_ONE: &str = "`palisade update-license KEY` or `--file FILE` applies one";
+const RENEW_OR_REMOVE: &str = "renew it with `palisade update-license`, or remove it";
+
 /// A rejection that concerns the licence.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum LicenseRefused {
@@ -30,8 +35,7 @@ pub enum LicenseRefused {
     },
     /// Another authority signed the licence in force.
     #[error(
-        "the licence is signed by authority {}, not by the cluster's authority {}; to change the issuer, run \
-         `palisade license remove` first",
+        "the licence is signed by authority {}, not by the cluster's authority {}; {CHANGE_ISSUER}",
         fingerprint(.found), fingerprint(.trusted)
     )]
     OtherAuthority {
@@ -48,7 +52,7 @@ pub enum LicenseRefused {
     Early(Timestamp),
     /// The licence in force was issued later.
     #[error(
-        "the licence is older than the one in force: it was issued at {}, that one at {}; use --force to apply it anyway",
+        "the licence is older than the one in force: it was issued at {}, that one at {}; {FORCE_OLDER}",
         moment(*.issued_at), moment(*.current)
     )]
     Older {
@@ -58,18 +62,13 @@ pub enum LicenseRefused {
         current: Timestamp,
     },
     /// There is no licence to refresh or to remove.
-    #[error(
-        "the cluster has no licence and needs none; `palisade update-license KEY` or `--file FILE` applies one"
-    )]
+    #[error("the cluster has no licence and needs none; {APPLY_ONE}")]
     NoLicense,
     /// The cluster has as many hosts as its licence allows.
     #[error("the licence's host limit of {0} is reached; remove a host, or apply a licence for more hosts")]
     HostLimit(u32),
     /// The licence and its grace period are over.
-    #[error(
-        "the licence expired at {}, so no host can join; renew it with `palisade update-license`, or remove it",
-        moment(*.0)
-    )]
+    #[error("the licence expired at {}, so no host can join; {RENEW_OR_REMOVE}", moment(*.0))]
     GraceOver(Timestamp),
 }
 
@@ -87,6 +86,23 @@ impl LicenseRefused {
             Self::Older { .. } => "license_older",
             Self::NoLicense => "no_license",
             Self::HostLimit(_) => "license_host_limit",
+        }
+    }
+
+    /// The part of the text that advises a command or an option.
+    pub fn remedy(&self) -> Option<&'static str> {
+        match self {
+            Self::OtherAuthority { .. } => Some(CHANGE_ISSUER),
+            Self::Older { .. } => Some(FORCE_OLDER),
+            Self::NoLicense => Some(APPLY_ONE),
+            Self::GraceOver(_) => Some(RENEW_OR_REMOVE),
+            Self::NoFile(_)
+            | Self::BadSignature
+            | Self::BadTerms(_)
+            | Self::OtherKey { .. }
+            | Self::Expired(_)
+            | Self::Early(_)
+            | Self::HostLimit(_) => None,
         }
     }
 

@@ -18,7 +18,7 @@ use log_format::time::Timestamp;
 use node::Input;
 use node::wire::TestRequest;
 use projections::backtest::Backtest;
-use projections::decide::{Caller, CommandBody, Refusal};
+use projections::decide::{Caller, CommandBody, Refusal, RefusalText};
 use projections::host_status::ProtectionTest;
 use projections::projection::Progress;
 use projections::read::{PanicOpened, ReadModels};
@@ -115,7 +115,8 @@ impl Submit for ApiBackend {
             let leader = self.host.leader().ok_or(SubmitError::NoLeader { hint: None })?;
             let refused = |detail| {
                 let code = "authority_not_rotated".to_owned();
-                SubmitError::Rejected(Refusal::new(code, detail))
+                // The protocol of joining, which carries this refusal, has a text alone.
+                SubmitError::Rejected(Refusal::new(code, RefusalText::from_plain_text(detail)))
             };
             if leader == self.host.identity.host {
                 return self.enrolment.rotate(by).await.map_err(refused);
@@ -207,7 +208,7 @@ impl Reads for ApiBackend {
     fn projections(&self) -> BoxFuture<'_, Option<Vec<ProjectionView>>> {
         async move {
             let (ticket, progress) = self.host.state.expect_progress();
-            if self.host.inbox.offer(Input::KnownSources { ticket }).is_err() {
+            if self.host.inbox.offer(Input::Progress { ticket }).is_err() {
                 self.host.state.forget(ticket);
                 return None;
             }

@@ -145,6 +145,7 @@ impl HostHandle {
         older.map_or(refusal, |host| Refusal {
             code: "older_host".to_owned(),
             field: None,
+            remedy: None,
             unprobed: None,
             detail: format!(
                 "the leader, host {host}, runs a version that cannot read this change; upgrade all hosts"

@@ -34,7 +34,7 @@ use node::wire::{
     MAX_ASKED, Question, SystemAnswer, TestRequest, decode_answers, decode_report, encode_answers,
     encode_report,
 };
-use projections::decide::{Caller, CommandBody, Refusal};
+use projections::decide::{Caller, CommandBody, Refusal, RefusalText};
 use projections::host_status::{Presence, ProtectionTest, TestedSystem};
 use tokio::time::Instant;
 
@@ -166,8 +166,10 @@ impl SelfTest {
     fn testers(&self) -> Result<Vec<(HostId, SocketAddr)>, Refusal> {
         let members = self.host.peers();
         if members.is_empty() {
-            let detail = "a second host must ask the telephone systems, and this cluster has one host; \
-                          `palisade cluster token add` lets another join";
+            let detail = RefusalText::advised(
+                "a second host must ask the telephone systems, and this cluster has one host",
+                "`palisade cluster token add` lets another join",
+            );
             return Err(refused("selftest_alone", detail));
         }
         let overview = self.host.overview();
@@ -176,7 +178,10 @@ impl SelfTest {
         let testers: Vec<_> =
             active.filter_map(|host| Some((host.host, *members.get(&host.host)?))).collect();
         if testers.is_empty() {
-            let detail = "another host must ask the telephone systems, and none answers; see `palisade cluster status`";
+            let detail = RefusalText::advised(
+                "another host must ask the telephone systems, and none answers",
+                "see `palisade cluster status`",
+            );
             return Err(refused("selftest_alone", detail));
         }
         Ok(testers)
@@ -312,7 +317,7 @@ fn watched(sip_ports: &[PortRange], candidates: &[Candidate]) -> Vec<PortRange> 
     sip_ports.iter().copied().chain(others).collect()
 }
 
-fn refused(code: &str, detail: impl Into<String>) -> Refusal {
+fn refused(code: &str, detail: impl Into<RefusalText>) -> Refusal {
     Refusal::new(code, detail)
 }
 

@@ -127,9 +127,10 @@ pub fn decode_answers(bytes: &[u8]) -> Option<Vec<SystemAnswer>> {
 pub fn encode_report(report: &Result<ProtectionTest, Refusal>) -> Vec<u8> {
     let mut message = proto::TestReport::new();
     match report {
-        Err(Refusal { code, detail, .. }) => {
+        Err(Refusal { code, detail, remedy, .. }) => {
             message.set_refusal_code(code.clone());
             message.set_refusal(detail.clone());
+            message.set_refusal_remedy(remedy.clone().unwrap_or_default());
         }
         Ok(ProtectionTest { is_running, started, tester, failure, systems }) => {
             message.set_is_running(*is_running);
@@ -148,7 +149,8 @@ pub fn decode_report(bytes: &[u8]) -> Option<Result<ProtectionTest, Refusal>> {
     if !message.refusal_code.is_empty() {
         let code = message.refusal_code;
         let detail = message.refusal;
-        return Some(Err(Refusal::new(code, detail)));
+        let remedy = Some(message.refusal_remedy).filter(|remedy| !remedy.is_empty());
+        return Some(Err(Refusal { remedy, ..Refusal::new(code, detail) }));
     }
     Some(Ok(ProtectionTest {
         is_running: message.is_running,
@@ -219,7 +221,7 @@ mod tests {
             failure: "broke off".to_owned(),
             systems: outcomes.map(tested).collect(),
         };
-        let refusal = Refusal::new("code", "text");
+        let refusal = Refusal { remedy: Some("add --force".to_owned()), ..Refusal::new("code", "text") };
         for report in [Ok(test), Ok(ProtectionTest::default()), Err(refusal)] {
             assert_eq!(decode_report(&encode_report(&report)), Some(report));
         }

@@ -7,7 +7,6 @@ use projections::decide;
 use projections::read::{Page, actor_name};
 
 use super::{ComputeView, escape_for_display, server_problem};
-use crate::brief::without_shell_advice;
 
 fn state_of(batch: &decide::Batch, subject: &Subject) -> BatchRowState {
     match batch.items.get(&subject.id).map(|item| &item.state) {
@@ -24,8 +23,13 @@ fn row(batch: &decide::Batch, state: BatchRowState, subject: &Subject) -> BatchR
     let Some(item) = batch.items.get(&subject.id) else { return row };
     row.task = item.task.map(|task| task.to_string());
     if let BatchItemState::Refused(code, detail) = &item.state {
-        let detail = escape_for_display(detail);
-        row.refusal = Some(BatchRefusal { code: code.clone(), brief: without_shell_advice(&detail), detail });
+        let text = decide::RefusalText::from_plain_text(escape_for_display(detail));
+        row.refusal = Some(BatchRefusal {
+            code: code.clone(),
+            detail: text.to_string(),
+            brief: text.brief().map(str::to_owned),
+            remedy: text.remedy().map(str::to_owned),
+        });
     } else if let BatchItemState::Failed(problem) = &item.state {
         row.problem = Some(server_problem(problem));
     }

@@ -14,6 +14,7 @@ use futures_util::stream::{self, StreamExt};
 use http::StatusCode;
 use log_format::event::{GuestAccess, RecoveryPoint, Privilege, Problem, ProblemCode, ServerOption, ServerSpec};
 use log_format::ids::TaskId;
+use projections::decide::RefusalText;
 use projections::decide::{
     CommandBody, ComputeCommand, NewImport, IncomingServer, NicRequest, Refused, RemoteCommand, SYSTEM, Trusted,
     dropped_settings, plain_name,
@@ -157,7 +158,7 @@ async fn import(mut call: Call) -> Result<Response, ApiError> {
     tokio::spawn(work).await.map_err(|_| ApiError::new(Code::Internal, "the import was not completed"))?
 }
 
-/// Asks the leader whether it would take a machine's root with these settings.
+/// Asks the leader whether it would accept a machine's root file system with these settings.
 async fn try_import(mut call: Call) -> Result<Response, ApiError> {
     discard_rest(call.request.body.take_parts());
     let query: ImportQuery = call.query()?;
@@ -216,9 +217,9 @@ async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<StartedTa
     }
 }
 
-/// Describes the server to import: that of an export's manifest, or else a migrated machine. The
-/// old machine may still serve, so its server stays off. Its files may name its address, so that is
-/// left open.
+/// Describes the server to import: the one in an export's manifest, or else a migrated machine. A
+/// migrated server stays off, since the old machine may still be in service. Its address is left
+/// unset, since its files may name one.
 fn incoming_server(
     query: &ImportQuery,
     manifest: Option<&Manifest>,
@@ -266,7 +267,7 @@ pub(super) fn dropped(given: &ServerSpec, made: &ServerSpec, is_owner_chosen: bo
 /// Reads the manifest from the start of the body, unless that is the root of a machine. Also
 /// returns the bytes that were consumed.
 async fn read_head(parts: &mut BodyParts) -> Result<(Option<Manifest>, Vec<u8>), ApiError> {
-    let no_export = |why: String| ApiError::new(Code::InvalidField, why).in_field("body");
+    let no_export = |why: RefusalText| ApiError::new(Code::InvalidField, why).in_field("body");
     let mut head = Head::new().map_err(no_export)?;
     while !head.is_complete()
         && let Some(part) = next_part(parts).await?
@@ -299,7 +300,7 @@ async fn fill_volume(
     send_archive(&visit, request, body).await
 }
 
-/// An export has an empty result.
+/// Sends the archive to the engine service. For an export the result is empty.
 async fn send_archive(
     visit: &ServerAccess,
     request: ArchiveSession,
@@ -308,7 +309,7 @@ async fn send_archive(
     let session = visit.open(SessionRequest::Archive(request)).await?;
     let said = send_body(visit, session, body).await?;
     said.map(|json| serde_json::from_slice(&json).unwrap_or_default()).map_err(|problem| {
-        // A damaged file is the caller's input, and no failure of the host.
+        // A damaged file is reported as the caller's error, not the host's.
         let code =
             if problem.code == ProblemCode::CorruptStream { ProblemCode::Invalid } else { problem.code };
         api_error(Problem { code, ..problem })

@@ -6,6 +6,7 @@ use api_types::compute::{DatasetWritten, PostDataset, PostRestore};
 use http::StatusCode;
 use log_format::event::{Dataset, RecoveryPoint, PoolRef, Privilege, Retention, SnapshotPurpose};
 use log_format::ids::{HostId, RecoveryPointId, ServerId};
+use projections::decide::RefusalText;
 use projections::decide::{CommandBody, ComputeCommand, NewRestore, RemoteCommand, Trusted, plain_name};
 use serde::Deserialize;
 use warp::reply::Response;
@@ -148,7 +149,10 @@ async fn list_backups(mut call: Call) -> Result<Response, ApiError> {
     let now = context.now();
     context.json(&context.view(|views| {
         if let Some(name) = dataset.as_deref().filter(|name| views.compute.dataset(name).is_none()) {
-            let advice = format!("there is no dataset {}; `palisade backup dataset list` shows them", super::quoted(name));
+            let advice = RefusalText::advised(
+                format!("there is no dataset {}", super::quoted(name)),
+                "`palisade backup dataset list` shows them",
+            );
             return Err(ApiError::new(Code::NotFound, advice));
         }
         // A name refers to the existing server of that name. If there is none, it refers to deleted

@@ -1,4 +1,4 @@
-//! Routes that ask for the same work on many servers, and follow it.
+//! Routes that start a batch (the same work on many servers) and show its progress.
 
 use std::collections::BTreeMap;
 
@@ -6,6 +6,7 @@ use api_types::compute::{PostServerBatch, PostWhenIdle, UpdateOutput};
 use http::StatusCode;
 use log_format::event::{BatchAction, BatchWork, Privilege, UpdateCommand};
 use log_format::ids::{BatchId, ServerId};
+use projections::decide::RefusalText;
 use projections::decide::{
     BatchCommand, CommandBody, ComputeCommand, DEFAULT_AT_ONCE, DEFAULT_TIMEOUT_SECONDS, Task,
     MAX_BATCH_SERVERS, Refused, SYSTEM,
@@ -131,7 +132,10 @@ async fn update_command(
     let Some(program) = program else { return Ok(None) };
     let json = serde_json::to_vec(&command).unwrap_or_default();
     if MAX_COMMAND_BYTES < json.len() || command.iter().any(|word| word.contains('\0')) {
-        let advice = "it may have 16 KiB of text; copy a longer script in with `palisade server cp`";
+        let advice = RefusalText::advised(
+            "it may have 16 KiB of text",
+            "copy a longer script in with `palisade server cp`",
+        );
         return Err(ApiError::invalid_field("command", advice));
     }
     Ok(Some(UpdateCommand {
@@ -159,7 +163,7 @@ async fn show_output(mut call: Call) -> Result<Response, ApiError> {
         Some(sealed) => call.app.ports.secrets.open(sealed, UPDATE_OUTPUT.to_owned()).await?,
         None => Vec::new(),
     };
-    // A progress bar writes its line again after each carriage return.
+    // A progress bar rewrites its line after each carriage return.
     let text = String::from_utf8_lossy(&bytes);
     let lines = text.lines().map(|line| {
         escape_for_display(

@@ -5,11 +5,10 @@ use std::sync::Arc;
 use api_types::compute::{HostTasksStarted, SkippedServer};
 use http::StatusCode;
 use log_format::ids::{TaskId, ServerId};
-use projections::decide::{CommandBody, ComputeCommand};
+use projections::decide::{CommandBody, ComputeCommand, RefusalText};
 
 use super::request_missing_bridge_reports;
 use crate::app::App;
-use crate::brief::without_shell_advice;
 use crate::dto::compute::ComputeView;
 use crate::error::ApiError;
 use crate::write::IdempotentWrite;
@@ -17,7 +16,7 @@ use crate::write::IdempotentWrite;
 /// What a request does with one server.
 pub(super) enum ServerAction {
     Submit(Box<ComputeCommand>),
-    /// This task does the work already.
+    /// An existing task already does the work.
     Follow(TaskId),
     /// The server is skipped, for this reason.
     LeftOut(String),
@@ -41,7 +40,7 @@ impl TaskPerServer {
     pub(super) async fn start(&mut self, id: ServerId, name: &str, next: ServerAction) -> Result<(), ApiError> {
         match next {
             ServerAction::Follow(task) => self.tasks.push(task),
-            ServerAction::LeftOut(reason) => self.skip(id, name, SkippedServer::SWITCHED_OFF, &reason),
+            ServerAction::LeftOut(reason) => self.skip(id, name, SkippedServer::SWITCHED_OFF, &reason.into()),
             ServerAction::Submit(command) => {
                 let write = self.write.part_named(&id.get());
                 write.submit(&self.app.ports, CommandBody::compute(*command)).await?;
@@ -64,16 +63,21 @@ impl TaskPerServer {
             Err(error) => Err(error),
         };
         match started {
-            Err(error) if concerns_one_server(&error) => self.skip(id, name, error.code(), error.detail()),
+            Err(error) if concerns_one_server(&error) => self.skip(id, name, error.code(), &error.text()),
             other => other?,
         }
         Ok(())
     }
 
-    fn skip(&mut self, id: ServerId, name: &str, code: &str, detail: &str) {
-        let [name, code, detail] = [name, code, detail].map(str::to_owned);
-        let brief = without_shell_advice(&detail);
-        self.skipped.push(SkippedServer { server: id.to_string(), name, code, detail, brief });
+    fn skip(&mut self, id: ServerId, name: &str, code: &str, text: &RefusalText) {
+        self.skipped.push(SkippedServer {
+            server: id.to_string(),
+            name: name.to_owned(),
+            code: code.to_owned(),
+            detail: text.to_string(),
+            brief: text.brief().map(str::to_owned),
+            remedy: text.remedy().map(str::to_owned),
+        });
     }
 
     pub(super) fn finish(self) -> HostTasksStarted {

@@ -3,7 +3,7 @@
 use api_types::compute::{PostForwardsMove, PostServerForward};
 use http::StatusCode;
 use log_format::event::{Forward, PortRange, Privilege, Protocol};
-use projections::decide::{ComputeCommand, RoutingCommand, SYSTEM, quoted};
+use projections::decide::{ComputeCommand, RefusalText, RoutingCommand, SYSTEM, quoted};
 use warp::reply::Response;
 
 use super::parse_field;
@@ -24,12 +24,14 @@ async fn add_forward(mut call: Call) -> Result<Response, ApiError> {
     let protocol = parse_protocol(protocol.as_str())?;
     let ports = parse_ports(&ports)?;
     let at = at.map(|typed| parse_field("at", &typed, "an address such as 203.0.113.7")).transpose()?;
-    // Hosts are mostly alike. The one that holds the address checks its own ports too.
+    // Check this host's ports, since hosts are mostly alike. The host with the address checks its
+    // own too.
     if call.rights()?.reaches(SYSTEM)
         && let Some(port) = call.app.ports.reads.listening_port(protocol, ports)
     {
-        let advice = format!(
-            "'{ports}' cannot be forwarded, since this host listens on port {port}; choose another, with --to-port"
+        let advice = RefusalText::advised(
+            format!("'{ports}' cannot be forwarded, since this host listens on port {port}"),
+            "choose another, with --to-port",
         );
         return Err(ApiError::invalid_field("ports", advice));
     }

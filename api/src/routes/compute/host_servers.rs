@@ -43,7 +43,8 @@ async fn undrain(call: Call) -> Result<Response, ApiError> {
 
 fn host_from_path(call: &Call) -> Result<HostId, ApiError> {
     let found = find_host(&call.app, "host", call.path_value("host"));
-    found.map_err(|error| ApiError::new(Code::NotFound, error.detail().trim_start_matches("host: ")))
+    let without_field = |text: &str| text.trim_start_matches("host: ").to_owned();
+    found.map_err(|error| ApiError::new(Code::NotFound, error.text().map_text(without_field)))
 }
 
 /// Finds a removed host that still has servers, as a forced new cluster leaves behind.
@@ -140,8 +141,8 @@ async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
     .await
 }
 
-/// Refuses a failback that would undo a person's move. A server that is on its way does not count,
-/// so a request can be repeated.
+/// Refuses a failback that would undo a manual move. A server that is already moving back does not
+/// count, so that a request can be repeated.
 fn check_failback(call: &Call, host: HostId) -> Result<(), ApiError> {
     let rights = call.rights()?;
     let views = call.app.ports.reads.views();

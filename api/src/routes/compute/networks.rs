@@ -9,6 +9,7 @@ use log_format::event::ImageOffer;
 use log_format::event::{
     AddressSpan, Encrypt, NetworkFence, NetworkPolicy, NetworkServices, ReachRule, Privilege, ServerNetwork,
 };
+use projections::decide::RefusalText;
 use projections::decide::{
     ComputeCommand, NetworkChange, NetworkOffer, NewRouting, PolicyChange, RoutingCommand, SYSTEM, quoted,
     short_name,
@@ -66,7 +67,7 @@ async fn list_networks(mut call: Call) -> Result<Response, ApiError> {
     }))
 }
 
-/// Reads the addresses that a network gives; an empty text means all.
+/// Parses the range of addresses that a network assigns; an empty text means all.
 fn parse_given_addresses(typed: &str) -> Result<Option<AddressSpan>, ApiError> {
     if typed.trim().is_empty() {
         return Ok(None);
@@ -86,14 +87,18 @@ fn parse_name_servers(typed: Vec<String>) -> Result<Vec<IpAddr>, ApiError> {
     typed.iter().map(|typed| parse_field("dns", typed, "an address such as 9.9.9.9")).collect()
 }
 
-/// Refuses what the leader would, so that no network is added without its offer.
+/// Builds the command that offers a network to customers. It makes the leader's checks in advance,
+/// so that no network is added without its offer.
 fn offer_command(call: &Call, network: &ServerNetwork, typed: Vec<String>) -> Result<ComputeCommand, ApiError> {
     let offer = parse_offer(typed);
     let is_unknown = |name: &&String| !call.app.ports.reads.views().accounts.has_customer(name);
     if let ImageOffer::Customers(names) = &offer
         && let Some(unknown) = names.iter().find(is_unknown)
     {
-        let advice = format!("{} is no customer; `palisade customer list` shows them", quoted(unknown));
+        let advice = RefusalText::advised(
+            format!("{} is no customer", quoted(unknown)),
+            "`palisade customer list` shows them",
+        );
         return Err(ApiError::invalid_field("offered_to", advice));
     }
     if network.customer != SYSTEM {
@@ -117,7 +122,8 @@ fn parse_offer(typed: Vec<String>) -> ImageOffer {
     if names == ["all"] { ImageOffer::All } else { ImageOffer::Customers(names) }
 }
 
-/// The gateway of a routed network is link-local, so that it takes no address of the range.
+/// The default gateway. For a routed network it is link-local, so that it uses no address of the
+/// range.
 fn usual_gateway(range: IpNet, is_routed: bool) -> IpAddr {
     match range {
         IpNet::V4(_) if is_routed => [169, 254, 1, 1].into(),

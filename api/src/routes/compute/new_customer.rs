@@ -16,6 +16,7 @@ use log_format::event::{
     ServerOption,
 };
 use log_format::ids::{LogIndex, UserId, ServerId};
+use projections::decide::RefusalText;
 use projections::decide::{
     CommandBody, ComputeCommand, NoCopiesReason, NewServer, NicRequest, Part, CustomerCommand, Rights, SYSTEM,
     plain_email, plain_name, short_name,
@@ -95,7 +96,7 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
     let applied_before = steps.app.ports.reads.views().applied();
     let index = super::probes::submit(&steps.app, &steps.write, CommandBody::together(parts)).await?;
     if index <= applied_before {
-        // The request is repeated, and its server has the passwords of the first one.
+        // This request is a repetition, and the server keeps the passwords of the first request.
         for accounts in accounts.iter_mut() { accounts.clear(); }
     }
     let mut added = CustomerAdded {
@@ -217,17 +218,17 @@ fn first_source(
     let found = find_source(views, rights, typed.clone()).ok();
     let advice =
         match found.filter(|source| matches!(source, Source::Added(_)) && !views.compute.is_iso(source)) {
-            _ if !template.is_empty() => "give a template or an image, not both".to_owned(),
+            _ if !template.is_empty() => "give a template or an image, not both".into(),
             Some(source) => return Ok(source),
-            None => format!(
-                "{} is no image for containers; `palisade image list` shows them",
-                projections::decide::quoted(&typed)
+            None => RefusalText::advised(
+                format!("{} is no image for containers", projections::decide::quoted(&typed)),
+                "`palisade image list` shows them",
             ),
         };
     Err(ApiError::invalid_field("image", advice))
 }
 
-/// A name that no host knows is the caller's mistake, and no fault of a host.
+/// Refuses a template that no host knows as the caller's mistake, not as a host's failure.
 fn check_template(views: &ReadModels, name: &str) -> Result<(), ApiError> {
     let surveys = views.hosts.rows().filter_map(|row| views.compute.capabilities_of(row.host).ok());
     let mut known = surveys.flat_map(|capabilities| &capabilities.templates).map(|template| template.name.as_str()).peekable();
@@ -295,7 +296,7 @@ fn why_left_out(rights: &Rights, privilege: Privilege) -> String {
     }
 }
 
-/// A mail that cannot be queued becomes a note, since the answer has the link too.
+/// Mails the first user's link. A failure only becomes a note, since the response has the link too.
 async fn mail_first_user(steps: &CommandSequence, added: &mut CustomerAdded) {
     if let Some(admin) = &mut added.admin {
         match mail_link(steps, admin).await {

@@ -5,7 +5,7 @@ use log_format::event::{
     AddressFilter, AllowedAddress, AllowedAddresses, AlwaysCalled, BackupTarget, ReplicationInterval, Country, CpuModel,
     Cpus, HomeCountry, OtherServers, OwnFailover, HealthCheckSetting, Swap, TrunkPrefixes, Trunks, ServerOption,
 };
-use projections::decide::quoted;
+use projections::decide::{RefusalText, quoted};
 
 use super::{find_server, parse_choice};
 use crate::error::ApiError;
@@ -82,7 +82,10 @@ impl TypedSafety {
         let rights = call.rights()?;
         let others = |field, names: Option<Vec<String>>| {
             let advice = |typed: &str| {
-                format!("{} is no virtual server; `palisade server list` shows them", quoted(typed))
+                RefusalText::advised(
+                    format!("{} is no virtual server", quoted(typed)),
+                    "`palisade server list` shows them",
+                )
             };
             let ids = names.iter().flatten().map(|typed| {
                 find_server(&views, rights, typed).map_err(|_| ApiError::invalid_field(field, advice(typed)))

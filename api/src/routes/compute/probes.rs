@@ -1,4 +1,5 @@
-//! Submits the commands that give a server an address, and probes each one that they would take.
+//! Submits commands that assign an address to a server, and first probes whether the address is in
+//! use.
 
 use std::net::IpAddr;
 
@@ -19,8 +20,8 @@ const MAX_PROBES: usize = 64;
 
 type ProbeResults = Vec<(IpAddr, Option<Mac>)>;
 
-/// Submits a command so that it takes no address of another machine. A host that cannot probe
-/// holds nothing up: its addresses count as free.
+/// Submits a command, making sure that it assigns no address of another machine. If a host cannot
+/// probe, its addresses count as free.
 pub(super) async fn submit(
     app: &App,
     write: &IdempotentWrite,
@@ -44,7 +45,7 @@ pub(super) async fn submit(
         }
     }
     let detail = format!("{} addresses were tried, and are in use; name a free one", answers.len());
-    Err(Refused::Conflict("address_in_use", detail).into())
+    Err(Refused::conflict("address_in_use", detail).into())
 }
 
 fn has_probed_network(views: &ReadModels) -> bool {
@@ -63,8 +64,8 @@ fn with_answers(body: CommandBody, answers: &ProbeResults) -> CommandBody {
     CommandBody::Together(parts.into_iter().map(probed).collect())
 }
 
-/// The address that the leader has named. If an earlier one of its network was in use, or went to
-/// another request meanwhile, also the next free ones.
+/// The addresses to probe next: the one that the leader has named, and also the following free ones
+/// if an earlier address of the network was in use or went to another request.
 fn next_addresses(views: &ReadModels, unprobed: &Unprobed, answers: &ProbeResults) -> Vec<IpAddr> {
     let mut addresses = vec![unprobed.address];
     let Some(network) = views.compute.network(&unprobed.network) else { return addresses };

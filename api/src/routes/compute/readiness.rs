@@ -1,4 +1,4 @@
-//! Routes for the answer to "would we survive?", for the defaults, and for the hosts' balance.
+//! Routes for the readiness for a host's failure, the safety defaults, and the hosts' balance.
 
 use api_types::compute::{Balance, BalanceMove, DefaultsEffect, PostBalance, PutDefaults};
 use futures_util::future::{join, join_all};
@@ -40,7 +40,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     context.json(&seen.view(&context, |shown| shown.readiness(&cluster, &memory, rights)))
 }
 
-/// What the hosts that answer have last measured of their memory.
+/// Fetches the latest memory usage of the hosts that answer.
 pub(super) async fn fetch_memory(app: &App) -> MemoryInUse {
     let hosts = answering_hosts(app);
     let answers = join_all(hosts.iter().map(|host| app.ports.resource_metrics.memory(*host))).await;
@@ -66,15 +66,16 @@ fn parse_change(
     })
 }
 
-/// The error about a field of the change, for a request that has it in its query.
+/// Turns an error about a body field into one about the query parameter.
 pub(in crate::routes) fn as_parameter(error: ApiError) -> ApiError {
     let of = |field: &str| {
-        ApiError::invalid_parameter(field, error.detail().trim_start_matches(&format!("{field}: ")))
+        let without_field = |text: &str| text.trim_start_matches(&format!("{field}: ")).to_owned();
+        ApiError::invalid_parameter(field, error.text().map_text(without_field))
     };
     error.field().map(of).unwrap_or(error)
 }
 
-/// With parameters, it shows the defaults after that change.
+/// Shows the defaults. With parameters, previews them after that change.
 async fn show_defaults(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let change = parse_change(call.query()?).map_err(as_parameter)?;

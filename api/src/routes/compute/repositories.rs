@@ -1,5 +1,5 @@
 //! Changes datasets, and adds those whose backups are in a restic repository. A repository's
-//! secrets are sealed here, and reach no answer, record or log.
+//! secrets are encrypted here, and appear in no response, record or log.
 
 use std::collections::BTreeMap;
 
@@ -40,7 +40,8 @@ pub(super) struct NewRepository {
     pub(super) location: String,
     pub(super) password: Option<String>,
     pub(super) variables: BTreeMap<String, String>,
-    /// `None`: the repository gets the state if the caller may give it.
+    /// Whether the repository also keeps the cluster's state. `None`: yes, if the caller may allow
+    /// that.
     pub(super) keeps_state: Option<bool>,
     pub(super) never_deletes: bool,
 }
@@ -112,7 +113,7 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
         let detail = format!(
             "{name} has its backups in a pool; a password, variables, the state and never_delete need a repository"
         );
-        return Err(Refused::Conflict("no_repository", detail).into());
+        return Err(Refused::conflict("no_repository", detail).into());
     }
     let dataset = changed_dataset(&form, &app, before)?;
     if form.never_delete != Some(true) {
@@ -164,8 +165,8 @@ async fn check(call: Call) -> Result<Response, ApiError> {
     respond::json(StatusCode::ACCEPTED, &start_task(&app, &write, command).await?)
 }
 
-/// restic drops the white space around a password that it reads from a file, but not from a
-/// terminal. A password with any would open the repository only one way.
+/// Refuses a password with surrounding white space. restic trims a password from a file but not one
+/// from a terminal, so only one of the two would open the repository.
 fn checked_password(password: String) -> Result<Password, ApiError> {
     if password.is_empty() || password.trim() != password || password.contains(char::is_control) {
         return Err(ApiError::invalid_field("password", "give one line of text, without spaces at its ends"));
@@ -173,7 +174,8 @@ fn checked_password(password: String) -> Result<Password, ApiError> {
     Ok(Password(password))
 }
 
-/// The error quotes no value, and no wrong name either: that may be a part of a key.
+/// Validates the variables. The error quotes no value, and no invalid name either, since that may
+/// be part of a key.
 fn checked_variables(variables: BTreeMap<String, String>) -> Result<Vec<(String, Password)>, ApiError> {
     let check = |(name, value): (String, String)| {
         if name.is_empty() || !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_') {

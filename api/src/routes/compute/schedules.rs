@@ -12,6 +12,7 @@ use futures_util::future::join_all;
 use http::StatusCode;
 use log_format::event::{Destination, FailoverMode, FailoverPolicy, Privilege, Rate, Schedule, Selection};
 use log_format::ids::{HostId, ServerId};
+use projections::decide::RefusalText;
 use projections::decide::{
     Calendar, CommandBody, ComputeCommand, DEFAULT_POINTS_KEPT, Task, MIN_CYCLE_WITH_START_TIME, Refused,
     ScheduleDefinition, ScheduleState, link_mbps, short_name,
@@ -216,7 +217,10 @@ fn parse_server_selection(
     let views = call.app.ports.reads.views();
     let rights = call.rights()?;
     let find = |typed: &String| {
-        let advice = format!("{} is no virtual server; `palisade server list` shows them", quoted(typed));
+        let advice = RefusalText::advised(
+            format!("{} is no virtual server", quoted(typed)),
+            "`palisade server list` shows them",
+        );
         find_server(&views, rights, typed).map_err(|_| ApiError::invalid_field("vps", advice))
     };
     Ok(match (servers.as_deref(), customer) {
@@ -423,6 +427,9 @@ async fn measure_to_host(
         ));
     }
     let measured = app.ports.engines.measure(from, to).await;
-    let unmeasured = |why| ApiError::new(Code::Refused, format!("the link cannot be measured: {why}"));
+    let unmeasured = |why| {
+        let text = format!("the link cannot be measured: {why}");
+        ApiError::new(Code::Refused, RefusalText::from_plain_text(text))
+    };
     Ok((from, measured.map_err(unmeasured)?))
 }

@@ -1,5 +1,5 @@
-//! What the routes into a server share: the record in the audit log before each session,
-//! and the end of a session when its caller's rights end.
+//! Shared code of the routes that open a session inside a server. It writes an audit record before
+//! each session, and ends a session when its caller loses the rights for it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use engine_protocol::RepositoryAccess;
 use engine_protocol::session::SessionRequest;
 use log_format::event::{GuestAccess, RecoveryPoint, Privilege, Problem, ProblemCode};
 use log_format::ids::{HostId, ServerId};
-use projections::decide::{CommandBody, ComputeCommand, Refused, SYSTEM};
+use projections::decide::{CommandBody, ComputeCommand, RefusalText, Refused, SYSTEM};
 
 use crate::app::{App, stopped};
 use crate::auth;
@@ -84,7 +84,7 @@ impl ServerAccess {
         Ok(Self { app, server, customer, host, privilege, verified_credential, write, stall_exemption, _slot })
     }
 
-    /// For an access that needs another privilege than `vps.enter`.
+    /// Sets the required privilege, if it is not `vps.enter`.
     pub(super) fn needing(mut self, privilege: Privilege) -> Self {
         self.privilege = privilege;
         self
@@ -117,7 +117,7 @@ impl ServerAccess {
         self.app.ports.engines.repository_access(dataset).await.map(Some).map_err(api_error)
     }
 
-    /// Opens a session of which the log has a record already.
+    /// Opens a session whose audit record has already been written.
     pub(super) async fn open(&self, request: SessionRequest) -> Result<GuestSession, ApiError> {
         let is_provider = self.verified_credential.rights(&self.app).is_some_and(|rights| rights.reaches(SYSTEM));
         self.app.ports.engines.open_session(self.host, request, is_provider).await.map_err(api_error)
@@ -189,5 +189,5 @@ pub(super) fn api_error(Problem { code, detail }: Problem) -> ApiError {
         | ProblemCode::HostInactive => Code::GuestUnreachable,
     };
     // The detail may quote names that a guest has chosen.
-    ApiError::new(code, crate::dto::compute::escape_for_display(&detail))
+    ApiError::new(code, RefusalText::from_plain_text(crate::dto::compute::escape_for_display(&detail)))
 }

@@ -5,16 +5,16 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use engine_protocol::{GuestSetup, Password, SipAccount, TELEPHONE_TEMPLATES};
 use log_format::event::{EngineKind, Sealed, Source};
-use projections::decide::{SealedSetup, quoted};
+use projections::decide::{RefusalText, SealedSetup, quoted};
 
 use crate::auth;
 use crate::error::{ApiError, Code};
 use crate::ports::{GUEST_SETUP, ROOT_PASSWORD};
 use crate::routes::call::Call;
 
-/// The shortest and the longest root password, in bytes. `crypt` takes no longer one.
+/// The minimum and maximum length of a root password in bytes. `crypt` accepts no longer one.
 const ROOT_PASSWORD_LENGTH_RANGE: (usize, usize) = (8, 256);
-/// The most bytes of keys, variables and accounts together. One log event must hold them.
+/// The maximum size of keys, variables and accounts together. They must fit in one log event.
 const MAX_SETUP_BYTES: usize = 32 << 10;
 /// The characters of a SIP password. None is easily mistaken for another on a phone's screen.
 const PASSWORD_CHARACTERS: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";
@@ -54,10 +54,13 @@ pub(super) async fn seal_setup(call: &mut Call, setup: &GuestSetup) -> Result<Op
         let (field, advice) = match setup.user_data.is_empty() {
             true => (
                 "env",
-                "keys and variables may have 32 KiB together; copy the rest in with `palisade server cp`",
+                RefusalText::advised(
+                    "keys and variables may have 32 KiB together",
+                    "copy the rest in with `palisade server cp`",
+                ),
             ),
             false => {
-                ("user_data", "keys and user data may have 32 KiB together; fetch the rest with #include")
+                ("user_data", "keys and user data may have 32 KiB together; fetch the rest with #include".into())
             }
         };
         return Err(ApiError::invalid_field(field, advice));
@@ -68,7 +71,7 @@ pub(super) async fn seal_setup(call: &mut Call, setup: &GuestSetup) -> Result<Op
     Ok(Some(SealedSetup { sealed, has_ssh_key: !setup.ssh_keys.is_empty() }))
 }
 
-/// Refuses what this kind of server would ignore.
+/// Refuses settings that this kind of server would ignore.
 pub(super) fn check_for_engine(setup: &GuestSetup, engine: Option<EngineKind>) -> Result<(), ApiError> {
     let is_machine = engine == Some(EngineKind::Qemu);
     let (field, advice) = if is_machine && !setup.environment.is_empty() {
@@ -100,7 +103,7 @@ pub(super) fn new_accounts(call: &Call, source: &Source) -> Result<Vec<SipAccoun
     SipAccount::NUMBERS.into_iter().map(account).collect()
 }
 
-/// A root password that no person knows, for a server whose image has a public one.
+/// Seals a random root password, for a server whose image has a publicly known one.
 pub(super) async fn seal_random_password(call: &mut Call) -> Result<Option<Sealed>, ApiError> {
     let random: [u8; 24] = auth::generate(&call.app.ports.random)?;
     seal_root_password(call, Some(STANDARD.encode(random))).await
@@ -150,7 +153,8 @@ fn check_ssh_key(line: &str) -> Result<(), ApiError> {
     Err(ApiError::invalid_field("ssh_keys", advice))
 }
 
-/// Whether a key ends with its last field. Each has its length in front, except in a certificate.
+/// Whether a decoded key ends exactly after its last field. Each field has a length prefix, except
+/// in a certificate.
 fn is_whole(kind: &str, mut key: &[u8]) -> bool {
     while let Some(rest) =
         key.split_first_chunk().and_then(|(length, rest)| rest.get(u32::from_be_bytes(*length) as usize..))

@@ -56,7 +56,7 @@ pub(super) fn find_site<'a>(
 pub(super) fn site_error(problem: Problem) -> ApiError {
     match api_error(problem) {
         error if error.status() != StatusCode::BAD_GATEWAY => error,
-        error => ApiError::new(Code::SiteUnreachable, error.detail()),
+        error => ApiError::new(Code::SiteUnreachable, error.text()),
     }
 }
 
@@ -117,7 +117,7 @@ async fn check_pairing(call: &mut Call, name: &str, is_source: bool) -> Result<O
     if !is_name(name) {
         let advice =
             format!("is not a name; use up to {LONGEST_NAME} of a-z, 0-9 and hyphens, as in offsite");
-        return Err(Refused::Invalid { field: "name", value: name.to_owned(), advice }.into());
+        return Err(Refused::Invalid { field: "name", value: name.to_owned(), advice: advice.into() }.into());
     }
     let known = call.app.ports.reads.views().compute.site(name).map(|state| state.site.clone());
     match known {

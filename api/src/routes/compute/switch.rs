@@ -3,7 +3,7 @@
 use api_types::compute::{PostServerMove, PostServerTakeover, PostServerTarget, PostWhenIdle};
 use log_format::event::{RecoveryPoint, PoolRef, Privilege, SnapshotPurpose};
 use log_format::ids::{HostId, RecoveryPointId};
-use projections::decide::{Compute, ComputeCommand, IdleWork, Refused, Server};
+use projections::decide::{Compute, ComputeCommand, IdleWork, RefusalText, Refused, Server};
 use warp::reply::Response;
 
 use super::idle::{command_for, idle_deadline};
@@ -119,8 +119,11 @@ pub(super) fn takeover_target(
     let name = &server.profile.name;
     let which = if point.is_some() { "this" } else { "a" };
     let detail =
-        || format!("no other host has {which} recovery point of {name}; see `palisade server points {name}`");
-    Ok(chosen.ok_or_else(|| Refused::Conflict("no_recovery_point", detail()))?.host)
+        || RefusalText::advised(
+            format!("no other host has {which} recovery point of {name}"),
+            format!("see `palisade server points {name}`"),
+        );
+    Ok(chosen.ok_or_else(|| Refused::conflict("no_recovery_point", detail()))?.host)
 }
 
 async fn test_boot_recovery_point(mut call: Call) -> Result<Response, ApiError> {

@@ -4,6 +4,7 @@ use api_types::compute::{PutServerTestCall, TestCallMode};
 use http::StatusCode;
 use log_format::event::{Privilege, ProblemCode, TestAccount, TestCallOccasion, TestCallSetting};
 use log_format::ids::{HostId, ServerId};
+use projections::decide::RefusalText;
 use projections::decide::{
     CommandBody, ComputeCommand, RecordedTestCall, Refused, TestCallCommand, ServerPhase, check_test_account,
     quoted,
@@ -42,7 +43,7 @@ async fn make(mut call: Call) -> Result<Response, ApiError> {
     let ports = &call.app.ports;
     let made = ports.engines.test_call(host_to_call_from(&call.app, id)?, id).await.map_err(|problem| {
         if matches!(problem.code, ProblemCode::Missing | ProblemCode::Invalid) {
-            return Refused::Conflict("no_test_call", problem.detail).into();
+            return Refused::conflict("no_test_call", RefusalText::from_plain_text(problem.detail)).into();
         }
         api_error(problem)
     })?;
@@ -57,10 +58,10 @@ fn host_to_call_from(app: &App, id: ServerId) -> Result<HostId, Refused> {
     let compute = &app.ports.reads.views().compute;
     let server = compute.server(id).ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
     if let Some(missing) = compute.why_no_test_call(server) {
-        return Err(Refused::Conflict("no_test_call", missing));
+        return Err(Refused::conflict("no_test_call", missing));
     }
     if compute.state_of(server) != ServerPhase::Running {
-        return Err(Refused::Conflict("no_test_call", format!("{} does not run", server.profile.name)));
+        return Err(Refused::conflict("no_test_call", format!("{} does not run", server.profile.name)));
     }
     Ok(server.place.host)
 }
@@ -72,7 +73,8 @@ async fn set(mut call: Call) -> Result<Response, ApiError> {
     call.submit_compute(StatusCode::OK, ComputeCommand::TestCall { server: id, command: TestCallCommand::Set(setting) }).await
 }
 
-/// Each change needs the password, so that no user dials another number with a stored one.
+/// Builds the new setting. Each change needs the password, so that no user can dial another number
+/// with the stored one.
 async fn setting_of(app: &App, form: PutServerTestCall) -> Result<TestCallSetting, ApiError> {
     let PutServerTestCall { mode, account, password, echo_number } = form;
     let without_account = match mode {

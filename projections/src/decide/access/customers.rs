@@ -6,10 +6,11 @@ use super::refused::Refused;
 use super::roles::SYSTEM;
 use super::rules::{Decided, Rules};
 use super::values::check_name;
+use crate::decide::RefusalText;
 
 /// The maximum number of customers, enough for a large provider.
 const MAX_CUSTOMERS: usize = 10_000;
-/// The maximum number of customers that one user or token names.
+/// The maximum number of customers in the list of one user or token.
 const MAX_NAMED: usize = 256;
 
 impl Rules<'_> {
@@ -44,7 +45,7 @@ impl Rules<'_> {
         }
     }
 
-    /// Sorts a list of customers, which must all be the caller's.
+    /// Sorts a list of customers, and checks that the caller has access to all of them.
     pub(super) fn check_customers(&self, customers: &mut Vec<String>) -> Result<(), Refused> {
         customers.sort();
         customers.dedup();
@@ -65,7 +66,7 @@ impl Rules<'_> {
         Err(Refused::invalid(
             field,
             name,
-            "is not one of your customers; `palisade customer list` shows them",
+            RefusalText::advised("is not one of your customers", "`palisade customer list` shows them"),
         ))
     }
 }

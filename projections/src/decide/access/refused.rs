@@ -7,9 +7,12 @@ use log_format::ids::HostId;
 use thiserror::Error;
 
 use super::api_tokens::MAX_API_TOKENS;
+use crate::decide::RefusalText;
 
 /// No client sees this code, so the API's document leaves it out.
 const UNPROBED_CODE: &str = "address_unprobed";
+
+const SET_MAIL_SERVER: &str = "set one with `palisade mail set`";
 
 /// A refusal by the rules of access.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -34,7 +37,7 @@ pub enum Refused {
         field: &'static str,
         value: String,
         /// What is wrong with it, and a right form.
-        advice: String,
+        advice: RefusalText,
     },
     /// The name is taken.
     #[error("the {0} {name} exists already", name = quoted(.1))]
@@ -76,9 +79,9 @@ pub enum Refused {
     LinkVoid,
     /// The state of a host or a virtual server is against it: a code, and what helps.
     #[error("{1}")]
-    Conflict(&'static str, String),
+    Conflict(&'static str, RefusalText),
     /// A mail cannot be sent.
-    #[error("the cluster has no mail server; set one with `palisade mail set`")]
+    #[error("the cluster has no mail server; {SET_MAIL_SERVER}")]
     NoMailServer,
     /// The API probes the address and sends the command again, so no client sees this.
     #[error("{} has yet to be probed", .0.address)]
@@ -121,11 +124,24 @@ impl Refused {
         }
     }
 
+    /// The part of the text that advises a command or an option.
+    pub(in crate::decide) fn remedy(&self) -> Option<&str> {
+        if let Self::Invalid { advice: text, .. } | Self::Conflict(_, text) = self {
+            return text.remedy();
+        }
+        matches!(self, Self::NoMailServer).then_some(SET_MAIL_SERVER)
+    }
+
+    /// A refusal because of the state of a host or a server.
+    pub fn conflict(code: &'static str, text: impl Into<RefusalText>) -> Self {
+        Self::Conflict(code, text.into())
+    }
+
     pub(in crate::decide) const fn field(&self) -> Option<&'static str> {
         if let Self::Invalid { field, .. } = self { Some(*field) } else { None }
     }
 
-    pub(in crate::decide) fn invalid(field: &'static str, value: &str, advice: impl Into<String>) -> Self {
+    pub(in crate::decide) fn invalid(field: &'static str, value: &str, advice: impl Into<RefusalText>) -> Self {
         Self::Invalid { field, value: value.to_owned(), advice: advice.into() }
     }
 }

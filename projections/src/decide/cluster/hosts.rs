@@ -14,11 +14,11 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::address::{canonical, special};
-use crate::decide::{Model, Rejection, Times};
+use crate::decide::{Model, RefusalText, Rejection, Times};
 use crate::digest::{Canonical, CanonicalHasher};
 
-/// The maximum number of hosts, removed ones included: a hosting cluster has tens, and ids are
-/// never reused.
+/// The maximum number of hosts, including removed ones, whose ids are never reused. A hosting
+/// cluster has tens of hosts.
 pub const MAX_HOSTS: usize = 4_096;
 /// The maximum number of members of a cluster: heartbeats and pings go from each host to every
 /// other, and no site has more hypervisors in one cluster.
@@ -73,24 +73,25 @@ pub(crate) struct Host {
     peer: Option<SocketAddr>,
     role: HostRole,
     state: HostState,
-    /// The key with which it signs chapter seals; `None` until it has announced one.
+    /// The key with which the host signs chapter seals; `None` until it has announced one.
     key: Option<[u8; 32]>,
-    /// Its incarnation at its first announced key: the only valid one.
+    /// The incarnation with which the host announced its first key. No other incarnation is valid.
     incarnation: Option<Incarnation>,
-    /// Whether an operator stopped blocking at its own console.
+    /// Whether an operator stopped blocking at the host's own console.
     switch: EnforcementMode,
-    /// When that was ordered, by the host's clock: the log has all its orders up to then.
+    /// When `switch` was ordered, by the host's clock. The log has all of the host's orders up to
+    /// then.
     switched_at: Timestamp,
-    /// Whether an administrator excluded it from protection; independent of `switch`.
+    /// Whether an administrator excluded the host from protection; independent of `switch`.
     exclusion: Option<Exclusion>,
 }
 
-/// The circumstances of an event.
+/// The origin and the times of an event.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct EventContext {
     /// The incarnation of the host that sent the command.
     pub(crate) speaker: Incarnation,
-    /// The time by that host's clock.
+    /// The time by the sending host's clock.
     pub(crate) observed_at: Timestamp,
     /// The time of the entry.
     pub(crate) accepted_at: Timestamp,
@@ -100,11 +101,12 @@ pub(crate) struct EventContext {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Member {
     pub host: HostId,
-    /// The address for its peers; `None`: as in the start-up configuration.
+    /// The address at which peers reach the host; `None` means the one in the start-up
+    /// configuration.
     pub peer: Option<SocketAddr>,
-    /// Its incarnation; `None` until it has announced a key.
+    /// The host's incarnation; `None` until it has announced a key.
     pub incarnation: Option<Incarnation>,
-    /// The role that it may take.
+    /// The role that the host is allowed to have.
     pub role: HostRole,
     pub is_active: bool,
 }
@@ -123,12 +125,12 @@ impl Hosts {
         self.owners.get(&address).copied()
     }
 
-    /// The name of a host, also of a removed one.
+    /// The name of a host, even a removed one.
     pub(crate) fn name(&self, host: HostId) -> Option<&Text> {
         self.by_id.get(&host).map(|host| &host.name)
     }
 
-    /// The role of a host, also of a removed one.
+    /// The role of a host, even a removed one.
     pub(crate) fn role(&self, host: HostId) -> Option<HostRole> {
         self.by_id.get(&host).map(|host| host.role)
     }
@@ -162,7 +164,7 @@ impl Hosts {
         })
     }
 
-    /// A host's own addresses, and that for its peers.
+    /// A host's own addresses, and the address at which peers reach it.
     pub(super) fn reached_at(&self, host: HostId) -> (BTreeSet<IpAddr>, Option<SocketAddr>) {
         self.member(host).map(|host| (host.addresses.clone(), host.peer)).unwrap_or_default()
     }
@@ -320,8 +322,8 @@ pub(in crate::decide) struct Joining {
     pub(in crate::decide) is_witness: bool,
 }
 
-/// Decides on a host that joins with a token. The caller has checked the proof of the token's
-/// secret.
+/// Decides on a host that joins with a token. The caller has verified that the host knows the
+/// token's secret.
 pub(in crate::decide) fn join(model: &Model, joining: Joining, now: Times) -> Result<Vec<Event>, Rejection> {
     let Joining { token, name, addresses, peer, is_witness } = joining;
     let addresses: BTreeSet<IpAddr> = addresses.into_iter().map(canonical).collect();
@@ -356,8 +358,8 @@ pub(in crate::decide) fn join(model: &Model, joining: Joining, now: Times) -> Re
         .concat())
 }
 
-/// The inactive host that a joining host was before its reinstallation. It has the same name, and
-/// an address from which the joining host has connected.
+/// Finds the identity that a joining host had before its reinstallation: an inactive host with the
+/// same name, and with an address from which the joining host has connected.
 fn former_self(model: &Model, name: &Text, proven: &BTreeSet<IpAddr>, peer: SocketAddr) -> Option<HostId> {
     let is_it = |(_, host): &(HostId, &Host)| {
         let is_own =
@@ -376,28 +378,31 @@ fn replace(model: &Model, former: HostId, host: HostId, role: HostRole) -> Resul
     let obstacle = other_role.map(|host_role| format!("it was {}; join as that, or remove it first", host_role.name()));
     if let Some(why) = obstacle.or_else(|| model.compute.why_cannot_replace(former)) {
         let detail = format!("this machine cannot take the place of host {former}, since {why}");
-        return Err(crate::decide::Refused::Conflict("still_in_use", detail).into());
+        return Err(crate::decide::Refused::conflict("still_in_use", detail).into());
     }
     Ok(vec![HostReplaced { former, host }.into(), HostRemoved { host: former, by: Actor::System }.into()])
 }
 
-/// A cluster has one witness at most. So each majority of several voters has a host with the
-/// authority's key, to which the witness can hand the leadership.
+/// The role of a joining host. A cluster has at most one witness, so each majority of several
+/// voters includes a host with the CA's key, to which the witness can transfer the leadership.
 fn role_of_joiner(
     model: &Model,
     allowed: HostRole,
     is_witness: bool, former: Option<HostId>,
 ) -> Result<HostRole, Rejection> {
-    let refuse = |detail: String| Err(crate::decide::Refused::Conflict("not_a_voter", detail).into());
+    let refuse = |detail: RefusalText| Err(crate::decide::Refused::conflict("not_a_voter", detail).into());
     let present =
         model.hosts.members().find(|member| member.role == HostRole::Witness && Some(member.host) != former);
     match (allowed, is_witness, present) {
         (HostRole::VoterCapable | HostRole::SensorOnly, false, _) => Ok(allowed),
         (HostRole::SensorOnly, true, _) => {
-            refuse("a witness votes, and this token is sensor-only; make one without --role".to_owned())
+            refuse(RefusalText::advised(
+                "a witness votes, and this token is sensor-only",
+                "make one without --role",
+            ))
         }
         (_, _, Some(Member { host, .. })) => {
-            refuse(format!("host {host} is the witness, and a cluster has only one; remove it first"))
+            refuse(format!("host {host} is the witness, and a cluster has only one; remove it first").into())
         }
         (_, _, None) => Ok(HostRole::Witness),
     }
@@ -586,19 +591,20 @@ pub(in crate::decide) fn remove(model: &Model, removed: HostRemoved) -> Result<V
     let host = removed.host;
     if let Some(server) = model.compute.servers().find(|server| server.place.host == host) {
         let name = &server.profile.name;
-        let advice = match model.compute.taken_over_by(server.id).map(|away| &away.site) {
-            Some(site) => {
-                format!("fetch it to another one with `palisade site failback {site} {name} --to HOST`")
-            }
-            None => "move it, take it over or delete it".to_owned(),
+        let fault = format!("the virtual server {name} lives on this host");
+        let detail = match model.compute.taken_over_by(server.id).map(|away| &away.site) {
+            Some(site) => RefusalText::advised(
+                fault,
+                format!("fetch it to another one with `palisade site failback {site} {name} --to HOST` first"),
+            ),
+            None => format!("{fault}; move it, take it over or delete it first").into(),
         };
-        let detail = format!("the virtual server {name} lives on this host; {advice} first");
-        return Err(crate::decide::Refused::Conflict("still_in_use", detail).into());
+        return Err(crate::decide::Refused::conflict("still_in_use", detail).into());
     }
     let remains = |role| model.hosts.others(host).any(|(_, other)| other.role == role);
     if model.hosts.member(host).is_some() && remains(HostRole::Witness) && !remains(HostRole::VoterCapable) {
         let detail = "a witness cannot lead a cluster alone; let another host join first".to_owned();
-        return Err(crate::decide::Refused::Conflict("last_host", detail).into());
+        return Err(crate::decide::Refused::conflict("last_host", detail).into());
     }
     match model.hosts.state(host) {
         None => Err(Rejection::UnknownHost { host }),

@@ -28,7 +28,8 @@ pub(super) struct Rules<'a> {
     pub(super) now: Times,
     /// Whether the provider vouches for the settings that a manifest brings.
     pub(super) keeps_settings: bool,
-    /// The addresses that were probed for this command, each with the other machine that has it.
+    /// The addresses probed for this command, each with the MAC address of the foreign machine that
+    /// answered, if any.
     pub(super) probed: &'a [(IpAddr, Option<Mac>)],
 }
 
@@ -101,7 +102,7 @@ impl<'a> Rules<'a> {
         if license.is_some_and(|license| license.state(self.now.log) == LicenseState::Expired) {
             let detail =
                 "the licence has expired, so nothing new can be added; run `palisade update-license`";
-            return Err(Refused::Conflict("license_expired", detail.to_owned()));
+            return Err(Refused::conflict("license_expired", detail.to_owned()));
         }
         Ok(())
     }
@@ -135,7 +136,7 @@ impl<'a> Rules<'a> {
         Ok([started.into()].into_iter().chain(planned).chain(charged).collect())
     }
 
-    /// Queues mails to those who get alerts, if there are any.
+    /// Queues mails to the recipients of alerts, if there are any.
     pub(super) fn queue_mails(&self, topics: Vec<Topic>) -> Option<Event> {
         self.model.mail_to_provider(topics).map(Event::from)
     }

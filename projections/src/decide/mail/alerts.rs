@@ -1,4 +1,4 @@
-//! The alerts that are open, those that have ended lately, and the rules that change them.
+//! The open and the recently ended alerts, and the rules that change them.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -13,7 +13,7 @@ use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::alert_kinds::{AlertKind, FRAUD_LASTS, TEST_AGAIN, fits_an_event};
-use crate::decide::{Model, Refused, SYSTEM};
+use crate::decide::{Model, RefusalText, Refused, SYSTEM};
 
 /// The maximum number of open alerts. Each host may open a quarter of them, so that it cannot crowd
 /// out others.
@@ -44,9 +44,10 @@ pub struct Alerts {
     open: BTreeMap<String, OpenAlert>,
     /// The ended alerts with the times of their ends, the oldest first.
     ended: VecDeque<(Alert, Timestamp)>,
-    /// The end of each silence, by the alert's id. It also holds if the alert ends and comes back.
+    /// The end of each silence, by the alert's id. A silence still applies if the alert ends and
+    /// returns.
     silences: BTreeMap<String, Timestamp>,
-    /// When each alert was dismissed lately, by its id.
+    /// The time of each recent dismissal, by the alert's id.
     dismissals: BTreeMap<String, Timestamp>,
     /// When the last mails about each customer's servers were queued, the oldest first.
     #[serde(rename = "told")]
@@ -63,12 +64,12 @@ impl Alerts {
         self.open.get(id)
     }
 
-    /// The alerts that have ended lately, each with its end, the oldest first.
+    /// The recently ended alerts, each with its end time, the oldest first.
     pub fn ended(&self) -> impl DoubleEndedIterator<Item = &(Alert, Timestamp)> {
         self.ended.iter()
     }
 
-    /// Until when an alert is silenced; `None`: it is not.
+    /// The end of an alert's silence; `None` if the alert is not silenced.
     pub fn silenced_until(&self, id: &str, now: Timestamp) -> Option<Timestamp> {
         self.silences.get(id).copied().filter(|until| now < *until)
     }
@@ -77,7 +78,7 @@ impl Alerts {
         !self.dismissals.is_empty()
     }
 
-    /// When an alert was dismissed, if that was lately.
+    /// When an alert was dismissed, if that was recently.
     pub fn dismissed_at(&self, id: &str, now: Timestamp) -> Option<Timestamp> {
         self.dismissals.get(id).copied().filter(|at| now.since(*at) < DISMISSAL_LASTS)
     }
@@ -90,7 +91,7 @@ impl Alerts {
     /// Whether raising an alert changes something: it is not open, its withheld notification can be
     /// sent now, or its remedy has changed.
     pub fn is_unrecorded(&self, alert: &Alert, now: Timestamp) -> bool {
-        // The name of a disk that has gone missing may be another disk's after the next boot.
+        // After the next boot, another disk may have the name of a missing disk.
         let lacks_disk = |other_alert: &Alert| {
             AlertKind::of(other_alert) == Some(AlertKind::PoolDiskFailing) && other_alert.text.ends_with(MISSING_DISK)
         };
@@ -185,7 +186,7 @@ pub(super) fn raise(model: &Model, host: HostId, mut alerts: Vec<Alert>, now: Ti
     with_messages(model, alerts, |alert| known.is_held_back(alert, now), true)
 }
 
-/// Ends those of these alerts that are open, and that the host may end.
+/// Ends each of these alerts that is open and that the host may end.
 pub(super) fn end(model: &Model, host: HostId, asked: &[Alert], now: Timestamp) -> Vec<Event> {
     let known = &model.mail.alerts;
     let ids = BTreeSet::from_iter(asked.iter().map(|alert| alert.id.as_str()));
@@ -215,7 +216,7 @@ pub(super) fn silence(
     Ok((is_silenced || 0 < silenced.seconds).then(|| silenced.into()))
 }
 
-/// Ends an alert that rests on remembered failures.
+/// Ends an alert that is based on remembered failures.
 pub(super) fn dismiss(
     model: &Model,
     host: HostId,
@@ -225,11 +226,11 @@ pub(super) fn dismiss(
     let open = model.mail.alerts.get(&dismissed.alert).map(|open| &open.alert);
     let alert = open.ok_or_else(|| Refused::NotFound("open alert", dismissed.alert.clone()))?;
     if !AlertKind::of(alert).is_some_and(AlertKind::is_dismissible) {
-        let detail = format!(
-            "an alert {} ends when its cause does; `palisade alerts silence {} --for 1d` stops its messages",
-            alert.kind, alert.id
+        let detail = RefusalText::advised(
+            format!("an alert {} ends when its cause does", alert.kind),
+            format!("`palisade alerts silence {} --for 1d` stops its messages", alert.id),
         );
-        return Err(Refused::Conflict("not_dismissible", detail));
+        return Err(Refused::conflict("not_dismissible", detail));
     }
     let mut events = end(model, host, std::slice::from_ref(alert), now);
     events.push(AlertDismissed { kind: alert.kind.clone(), ..dismissed }.into());
@@ -270,7 +271,7 @@ fn messages_about(model: &Model, alerts: &[Alert], is_beginning: bool) -> Vec<Me
         queued.extend(model.mail_to_provider(vec![Topic::Alerts { ordinal: 0, place: None }]));
         queued.extend(model.alert_mails_for_customers(alerts, is_beginning));
     }
-    // Each failed self-test is an incident of its own, which the webhook has got already.
+    // Each failed self-test is an incident of its own, which the webhook has already received.
     let is_of_test =
         |alert: &Alert| AlertKind::of(alert) == Some(AlertKind::Unprotected) && alert.remedy == TEST_AGAIN;
     let is_posted = |alert: &Alert| !is_beginning || !is_of_test(alert);

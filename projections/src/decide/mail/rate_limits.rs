@@ -22,8 +22,8 @@ const MAX_TO_USED_ADDRESS: usize = 30;
 /// hides no security change.
 const MAILS_PER_CUSTOMER: usize = 100;
 const MAILS_PER_USER: usize = 3;
-/// Customers can cause no mail while this many wait. The rest of the queue is reserved for the
-/// provider.
+/// Customers cannot cause further mails while this many mails wait. The rest of the queue is
+/// reserved for the provider.
 const MAX_WAITING_FOR_CUSTOMERS: usize = MAX_WAITING / 2;
 /// The maximum number of addresses that are counted in a day: two for each user of a full cluster.
 const MAX_ADDRESSES: usize = 40_000;
@@ -92,7 +92,7 @@ impl Mail {
         } else {
             return Ok(());
         };
-        Err(Refused::Conflict("too_many_attempts", reason))
+        Err(Refused::conflict("too_many_attempts", reason))
     }
 }
 
@@ -104,8 +104,8 @@ pub const fn is_account_mail(topic: &Topic) -> bool {
     )
 }
 
-/// The user whose account these mails are about. After a change of address they go to two
-/// addresses, of which the user has one.
+/// The user whose account these mails are about. After a change of address the mails go to both
+/// addresses, and only one of them is still the user's.
 pub(super) fn account_of<'a>(queued: &MessagesQueued, accounts: &'a Accounts) -> Option<&'a User> {
     let Addressees::Mail(addresses) = &queued.to else { return None };
     let addresses = queued.topics.iter().any(is_account_mail).then_some(addresses)?;

@@ -157,7 +157,7 @@ fn check_room(model: &Model, user: &User) -> Result<(), Refused> {
         customers.iter().find(|name| MAX_OF_CUSTOMER <= model.mail.subscriptions.others(name, user.id))
     {
         let detail = format!("{MAX_OF_CUSTOMER} users of {full} get notifications, which is the limit");
-        return Err(Refused::Conflict("list_full", detail));
+        return Err(Refused::conflict("list_full", detail));
     }
     let chosen =
         model.mail.choices.iter().filter(|(id, choice)| **id != user.id && **choice != MailChoice::default());

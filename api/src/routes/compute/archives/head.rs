@@ -1,9 +1,10 @@
-//! Tells an export from the root of a machine by its first bytes, and reads an export's manifest.
-//! The file may come from anyone.
+//! Distinguishes an export from a machine's root file system by the first bytes, and reads an
+//! export's manifest. The file is untrusted.
 
 use std::io::Read;
 
 use engine_protocol::Manifest;
+use projections::decide::RefusalText;
 use serde::Deserialize;
 use zstd::stream::raw::{DParameter, Decoder, InBuffer, Operation, OutBuffer};
 
@@ -11,15 +12,17 @@ use crate::dto::compute::escape_for_display;
 
 /// The bytes that are unpacked: the largest manifest, and the headers before it.
 const UNPACKED_BYTES: usize = Manifest::MAX_BYTES + (8 << 10);
-/// The most bytes of the file that are read for that. A block of zstd has up to 128 KiB.
+/// The maximum number of compressed bytes read to find the manifest. A zstd block has up to 128
+/// KiB.
 const MAX_PACKED_BYTES: usize = 1 << 20;
-/// The largest window, as a power of two: that of `zstd --long`. Only its first blocks are filled.
+/// The largest zstd window as a power of two, as with `zstd --long`. Only its first blocks are
+/// filled.
 const MAX_WINDOW_LOG: u32 = 27;
 
 /// The bytes of the longest signature, and of the first header of a tar archive.
 const HEADER_BYTES: usize = 512;
 
-/// The start of a file, as it has arrived and unpacked. Errors are for people.
+/// The start of a file, both as received and decompressed. Errors are texts for users.
 pub(super) struct Head {
     decoder: Decoder<'static>,
     packed: Vec<u8>,
@@ -27,16 +30,17 @@ pub(super) struct Head {
     filled: usize,
 }
 
-fn no_export(why: &str) -> String {
+fn no_export(why: &str) -> RefusalText {
     let why = escape_for_display(&format!("{why:.200}"));
-    format!(
-        "this file is no whole export and no machine's root: {why}; give a file of `palisade server export`, or a \
-         tar archive that is plain or compressed with gzip, xz or zstd"
+    RefusalText::advised(
+        format!("this file is no whole export and no machine's root: {why}"),
+        "give a file of `palisade server export`, or a tar archive that is plain or compressed with \
+         gzip, xz or zstd",
     )
 }
 
 impl Head {
-    pub(super) fn new() -> Result<Self, String> {
+    pub(super) fn new() -> Result<Self, RefusalText> {
         let mut decoder = Decoder::new().map_err(|error| error.to_string())?;
         decoder.set_parameter(DParameter::WindowLogMax(MAX_WINDOW_LOG)).map_err(|error| error.to_string())?;
         Ok(Self { decoder, packed: Vec::new(), unpacked: vec![0; UNPACKED_BYTES], filled: 0 })
@@ -49,12 +53,12 @@ impl Head {
             || (HEADER_BYTES <= self.packed.len() && !self.is_zstd())
     }
 
-    /// `pzstd` begins a file with a frame that decoders skip.
+    /// Whether the file starts with a zstd frame, or with a skippable one as `pzstd` writes it.
     fn is_zstd(&self) -> bool {
         matches!(self.packed[..], [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..])
     }
 
-    pub(super) fn push(&mut self, part: &[u8]) -> Result<(), String> {
+    pub(super) fn push(&mut self, part: &[u8]) -> Result<(), RefusalText> {
         let unread = if self.is_zstd() { self.packed.len() } else { 0 };
         self.packed.extend_from_slice(part);
         let part = if self.is_zstd() { self.packed.get(unread..).unwrap_or_default() } else { &[] };
@@ -69,7 +73,7 @@ impl Head {
     }
 
     /// The manifest of an export, and all bytes that were pushed.
-    pub(super) fn finish(mut self) -> Result<(Option<Manifest>, Vec<u8>), String> {
+    pub(super) fn finish(mut self) -> Result<(Option<Manifest>, Vec<u8>), RefusalText> {
         #[derive(Deserialize)]
         struct Versioned {
             format: u32,
@@ -90,14 +94,15 @@ impl Head {
             return Err(format!(
                 "this export has the format {format}, and this version reads up to {}; upgrade Palisade first",
                 Manifest::FORMAT
-            ));
+            )
+            .into());
         }
         Ok((Some(serde_json::from_slice(&json).map_err(unreadable)?), self.packed))
     }
 }
 
-/// Refuses the start of a file that is no tar archive, plain or in gzip or xz. The engine service
-/// judges the rest.
+/// Refuses a file that does not start like a tar archive, plain or compressed with gzip or xz. The
+/// engine service checks the rest.
 fn check_root(start: &[u8]) -> Result<(), &'static str> {
     let has_entry = || {
         tar::Archive::new(start)

@@ -9,6 +9,7 @@ use engine_protocol::{ArchiveSession, ImportResult};
 use http::StatusCode;
 use log_format::event::{BackupExclusion, EngineKind, GuestAccess, OwnRules, ServerSpec};
 use log_format::ids::ServerId;
+use projections::decide::RefusalText;
 use projections::decide::{CommandBody, ComputeCommand, NicRequest, Refused, SYSTEM, ServerChange};
 use serde::Deserialize;
 use warp::reply::Response;
@@ -26,7 +27,8 @@ use crate::write::IdempotentWrite;
 
 /// The memory for a machine whose memory is unknown. FreePBX needs this much.
 const USUAL_MEMORY_BYTES: u64 = 2 << 30;
-/// A database needs longer to shut down than a template does.
+/// The time allowed for a shutdown. A machine with a database needs longer than a template's
+/// server.
 const GRACE_SECONDS: u32 = 90;
 /// The label of the snapshot that is taken after the first pass, and gets a restore test.
 const FIRST_LABEL: &str = "moved-in";
@@ -79,7 +81,10 @@ impl CommandSequence<'_> {
         let started = start_task(self.app, &self.write.part_named(b"snapshot"), command).await?;
         let ended = await_task(self.app, started, TASK_WAIT).await;
         let failed = || {
-            ApiError::new(Code::Refused, format!("the snapshot {label} was not taken; see `palisade tasks`"))
+            ApiError::new(Code::Refused, RefusalText::advised(
+                format!("the snapshot {label} was not taken"),
+                "see `palisade tasks`",
+            ))
         };
         (ended.state == Some(TaskState::Completed)).then_some(()).ok_or_else(failed)
     }
@@ -152,8 +157,8 @@ pub(super) async fn settle(
     StartedTask { moved_in: Some(moved), ..started }
 }
 
-/// Refuses a server that cannot take a pass. If the server has run and has no snapshot of its own
-/// writes, returns the label for one.
+/// Refuses a server that cannot receive a pass. If the server has run and has no snapshot of its
+/// own writes, returns the label for one.
 fn check_server(app: &App, id: ServerId) -> Result<Option<String>, ApiError> {
     let compute = &app.ports.reads.views().compute;
     let server = compute.server(id).ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;

@@ -7,6 +7,7 @@ use http::StatusCode;
 use ipnet::IpNet;
 use log_format::event::{AddressList, TaskKind, RecoveryPoint, Privilege, SourceState, Text};
 use log_format::ids::ServerId;
+use projections::decide::RefusalText;
 use projections::decide::{
     CommandBody, Compute, ComputeCommand, Expiry, Task, ListItem, MAX_BATCH, Refused, RemoteCommand, quoted,
 };
@@ -35,19 +36,20 @@ const ALLOWED_SECONDS: u64 = 30 * 86_400;
 /// The servers that a request names, each with its name.
 struct SelectedServers {
     servers: Vec<(String, ServerId)>,
-    /// Whether one server was named, so that its refusal is the request's.
+    /// Whether exactly one server was named. If so, its refusal fails the whole request.
     is_single: bool,
 }
 
 /// Chooses among the servers in `known`. Of several with one name, the last one is meant. `reason`
 /// says what is wrong with any other name.
-fn choose(form: &PostSiteServers, known: Vec<(String, ServerId)>, reason: &str) -> Result<SelectedServers, ApiError> {
+fn choose(form: &PostSiteServers, known: Vec<(String, ServerId)>, reason: &RefusalText) -> Result<SelectedServers, ApiError> {
     if form.all != form.servers.is_empty() {
         return Err(ApiError::invalid_field("vps", "name the servers, or choose all of them"));
     }
     let find = |typed: &String| {
         let found = known.iter().rfind(|(name, id)| name == typed || ServerId::parse(typed) == Some(*id));
-        let missing = || Refused::Conflict("not_at_site", format!("{} {reason}", quoted(typed)));
+        let explain = |reason: &str| format!("{} {reason}", quoted(typed));
+        let missing = || Refused::conflict("not_at_site", reason.clone().map_text(explain));
         found.cloned().ok_or_else(missing)
     };
     let names = Vec::from_iter(known.iter().map(|(name, _)| name.clone()));
@@ -64,7 +66,7 @@ fn choose_of_source(form: &PostSiteServers, call: &Call, verb: &str) -> Result<S
     let views = call.app.ports.reads.views();
     if find_site(&views, call.rights()?, site)?.site.policy().is_none() {
         let detail = format!("{site} keeps the replicas of this cluster; run `palisade site {verb}` there");
-        return Err(Refused::Conflict("wrong_side", detail).into());
+        return Err(Refused::conflict("wrong_side", detail).into());
     }
     // A server that was deleted and made again at the source has its name twice.
     let mut newest =
@@ -72,7 +74,10 @@ fn choose_of_source(form: &PostSiteServers, call: &Call, verb: &str) -> Result<S
     let is_deleted = |id| views.compute.reason_to_leave_out(id) == Some(SourceState::Deleted);
     newest.sort_by_key(|point| (!is_deleted(point.server), point.taken_at));
     let known = newest.into_iter().map(|point| (views.compute.spec_at_source(point).name, point.server));
-    choose(form, known.collect(), &format!("has no recovery point here; see `palisade site points {site}`"))
+    choose(form, known.collect(), &RefusalText::advised(
+        "has no recovery point here",
+        format!("see `palisade site points {site}`"),
+    ))
 }
 
 async fn start_for_each(
@@ -212,7 +217,7 @@ async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
     let site = call.path_value("site").to_owned();
     if find_site(&app.ports.reads.views(), call.rights()?, &site)?.site.policy().is_some() {
         let detail = format!("a source fetches its servers back; run `palisade site failback` at {site}");
-        return Err(Refused::Conflict("wrong_side", detail).into());
+        return Err(Refused::conflict("wrong_side", detail).into());
     }
     // This cluster may have come back a moment ago, and not know of the takeover yet.
     app.ports.engines.refresh_site(site.clone()).await.map_err(site_error)?;
@@ -225,12 +230,15 @@ async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
         choose(
             &form,
             known.collect(),
-            &format!("is no server that {site} has taken over; see `palisade site list`"),
+            &RefusalText::advised(
+                format!("is no server that {site} has taken over"),
+                "see `palisade site list`",
+            ),
         )?
     };
     let started = start_for_each(app, write, &chosen, |compute, id| {
         let command = to.map_or(RemoteCommand::FailBack(id), |to| RemoteCommand::FailBackTo { server: id, host: to });
-        // A failback whose host has fallen silent gives way to another one.
+        // A failback whose host has stopped answering is replaced by a new one.
         let is_stuck = compute
             .open_tasks()
             .any(|task| task.server() == Some(id) && task.is_replacing_volume() && compute.is_away(task.at.host));

@@ -12,13 +12,13 @@ use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::defaults::{BACKUPS_IN, DEFAULT_COPIES};
 use crate::decide::compute::state::{Compute, ScheduleState, Server};
 use crate::decide::compute::values::check_cycle;
-use crate::decide::{Calendar, Refused};
+use crate::decide::{Calendar, RefusalText, Refused};
 
-/// How many recovery points of each server a job keeps, unless a person sets another number.
+/// How many recovery points of each server a job keeps, unless a user sets another number.
 pub const DEFAULT_POINTS_KEPT: u16 = 2;
 /// When the cluster's own backup jobs run, in minutes after local midnight.
 const BACKUP_MINUTE: u16 = 150;
-/// The most servers whose former recovery points one log entry gives up.
+/// The most servers whose retired recovery points are removed in one log entry.
 const MAX_RETIRED_SERVERS: usize = 64;
 
 impl Compute {
@@ -27,8 +27,7 @@ impl Compute {
         self.defaults.is_none() && self.has(Feature::ChosenSettings)
     }
 
-    /// The defaults after a change. Values that it does not name keep their present or pending
-    /// value.
+    /// The defaults after `change`. Settings that it omits keep their current or pending value.
     pub fn defaults_after(&self, change: &DefaultsChange) -> Defaults {
         let first = || if self.awaits_defaults() { Defaults::SAFE } else { Defaults::default() };
         let before = self.defaults.clone().unwrap_or_else(first);
@@ -68,7 +67,7 @@ impl Compute {
     }
 
     pub(super) fn require_open_dataset(&self, field: &'static str, name: &str) -> Result<(), Refused> {
-        let advice = "is no dataset; `palisade backup dataset list` shows them";
+        let advice = RefusalText::advised("is no dataset", "`palisade backup dataset list` shows them");
         let is_opening = self.repository(name).is_some_and(|state| !state.is_open);
         if is_opening || self.dataset(name).is_none() {
             return Err(Refused::invalid(field, name, advice));
@@ -76,22 +75,22 @@ impl Compute {
         Ok(())
     }
 
-    /// A job of the cluster that a server needs, and that does not exist yet.
+    /// The name of a cluster-wide job that a server needs, and that does not exist yet.
     fn missing_schedule(&self) -> Option<&String> {
         let mut wanted =
             self.servers().flat_map(|server| server.safety.copy_schedule().into_iter().chain(&server.safety.backups));
         wanted.find(|name| self.plan(name).is_none())
     }
 
-    /// A backup job of the cluster that no server needs, and that would keep its dataset from being
-    /// removed.
+    /// A cluster-wide backup job that no server needs, and that would prevent the removal of its
+    /// dataset.
     fn needless_schedule(&self) -> Option<&ScheduleState> {
         let mut backup_schedules = self.plans().filter(|plan| plan.is_of_cluster() && !plan.is_replication());
         backup_schedules.find(|plan| plan.open_run().is_none() && !self.servers().any(|server| plan.selects(server)))
     }
 
-    /// The recovery points of a job that follows the defaults, and no longer copies their server.
-    /// They stay until another job has made a newer one, or no job is to copy the server.
+    /// A server's recovery points from jobs that follow the defaults and no longer copy it. They
+    /// are kept until another job has made a newer one, or until no job is to copy the server.
     fn retired_points<'a>(&'a self, server: &'a Server) -> Vec<&'a RecoveryPoint> {
         let is_retired = |point: &&RecoveryPoint| {
             matches!(&point.purpose, SnapshotPurpose::Replica(schedule)
@@ -108,7 +107,7 @@ impl Compute {
         if !retired.is_empty() && is_needless() { retired } else { Vec::new() }
     }
 
-    /// Whether a job of the defaults has to be made or removed, or has left points behind.
+    /// Whether a default job must be created or removed, or has retired recovery points to remove.
     pub(super) fn has_work_for_defaults(&self) -> bool {
         self.missing_schedule().is_some()
             || self.needless_schedule().is_some()
@@ -143,8 +142,8 @@ impl Rules<'_> {
         Ok([self.define_schedule(definition)?, vec![followed.into()]].concat())
     }
 
-    /// The event by which a job stops following the defaults, if a person changes a value that they
-    /// set.
+    /// Returns the event that detaches a job from the defaults, if a user changes a value that the
+    /// defaults control.
     pub(super) fn leave_defaults(&self, definition: &ScheduleDefinition) -> Result<Option<Event>, Refused> {
         let new = &definition.schedule;
         let Some(plan) = self.compute.plan(&new.name).filter(|plan| plan.follows_defaults) else {
@@ -205,10 +204,10 @@ impl Rules<'_> {
 
 impl ScheduleState {
     pub(super) fn refuse_if_of_cluster(&self) -> Result<(), Refused> {
-        let detail = format!(
-            "{} follows the cluster's defaults; change those with `palisade readiness defaults`, or add a job of your own",
-            self.schedule.name
+        let detail = RefusalText::advised(
+            format!("{} follows the cluster's defaults", self.schedule.name),
+            "change those with `palisade readiness defaults`, or add a job of your own",
         );
-        if self.is_of_cluster() { Err(Refused::Conflict("target_fixed", detail)) } else { Ok(()) }
+        if self.is_of_cluster() { Err(Refused::conflict("target_fixed", detail)) } else { Ok(()) }
     }
 }

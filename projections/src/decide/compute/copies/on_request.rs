@@ -1,5 +1,5 @@
-//! Copies outside the slots of their jobs: of one server at a person's request, and of all servers
-//! of a host that shuts down.
+//! Unscheduled copies: of one server at a user's request, and of all servers of a host that shuts
+//! down.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,8 @@ use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::{Compute, ScheduleState, Server};
 
 impl Compute {
-    /// The job with whose recovery points a server would be taken over, if its target answers.
+    /// The job whose recovery points a takeover of this server would use, if the job's target
+    /// answers.
     fn schedule_for_last_copy(&self, server: &Server) -> Option<&ScheduleState> {
         let has_points = |plan: &&ScheduleState| {
             plan.schedule.is_enabled
@@ -49,7 +50,7 @@ impl Rules<'_> {
         let plans = self.schedules_that_copy(id, is_backup)?;
         if plans.iter().any(|plan| MAX_OPEN_RUNS <= plan.open_runs().count()) {
             let name = &self.server(id, Privilege::ReplicationEdit)?.profile.name;
-            return Err(Refused::Conflict("run_at_work", format!("{name} is being copied; wait for that")));
+            return Err(Refused::conflict("run_at_work", format!("{name} is being copied; wait for that")));
         }
         Ok(plans.iter().map(|plan| self.run_for(plan, vec![id])).collect())
     }
@@ -80,7 +81,7 @@ impl Rules<'_> {
                 format!("no job copies {name}; run `palisade server set {name} --copy-every 5m`")
             }
         };
-        Err(Refused::Conflict("no_job", why))
+        Err(Refused::conflict("no_job", why))
     }
 
     /// Begins the runs that copy the servers which the reporting host has stopped for its shutdown.

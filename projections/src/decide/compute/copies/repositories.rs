@@ -1,9 +1,9 @@
 //! The rules for datasets whose backups are in a restic repository.
 //!
-//! Such a backup is listed like any other, at the dataset's place, but no pool holds it. The host
-//! of a server uploads it, and any host can fetch it. restic removes data only while no other
-//! process uses the repository, so expired backups wait for a task of their own, which runs alone:
-//! once a night, and never while a restore waits.
+//! Such a backup is listed like any other, under the dataset's host and pool, but it is not stored
+//! in that pool. The server's host uploads it, and any host can fetch it. restic removes data only
+//! while no other process uses the repository. So expired backups wait for a maintenance task,
+//! called *tidying*, which runs alone: once a night, and never while a restore waits.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -17,7 +17,7 @@ use log_format::ids::RecoveryPointId;
 use log_format::time::Timestamp;
 
 use super::repository_checks::is_damage;
-use crate::decide::Refused;
+use crate::decide::{RefusalText, Refused};
 use crate::decide::compute::command::FoundRecoveryPoint;
 use crate::decide::compute::leftovers::snapshot;
 use crate::decide::compute::rules::{Decided, Rules};
@@ -30,11 +30,13 @@ use crate::decide::compute::values::check_path;
 const MAX_LOST_BACKUPS_PER_ENTRY: usize = 256;
 /// How often the cluster's state is backed up to a repository that gets no other backups.
 const STATE_INTERVAL: Duration = Duration::from_secs(24 * 3_600);
-/// The minutes after local midnight in which a tidying may begin. The night's backups come first.
+/// The window in which tidying may begin, in minutes after local midnight. It follows the nightly
+/// backups.
 const TIDYING_MINUTES: Range<u16> = 180..420;
 /// A repository that was busy or unreachable at night for this long is tidied by day.
 const MAX_TIME_UNTIDIED: Duration = Duration::from_secs(2 * 24 * 3_600);
-/// The kinds of repositories besides a folder. Others make restic start further programs.
+/// The allowed kinds of repository besides a folder. Other kinds make restic start further
+/// programs.
 const SCHEMES: [&str; 3] = ["s3:", "sftp:", "rest:"];
 
 impl RepositoryState {
@@ -70,8 +72,7 @@ impl Compute {
         self.repositories.contains_key(name).then_some(name)
     }
 
-    /// The snapshots of all servers that lie in pools, which are all but the backups in
-    /// repositories.
+    /// All snapshots that are stored in pools, which excludes the backups in repositories.
     pub fn points_in_pools(&self) -> impl Iterator<Item = &RecoveryPoint> {
         self.points().filter(|point| self.repository_of(point).is_none())
     }
@@ -97,8 +98,8 @@ impl Compute {
         task.repository.is_some() && self.open_tasks().any(tidies)
     }
 
-    /// Whether a task tidies a repository from which a person wants a server back. The first
-    /// tidying goes on, since it lists the backups.
+    /// Whether a task is tidying a repository for which a restore is waiting. A repository's first
+    /// tidying does not count, because it lists the backups.
     pub(in crate::decide::compute) fn holds_up_restore(&self, task: &Task) -> bool {
         let TaskKind::Tidy(name) = &task.work else { return false };
         let restores = |other: &Task| {
@@ -173,14 +174,15 @@ impl Compute {
         }
     }
 
-    /// Whether a backup is in a repository from which the cluster removes nothing.
+    /// Whether a backup is in a repository that another machine prunes, so the cluster never
+    /// removes it.
     pub(in crate::decide::compute) fn is_left_to_others(&self, point: &RecoveryPoint) -> bool {
         self.repository_of(point)
             .and_then(|name| self.repository(name))
             .is_some_and(RepositoryState::keeps_all)
     }
 
-    /// Gives the backups in a repository the present place of its dataset.
+    /// Lists a repository's backups under the current host and pool of its dataset.
     pub(in crate::decide::compute) fn list_backups_at_dataset(&mut self, dataset: &str) {
         let purpose = SnapshotPurpose::Backup(dataset.to_owned());
         if let Some(place) = self.datasets.get(dataset).map(|dataset| &dataset.place) {
@@ -216,7 +218,7 @@ impl Compute {
         }
     }
 
-    /// Notes that a backup is to be removed from its repository. Returns whether it is in one.
+    /// Marks a backup for removal from its repository. Returns false if it is not in a repository.
     pub(in crate::decide::compute) fn expire(&mut self, backup: Option<&RecoveryPoint>, at: Timestamp) -> bool {
         let Some((point, name)) = backup.and_then(|point| Some((point.id, self.repository_of(point)?)))
         else {
@@ -290,7 +292,7 @@ impl Rules<'_> {
             self.compute.repository(name).ok_or_else(|| Refused::NotFound("dataset", name.clone()))?;
         if before.repository.location != repository.location {
             let detail = "a dataset keeps its repository; add another dataset".to_owned();
-            return Err(Refused::Conflict("target_fixed", detail));
+            return Err(Refused::conflict("target_fixed", detail));
         }
         if self.compute.is_repository_busy(name) {
             return Err(Refused::InUse(name.clone(), "tasks at work"));
@@ -304,8 +306,8 @@ impl Rules<'_> {
         self.rights.require(Privilege::StorageEdit)?;
         self.require_all_customers()?;
         if repository.keeps_state {
-            // The cluster's state, which is backed up there, has the keys to every user's password
-            // and second factor.
+            // The cluster's state is backed up to the repository, and includes the keys to every
+            // user's password and second factor.
             self.rights.require(Privilege::HostMembers)?;
         }
         check_repository_location(&repository.location)?;
@@ -314,7 +316,7 @@ impl Rules<'_> {
         };
         if let Some((other, _)) = self.compute.repositories().find(is_same) {
             let detail = format!("the dataset {other} has this repository already");
-            return Err(Refused::Conflict("already_exists", detail));
+            return Err(Refused::conflict("already_exists", detail));
         }
         events.push(RepositoryDefined { dataset: dataset.name.clone(), repository }.into());
         events.extend(self.start_tidying(dataset, None)?);
@@ -328,11 +330,11 @@ impl Rules<'_> {
             return Err(Refused::InUse(name.to_owned(), "tasks at work"));
         }
         if with_backups {
-            let detail = format!(
-                "the backups of {name} stay in their repository; leave --with-backups out, and delete the \
-                 repository yourself"
+            let detail = RefusalText::advised(
+                format!("the backups of {name} stay in their repository"),
+                "leave --with-backups out, and delete the repository yourself",
             );
-            return Err(Refused::Conflict("still_in_use", detail));
+            return Err(Refused::conflict("still_in_use", detail));
         }
         Ok(vec![DatasetRemoved { name: name.to_owned() }.into()])
     }
@@ -357,7 +359,8 @@ impl Rules<'_> {
         (is_new && *ending != TaskOutcome::Completed).then(|| DatasetRemoved { name: name.clone() }.into())
     }
 
-    /// Lists the backups in a repository that the log lacks. One with unusable settings is left out.
+    /// Records backups that are in a repository but not in the log. Those with unusable settings
+    /// are skipped.
     pub(in crate::decide::compute) fn record_found_backups(
         &self,
         name: &str,
@@ -386,7 +389,7 @@ impl Rules<'_> {
         let is_lost = |point: &&RecoveryPoint| {
             self.compute.repository_of(point).is_some_and(|candidate| candidate == name) && missing.contains(&point.id)
         };
-        // The machine that prunes may remove what the dataset's rule does not keep.
+        // The machine that prunes the repository may remove backups beyond the dataset's retention.
         let has_expired = |point: &&RecoveryPoint| {
             let all = Vec::from_iter(self.compute.peers_of(point));
             // The machine that prunes knows nothing of restore tests.
@@ -416,14 +419,17 @@ impl Rules<'_> {
     }
 }
 
-/// Checks the form of a repository's address. The log keeps it for ever, so one with a password is
-/// refused, and is not quoted.
+/// Validates a repository's address. The log keeps the address for ever, so one with a password is
+/// refused, and the error does not quote it.
 pub fn check_repository_location(location: &str) -> Result<(), Refused> {
     let rest = SCHEMES.iter().find_map(|scheme| location.strip_prefix(scheme));
     let user = rest.and_then(|rest| Some(rest.rsplit_once('@')?.0)).map(|user| user.rsplit("//").next());
     if user.flatten().is_some_and(|user| user.contains(':')) {
-        let advice = "takes no password; put RESTIC_REST_USERNAME and RESTIC_REST_PASSWORD, or the keys of S3, \
-                      into a file for --env-file";
+        let advice = RefusalText::advised(
+            "takes no password",
+            "put RESTIC_REST_USERNAME and RESTIC_REST_PASSWORD, or the keys of S3, into a file for \
+             --env-file",
+        );
         return Err(Refused::invalid("restic", "…:…@…", advice));
     }
     check_path("restic", location)?;

@@ -1,4 +1,4 @@
-//! When a repository's data is read, and what its checks have found.
+//! Schedules the integrity checks of a repository's data, and records their results.
 
 use engine_protocol::{DAMAGE_PREFIX, RepositoryMaintenance};
 use log_format::event::{
@@ -7,16 +7,17 @@ use log_format::event::{
 use log_format::time::Timestamp;
 
 use super::backup_tests::DAY;
-use crate::decide::Refused;
+use crate::decide::{RefusalText, Refused};
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
 use crate::decide::compute::state::copies::{RepositoryChecks, RepositoryState};
 
-/// The daily check reads one of this many shares of the data. Of a thirtieth of the repository,
-/// that leaves half for its index and folders, and for shares that are larger than the mean.
+/// The daily check reads one of this many shares of the data. That is about half of a thirtieth of
+/// the repository; the other half is a margin for the index, the folders, and shares that are
+/// larger than the mean.
 const DAILY_SHARES: u8 = 64;
 
-/// Whether a task has failed for a lost or changed file of its repository.
+/// Whether a task has failed because a file in its repository is lost or altered.
 pub(super) fn is_damage(problem: &Problem) -> bool {
     problem.detail.starts_with(DAMAGE_PREFIX)
 }
@@ -37,12 +38,13 @@ impl RepositoryChecks {
         }
     }
 
-    /// Whether data is to be read that cannot wait for the night.
+    /// Whether a check is pending that cannot wait for the night.
     pub(super) const fn is_urgent(&self) -> bool {
         self.suspect.is_some() && self.times.tried_at.is_none()
     }
 
-    /// A check that has given way to a restore begins again afterwards, unless it was the daily one.
+    /// Postpones a check in favour of a restore. It starts again afterwards, unless it was the
+    /// daily check.
     pub(super) fn postpone(&mut self) {
         if self.suspect.is_some() || self.reading == Some(DataShare::WHOLE) {
             self.suspect = self.reading.or(self.suspect);
@@ -52,7 +54,7 @@ impl RepositoryChecks {
 
     fn conclude(&mut self, found: &Integrity, at: Timestamp) {
         match (self.reading, found) {
-            // A check that reads no data cannot clear a share.
+            // A check that reads no data cannot show that a suspect share is intact.
             (None, _) if self.suspect.is_some() => return,
             (None, _) => {}
             (Some(share), Integrity::Damaged(_)) => self.suspect = Some(share),
@@ -67,7 +69,7 @@ impl RepositoryChecks {
 }
 
 impl Compute {
-    /// What the running task does to tidy a repository.
+    /// The maintenance that the running tidying task performs on a repository.
     pub fn maintenance_of(&self, state: &RepositoryState) -> RepositoryMaintenance {
         let share = state.checks.reading;
         // A new cluster needs the list of backups at once.
@@ -76,16 +78,17 @@ impl Compute {
         RepositoryMaintenance { keeps_all: state.keeps_all(), is_checked: is_wanted || share.is_some(), share }
     }
 
-    /// The data of a repository that is to be read now.
+    /// The share of a repository's data that is due to be read now.
     pub(super) fn due_share(&self, state: &RepositoryState, now: Timestamp) -> Option<DataShare> {
         let RepositoryChecks { times, suspect, last_share, .. } = state.checks;
         match (suspect, times.tried_at) {
             (Some(share), None) => Some(share),
-            // All data is read again only when a person asks, after the repair that the alert names.
+            // All data is read again only at a user's request, after the repair that the alert
+            // recommends.
             (Some(DataShare::WHOLE), Some(_)) => None,
             _ => (state.tidied_at.is_some()
                 && self.restore_test_cycle().is_some()
-                // The last check has ended later in the night than this one begins.
+                // Half a day, because the last check ended later in the night than this one begins.
                 && times.next_attempt(DAY / 2) <= now)
                 .then(|| {
                     suspect.unwrap_or(DataShare { number: last_share % DAILY_SHARES + 1, of: DAILY_SHARES })
@@ -120,9 +123,11 @@ impl Rules<'_> {
         self.rights.require(Privilege::ReplicationEdit)?;
         self.require_all_customers()?;
         if self.compute.dataset(name).is_some() && self.compute.repository(name).is_none() {
-            let detail =
-                format!("{name} has its backups in a pool; `palisade backup check SERVER` boots one");
-            return Err(Refused::Conflict("no_repository", detail));
+            let detail = RefusalText::advised(
+                format!("{name} has its backups in a pool"),
+                "`palisade backup check SERVER` boots one",
+            );
+            return Err(Refused::conflict("no_repository", detail));
         }
         let (dataset, _) = self.dataset_with_repository(name)?;
         if self.compute.is_repository_busy(name) {

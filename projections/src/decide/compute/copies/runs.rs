@@ -33,8 +33,8 @@ const MAX_WAIT_FOR_FIRST_RUN: Duration = Duration::from_secs(26 * 3_600);
 const MAX_EXCLUSION_RESETS_PER_ENTRY: usize = 512;
 /// The most runs of a schedule that are open at once.
 pub(super) const MAX_OPEN_RUNS: usize = 16;
-/// With this many open runs, first copies wait. The remaining runs are reserved for incremental
-/// copies.
+/// With this many open runs, servers wait for their first (full) copy. The remaining runs are
+/// reserved for incremental copies.
 const MAX_RUNS_BEFORE_FIRST_COPIES: usize = MAX_OPEN_RUNS / 2;
 
 impl Compute {
@@ -85,8 +85,8 @@ impl Compute {
         self.servers().filter(move |server| self.is_copied_now(plan, server) && !pending.contains(&server.id))
     }
 
-    /// Whether a run that begins now copies a server. Where the cluster chooses the target, it starts
-    /// no copy that must fail: the alert about the absent host says enough.
+    /// Whether a run that begins now copies this server. If the cluster chooses the target, a copy
+    /// that is bound to fail is not started, since the absent host already has an alert.
     pub(super) fn is_copied_now(&self, plan: &ScheduleState, server: &Server) -> bool {
         plan.selects(server)
             && self.copies(plan, server)
@@ -94,14 +94,15 @@ impl Compute {
             && (!matches!(plan.schedule.destination, Destination::AnyHost(_)) || self.has_target(plan, server))
     }
 
-    /// Whether the open runs of a schedule leave no server for another run.
+    /// Whether the schedule's open runs already cover all its servers, so that a new run would be
+    /// empty.
     fn is_still_running(&self, plan: &ScheduleState) -> bool {
         let open = plan.open_runs().count();
         MAX_OPEN_RUNS <= open || (0 < open && self.servers_for_run(plan).next().is_none())
     }
 
-    /// Whether a server has a move that may wait long for a moment without a call. Runs leave that
-    /// server out.
+    /// Whether a server has a move that may wait a long time for a moment without a call. Runs skip
+    /// such a server.
     pub(super) fn awaits_move(&self, server: &Server) -> bool {
         self.open_tasks().any(|task| task.server() == Some(server.id) && task.changes_host() && task.deadline.is_some())
     }
@@ -137,8 +138,8 @@ impl ScheduleState {
 impl Rules<'_> {
     pub(in crate::decide::compute) fn run_now(&self, name: &str) -> Decided {
         let plan = self.plan(name)?;
-        // A schedule that follows the defaults begins runs by itself at any time, which no script
-        // can foresee.
+        // A schedule that follows the defaults starts its own runs at any time, which a user's
+        // script cannot foresee.
         if plan.follows_defaults
             && plan.open_runs().count() < MAX_OPEN_RUNS
             && !self.compute.is_without_servers(plan)
@@ -154,7 +155,7 @@ impl Rules<'_> {
             return Ok([claimed].into_iter().chain(routines).collect());
         }
         if self.compute.is_still_running(plan) {
-            return Err(Refused::Conflict("run_at_work", format!("{name} runs already; wait for its end")));
+            return Err(Refused::conflict("run_at_work", format!("{name} runs already; wait for its end")));
         }
         let mut selected = self.compute.servers().filter(|server| plan.selects(server));
         if self.compute.is_without_servers(plan) {
@@ -191,7 +192,8 @@ impl Rules<'_> {
     }
 
     /// Starts the run for the latest scheduled time that has passed, and counts earlier times as
-    /// missed. The run is skipped if earlier ones still have all servers, or the next one is due soon.
+    /// missed. The run is skipped if earlier runs still cover all servers, or the next one is due
+    /// soon.
     fn claim_slot(&self, plan: &ScheduleState) -> Option<Vec<Event>> {
         let slots = Slots::of(&plan.schedule);
         let now = self.now.clock;
@@ -345,7 +347,7 @@ impl Rules<'_> {
         })
     }
 
-    /// The event that says that a copy has found its link too slow, or fast enough again.
+    /// The event that records that a copy found its link too slow, or fast enough again.
     pub(in crate::decide::compute) fn link_judged_event(&self, task: &Task) -> Option<Event> {
         let (plan, run) = self.compute.run(task.run()?)?;
         let rate = task.transfers().last()?.rate;

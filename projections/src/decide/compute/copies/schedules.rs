@@ -13,9 +13,9 @@ use crate::decide::compute::leftovers::snapshot;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::ScheduleState;
 use crate::decide::compute::values::{check_cycle, check_name, check_range};
-use crate::decide::{Calendar, Refused};
+use crate::decide::{Calendar, RefusalText, Refused};
 
-/// The limit for each of three counts: schedules that people make, customers' schedules that follow
+/// The limit for each of three counts: schedules made by users, customers' schedules that follow
 /// the defaults, and datasets.
 pub(in crate::decide::compute) const MAX_SCHEDULES: usize = 256;
 /// The most recovery points that a schedule keeps of a server. It also limits each retention count
@@ -33,7 +33,7 @@ impl<'a> Rules<'a> {
         self.require_all_selected(&plan.schedule.selection).map(|()| plan)
     }
 
-    /// Refuses a caller who does not reach every server that a schedule copies.
+    /// Refuses a caller who lacks access to any of the selected servers.
     fn require_all_selected(&self, selection: &Selection) -> Result<(), Refused> {
         let reaches_all = match selection {
             Selection::All => self.rights.reaches_all(),
@@ -79,8 +79,8 @@ impl<'a> Rules<'a> {
     }
 
     /// The event that makes a schedule continue from now, by the leader's clock. Without `first`, a
-    /// pending first run is kept. A slot that a leader with a slightly faster clock has claimed
-    /// stays claimed, so that it does not run twice.
+    /// pending first run is kept. A run time that a leader with a slightly faster clock has already
+    /// used stays used, so that it does not run twice.
     pub(super) fn reset_slots(&self, name: &str, first: Option<Timestamp>) -> Event {
         let clock = self.now.clock;
         let sound = self.compute.plan(name).filter(|plan| !plan.is_ahead_of_clock(clock));
@@ -165,7 +165,7 @@ impl<'a> Rules<'a> {
             (Destination::Dataset(name), None | Some(Destination::Dataset(_))) => {
                 self.compute.require_open_dataset("dataset", name)
             }
-            _ => Err(Refused::Conflict(
+            _ => Err(Refused::conflict(
                 "target_fixed",
                 "a job keeps its site, and its kind of target; add another job".to_owned(),
             )),
@@ -223,7 +223,7 @@ impl<'a> Rules<'a> {
         let before = self.compute.dataset(name).ok_or_else(|| Refused::NotFound("dataset", name.clone()))?;
         if before.place != dataset.place || self.compute.repository(name).is_some() {
             let detail = format!("{name} keeps its host and its pool; add another dataset");
-            return Err(Refused::Conflict("target_fixed", detail));
+            return Err(Refused::conflict("target_fixed", detail));
         }
         self.check_dataset(&dataset)?;
         let is_changed = *before != dataset;
@@ -256,10 +256,11 @@ impl<'a> Rules<'a> {
             .and_then(|defaults| defaults.backup.dataset())
             .is_some_and(|default| default == name)
         {
-            let detail = format!(
-                "the defaults name {name}; first run `palisade readiness defaults --backup DATASET`, or give off"
+            let detail = RefusalText::advised(
+                format!("the defaults name {name}"),
+                "first run `palisade readiness defaults --backup DATASET`, or give off",
             );
-            return Err(Refused::Conflict("still_in_use", detail));
+            return Err(Refused::conflict("still_in_use", detail));
         }
         if self.compute.plans().any(uses) {
             return Err(Refused::InUse(name.to_owned(), "backup jobs"));
@@ -270,8 +271,11 @@ impl<'a> Rules<'a> {
         let purpose = SnapshotPurpose::Backup(name.to_owned());
         let backups: Vec<_> = self.compute.points().filter(|point| point.purpose == purpose).collect();
         if !backups.is_empty() && !with_backups {
-            let detail = format!("the dataset {name} has backups; --with-backups removes them too");
-            return Err(Refused::Conflict("still_in_use", detail));
+            let detail = RefusalText::advised(
+                format!("the dataset {name} has backups"),
+                "--with-backups removes them too",
+            );
+            return Err(Refused::conflict("still_in_use", detail));
         }
         Ok([
             vec![DatasetRemoved { name: name.to_owned() }.into()],

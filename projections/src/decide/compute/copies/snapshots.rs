@@ -15,7 +15,7 @@ use log_format::event::{
 };
 use log_format::ids::{RecoveryPointId, ServerId};
 
-use crate::decide::Refused;
+use crate::decide::{RefusalText, Refused};
 use crate::decide::compute::leftovers::{leftover_in, snapshot};
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::task::Task;
@@ -43,7 +43,7 @@ impl Compute {
         })
     }
 
-    /// The labels of a server's snapshots, also of those that open tasks are about to take.
+    /// The labels of a server's snapshots, including those that open tasks are about to take.
     fn labels_of(&self, server: ServerId) -> Vec<&str> {
         let coming = self.open_tasks().filter(|task| task.server() == Some(server)).filter_map(Task::label);
         self.labelled_points(server).map(|(label, _)| label).chain(coming).collect()
@@ -82,7 +82,7 @@ impl Rules<'_> {
             let detail =
                 format!("{name} was deleted, so there is nothing to replace; restore it as a new server");
             if self.compute.server(point.server).is_none() {
-                Refused::Conflict("vps_deleted", detail)
+                Refused::conflict("vps_deleted", detail)
             } else {
                 refused
             }
@@ -93,7 +93,7 @@ impl Rules<'_> {
                 "a backup in a repository replaces data only once all hosts are upgraded; restore it \
                           as a new server"
                     .to_owned();
-            return Err(Refused::Conflict("in_repository", detail));
+            return Err(Refused::conflict("in_repository", detail));
         }
         // The server's own pool may still hold the same snapshot as the base of its next copy.
         let nearest = self.compute.point(server.id, id, &server.place).unwrap_or(point);
@@ -128,10 +128,11 @@ impl Rules<'_> {
     ) -> Result<(), Refused> {
         let count = self.compute.labels_of(server.id).len();
         let name = &server.profile.name;
-        let detail = format!(
-            "{name} has {count} snapshots; remove one with `palisade server snapshot {name} LABEL --remove`"
+        let detail = RefusalText::advised(
+            format!("{name} has {count} snapshots"),
+            format!("remove one with `palisade server snapshot {name} LABEL --remove`"),
         );
-        if count < most { Ok(()) } else { Err(Refused::Conflict("too_many_snapshots", detail)) }
+        if count < most { Ok(()) } else { Err(Refused::conflict("too_many_snapshots", detail)) }
     }
 
     /// Records the snapshot that this step has taken, if the task has a label for it. That way a
@@ -147,7 +148,8 @@ impl Rules<'_> {
         Some(RecoveryPointKept { point: RecoveryPoint { server: server.id, id, place, purpose, taken_at, profile } }.into())
     }
 
-    /// Changes the steps of a rollback whose step has failed for good; `None`: the rollback ends.
+    /// Changes the steps of a rollback whose step has failed permanently; `None`: the rollback
+    /// ends.
     pub(in crate::decide::compute) fn replan_rollback(&self, task: &Task, problem: &Problem) -> Option<Event> {
         let done = task.done.iter().map(|done| done.step);
         if !matches!(task.work, TaskKind::Rollback { .. }) {

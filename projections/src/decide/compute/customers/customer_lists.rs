@@ -1,4 +1,4 @@
-//! What a customer decides for its own systems: lists, unblocks and countries.
+//! A customer's own protection settings: allowlist, denylist, unblocks and countries.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -19,10 +19,10 @@ use crate::decide::{MAX_BLOCK_SECONDS, MAX_UNBLOCKED, Refused, Verdict};
 
 /// The most entries on the two lists of a customer, and the most unblocks.
 pub const MAX_CUSTOMER_ENTRIES: usize = 256;
-/// The most countries that a customer names. Each is a rule for its signalling.
+/// The most countries that a customer may list. Each becomes a rule for the customer's signalling.
 const MAX_COUNTRIES: usize = 64;
-/// The widest networks on a customer's allowlist, for IPv4 and IPv6: the largest range of a
-/// carrier. The fast path drops no address that any customer allows.
+/// The widest networks on a customer's allowlist, as prefix lengths for IPv4 and IPv6. They match a
+/// carrier's largest range. The fast path drops no address that any customer allows.
 const SHORTEST_ALLOWED: (u8, u8) = (16, 32);
 /// The widest networks on a customer's denylist, as prefix lengths for IPv4 and IPv6.
 const SHORTEST_DENIED: (u8, u8) = (8, 16);
@@ -31,12 +31,12 @@ const SHORTEST_DENIED: (u8, u8) = (8, 16);
 const SHORTEST_UNBLOCK: Duration = Duration::from_secs(86_400);
 
 impl Compute {
-    /// What a customer has decided for its systems.
+    /// A customer's own lists, unblocks and countries.
     pub fn lists_of(&self, customer: &str) -> &CustomerLists {
         self.lists.by_customer.get(customer).unwrap_or(&NO_LISTS)
     }
 
-    /// The customers that have decided anything for their systems.
+    /// The customers that have their own lists, unblocks or countries.
     pub fn customer_lists(&self) -> impl Iterator<Item = (&str, &CustomerLists)> {
         self.lists.by_customer.iter().map(|(customer, lists)| (customer.as_str(), lists))
     }
@@ -67,17 +67,17 @@ impl Rules<'_> {
             let detail = format!(
                 "{customer} can have {MAX_CUSTOMER_ENTRIES} unblocked addresses; allow their network"
             );
-            return Err(Refused::Conflict("list_full", detail));
+            return Err(Refused::conflict("list_full", detail));
         }
         if events.is_empty() && let Some(source) = sources.first() {
             let detail = format!("{source} is not blocked at the systems of {customer}");
-            return Err(Refused::Conflict("not_listed", detail));
+            return Err(Refused::conflict("not_listed", detail));
         }
         Ok(events)
     }
 
-    /// The unblocks that a returning customer had, if their addresses are still blocked, and by no
-    /// block that has begun since the removal.
+    /// Restores the unblocks of an undeleted customer, for addresses that are still under a block
+    /// from before the removal.
     pub(super) fn unblock_again(&self, customer_name: &str, customer: &KeptCustomer) -> Vec<Event> {
         let now = self.now.log;
         let blocks = &self.model.addresses.blocks;
@@ -102,7 +102,7 @@ impl Rules<'_> {
         if let Verdict::Denied { .. } = verdict(&held) {
             let detail =
                 format!("{source} is on the provider's denylist, which holds for all; ask your provider");
-            return Err(Refused::Conflict("denied_by_provider", detail));
+            return Err(Refused::conflict("denied_by_provider", detail));
         }
         let entries = self.compute.lists_of(&customer).entries(now);
         let around = Vec::from_iter(entries.filter(|(listed, _)| listed.contains(&source)));
@@ -112,7 +112,7 @@ impl Rules<'_> {
         if is_denied && let Some((wider, _)) = wider {
             let detail =
                 format!("{source} is in {wider} on the denylist of {customer}; remove that, or allow it");
-            return Err(Refused::Conflict("denied_by_network", detail));
+            return Err(Refused::conflict("denied_by_network", detail));
         }
         let list = AddressList::Deny;
         let delisted =
@@ -152,7 +152,7 @@ impl Rules<'_> {
         {
             let detail =
                 format!("the lists of {customer} hold {MAX_CUSTOMER_ENTRIES} entries; remove some first");
-            return Err(Refused::Conflict("list_full", detail));
+            return Err(Refused::conflict("list_full", detail));
         }
         let until = seconds.map(|seconds| self.now.log.after(Duration::from_secs(seconds)));
         // An entry that is added again without a note keeps the one that it has.
@@ -204,7 +204,7 @@ impl Rules<'_> {
     }
 }
 
-/// The items of a request in order, each once.
+/// Validates the items of a request, and returns them sorted and without duplicates.
 fn checked_items<T: Ord + ToString>(field: &'static str, mut items: Vec<T>) -> Result<Vec<T>, Refused> {
     items.sort();
     items.dedup();

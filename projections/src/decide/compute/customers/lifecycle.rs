@@ -1,5 +1,4 @@
-//! The rules that suspend and resume a customer, and that give a customer the server of another
-//! one.
+//! The rules that suspend and resume a customer, and that transfer a server between customers.
 
 use std::net::IpAddr;
 
@@ -17,7 +16,7 @@ use crate::decide::compute::networks::addresses::name_all_endpoints;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::kept::CustomerStage;
 use crate::decide::compute::state::{Compute, ScheduleState, Server, ServerPhase};
-use crate::decide::{Accounts, ApiToken, Refused, SYSTEM, User};
+use crate::decide::{Accounts, ApiToken, RefusalText, Refused, User, SYSTEM};
 
 /// The most servers that a suspension stops; a log entry holds 1,024 events.
 const MAX_STOPPED: usize = 1_000;
@@ -29,17 +28,16 @@ const MAX_ENDED_SESSIONS: usize = 2_048;
 #[derive(Debug, Clone)]
 pub struct Contents<'a> {
     pub servers: Vec<&'a Server>,
-    /// The snapshots, recovery points and backups of its servers, also of deleted ones.
+    /// The snapshots, recovery points and backups of the customer's servers, including deleted
+    /// servers.
     pub copies: Vec<&'a RecoveryPoint>,
     /// The replication and backup jobs that select the customer.
     pub schedules: Vec<&'a ScheduleState>,
-    /// Its own networks.
     pub networks: Vec<&'a ServerNetwork>,
-    /// Its users. A user who belongs to further customers stays, and loses access to this one.
+    /// A user who also belongs to other customers stays, and only loses access to this one.
     pub users: Vec<&'a User>,
-    /// Its own roles.
     pub roles: Vec<&'a Role>,
-    /// The API tokens that are narrowed to it.
+    /// The API tokens that are restricted to the customer.
     pub tokens: Vec<&'a ApiToken>,
 }
 
@@ -74,8 +72,8 @@ impl Compute {
         self.holders.iter().map(|(address, (customer, since))| (*address, (customer.as_str(), *since)))
     }
 
-    /// Follows the addresses and the customer of a server. Call it before the server changes;
-    /// `after` is `None` for one that is removed.
+    /// Tracks which customer has each of a server's addresses. Call it before the server changes;
+    /// `after` is `None` for a server that is removed.
     pub(in crate::decide::compute) fn note_holder(
         &mut self,
         id: ServerId,
@@ -103,7 +101,7 @@ impl Compute {
         }
     }
 
-    /// The copies of a server go with it to another customer.
+    /// Transfers a server's copies to its new customer.
     pub(in crate::decide::compute) fn hand_over_copies(
         &mut self,
         ServerChanged { server, before, after, .. }: &ServerChanged,
@@ -154,7 +152,7 @@ impl Compute {
             }
             self.customer_limits.suspended.insert(suspended.customer.clone());
             // A removal suspends without a reason, so a suspension with a reason was ordered by a
-            // person.
+            // user.
             let is_persons = self.has(Feature::WholeUndo) && !suspended.reason.is_empty();
             let his = self.kept.customers.iter_mut().filter(|kept| kept.customer == suspended.customer);
             for customer in his.filter(|kept| kept.stage == CustomerStage::Removing) {
@@ -241,7 +239,7 @@ impl Rules<'_> {
         let on = Vec::from_iter(servers.filter(|server| server.is_on || runs_at_site(server)));
         if MAX_STOPPED < on.len() {
             let detail = format!("{customer} runs more than {MAX_STOPPED} servers; stop some first");
-            return Err(Refused::Conflict("list_full", detail));
+            return Err(Refused::conflict("list_full", detail));
         }
         let running =
             before.map_or_else(|| on.iter().map(|server| server.id).collect(), |before| before.running.clone());
@@ -292,7 +290,7 @@ impl Rules<'_> {
             return Ok(());
         };
         let detail = format!("{customer} is suspended; run `palisade customer resume {customer}` first");
-        Err(Refused::Conflict("partition_suspended", detail))
+        Err(Refused::conflict("partition_suspended", detail))
     }
 
     /// The suspended customer for which an event would start a server.
@@ -324,16 +322,15 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn refuse_foreign_network(
         &self,
         spec: &ServerSpec,
-        advice: &str,
+        remedy: &str,
     ) -> Result<(), Refused> {
         let is_foreign =
             |network: &&ServerNetwork| ![SYSTEM, &spec.customer].contains(&network.customer.as_str());
         self.compute.networks_of(spec).find(is_foreign).map_or(
             Ok(()),
             |ServerNetwork { name, customer, .. }| {
-                let detail =
-                    format!("{} has an address in {name}, a network of {customer}; {advice}", spec.name);
-                Err(Refused::Conflict("still_in_use", detail))
+                let fault = format!("{} has an address in {name}, a network of {customer}", spec.name);
+                Err(Refused::conflict("still_in_use", RefusalText::advised(fault, remedy)))
             },
         )
     }
@@ -344,7 +341,7 @@ impl Rules<'_> {
         if server.profile.customer == customer {
             return Ok(Vec::new());
         }
-        // A copy takes the settings that its server has when it ends.
+        // A running copy records the server's settings only when it ends.
         self.refuse_if_busy(server, |task| {
             !matches!(task.work, TaskKind::Copy { purpose: SnapshotPurpose::Replica(_), .. })
         })?;
@@ -357,7 +354,7 @@ impl Rules<'_> {
         let named = name_all_endpoints(&after);
         let (removals, lost) = self.leave_names_behind(server, &after.customer);
         let changed = ServerChanged { server: id, after, before: server.profile.clone(), is_live: false };
-        // The server's snapshots and backups go with it, and have its keys too.
+        // The server's snapshots and backups are transferred too, and also contain its keys.
         let exposed = self.compute.keys_exposed(server.subject(), true, self.now.clock);
         Ok([removals, vec![changed.into()], named, Vec::from_iter(lost), Vec::from_iter(exposed)].concat())
     }

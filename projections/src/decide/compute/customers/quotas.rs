@@ -10,16 +10,17 @@ use log_format::ids::ServerId;
 
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
-use crate::decide::{Accounts, Model, Refused, SYSTEM};
+use crate::decide::{Accounts, Model, RefusalText, Refused, SYSTEM};
 
-/// The processors with which a server without a limit is counted.
+/// The CPUs that a server without a limit counts as in a quota.
 const NOMINAL_CPUS: Cpus = Cpus(100);
-/// The bytes of disk with which a server without a limit is counted.
+/// The disk size that a server without a limit counts as in a quota.
 pub(super) const NOMINAL_DISK_BYTES: u64 = 10 << 30;
 /// A customer without a quota of memory may book the cluster's memory divided by this number.
 const MEMORY_SHARE_DIVISOR: u64 = 4;
 
-/// The quota of a customer for which the provider has set none, before its share of memory.
+/// The quota that applies if the provider has set none, before the default share of memory is
+/// applied.
 pub const fn default_quota(resource: Resource) -> u64 {
     match resource {
         Resource::Servers => 100,
@@ -32,7 +33,7 @@ pub const fn default_quota(resource: Resource) -> u64 {
     }
 }
 
-/// An amount of a resource for people, such as `1.5` or `16 GiB`.
+/// Formats an amount of a resource, such as `1.5` or `16 GiB`.
 pub fn amount_text(resource: Resource, amount: u64) -> String {
     match resource {
         Resource::Memory | Resource::Disk => format_bytes(amount),
@@ -86,8 +87,8 @@ impl Compute {
         }
     }
 
-    /// What a customer's servers take, with their snapshots and the restore tests that it has asked
-    /// for.
+    /// How much of a resource a customer's servers use, including their snapshots and the restore
+    /// tests that the customer has requested.
     pub(super) fn used_by_servers(&self, customer: &str, resource: Resource) -> u64 {
         let servers = self.servers().filter(|server| server.profile.customer == customer);
         let is_taken_by_checks = matches!(resource, Resource::Memory | Resource::Cpus | Resource::Disk);
@@ -117,7 +118,7 @@ impl Compute {
     }
 
     /// The limits that a server lacks, although the provider has set a quota for their resource. A
-    /// machine needs none, since it has one processor and a disk of a fixed size.
+    /// VM needs none, since it has one processor and a disk of a fixed size.
     fn missing_limits(&self, spec: &ServerSpec) -> Vec<ServerOption> {
         let limits = [
             (Resource::Cpus, ServerOption::Cpus(NOMINAL_CPUS)),
@@ -159,8 +160,8 @@ impl Rules<'_> {
         Ok(Vec::from_iter((!quotas.is_empty()).then(|| QuotasSet { customer, quotas }.into())))
     }
 
-    /// Refuses a new or changed server that takes its customer past a quota. A customer that is
-    /// past one already can still shrink.
+    /// Refuses a new or changed server that takes its customer over a quota. A customer that is
+    /// already over a quota can still reduce its usage.
     pub(in crate::decide::compute) fn check_quotas(
         &self,
         id: ServerId,
@@ -233,9 +234,12 @@ fn check_growth(
     }
     let [quota, used, more] = [quota, used, more].map(|amount| amount_text(resource, amount));
     let name = resource.name();
-    let detail = format!(
-        "the quota of {customer} for {name} is {quota}; it uses {used}, and this needs {more} more. \
-         The provider raises it with `palisade customer set {customer} --{name}`"
+    let detail = RefusalText::advised(
+        format!(
+            "the quota of {customer} for {name} is {quota}; it uses {used}, and this needs {more} \
+             more."
+        ),
+        format!("The provider raises it with `palisade customer set {customer} --{name}`"),
     );
-    Err(Refused::Conflict("quota_exceeded", detail))
+    Err(Refused::conflict("quota_exceeded", detail))
 }

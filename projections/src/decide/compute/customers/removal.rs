@@ -15,14 +15,15 @@ use crate::decide::compute::leftovers::snapshot;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::deletion::KEPT_FOR;
 use crate::decide::compute::state::kept::{CustomerStage, KeptCustomer, KeptSchedule, KeptNetwork};
-use crate::decide::{Caller, Model, Refused, Rejection, User};
+use crate::decide::{Caller, Model, RefusalText, Refused, Rejection, User};
 
-/// The most copies that one step of a removal gives up.
+/// The most copies that one step of a removal deletes.
 const MAX_REMOVED_COPIES: usize = 256;
 /// The most removed customers that are kept.
 const MAX_KEPT_CUSTOMERS: usize = 1_024;
 
-/// The event that lets the removal of a customer be undone, unless it is kept already.
+/// The event that keeps a customer's data so that its removal can be undone, unless the data is
+/// already kept.
 pub(in crate::decide) fn keep_customer(
     model: &Model,
     customer: &str,
@@ -32,11 +33,11 @@ pub(in crate::decide) fn keep_customer(
         return Ok(None);
     }
     if MAX_KEPT_CUSTOMERS <= model.compute.kept_customers().count() {
-        let detail = format!(
-            "{MAX_KEPT_CUSTOMERS} removed customers are kept already; erase one of them, or this one, with \
-             `palisade customer remove NAME --purge`"
+        let detail = RefusalText::advised(
+            format!("{MAX_KEPT_CUSTOMERS} removed customers are kept already"),
+            "erase one of them, or this one, with `palisade customer remove NAME --purge`",
         );
-        return Err(Refused::Conflict("list_full", detail));
+        return Err(Refused::conflict("list_full", detail));
     }
     let members =
         model.accounts.users().filter(|user| user.profile.customers.iter().any(|other_customer| other_customer == customer));
@@ -128,7 +129,7 @@ impl<'a> Rules<'a> {
         let detail = || format!("the cluster is still at work on {name}; try again in a moment");
         (found.stage == CustomerStage::Removed)
             .then_some(found)
-            .ok_or_else(|| Refused::Conflict("still_in_use", detail()))
+            .ok_or_else(|| Refused::conflict("still_in_use", detail()))
     }
 
     pub(super) fn purge_customer(&self, name: &str, removed_at: Timestamp) -> Decided {
@@ -144,10 +145,11 @@ impl<'a> Rules<'a> {
         let customer_name = new.unwrap_or_else(|| name.to_owned());
         let customer = self.removed_customer(name, removed_at)?;
         if self.model.accounts.has_customer(&customer_name) {
-            let detail = format!(
-                "there is another customer {customer_name} now; bring this one back with `--as NEW-NAME`"
+            let detail = RefusalText::advised(
+                format!("there is another customer {customer_name} now"),
+                "bring this one back with `--as NEW-NAME`",
             );
-            return Err(Refused::Conflict("already_exists", detail));
+            return Err(Refused::conflict("already_exists", detail));
         }
         let created =
             self.model.accounts.new_customer(&self.model.sessions, customer_name.clone(), self.now.clock)?;
@@ -160,7 +162,7 @@ impl<'a> Rules<'a> {
         Ok(created.into_iter().chain([undeleted]).chain(suspended).chain(unblocked).collect())
     }
 
-    /// The next step for a removed customer: of its return, or of the erasure of its data.
+    /// The next step in undeleting a removed customer, or in erasing its data.
     pub(in crate::decide::compute) fn advance_kept_customers(&self) -> Option<Vec<Event>> {
         self.compute.kept_customers().find_map(|customer| match customer.stage {
             CustomerStage::Returning => Some(self.next_step_back(customer)),
@@ -175,8 +177,8 @@ impl<'a> Rules<'a> {
         })
     }
 
-    /// The next step in a customer's return. What is back already is refused, and so is what
-    /// another customer has taken meanwhile. A server that is refused stays among the deleted ones.
+    /// The next step in undeleting a customer. Items that are already restored, or that another
+    /// customer has taken meanwhile, are refused and so skipped. A refused server stays deleted.
     fn next_step_back(&self, customer: &KeptCustomer) -> Vec<Event> {
         let customer_name = &customer.customer;
         let removed_at = customer.removed_at;
@@ -267,7 +269,7 @@ fn purged(customer: &KeptCustomer, cause: PurgeCause) -> Event {
     CustomerPurged { former: customer.name.clone(), removed_at: customer.removed_at, cause }.into()
 }
 
-/// Removes a user who has no other customer, and else takes this one away.
+/// Removes this customer from a user, or removes the user if it has no other customer.
 fn without_customer(user: &User, customer: &str) -> AccountEvent {
     let mut after = Box::new(user.profile.clone());
     after.customers.retain(|other_customer| other_customer != customer);

@@ -3,7 +3,7 @@
 use log_format::event::{Event, TaskCharged, TaskKind, RecoveryPoint, PoolRef, Resource, Subject, ServerSpec};
 
 use super::quotas::taken_by;
-use crate::decide::Refused;
+use crate::decide::{RefusalText, Refused};
 use crate::decide::compute::rules::{MAX_OPEN_TASKS, Rules};
 use crate::decide::compute::state::Compute;
 use crate::decide::compute::state::task::Task;
@@ -14,7 +14,7 @@ const MAX_TASKS: usize = 128;
 const MAX_TASKS_WHEN_CROWDED: usize = 4;
 /// No customer gets a task while the cluster has this many. The rest is reserved for the provider.
 const MAX_OPEN_FOR_CUSTOMERS: usize = MAX_OPEN_TASKS / 8 * 7;
-/// The most restore tests that one customer has asked for at once.
+/// The most concurrent restore tests that one customer may request.
 const MAX_CHECKS: usize = 2;
 
 impl Task {
@@ -33,7 +33,7 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    /// Refuses a customer's task beyond its share. The fuller the cluster, the smaller that is.
+    /// Refuses a task beyond the customer's share. The share shrinks as the cluster gets busier.
     pub(in crate::decide::compute) fn require_share_of_tasks(
         &self,
         subject: Option<&Subject>,
@@ -50,7 +50,7 @@ impl Rules<'_> {
         let count = self.compute.open_tasks().filter(|task| task.is_of_customer(customer)).count();
         let detail =
             format!("{customer} has {count} tasks at work, and may have {most} now; wait for their end");
-        if count < most { Ok(()) } else { Err(Refused::Conflict("quota_exceeded", detail)) }
+        if count < most { Ok(()) } else { Err(Refused::conflict("quota_exceeded", detail)) }
     }
 
     /// The event that makes a new task count for its customer's quotas, if the customer has asked
@@ -81,11 +81,11 @@ impl Rules<'_> {
             |task: &&Task| matches!(task.work, TaskKind::RestoreTest { .. }) && task.is_of_customer(&customer);
         let tests = Vec::from_iter(self.compute.open_tasks().filter(is_own));
         if MAX_CHECKS <= tests.len() || tests.iter().any(|task| task.server() == Some(point.server)) {
-            let detail = format!(
-                "a server has one restore test at a time, and a customer {MAX_CHECKS}; test {name} when \
-                 `palisade tasks` shows that they have ended"
+            let detail = RefusalText::advised(
+                format!("a server has one restore test at a time, and a customer {MAX_CHECKS}"),
+                format!("test {name} when `palisade tasks` shows that they have ended"),
             );
-            return Err(Refused::Conflict("vps_busy", detail));
+            return Err(Refused::conflict("vps_busy", detail));
         }
         for resource in [Resource::Memory, Resource::Cpus, Resource::Disk] {
             self.check_growth(&customer, resource, taken_by(&point.profile, resource))?;

@@ -1,4 +1,4 @@
-//! What a customer's volumes and snapshots really take, beside what their settings say.
+//! The measured sizes of a customer's volumes and snapshots, as opposed to their configured sizes.
 
 use engine_protocol::{EngineRequest, format_bytes};
 use log_format::event::{
@@ -11,14 +11,14 @@ use super::quotas::{NOMINAL_DISK_BYTES, taken_by};
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, Server};
-use crate::decide::{Refused, Rejection, SYSTEM};
+use crate::decide::{RefusalText, Refused, Rejection, SYSTEM};
 
-/// A measured size counts once it differs by this fraction, since stores add bytes of their own.
+/// A measured size counts once it differs by one part in this many, since storage adds overhead.
 const TOLERANCE_DIVISOR: u64 = 16;
-/// The clone of a large server without a limit may grow by this fraction.
+/// The clone of a large server without a limit may grow by one part in this many.
 const CLONE_ROOM_DIVISOR: u64 = 4;
 
-/// The bytes with which a server is counted if its volume has this size.
+/// The bytes that a server counts as in the quota, given its volume's measured size.
 fn counted(spec: &ServerSpec, measured: u64) -> u64 {
     let said = taken_by(spec, Resource::Disk);
     if said.saturating_add(said / TOLERANCE_DIVISOR) < measured { measured } else { said }
@@ -30,9 +30,9 @@ impl Compute {
         counted(spec, self.customer_limits.volumes.get(&id).copied().unwrap_or(0))
     }
 
-    /// Gives a customer's new container the disk with which the quota counts it. It may be larger
-    /// than a small pool, and then reserves nothing there. A restore brings an existing server
-    /// back, which a limit might stop.
+    /// Limits the disk of a customer's new container to the size that the quota counts for it. The
+    /// limit may exceed a small pool, and then reserves nothing there. A restore gets no limit,
+    /// which might stop the existing server from working.
     pub(in crate::decide::compute) fn limit_new_disk(&self, spec: &mut ServerSpec, work: &TaskKind) {
         let needs_limit = spec.customer != SYSTEM
             && spec.engine == EngineKind::Lxc
@@ -50,8 +50,8 @@ impl Compute {
         }
     }
 
-    /// The bytes of a server's labelled snapshots. Each counts whole: its data stays, whatever the
-    /// server overwrites.
+    /// The bytes of a server's labelled snapshots. Each counts in full, because its data remains
+    /// whatever the server overwrites.
     pub(super) fn snapshot_bytes_of(&self, id: ServerId) -> u64 {
         let labelled =
             self.points_of(id).iter().filter(|point| matches!(point.purpose, SnapshotPurpose::Labelled(_)));
@@ -96,8 +96,8 @@ impl Compute {
         })
     }
 
-    /// The largest disk that a later pass of a machine that moves in may need. An older host would
-    /// refuse such a limit.
+    /// The largest disk allowed for a later copy pass of a machine that is migrated into the
+    /// cluster. A host with an older version would refuse such a limit.
     pub fn pass_limit(&self, id: ServerId) -> Option<u64> {
         let disk = ServerOption::disk_bytes(&self.server(id)?.profile.options).copied();
         disk.filter(|bytes| *bytes > 0 && self.has(Feature::ReservedRoom))
@@ -105,8 +105,8 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    /// Like `check_limits_in_pool`, for the settings of an import. The disk that a customer's server
-    /// gets by default fits into every pool, so its export does too.
+    /// Checks that a pool can enforce the limits of an imported server. The default disk of a
+    /// customer's server fits into every pool, so an export with that disk is accepted too.
     pub(in crate::decide::compute) fn check_imported_limits(
         &self,
         place: &PoolRef,
@@ -142,7 +142,7 @@ impl Rules<'_> {
             .then(|| vec![VolumeMeasured { subject: server.subject(), bytes }.into()])
     }
 
-    /// Makes a step fail if what it has made does not fit the quota. The task then removes that.
+    /// Fails a step whose result exceeds the quota. The task then removes that result.
     pub(in crate::decide::compute) fn within_quota(
         &self,
         task: &Task,
@@ -185,18 +185,24 @@ impl Rules<'_> {
         let quota = if self.is_provider() { None } else { self.compute.quota(customer, Resource::Disk) };
         match quota.filter(|quota| *quota <= self.compute.used_by_servers(customer, Resource::Disk)) {
             None => Ok(()),
-            Some(quota) => Err(Refused::Conflict(
+            Some(quota) => Err(Refused::conflict(
                 "quota_exceeded",
-                format!(
-                    "disks and snapshots fill the quota of {customer} for disk, {}, and this needs a further \
-                     snapshot. Remove one, or the provider raises it with `palisade customer set {customer} --disk`",
-                    format_bytes(quota)
+                RefusalText::advised(
+                    format!(
+                        "disks and snapshots fill the quota of {customer} for disk, {}, and this \
+                         needs a further snapshot.",
+                        format_bytes(quota)
+                    ),
+                    format!(
+                        "Remove one, or the provider raises it with `palisade customer set \
+                         {customer} --disk`"
+                    ),
                 ),
             )),
         }
     }
 
-    /// A machine without a size may take all that is left of the quota, so only one comes at a time.
+    /// Allows only one import of unknown size at a time, since it may use all the remaining quota.
     pub(in crate::decide::compute) fn refuse_second_unsized_import(
         &self,
         spec: &ServerSpec,
@@ -211,8 +217,11 @@ impl Rules<'_> {
         };
         let has_quota = self.compute.own_quota(&spec.customer, Resource::Disk).is_some();
         if has_quota && is_unsized(spec) && self.compute.open_tasks().any(is_other) {
-            let detail = "another machine without a size is being imported; wait for it, or add --disk SIZE";
-            return Err(Refused::Conflict("vps_busy", detail.to_owned()));
+            let detail = RefusalText::advised(
+                "another machine without a size is being imported",
+                "wait for it, or add --disk SIZE",
+            );
+            return Err(Refused::conflict("vps_busy", detail));
         }
         Ok(())
     }

@@ -1,31 +1,32 @@
-//! The faults of hosts that answer, and which servers they keep from serving.
+//! Faults of hosts that still answer, and which servers those faults take out of service.
 
 use std::time::Duration;
 
 use log_format::event::{Event, FaultObserved, HostFault, Nic, PoolRef, ServerNetwork};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
+use crate::decide::RefusalText;
 
 use crate::decide::compute::command::Report;
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::{Compute, Server};
 
-/// How much later than another one a host may report a fault that they share.
+/// The longest delay between two hosts' reports of the same fault.
 const REPORTS_APART: Duration = Duration::from_secs(20);
 
 /// Why a server cannot serve on its host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OutageReason {
-    /// Its host renews no leases.
+    /// The server's host renews no leases.
     Host,
-    /// Its pool is gone, or takes no writes.
+    /// The server's pool is missing or accepts no writes.
     Pool,
-    /// Its host does not reach one of its networks.
+    /// The server's host does not reach one of the server's networks.
     Uplink,
 }
 
 impl Compute {
-    /// The faults of a host, each with its beginning.
+    /// The faults of a host, each with its start time.
     pub fn faults_of(&self, host: HostId) -> impl Iterator<Item = (&HostFault, Timestamp)> {
         self.faults.get(&host).into_iter().flatten().map(|(fault, since)| (fault, *since))
     }
@@ -35,13 +36,13 @@ impl Compute {
         self.faults.get(&host)?.get(fault).copied()
     }
 
-    /// The report that a host has a fault or no longer has it; `None` if the log knows that.
+    /// The report that a host has a fault or no longer has it; `None` if the log is up to date.
     pub fn fault_report(&self, host: HostId, fault: HostFault, is_there: bool) -> Option<Report> {
         let is_news = self.fault_since(host, &fault).is_some() != is_there;
         is_news.then(|| Report::Fault(FaultObserved { host, fault, seconds: is_there.then_some(0) }))
     }
 
-    /// Since when a pool is gone, or takes no writes.
+    /// Since when a pool has been missing or has accepted no writes.
     pub fn pool_broken_since(&self, place: &PoolRef) -> Option<Timestamp> {
         let is_own = |fault: &HostFault| matches!(fault, HostFault::Pool(pool) if *pool == place.pool);
         self.faults_of(place.host).find_map(|(fault, since)| is_own(fault).then_some(since))
@@ -77,24 +78,28 @@ impl Compute {
 
     /// Why a server in this pool and with these NICs would not serve. The text continues a sentence
     /// that begins with the host's name.
-    pub(in crate::decide::compute) fn why_cannot_serve(&self, place: &PoolRef, nics: &[Nic]) -> Option<String> {
+    pub(in crate::decide::compute) fn why_cannot_serve(&self, place: &PoolRef, nics: &[Nic]) -> Option<RefusalText> {
         if self.fault_since(place.host, &HostFault::Stalled).is_some() {
-            return Some("has stalled; look at the disk of its data directory".to_owned());
+            return Some("has stalled; look at the disk of its data directory".into());
         }
         if self.pool_broken_since(place).is_some() {
-            return Some(format!("cannot write to its pool {}; see `palisade alerts`", place.pool));
+            return Some(RefusalText::advised(
+                format!("cannot write to its pool {}", place.pool),
+                "see `palisade alerts`",
+            ));
         }
         if let Some(network) = self.missing_route(place.host, nics) {
-            return Some(self.why_cannot_route(network));
+            return Some(self.why_cannot_route(network).into());
         }
         let (network, _) = self
             .lost_uplink(place.host, nics)
             .filter(|(_, since)| self.has_uplink_anywhere(nics) || self.had_uplink_after(nics, *since))?;
         let advice = self.network(network).map(|known| self.uplink_advice(place.host, known));
-        Some(format!("does not reach the network {network}; {}", advice.unwrap_or_default()))
+        Some(format!("does not reach the network {network}; {}", advice.unwrap_or_default()).into())
     }
 
-    /// What a host lacks that cannot route a network. The text follows the host's name.
+    /// Why a host cannot route a network. The text continues a sentence that begins with the host's
+    /// name.
     pub fn why_cannot_route(&self, network: &ServerNetwork) -> String {
         match self.routing_of(network).on_move {
             Some(hook) => format!(
@@ -109,7 +114,7 @@ impl Compute {
     }
 
     /// Since when a host's servers get no leases: the host is silent or has stalled, or its engine
-    /// service is silent, so that its kernel unplugs them.
+    /// service is silent, so that its kernel disconnects them.
     pub fn down_since(&self, host: HostId) -> Option<Timestamp> {
         let failed =
             self.host(host).filter(|known| !known.is_answering && self.leases_of(host).policy.unplugs);
@@ -121,7 +126,7 @@ impl Compute {
     /// Ceph does not count, since it would follow the server to any host.
     pub fn outage_of(&self, server: &Server) -> Option<(OutageReason, Timestamp)> {
         let host = server.place.host;
-        // A server that phones reach is served, whatever has become of Palisade on its host.
+        // A server that phones can reach is in service, even if Palisade is down on its host.
         let is_served = self.is_answering(server.id);
         #[cfg(bug = "answering_server_fails_over")]
         let is_served = is_served && !log_format::planted::is_on("answering_server_fails_over");
@@ -135,7 +140,7 @@ impl Compute {
         Some((OutageReason::Uplink, since))
     }
 
-    /// When a host last got a lost uplink back. Others that lack theirs may be about to follow.
+    /// When any host last recovered a lost uplink. Other hosts may be about to recover theirs.
     pub const fn uplink_back_at(&self) -> Timestamp {
         self.fencing.uplink_back_at
     }

@@ -4,7 +4,7 @@ use log_format::event::{Actor, TaskKind, Kind, RecoveryPoint, PoolRef, Privilege
 use log_format::ids::{HostId, RecoveryPointId, ServerId};
 
 use super::automatic::FAILOVER_REASON;
-use crate::decide::Refused;
+use crate::decide::{RefusalText, Refused};
 use crate::decide::access::values::check_text;
 use crate::decide::compute::leftovers::snapshot;
 use crate::decide::compute::rules::{Decided, Rules};
@@ -17,9 +17,11 @@ impl<'a> Rules<'a> {
         let server = self.server(id, Privilege::ServerTakeover)?;
         let former = server.former_place.as_ref();
         let to = to.or(former.map(|place| place.host)).ok_or_else(|| {
-            let detail =
-                format!("{} has never had another host; use `palisade server move`", server.profile.name);
-            Refused::Conflict("never_moved", detail)
+            let detail = RefusalText::advised(
+                format!("{} has never had another host", server.profile.name),
+                "use `palisade server move`",
+            );
+            Refused::conflict("never_moved", detail)
         })?;
         self.require_another_host(server, to)?;
         self.require_active_host(server.place.host)?;
@@ -36,7 +38,7 @@ impl<'a> Rules<'a> {
         self.start_move(server, self.place_on(to, Requirements { pool, must_fit, ..needs })?)
     }
 
-    /// Whether a server's memory counts on a host already, for a move that the next one replaces.
+    /// Whether a server's memory is already booked on a host by a move that the next one replaces.
     fn has_booked_room(&self, server: &Server, host: HostId) -> bool {
         let mut waiting = self.tasks_on(server.id).filter(|task| task.is_move_awaiting_idle());
         waiting.any(|task| task.work.target().is_some_and(|to| to.host == host))
@@ -45,16 +47,17 @@ impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn start_move_to_pool(&self, id: ServerId, to: &PoolRef) -> Decided {
         let server = self.server(id, Privilege::ServerTakeover)?;
         let name = &server.profile.name;
-        let refuse = |advice: String| Err(Refused::invalid("pool", &to.pool, advice));
+        let refuse = |advice: RefusalText| Err(Refused::invalid("pool", &to.pool, advice));
         if *to == server.place {
-            return refuse(format!("has {name} already; choose another pool or host"));
+            return refuse(format!("has {name} already; choose another pool or host").into());
         }
         self.require_active_host(server.place.host).and_then(|()| self.require_pool(to))?;
         let store = self.compute.pool(to).map(|pool| pool.kind.inner(server.profile.engine));
         if let Some(kind) = self.compute.store_of(server).filter(|kind| Some(*kind) != store) {
             let store_name = kind.name();
-            return refuse(format!(
-                "takes no snapshots of {store_name}; use `palisade server export` and `import` for {name}"
+            return refuse(RefusalText::advised(
+                format!("takes no snapshots of {store_name}"),
+                format!("use `palisade server export` and `import` for {name}"),
             ));
         }
         let is_booked = to.host == server.place.host || self.has_booked_room(server, to.host);
@@ -65,7 +68,7 @@ impl<'a> Rules<'a> {
     }
 
     fn start_move(&self, server: &Server, to: PoolRef) -> Decided {
-        // A person's newer command replaces a waiting move. The cluster's own moves leave it alone.
+        // A user's newer command replaces a waiting move. The cluster's own moves do not.
         let is_asked = self.actor() != Actor::System;
         let gives_way = |task: &Task| task.run().is_some() || (is_asked && task.is_move_awaiting_idle());
         let mut events = self.end_tasks_or_refuse(server, gives_way)?;
@@ -88,7 +91,7 @@ impl<'a> Rules<'a> {
         }
         self.require_another_host(server, to)?;
         let is_point_named = point.is_some();
-        // A server in a shared pool goes back to a recovery point only if a person names that.
+        // A server in a shared pool reverts to a recovery point only if the user names one.
         let (needs, point) = if point.is_none() && self.compute.is_shared(&server.place) {
             (self.compute.in_like_pool(server, Requirements::of(&server.profile)), RecoveryPointId::default())
         } else {
@@ -101,7 +104,7 @@ impl<'a> Rules<'a> {
         let is_forced = is_forced && self.silent_since(server.place.host).is_some();
         if !is_forced && self.silent_since(server.place.host).is_some() && !self.compute.has_lease(server) {
             let detail = self.advice_to_force(server.place.host, &server.profile.name);
-            return Err(Refused::Conflict("host_inactive", detail));
+            return Err(Refused::conflict("host_inactive", detail));
         }
         let is_suspicion =
             self.actor() == Actor::System && reason == FAILOVER_REASON && self.keeps_tasks_in_failover(server);
@@ -145,22 +148,27 @@ impl<'a> Rules<'a> {
         self.end_tasks_or_refuse(server, gives_way)
     }
 
-    /// Refuses during an update: the last changes would hold a part of it, which the new host could
-    /// not roll back.
+    /// Refuses a takeover during an update: the last changes would contain part of the update,
+    /// which the new host could not roll back.
     fn refuse_half_an_update(&self, server: &Server) -> Result<(), Refused> {
         if !self.compute.is_in_update(server.id) {
             return Ok(());
         }
         let name = &server.profile.name;
-        let detail = format!("{name} is being updated; wait for the end of that, or choose a --point");
-        Err(Refused::Conflict("vps_busy", detail))
+        let detail = RefusalText::advised(
+            format!("{name} is being updated"),
+            "wait for the end of that, or choose a --point",
+        );
+        Err(Refused::conflict("vps_busy", detail))
     }
 
-    pub(in crate::decide::compute) fn advice_to_force(&self, host: HostId, server: &str) -> String {
-        format!(
-            "host {} does not answer, and has no lease that would stop {server}; switch that machine off, and add \
-             --force --i-know-the-source-is-off",
-            self.host_name(host)
+    pub(in crate::decide::compute) fn advice_to_force(&self, host: HostId, server: &str) -> RefusalText {
+        RefusalText::advised(
+            format!(
+                "host {} does not answer, and has no lease that would stop {server}",
+                self.host_name(host)
+            ),
+            "switch that machine off, and add --force --i-know-the-source-is-off",
         )
     }
 
@@ -176,10 +184,11 @@ impl<'a> Rules<'a> {
             let host = self.host_name(host);
             let name = &server.profile.name;
             let which = if id.is_some() { "no such" } else { "no" };
-            let detail = format!(
-                "host {host} has {which} recovery point of {name}; see `palisade server points {name}`"
+            let detail = RefusalText::advised(
+                format!("host {host} has {which} recovery point of {name}"),
+                format!("see `palisade server points {name}`"),
             );
-            Refused::Conflict("no_recovery_point", detail)
+            Refused::conflict("no_recovery_point", detail)
         })
     }
 
@@ -206,7 +215,7 @@ impl<'a> Rules<'a> {
         if self.compute.is_left_to_others(point) {
             let detail =
                 "this cluster removes nothing from that repository; run `restic forget` where it is pruned";
-            return Err(Refused::Conflict("still_in_use", detail.to_owned()));
+            return Err(Refused::conflict("still_in_use", detail.to_owned()));
         }
         if self.is_used_by_open_task(point) {
             return Err(Refused::InUse(id.to_string(), "tasks at work"));

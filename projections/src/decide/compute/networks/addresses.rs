@@ -11,7 +11,7 @@ use log_format::ids::ServerId;
 use crate::decide::compute::command::NicRequest;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Server;
-use crate::decide::{Refused, SYSTEM};
+use crate::decide::{RefusalText, Refused, SYSTEM};
 
 impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn add_address(&self, id: ServerId, request: NicRequest) -> Decided {
@@ -66,15 +66,15 @@ impl<'a> Rules<'a> {
         Ok(self.address_change_events(server, after))
     }
 
-    /// Finds a server whose addresses may be changed. It is refused while a task creates, moves or
+    /// Finds a server whose addresses may be changed. Refuses while a task creates, moves or
     /// deletes it, since a task checks its target against the addresses only at its start.
     fn server_free_for_address_change(&self, id: ServerId) -> Result<&'a Server, Refused> {
         let server = self.server(id, Privilege::ServerEdit)?;
         self.refuse_if_busy(server, |task| task.controls_start_and_stop() || task.changes_host()).map(|()| server)
     }
 
-    /// The network in which a request wants an address, if the server's host has its bridge. A
-    /// server may always get more addresses in a network that it already uses.
+    /// The network for a requested address, if the server's host has its bridge. A server may
+    /// always get more addresses in a network that it already uses.
     fn usable_network(
         &self,
         server: &Server,
@@ -88,7 +88,10 @@ impl<'a> Rules<'a> {
         let current = self.compute.networks_of(&server.profile).find(is_meant).map(|network| network.name.as_str());
         let network = self.network_for(request, &server.profile.customer, current.or(usual))?;
         let network = network.ok_or_else(|| {
-            Refused::invalid("network", "", "is missing; add one with `palisade network add`")
+            Refused::invalid("network", "", RefusalText::advised(
+                "is missing",
+                "add one with `palisade network add`",
+            ))
         })?;
         self.require_bridge(network, server.place.host).map(|()| network)
     }
@@ -112,7 +115,10 @@ impl<'a> Rules<'a> {
 fn network_of(server: &Server, address: IpAddr) -> Result<&str, Refused> {
     let found = server.profile.addresses().find(|nic_address| nic_address.address == address);
     let name = &server.profile.name;
-    let advice = || format!("is no address of {name}; `palisade server show {name}` lists them");
+    let advice = || RefusalText::advised(
+        format!("is no address of {name}"),
+        format!("`palisade server show {name}` lists them"),
+    );
     found.map(|nic_address| nic_address.network.as_str())
         .ok_or_else(|| Refused::invalid("address", &address.to_string(), advice()))
 }

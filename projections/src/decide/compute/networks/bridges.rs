@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use log_format::event::{BridgeObserved, BridgeState, Event, HostRole, NetworkClassified, ServerNetwork};
 use log_format::ids::HostId;
 
-use crate::decide::Member;
+use crate::decide::{Member, RefusalText};
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::Compute;
 use crate::decide::compute::state::networks::Bridges;
@@ -36,28 +36,32 @@ impl Compute {
 
     /// Why a host cannot connect a server to a network. The text continues a sentence that begins
     /// with the host's name.
-    pub fn bridge_trouble(&self, network: &ServerNetwork, host: HostId) -> Option<String> {
+    pub fn bridge_trouble(&self, network: &ServerNetwork, host: HostId) -> Option<RefusalText> {
         let ServerNetwork { name, bridge, range, .. } = network;
         let is_routed = || self.routing_of(network).is_routed;
         match (self.bridge_state(network, host)?, self.is_own(network)) {
             (BridgeState::RangeReached, _) if is_routed() => None,
-            (BridgeState::Other, _) if is_routed() => Some(format!(
-                "has a bridge {bridge} that Palisade did not make; add the routed network {name} without --bridge"
+            (BridgeState::Other, _) if is_routed() => Some(RefusalText::advised(
+                format!("has a bridge {bridge} that Palisade did not make"),
+                format!("add the routed network {name} without --bridge"),
             )),
             (BridgeState::Other, _) | (BridgeState::Own | BridgeState::Missing, Some(true) | None) => None,
             (BridgeState::Own, Some(false)) => Some(format!(
                 "has only a bridge {bridge} that Palisade made, which does not lead to the network {name}; \
                  delete it there, and set the real one up"
-            )),
+            ).into()),
             (BridgeState::NotABridge, _) => Some(format!(
                 "has an interface {bridge} that is not a bridge; the network {name} needs a bridge of that name"
-            )),
-            (BridgeState::RangeReached, _) => Some(format!(
-                "has no bridge {bridge} for the network {name}, and makes none since it reaches {range} already; \
-                 set that bridge up there, or add the network with the right --bridge"
+            ).into()),
+            (BridgeState::RangeReached, _) => Some(RefusalText::advised(
+                format!(
+                    "has no bridge {bridge} for the network {name}, and makes none since it \
+                     reaches {range} already"
+                ),
+                "set that bridge up there, or add the network with the right --bridge",
             )),
             (BridgeState::Missing, Some(false)) => {
-                Some(format!("has no bridge {bridge} for the network {name}; set that bridge up there"))
+                Some(format!("has no bridge {bridge} for the network {name}; set that bridge up there").into())
             }
         }
     }

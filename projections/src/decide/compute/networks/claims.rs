@@ -1,5 +1,6 @@
-//! The addresses that a server holds beside those of its NICs: the allowed ones, and those that it
-//! may still run with. No other server gets one, unless the provider shares it.
+//! The addresses that a server reserves besides those of its NICs: its additional allowed
+//! addresses, and former ones that it may still be using. No other server gets one, unless the
+//! provider shares it.
 
 use ipnet::IpNet;
 use log_format::event::{AllowedAddress, AllowedAddresses, Condition, ServerOption, ServerSpec};
@@ -8,7 +9,7 @@ use crate::decide::Refused;
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::{Compute, Server};
 
-/// The most addresses that a server keeps after they were taken from it.
+/// The most former addresses that stay reserved for one server.
 const MAX_FORMER_ADDRESSES: usize = 256;
 
 fn overlap(one: AllowedAddress, other: AllowedAddress) -> bool {
@@ -42,8 +43,8 @@ impl Server {
 }
 
 impl Compute {
-    /// The allowed addresses of a server, and those that it may still run with. A range that covers
-    /// a whole network is left out: it lets a router forward, and is nobody's address.
+    /// A server's allowed addresses, and former ones that it may still be using. A range that
+    /// covers a whole network is left out: it only lets a router forward, and reserves nothing.
     pub(in crate::decide::compute) fn further_addresses<'a>(
         &'a self,
         server: &'a Server,
@@ -58,7 +59,7 @@ impl Compute {
         matches!(address, AllowedAddress::Range(range) if self.networks().any(|network| range.contains(&network.range)))
     }
 
-    /// The further addresses of all servers within a network's range.
+    /// The allowed and former addresses of all servers within a network's range.
     pub(super) fn further_ranges_in(&self, network: IpNet) -> Vec<IpNet> {
         let all = self.servers().flat_map(|server| self.further_addresses(server));
         let ranges =
@@ -81,7 +82,7 @@ impl Compute {
         })
     }
 
-    /// Takes the allowed addresses that another server holds from the settings of a copy.
+    /// Removes from a copy's settings the allowed addresses that another server has.
     pub(in crate::decide::compute) fn drop_held_addresses(&self, spec: &mut ServerSpec) {
         let mut allowed = spec.allowed_addresses().to_vec();
         allowed.retain(|address| self.other_holder(*address, &spec.name).is_none());
@@ -108,7 +109,7 @@ impl Rules<'_> {
         shared.map_or(Ok(()), |(address, holder)| {
             let holder = self.describe_server_for_caller(holder);
             let detail = format!("{address} is in use by {holder}; only the provider can share an address");
-            Err(Refused::Conflict("address_in_use", detail))
+            Err(Refused::conflict("address_in_use", detail))
         })
     }
 }

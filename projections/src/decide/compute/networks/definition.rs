@@ -11,7 +11,7 @@ use log_format::event::{
 
 use super::routing::check_gateway;
 use crate::address::special;
-use crate::decide::Refused;
+use crate::decide::{RefusalText, Refused};
 use crate::decide::compute::command::{NetworkChange, NewRouting, PolicyChange};
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
@@ -85,7 +85,7 @@ impl<'a> Rules<'a> {
         self.refuse_exposed_tunnel(self.define_network(network, services, policy, routing)?)
     }
 
-    /// Defines a network. An undo brings a network back even where its tunnels cannot be encrypted.
+    /// Defines a network. An undo may restore a network even if its tunnels cannot be encrypted.
     pub(in crate::decide::compute) fn define_network(
         &self,
         network: ServerNetwork,
@@ -130,7 +130,7 @@ impl<'a> Rules<'a> {
                 "{range} overlaps {} of the network {}; choose another range",
                 other.range, other.name
             );
-            return Err(Refused::Conflict("range_in_use", detail));
+            return Err(Refused::conflict("range_in_use", detail));
         }
         if MAX_NETWORKS <= self.compute.networks.len() {
             return Err(Refused::Full("networks", MAX_NETWORKS));
@@ -177,7 +177,10 @@ impl<'a> Rules<'a> {
             return Err(Refused::invalid(
                 "nat",
                 &network.name,
-                "is routed, so its servers keep their own addresses; leave --nat out",
+                RefusalText::advised(
+                    "is routed, so its servers keep their own addresses",
+                    "leave --nat out",
+                ),
             ));
         }
         if let Some(extra) = services.name_servers.get(MAX_NAME_SERVERS) {
@@ -223,7 +226,7 @@ impl<'a> Rules<'a> {
         Err(Refused::invalid(
             "partition",
             name,
-            "is not one of your customers; `palisade customer list` shows them",
+            RefusalText::advised("is not one of your customers", "`palisade customer list` shows them"),
         ))
     }
 }

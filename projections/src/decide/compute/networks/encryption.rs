@@ -1,4 +1,4 @@
-//! Which tunnels are encrypted, and what the hosts have seen of that.
+//! Which tunnels between hosts are encrypted, and what the hosts have reported about them.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use log_format::event::{
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
-use crate::decide::Refused;
+use crate::decide::{RefusalText, Refused};
 use crate::decide::access::reach::allow;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
@@ -17,13 +17,13 @@ use crate::decide::compute::state::Compute;
 /// What is known of the tunnel between two hosts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TunnelState {
-    /// Each host has had an answer through WireGuard, and sends by it.
+    /// Both hosts have received an answer through WireGuard, and send through it.
     Encrypted,
-    /// It is not encrypted, and need not be.
+    /// The tunnel is not encrypted, and need not be.
     Clear,
-    /// It is not encrypted, although it should be.
+    /// The tunnel is not encrypted, although it should be.
     Exposed,
-    /// It carries nothing.
+    /// The tunnel carries no traffic.
     Down,
     /// One of the hosts does not answer.
     Unknown,
@@ -42,7 +42,7 @@ impl TunnelState {
     }
 }
 
-/// What a host lacks, in words that follow its name, and the remedy.
+/// Why a host cannot encrypt, as text that follows its name, and the remedy.
 pub const fn obstacle_text(obstacle: EncryptionObstacle) -> (&'static str, &'static str) {
     match obstacle {
         EncryptionObstacle::Kernel => {
@@ -67,7 +67,7 @@ impl Compute {
         self.routes.encrypting.get(&host).map(|(seen, _)| seen)
     }
 
-    /// When the log got a host's newer key.
+    /// When the newer of a host's two keys was recorded.
     pub fn key_since(&self, host: HostId) -> Option<Timestamp> {
         self.routes.encrypting.get(&host).map(|(_, since)| *since)
     }
@@ -84,7 +84,7 @@ impl Compute {
         self.encryption_of(from)?.key_slot_to(to)
     }
 
-    /// Whether the log should get what a host sees of its encryption.
+    /// Whether a host's observed encryption state should be written to the log.
     pub fn is_encryption_unrecorded(&self, host: HostId, seen: &HostEncryption) -> bool {
         self.has(Feature::EncryptedTunnels) && self.encryption_of(host).cloned().unwrap_or_default() != *seen
     }
@@ -121,8 +121,8 @@ impl Compute {
         }
     }
 
-    /// The host to which a server with these interfaces would be the first to send from `host`
-    /// through a tunnel that lacks its encryption.
+    /// The peer to which a server with these NICs on `host` would send through a tunnel that should
+    /// be encrypted but is not, if it would be the first server to do so.
     pub(in crate::decide::compute) fn exposed_peer(&self, host: HostId, nics: &[Nic]) -> Option<HostId> {
         let addresses = nics.iter().flat_map(|nic| &nic.addresses);
         let networks = addresses.filter_map(|address| self.network(&address.network));
@@ -185,16 +185,20 @@ impl Rules<'_> {
         nics: &[Nic],
     ) -> Result<(), Refused> {
         let Some(peer) = self.compute.exposed_peer(host, nics) else { return Ok(()) };
-        let detail = format!(
-            "calls between {} and {} would travel in clear text, since their tunnel is not encrypted yet; \
-             `palisade network tunnels` shows why",
-            self.host_name(host),
-            self.host_name(peer)
+        let detail = RefusalText::advised(
+            format!(
+                "calls between {} and {} would travel in clear text, since their tunnel is not \
+                 encrypted yet",
+                self.host_name(host),
+                self.host_name(peer)
+            ),
+            "`palisade network tunnels` shows why",
         );
-        Err(Refused::Conflict("cannot_encrypt", detail))
+        Err(Refused::conflict("cannot_encrypt", detail))
     }
 
-    /// Passes a command's events on, unless they make a tunnel that a host could not encrypt.
+    /// Returns a command's events, or refuses if they create a tunnel that a host could not
+    /// encrypt.
     pub(super) fn refuse_exposed_tunnel(&self, events: Vec<Event>) -> Decided {
         let compute = self.compute;
         let Some((host, obstacle)) = compute.first_obstacle(compute.tunnel_hosts()) else { return Ok(events) };
@@ -202,19 +206,21 @@ impl Rules<'_> {
             return Ok(events);
         }
         let (what, remedy) = obstacle_text(obstacle);
-        let detail = match self.is_provider() {
-            true => format!(
-                "the tunnels of this network must be encrypted, but {} {what}; {remedy}, or accept clear \
-                 text with `palisade network tunnels --encrypt never`",
-                self.host_name(host)
-            ),
-            false => "a host cannot encrypt the tunnels of this network; ask your provider".to_owned(),
+        let fault = format!("the tunnels of this network must be encrypted, but {} {what}", self.host_name(host));
+        let remedy = format!("{remedy}, or accept clear text with `palisade network tunnels --encrypt never`");
+        let detail: RefusalText = if !self.is_provider() {
+            "a host cannot encrypt the tunnels of this network; ask your provider".into()
+        } else if obstacle == EncryptionObstacle::Program {
+            // Only a shell can install the program, so every client shows this advice.
+            format!("{fault}; {remedy}").into()
+        } else {
+            RefusalText::advised(fault, remedy)
         };
-        Err(Refused::Conflict("cannot_encrypt", detail))
+        Err(Refused::conflict("cannot_encrypt", detail))
     }
 
-    /// Whether these events make a tunnel. For a bridge of another name, only the hosts' reports
-    /// show whether they create it.
+    /// Whether these events create a tunnel. For a bridge with a custom name, only the hosts'
+    /// reports show whether they create it.
     fn makes_tunnel(&self, events: &[Event]) -> bool {
         let mut has_default_bridge = false;
         for event in events {

@@ -1,4 +1,4 @@
-//! The rules for ports of an outside address that lead to a server.
+//! The rules for port forwards from an outside address to a server.
 
 use std::net::IpAddr;
 
@@ -12,11 +12,11 @@ use log_format::ids::{HostId, ServerId};
 use crate::decide::access::reach::allow;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::{Compute, Server};
-use crate::decide::{Refused, SYSTEM};
+use crate::decide::{RefusalText, Refused, SYSTEM};
 
-/// From here on, Linux gives ports to the connections that the host's own programs open.
+/// The start of Linux's ephemeral port range, which the host's own connections use.
 const FIRST_LOCAL_PORT: u16 = 32_768;
-/// SSH, BGP and the tunnels, whether they are in use at the moment or not.
+/// The ports reserved for SSH, BGP and the tunnels, whether or not they are in use.
 const HOST_PORTS: [(Protocol, u16); 5] = [
     (Protocol::Tcp, 22),
     (Protocol::Tcp, 179),
@@ -32,7 +32,6 @@ pub(in crate::decide::compute) fn collides(one: Forward, other: Forward, is_same
 }
 
 impl Compute {
-    /// The forwards of a server.
     pub fn forwards_of(&self, server: ServerId) -> Option<&Forwards> {
         self.server(server)?.forwards()
     }
@@ -42,8 +41,8 @@ impl Compute {
         self.forwards().filter(move |(_, forwards)| forwards.outside.address == address).map(|(server, _)| server)
     }
 
-    /// The address to which a server's forwards lead: its first one of IPv4, whose gateway gets the
-    /// answers. `None` unless that gateway is a host, and the address is not reached by itself.
+    /// The target of a server's forwards: its first IPv4 address, whose gateway receives the
+    /// replies. `None` unless that gateway is a host and the address is not directly reachable.
     pub fn inside_address(&self, server: &Server) -> Option<(&ServerNetwork, IpAddr)> {
         self.inside_address_of(&server.profile)
     }
@@ -71,9 +70,9 @@ impl<'a> Rules<'a> {
         self.require_inside_address(server)?;
         let (at, host) = match (known, at) {
             (Some(Forwards { outside, .. }), Some(other)) if other != outside.address => {
-                let advice = format!(
-                    "is not {}, the one outside address of {name}; `palisade server forward move {name} --at {other}` changes that",
-                    outside.address
+                let advice = RefusalText::advised(
+                    format!("is not {}, the one outside address of {name}", outside.address),
+                    format!("`palisade server forward move {name} --at {other}` changes that"),
                 );
                 return Err(Refused::invalid("at", &other.to_string(), advice));
             }
@@ -90,8 +89,8 @@ impl<'a> Rules<'a> {
         Ok(vec![ForwardSet { subject: server.subject(), at, host, forward, is_added: true }.into()])
     }
 
-    /// Puts a server's forwards at another address. A server that has no forwards gets back those
-    /// that it has lost.
+    /// Moves a server's forwards to another address. A server without forwards gets back those that
+    /// it has lost.
     pub(in crate::decide::compute) fn move_forwards(&self, id: ServerId, at: Option<IpAddr>) -> Decided {
         let server = self.server_for_forwards(id)?;
         let forwards = server.forwards().or(server.lost.forwards.as_ref());
@@ -111,8 +110,10 @@ impl<'a> Rules<'a> {
     }
 
     fn require_inside_address(&self, server: &Server) -> Result<(), Refused> {
-        let advice = "needs its first IPv4 address in a network of the cluster's own that spans the hosts; \
-                      see `palisade network add NAME RANGE --nat`, or `palisade network set NAME --span on`";
+        let advice = RefusalText::advised(
+            "needs its first IPv4 address in a network of the cluster's own that spans the hosts",
+            "see `palisade network add NAME RANGE --nat`, or `palisade network set NAME --span on`",
+        );
         self.compute
             .inside_address(server)
             .map(drop)
@@ -162,9 +163,9 @@ impl<'a> Rules<'a> {
         spec: &ServerSpec,
         at: IpAddr,
     ) -> Result<Option<HostId>, Refused> {
-        let invalid = |advice: &str| Refused::invalid("at", &at.to_string(), advice);
+        let invalid = |advice: RefusalText| Refused::invalid("at", &at.to_string(), advice);
         if !at.is_ipv4() || at.is_loopback() {
-            return Err(invalid("is no IPv4 address that the outside reaches, such as 203.0.113.7"));
+            return Err(invalid("is no IPv4 address that the outside reaches, such as 203.0.113.7".into()));
         }
         if let Some(host) = self.model.hosts.owner(at) {
             return self.capabilities_of_active_host(host).map(|_| Some(host));
@@ -174,9 +175,12 @@ impl<'a> Rules<'a> {
                 && [SYSTEM, &spec.customer].contains(&network.customer.as_str())
         };
         let network = self.compute.network_with(at).filter(is_usable).ok_or_else(|| {
-            invalid(&format!(
-                "is no host's address, and in no routed network; add it to own_addresses in that host's \
-                 palisade.toml and restart Palisade there, or run `palisade network add PUBLIC {at}/32 --routed`"
+            invalid(RefusalText::advised(
+                "is no host's address, and in no routed network",
+                format!(
+                    "add it to own_addresses in that host's palisade.toml and restart Palisade \
+                     there, or run `palisade network add PUBLIC {at}/32 --routed`"
+                ),
             ))
         })?;
         let is_shared = self.compute.servers_behind(at).next().is_some();
@@ -192,25 +196,29 @@ impl<'a> Rules<'a> {
         let taken = of_cluster.chain(HOST_PORTS).find(|(other_protocol, port)| *other_protocol == protocol && ports.has(*port));
         let end = if is_at_host { FIRST_LOCAL_PORT } else { NAT_PORTS.first };
         let advice = if ports.first == 0 || ports.last < ports.first {
-            "is no port or range, such as 5060 or 10000-10199".to_owned()
+            "is no port or range, such as 5060 or 10000-10199".into()
         } else if to_port == 0 || (to_port != ports.first && ports.first != ports.last) {
             let advice =
                 "is for a single port, and from 1 to 65535; a range keeps its numbers, which SDP names";
             return Err(Refused::invalid("to_port", &to_port.to_string(), advice));
         } else if let Some((_, port)) = taken {
-            format!("cannot be forwarded, since the hosts use port {port}; choose another, with --to-port")
+            RefusalText::advised(
+                format!("cannot be forwarded, since the hosts use port {port}"),
+                "choose another, with --to-port",
+            )
         } else if end <= ports.last {
             format!(
                 "cannot be forwarded, since connections from that address take the ports from {end} on; stay below"
             )
+            .into()
         } else {
             return Ok(());
         };
         Err(Refused::invalid("ports", &ports.to_string(), advice))
     }
 
-    /// Refuses ports that are in use. An answer must have one way out, so a port of the server also
-    /// belongs to only one forward.
+    /// Refuses ports that are in use. A reply must map to exactly one outside port, so each port of
+    /// the server also belongs to only one forward.
     pub(in crate::decide::compute) fn check_free_ports(
         &self,
         id: ServerId,

@@ -12,9 +12,9 @@ use log_format::time::Timestamp;
 use super::routing::is_assignable;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::{Compute, Server};
-use crate::decide::{Refused, SYSTEM};
+use crate::decide::{RefusalText, Refused, SYSTEM};
 
-/// The numbers that 802.1Q has for VLANs.
+/// The valid VLAN ids of 802.1Q.
 const VLANS: std::ops::RangeInclusive<u16> = 1..=4_094;
 /// The most customers that one network is open to.
 const MAX_OPEN_TO: usize = 1_000;
@@ -85,7 +85,7 @@ impl Compute {
         }
     }
 
-    /// Whether the log should get this list of a server's filtered packets now.
+    /// Whether this list of a server's filtered packets should be written to the log now.
     pub fn is_filter_report_unrecorded(&self, server: ServerId, packets: &[Filtered], now: Timestamp) -> bool {
         self.filtered.get(&server).map_or(!packets.is_empty(), |(since, known)| {
             let has_only_grown = known.iter().all(|packet| packets.contains(packet));
@@ -141,11 +141,11 @@ impl Rules<'_> {
 
 fn check_vlan(network: &ServerNetwork, vlan: u16, is_routed: bool) -> Result<(), Refused> {
     let flaw = if !VLANS.contains(&vlan) {
-        "is no VLAN; use 1 to 4094"
+        "is no VLAN; use 1 to 4094".into()
     } else if is_routed {
-        "is not for a routed network, whose bridge the hosts make; leave it out"
+        "is not for a routed network, whose bridge the hosts make; leave it out".into()
     } else if network.bridge == ServerNetwork::default_bridge(&network.name) {
-        "needs your own bridge, which has the uplink; name it, as in --bridge br0"
+        RefusalText::advised("needs your own bridge, which has the uplink", "name it, as in --bridge br0")
     } else {
         return Ok(());
     };

@@ -11,11 +11,11 @@ use super::routing::is_assignable;
 use crate::decide::compute::command::NicRequest;
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::{Compute, Server};
-use crate::decide::{Endpoints, Refused, SYSTEM};
+use crate::decide::{Endpoints, RefusalText, Refused, SYSTEM};
 
 impl Compute {
-    /// The lowest address that a network gives, and that no server, gateway, host or named system
-    /// has. A server of a source has the address that it would get in a takeover.
+    /// The lowest assignable address of a network that no server, gateway, host or named system
+    /// has. A paired cluster's server counts with the address that it would get in a takeover.
     pub fn free_address(
         &self,
         network: &ServerNetwork,
@@ -30,7 +30,7 @@ impl Compute {
         let (first, last) = self.policy_of(network).give.map_or(whole, |give| (give.first, give.last));
         let is_routed = self.routing_of(network).is_routed;
         let range_of = |address: &IpAddr| ranges.iter().find(|range| range.contains(address));
-        // A range of IPv6 is too long to be walked through.
+        // Skip a taken range as a whole: an IPv6 range is too large to iterate over.
         let next = |address: &IpAddr| address_after(range_of(address).map_or(*address, IpNet::broadcast));
         let mut free = std::iter::successors(Some(first), next)
             .take_while(|address| *address <= last)
@@ -58,7 +58,7 @@ fn address_after(address: IpAddr) -> Option<IpAddr> {
     })
 }
 
-/// The single addresses of a range that have a name. A named network takes no address.
+/// The single addresses in a range that are named endpoints. A named network reserves no address.
 fn named_addresses(endpoints: &Endpoints, range: IpNet) -> impl Iterator<Item = IpAddr> {
     let named = Vec::from_iter(endpoints.within(&range));
     named.into_iter().filter(|named| named.prefix_len() == named.max_prefix_len()).map(|named| named.addr())
@@ -69,7 +69,7 @@ fn named_addresses(endpoints: &Endpoints, range: IpNet) -> impl Iterator<Item = 
 pub(in crate::decide::compute) enum OldAddresses {
     Replaced,
     KeptIfFree,
-    /// They are kept for the takeover of this server of a source.
+    /// The addresses are kept for the takeover of this server of a paired cluster.
     KeptForTakeover(ServerId),
 }
 
@@ -122,7 +122,7 @@ impl Rules<'_> {
             Some(address) => self.check_address(spec, network, address)?,
             None => self.compute.free_address(network, taken, &self.model.endpoints).ok_or_else(|| {
                 let detail = format!("the network {} has no free address; add another one", network.name);
-                Refused::Conflict("network_full", detail)
+                Refused::conflict("network_full", detail)
             })?,
         };
         Ok(NicAddress { network: network.name.clone(), address })
@@ -141,8 +141,8 @@ impl Rules<'_> {
         self.is_provider() || !self.compute.networks().any(is_foreign)
     }
 
-    /// Refuses the address or MAC address that a customer has chosen on a network of others, where
-    /// it could be that of a machine which the cluster does not know.
+    /// Refuses an IP or MAC address that a customer has chosen on a network it does not own, where
+    /// the address could belong to a machine that the cluster does not know.
     pub(in crate::decide::compute) fn check_choice(
         &self,
         network: &ServerNetwork,
@@ -194,7 +194,7 @@ impl Rules<'_> {
                 |old: &IpAddr| !spec.has_address(*old) && !self.compute.is_kept_for_another(*old, taken_over);
             let address = self.check_address(spec, network, address.address).ok().filter(is_free);
             let has_nic = spec.nics.iter().any(|other_nic| other_nic.mac == nic.mac || self.is_on_bridge(other_nic, network));
-            // The original may be the machine that answers, with the same MAC address.
+            // The machine that answered the probe with this MAC address may be the original.
             let is_mac_free = !has_nic && !self.is_foreign_mac(nic.mac);
             let mac = if is_mac_free { self.check_mac(nic.mac, None).ok() } else { None };
             if is_wanted { NicRequest { network: None, address, mac } } else { NicRequest::default() }
@@ -251,12 +251,18 @@ impl Rules<'_> {
         };
         if let Some(name) = &request.network {
             let network = self.compute.network(name).filter(may_use);
-            let advice = "is no network that this server can use; `palisade network list` shows them";
+            let advice = RefusalText::advised(
+                "is no network that this server can use",
+                "`palisade network list` shows them",
+            );
             return network.map(Some).ok_or_else(|| Refused::invalid("network", name, advice));
         }
         let mut usable = self.compute.networks().filter(may_use);
         if let Some(address) = request.address {
-            let advice = "is in no network that this server can use; `palisade network list` shows them";
+            let advice = RefusalText::advised(
+                "is in no network that this server can use",
+                "`palisade network list` shows them",
+            );
             let network = usable.find(|network| network.range.contains(&address));
             return network
                 .map(Some)
@@ -279,7 +285,7 @@ impl Rules<'_> {
             (None, None, _, Some(mac)) => Err(Refused::invalid(
                 "mac",
                 &mac.to_string(),
-                "needs a network; add one with `palisade network add`",
+                RefusalText::advised("needs a network", "add one with `palisade network add`"),
             )),
             (None, None, _, None) => Ok(None),
         }
@@ -304,7 +310,7 @@ impl Rules<'_> {
             .find(|server| server.profile.has_address(address))
             .or_else(|| self.compute.servers_behind(address).next())
         {
-            Some(holder) => self.describe_server_for_caller(holder),
+            Some(holder) => self.describe_server_for_caller(holder).into(),
             None if let Some(holder) =
                 self.compute.other_holder(AllowedAddress::Range(address.into()), &spec.name) =>
             {
@@ -312,16 +318,17 @@ impl Rules<'_> {
                     "{}, as an allowed address or one that it still runs with",
                     self.describe_server_for_caller(holder)
                 )
+                .into()
             }
             None if named_addresses(&self.model.endpoints, address.into()).next().is_some() => {
-                "a named telephone system; `palisade settings endpoints` lists them".to_owned()
+                RefusalText::advised("a named telephone system", "`palisade settings endpoints` lists them")
             }
             None if let Some(mac) = self.foreign_machine_at(address) => {
-                format!("a machine outside the cluster, with the MAC address {mac}")
+                format!("a machine outside the cluster, with the MAC address {mac}").into()
             }
             None => return Ok(address),
         };
-        Err(Refused::Conflict("address_in_use", format!("{address} is in use by {holder}")))
+        Err(Refused::conflict("address_in_use", holder.map_text(|holder| format!("{address} is in use by {holder}"))))
     }
 
     /// Refuses a MAC address that is invalid for a NIC, or that another server has.
@@ -334,10 +341,10 @@ impl Rules<'_> {
             ));
         }
         if self.compute.capacities.knows_mac(mac) && self.compute.holder_of(mac).is_none() {
-            return Err(Refused::Conflict("mac_in_use", format!("{mac} is in use by a host or a router")));
+            return Err(Refused::conflict("mac_in_use", format!("{mac} is in use by a host or a router")));
         }
         self.compute.other_server_with_mac(mac, except).map_or(Ok(mac), |holder| {
-            Err(Refused::Conflict(
+            Err(Refused::conflict(
                 "mac_in_use",
                 format!("{mac} is in use by {}", self.describe_server_for_caller(holder)),
             ))
@@ -368,5 +375,5 @@ impl Rules<'_> {
 
 fn limit_reached_error(spec: &ServerSpec, what: &str, most: usize) -> Refused {
     let detail = format!("{} has {most} {what}, which is the limit; remove an address first", spec.name);
-    Refused::Conflict("list_full", detail)
+    Refused::conflict("list_full", detail)
 }

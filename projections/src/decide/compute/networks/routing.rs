@@ -8,14 +8,14 @@ use ipnet::IpNet;
 use log_format::event::{NetworkRouting, NetworkRoutingSet, Privilege, ServerNetwork};
 
 use crate::address::special;
-use crate::decide::Refused;
+use crate::decide::{RefusalText, Refused};
 use crate::decide::access::reach::allow;
 use crate::decide::compute::command::NewRouting;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
 
-/// Whether a server may have an address of a network. Only a subnet with its gateway inside loses
-/// its first and its last address.
+/// Whether an address of a network may be assigned to a server. The first and last addresses are
+/// excluded only in a subnet that contains its gateway.
 pub(super) fn is_assignable(network: &ServerNetwork, is_routed: bool, address: IpAddr) -> bool {
     let range = network.range;
     let has_no_ends = range.max_prefix_len() - 1 <= range.prefix_len()
@@ -34,8 +34,8 @@ pub(in crate::decide::compute) const HOOK_ADVICE: &str = "is not the name of a h
     into /var/lib/palisade-engines/hooks on each host, and give its name there";
 
 impl Compute {
-    /// How a network's addresses reach their hosts. Of the networks of 0.1.0, those on the
-    /// administrator's bridges span them.
+    /// How a network's addresses reach their hosts. A network from version 0.1.0 spans the hosts if
+    /// it is on an administrator's bridge.
     pub fn routing_of(&self, network: &ServerNetwork) -> NetworkRouting {
         let older =
             || NetworkRouting { spans: self.is_own(network) != Some(true), ..NetworkRouting::default() };
@@ -52,7 +52,8 @@ impl Compute {
         self.networks().find(|network| network.range.contains(&address))
     }
 
-    /// An address with the prefix that its guest gets. Where the range is no subnet, it stands alone.
+    /// An address with the prefix length that its guest gets: a full-length prefix if the range is
+    /// not a subnet.
     pub fn with_prefix(&self, network: &ServerNetwork, address: IpAddr) -> Option<IpNet> {
         let is_alone = self.routing_of(network).is_routed
             || (address.is_ipv4() && !network.range.contains(&network.gateway));
@@ -77,17 +78,20 @@ pub(super) fn check_gateway(network: &ServerNetwork, is_routed: bool) -> Result<
     let is_odd = gateway.is_ipv4() != range.addr().is_ipv4()
         || (special(gateway).is_some() && !is_link_local(gateway));
     let advice = if range == gateway.into() {
-        "is the only address of the range; add --routed, or name the provider's --gateway and your --bridge"
-            .to_owned()
+        RefusalText::advised(
+            "is the only address of the range",
+            "add --routed, or name the provider's --gateway and your --bridge",
+        )
     } else if is_assignable(network, is_routed, gateway) {
         return Ok(());
     } else if is_odd || range.contains(&gateway) {
-        format!("is no address of a host in {range}")
+        format!("is no address of a host in {range}").into()
     } else if is_routed && !is_link_local(gateway) {
-        "is not needed, since each host is the gateway of a routed network; leave it out".to_owned()
+        "is not needed, since each host is the gateway of a routed network; leave it out".into()
     } else if !is_routed && network.bridge == ServerNetwork::default_bridge(&network.name) {
-        format!(
-            "is no address of a host in {range}; for a gateway outside, name the bridge that leads to it, as in --bridge br0"
+        RefusalText::advised(
+            format!("is no address of a host in {range}"),
+            "for a gateway outside, name the bridge that leads to it, as in --bridge br0",
         )
     } else {
         return Ok(());
@@ -113,7 +117,8 @@ impl Rules<'_> {
         }
         let is_parted = beside
             .is_some_and(|other| self.compute.is_own(other) == Some(true) && !self.compute.has_tunnel(other));
-        // A provider who names a gateway outside the range mostly ties the address to one machine.
+        // A hosting provider that names a gateway outside the range usually ties the address to one
+        // machine.
         let spans = is_routed || (is_subnet && !is_parted);
         let routing =
             NetworkRouting { spans, tunnel: self.compute.tunnel_for(&network.bridge), is_routed, on_move };

@@ -7,18 +7,19 @@ use log_format::event::{
 };
 use log_format::ids::HostId;
 
-use crate::decide::Refused;
+use crate::decide::{RefusalText, Refused};
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
 use crate::decide::compute::state::capacity::room_of;
 use crate::decide::compute::values::check_range;
 
-/// The memory that a host's servers may have together, in percent of its own, unless set. A
-/// container's memory is a limit, of which it mostly uses a part.
+/// The default limit for the total memory of a host's servers, in percent of the host's memory. A
+/// container's memory is a limit, of which it usually uses only a part.
 const DEFAULT_MEMORY_PERCENT: u32 = 200;
-/// The lowest and the highest value of that setting.
+/// The lowest and highest overbooking percentage that can be set.
 const MEMORY_PERCENT_RANGE: (u32, u32) = (10, 100_000);
-/// A pool is nearly full below the first percentage of free space, until it has the second one.
+/// A pool becomes nearly full below the first percentage of free space, and stays so until it
+/// reaches the second.
 const NEARLY_FULL_PERCENT: (u64, u64) = (15, 20);
 /// A pool with less free space than this percentage takes no further server.
 const FULL_PERCENT: u64 = 2;
@@ -31,7 +32,7 @@ impl Compute {
         self.capacities.hosts.get(&host)
     }
 
-    /// The memory that a host's servers may have together, in percent of the host's own.
+    /// The limit for the total memory of a host's servers, in percent of the host's memory.
     pub fn memory_percent(&self) -> u32 {
         self.capacities.memory_percent.unwrap_or(DEFAULT_MEMORY_PERCENT)
     }
@@ -143,7 +144,8 @@ impl Rules<'_> {
         })
     }
 
-    /// Refuses new limits that a pool cannot keep: a disk larger than itself, or I/O on ZFS.
+    /// Refuses new limits that a pool cannot enforce: a disk larger than the pool, or an I/O limit
+    /// on ZFS.
     pub(in crate::decide::compute) fn check_limits_in_pool(
         &self,
         place: &PoolRef,
@@ -182,26 +184,31 @@ impl Rules<'_> {
         let free = bookable.saturating_sub(booked).min(capacity.memory_bytes);
         let [total, bookable, booked, bytes, free] =
             [capacity.memory_bytes, bookable, booked, bytes, free].map(format_bytes);
-        // The sum of the other customers' servers is the provider's business.
+        // Only the provider may see the total of the other customers' servers.
         let detail = match self.is_provider() {
-            true => format!(
-                "{bytes} of memory do not fit on host {}, where {free} are left: it has {total}, its servers may \
-                 have {bookable} together, and others have {booked}; see `palisade capacity show`",
-                self.host_name(host)
+            true => RefusalText::advised(
+                format!(
+                    "{bytes} of memory do not fit on host {}, where {free} are left: it has {total}, \
+                     its servers may have {bookable} together, and others have {booked}",
+                    self.host_name(host)
+                ),
+                "see `palisade capacity show`",
             ),
             false => {
-                format!("{bytes} of memory do not fit on the host, where {free} are left; ask the provider")
+                format!("{bytes} of memory do not fit on the host, where {free} are left; ask the provider").into()
             }
         };
-        Err(Refused::Conflict("no_capacity", detail))
+        Err(Refused::conflict("no_capacity", detail))
     }
 
     fn no_room_error(&self, place: &PoolRef, numbers: &str) -> Refused {
         let pool = &place.pool;
         let host = self.host_name(place.host);
-        let detail =
-            format!("the pool {pool} of host {host} {numbers}; `palisade storage grow` makes it larger");
-        Refused::Conflict("no_capacity", detail)
+        let detail = RefusalText::advised(
+            format!("the pool {pool} of host {host} {numbers}"),
+            "`palisade storage grow` makes it larger",
+        );
+        Refused::conflict("no_capacity", detail)
     }
 }
 

@@ -14,19 +14,20 @@ use crate::decide::compute::networks::routing::HOOK_ADVICE;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Server;
 use crate::decide::compute::state::certificates::{Certificate, is_among};
-use crate::decide::{Refused, SYSTEM, quoted};
+use crate::decide::{RefusalText, Refused, SYSTEM, quoted};
 use crate::url::WebUrl;
 
 /// The most names of the console, and the most that a customer is given.
 const MAX_NAMES: usize = 200;
-/// The most orders that a customer causes in a week. All share the authority's limits.
+/// The most ACME orders that a customer may cause in a week. All customers share the CA's rate
+/// limits.
 const MAX_ORDERS_A_WEEK: usize = 10;
-/// The most names that servers lose in one entry of the log.
+/// The most certificate names that are withdrawn from servers in one log entry.
 const MAX_WITHDRAWN: usize = 500;
 const MAX_URL_BYTES: usize = 512;
 const MAX_CA_BYTES: usize = 32 << 10;
 
-/// A name in DNS as the log has it: in lower case, without a last dot.
+/// Normalizes a DNS name to the log's form: lower case, without a trailing dot.
 pub fn plain_dns_name(typed: &str) -> String {
     typed.trim().trim_end_matches('.').to_ascii_lowercase()
 }
@@ -42,11 +43,11 @@ pub(super) fn is_dns_name(name: &str) -> bool {
 }
 
 /// Why a server gets no certificate for a name that belongs to another customer.
-pub fn foreign_name_text(name: &str) -> String {
-    format!("{name} was given to another customer; see `palisade certificate names`")
+pub fn foreign_name_text(name: &str) -> RefusalText {
+    RefusalText::advised(format!("{name} was given to another customer"), "see `palisade certificate names`")
 }
 
-/// Refuses settings with which no authority should be asked.
+/// Refuses invalid ACME settings.
 pub fn check_acme(
     AcmeSettings { directory, email, directory_ca, dns_hook, .. }: &AcmeSettings,
 ) -> Result<(), Refused> {
@@ -126,8 +127,8 @@ impl<'a> Rules<'a> {
         }
     }
 
-    /// Refuses a caller who does not reach all customers, since the ACME account can validate all
-    /// their names.
+    /// Refuses a caller who lacks access to any customer, since the ACME account can validate the
+    /// names of all.
     fn require_all_names(&self) -> Result<(), Refused> {
         self.rights.require(Privilege::SettingsEdit).and_then(|()| self.require_all_customers())
     }
@@ -172,25 +173,28 @@ impl<'a> Rules<'a> {
             return Err(Refused::invalid("name", &name, advice));
         }
         let events = self.certificate_changed(server, &name, CertificateChange::Add)?;
-        let missing = |detail: &str| Err(Refused::Conflict("refused", detail.to_owned()));
+        let missing = |detail: RefusalText| Err(Refused::conflict("refused", detail));
         if self.compute.acme().is_none() {
             return missing(
-                "the cluster has no authority for certificates; an administrator names one with `palisade certificate acme`",
+                RefusalText::advised(
+                    "the cluster has no authority for certificates",
+                    "an administrator names one with `palisade certificate acme`",
+                ),
             );
         }
         if self.compute.engine_hosts().next().is_none() {
             return missing(
-                "the engine service proves names, and no host has one; run `systemctl enable --now palisade-engines` on each",
+                "the engine service proves names, and no host has one; run `systemctl enable --now palisade-engines` on each".into(),
             );
         }
         if server.is_some_and(|server| self.compute.is_name_of_another(&name, &server.profile.customer)) {
-            return missing(&foreign_name_text(&name));
+            return missing(foreign_name_text(&name));
         }
         let is_own = |known: &Certificate<'_>| known.server.map(|server| server.id) == id;
         let count: usize = self.compute.certificates().filter(is_own).map(|certificate| certificate.names.len()).sum();
         match self.compute.certificate(&name) {
             Some(known) if !is_own(&known) => Err(Refused::Exists("certificate for", name)),
-            // The same command tries again after a failure.
+            // Repeating the command retries a failed order.
             Some(known) => Ok(if known.record.failed.is_some() { events } else { Vec::new() }),
             None if id.is_some() && Reachability::MAX_NAMES <= count => {
                 Err(Refused::Full("names for this server", Reachability::MAX_NAMES))
@@ -226,7 +230,7 @@ impl<'a> Rules<'a> {
                 let detail = format!(
                     "{customer} has asked for {MAX_ORDERS_A_WEEK} certificates within a week; wait, or ask your provider"
                 );
-                return Err(Refused::Conflict("quota_exceeded", detail));
+                return Err(Refused::conflict("quota_exceeded", detail));
             }
         }
         Ok(vec![

@@ -20,22 +20,24 @@ use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::kept::{CustomerStage, KeptServer};
 use crate::decide::compute::state::{Compute, Server};
-use crate::decide::{Refused, SYSTEM};
+use crate::decide::{RefusalText, Refused, SYSTEM};
 
 /// How long a deleted server or a removed customer can come back.
 pub const KEPT_FOR: Duration = Duration::from_secs(7 * 86_400);
-/// The most deleted servers that are kept of a customer, since they count for no quota.
+/// The most deleted servers that are kept per customer. They count towards no quota.
 const MAX_KEPT_OF_CUSTOMER: usize = 64;
 
 impl Task {
-    /// Whether the task is a deletion that can be undone. One that cannot has the default steps.
+    /// Whether the task is a deletion that can be undone. A permanent deletion has the default
+    /// steps.
     pub fn keeps_deleted(&self) -> bool {
         self.work == TaskKind::Delete && self.planned.is_some()
     }
 }
 
 impl Compute {
-    /// Whether a deletion leaves nothing in its server's pool, so that an image can go whole.
+    /// Whether a deletion leaves nothing in the server's pool, so that its whole image can be
+    /// removed.
     pub fn empties_image(&self, task: &Task) -> bool {
         let mut points = task.server().into_iter().flat_map(|id| self.points_of(id));
         let is_read = |point: &RecoveryPoint| self.open_tasks().any(|other| other.source_point() == Some(point.id));
@@ -44,14 +46,14 @@ impl Compute {
             && !points.any(|point| point.place == task.at && (self.is_unseen(point) || is_read(point)))
     }
 
-    /// Whether kept data may have to be erased, or a customer is on its way back.
+    /// Whether kept data may have to be erased, or a customer is being undeleted.
     pub(in crate::decide::compute) fn has_work_for_kept_data(&self, now: Timestamp) -> bool {
         let is_due = |kept: &KeptServer| kept.until <= now || self.point_of_kept(kept).is_none();
         self.kept.servers.values().any(is_due)
             || self.kept_customers().any(|customer| customer.stage != CustomerStage::Removed || customer.until <= now)
     }
 
-    /// The removal of a volume for which a deleted server's return has to wait.
+    /// The pending removal of a volume that must finish before this server can be undeleted.
     fn awaited_for(&self, kept: &KeptServer) -> Option<&Leftover> {
         let host = self.point_of_kept(kept).map(|point| point.place.host);
         self.leftovers.keys().filter(|leftover| leftover.server == kept.server.id).find(|leftover| {
@@ -105,8 +107,8 @@ let Some(server) = by_itself else {
         self.end(task, TaskOutcome::Failed(Problem::new(ProblemCode::NoSpace, detail)))
     }
 
-    /// The end of a deletion. If its host has not answered, it only frees the name and the addresses,
-    /// so the newer data on that host stays.
+    /// Completes a deletion. If the server's host has not answered, only the name and the addresses
+    /// are freed, so the newer data on that host stays.
     pub(in crate::decide::compute) fn complete_deletion(
         &self,
         task: &Task, server: &Server,
@@ -182,9 +184,11 @@ let Some(server) = by_itself else {
         let then = &kept.server.profile;
         let name = name.unwrap_or_else(|| then.name.clone());
         if self.compute.named(&name).is_some() {
-            let detail =
-                format!("there is another server {name} now; bring this one back with `--as NEW-NAME`");
-            return Err(Refused::Conflict("already_exists", detail));
+            let detail = RefusalText::advised(
+                format!("there is another server {name} now"),
+                "bring this one back with `--as NEW-NAME`",
+            );
+            return Err(Refused::conflict("already_exists", detail));
         }
         let nic = (!then.nics.is_empty()).then(NicRequest::default);
         // The other cluster knows the id, and would take this server for the one that it has.
@@ -225,25 +229,25 @@ let Some(server) = by_itself else {
             let detail = format!(
                 "that is a server of the removed customer {name}; run `palisade customer undelete {name}`"
             );
-            return Err(Refused::Conflict("still_in_use", detail));
+            return Err(Refused::conflict("still_in_use", detail));
         }
         if let Some(awaited) = self.compute.awaited_for(kept) {
-            let mut detail = format!(
-                "host {} has yet to finish the deletion of {name}; try again when it has",
-                self.host_name(awaited.place.host)
-            );
-            if let Some(older) = point.filter(|point| point.place.host != awaited.place.host) {
-                detail += &format!(
-                    ", or take older data with `palisade backup restore {:.8}`",
-                    older.id.to_string()
-                );
-            }
-            return Err(Refused::Conflict("vps_busy", detail));
+            let host = self.host_name(awaited.place.host);
+            let fault = format!("host {host} has yet to finish the deletion of {name}");
+            let wait = "try again when it has";
+            let detail = match point.filter(|point| point.place.host != awaited.place.host) {
+                Some(older) => {
+                    let id = older.id.to_string();
+                    let remedy = format!("{wait}, or take older data with `palisade backup restore {id:.8}`");
+                    RefusalText::advised(fault, remedy)
+                }
+                None => format!("{fault}; {wait}").into(),
+            };
+            return Err(Refused::conflict("vps_busy", detail));
         }
-        point.ok_or_else(|| Refused::Conflict("no_recovery_point", format!("the data of {name} is gone")))
+        point.ok_or_else(|| Refused::conflict("no_recovery_point", format!("the data of {name} is gone")))
     }
 
-    /// The end of an undelete.
     pub(in crate::decide::compute) fn complete_undelete(&self, server: &Server, leftovers: &mut Vec<Leftover>) {
         let Some(kept) = self.compute.kept.servers.get(&server.id) else { return };
         let is_spent = |point: &&RecoveryPoint| point.purpose == SnapshotPurpose::Deleted || point.id == kept.point;
@@ -279,7 +283,7 @@ let Some(server) = by_itself else {
         Ok([vec![purged.into()], self.mark_for_removal(None, leftovers)].concat())
     }
 
-    /// Erases the next deleted server whose time is over.
+    /// Erases the next deleted server whose retention period has ended.
     pub(in crate::decide::compute) fn purge_due_server(&self) -> Option<Vec<Event>> {
         let compute = self.compute;
         let is_over = |kept: &&KeptServer| {
@@ -290,8 +294,7 @@ let Some(server) = by_itself else {
         expired.find_map(|kept| self.purge(kept, PurgeCause::Expired).ok())
     }
 
-    /// Refuses a deletion when too many deleted servers are kept, since each of them stays until
-    /// its date.
+    /// Refuses a deletion if too many deleted servers are kept, since none of them is erased early.
     fn require_room_to_keep(&self, server: &Server) -> Result<(), Refused> {
         let customer = &server.profile.customer;
         // The removal of a customer has promised to keep all its servers.
@@ -306,9 +309,10 @@ let Some(server) = by_itself else {
         } else {
             return Ok(());
         };
-        let detail = format!(
-            "{what} that can come back; erase one of them, or this one, with `palisade server remove NAME --purge`"
+        let detail = RefusalText::advised(
+            format!("{what} that can come back"),
+            "erase one of them, or this one, with `palisade server remove NAME --purge`",
         );
-        Err(Refused::Conflict("list_full", detail))
+        Err(Refused::conflict("list_full", detail))
     }
 }

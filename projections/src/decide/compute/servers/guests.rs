@@ -26,7 +26,7 @@ impl Rules<'_> {
             self.refuse_if_busy(server, |task| task.controls_start_and_stop() && access != GuestAccess::Output)?;
             (server.subject(), server.profile.engine)
         };
-        // What a shell is for a container, the serial console is for a machine.
+        // On a VM, the serial console takes the place of a container's shell.
         let is_console = engine == EngineKind::Qemu && matches!(access, GuestAccess::Shell { .. });
         let access = if is_console { GuestAccess::Console } else { access };
         Self::check_engine(&subject.name, engine, &access)?;
@@ -44,11 +44,11 @@ impl Rules<'_> {
         match (engine, access) {
             (EngineKind::Lxc, GuestAccess::Screen) => {
                 let detail = format!("{name} is a container, which has no screen; use its terminal");
-                Err(Refused::Conflict("not_a_machine", detail))
+                Err(Refused::conflict("not_a_machine", detail))
             }
             (EngineKind::Qemu, GuestAccess::Download { point: Some(_), .. }) => {
                 let advice = "restore it as another server, and take the files from there";
-                Err(Refused::Conflict("not_a_container", format!("{name} is a virtual machine; {advice}")))
+                Err(Refused::conflict("not_a_container", format!("{name} is a virtual machine; {advice}")))
             }
             _ => Ok(()),
         }

@@ -15,7 +15,7 @@ use crate::decide::compute::state::Compute;
 use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::servers::AddedImage;
 use crate::decide::compute::values::{check_image_source, check_name};
-use crate::decide::{Refused, SYSTEM};
+use crate::decide::{RefusalText, Refused, SYSTEM};
 
 /// The most images of a cluster.
 const MAX_IMAGES: usize = 512;
@@ -28,12 +28,10 @@ impl Compute {
         self.images.values()
     }
 
-    /// Finds an image by its name.
     pub fn image_named(&self, name: &str) -> Option<&AddedImage> {
         self.images.get(name)
     }
 
-    /// Finds an image by its id.
     pub fn image(&self, id: ImageId) -> Option<&AddedImage> {
         self.images().find(|added| added.image.id == id)
     }
@@ -47,7 +45,7 @@ impl Compute {
         }
     }
 
-    /// Whether a new server's source has the files of another server, and so its trunks.
+    /// Whether a new server's source contains another server's files, and so its trunk settings.
     pub(super) fn is_made_from_server(&self, source: &Source) -> bool {
         let Source::Added(id) = source else { return false };
         let starts = [ServerSource::PREFIX, ServerSource::EXPORT_PREFIX];
@@ -119,8 +117,10 @@ impl<'a> Rules<'a> {
     ) -> Result<(String, HostId, Option<String>), Refused> {
         let server = self.server(original.0, Privilege::ServerEnter)?;
         if server.profile.engine != EngineKind::Lxc {
-            let advice =
-                "is a virtual machine, and only a container becomes an image; use `palisade server clone`";
+            let advice = RefusalText::advised(
+                "is a virtual machine, and only a container becomes an image",
+                "use `palisade server clone`",
+            );
             return Err(Refused::invalid("from_server", &server.profile.name, advice));
         }
         self.refuse_if_busy(server, |task| task.controls_start_and_stop() || task.has_own_epoch())?;
@@ -190,7 +190,7 @@ impl<'a> Rules<'a> {
         let advice = match ServerOption::disk_bytes(options) {
             _ if !self.compute.is_iso(source) => return Ok(None),
             None if profile.engine == EngineKind::Qemu => {
-                "needs an empty disk to install on; add its size, such as --disk 20G"
+                RefusalText::advised("needs an empty disk to install on", "add its size, such as --disk 20G")
             }
             Some(_) | None => return Ok(Some(ServerOption::Iso(profile.origin.clone()))),
         };
@@ -206,7 +206,7 @@ impl<'a> Rules<'a> {
             let name = &added.image.name;
             let detail =
                 format!("no host that holds the image {name} answers; wait, or remove it and add it again");
-            Err(Refused::Conflict("host_inactive", detail))
+            Err(Refused::conflict("host_inactive", detail))
         })
     }
 

@@ -18,7 +18,7 @@ use crate::decide::compute::values::{
     DEFAULT_GRACE, DEFAULT_MEMORY, check_image_source, check_name, checked_grace, checked_memory,
     checked_rules,
 };
-use crate::decide::{Refused, SYSTEM};
+use crate::decide::{RefusalText, Refused, SYSTEM};
 
 /// The most servers of a cluster. The ids of all must fit into the event of one run.
 pub(in crate::decide::compute) const MAX_SERVERS: usize = 3_000;
@@ -144,11 +144,11 @@ impl<'a> Rules<'a> {
         Ok(events)
     }
 
-    /// Adds a server to a replication job, unless the task already selects it.
+    /// Adds a server to a replication job, unless the job already selects it.
     fn add_to_replication_schedule(&self, name: &str, server: &Server) -> Decided {
         self.rights.require(Privilege::ReplicationEdit)?;
         let plan = self.compute.plan(name).filter(|plan| plan.is_replication());
-        let advice = "is no replication job; `palisade replication list` shows them";
+        let advice = RefusalText::advised("is no replication job", "`palisade replication list` shows them");
         let plan = plan.ok_or_else(|| Refused::invalid("replicate", name, advice))?;
         let mut schedule = plan.schedule.clone();
         match &mut schedule.selection {
@@ -210,8 +210,8 @@ impl<'a> Rules<'a> {
         Ok([added, brought, Vec::from_iter(exposed)].concat())
     }
 
-    /// The pool in which a volume is made from a snapshot: the snapshot's own. Any host can fetch a
-    /// backup from a repository, so there the dataset's pool only comes first.
+    /// The pool in which a volume is made from a snapshot: the snapshot's own pool. Any host can
+    /// fetch a backup from a repository, so in that case the dataset's pool is only preferred.
     pub(in crate::decide::compute) fn place_for_copy_of(
         &self,
         point: &RecoveryPoint,
@@ -242,7 +242,8 @@ impl<'a> Rules<'a> {
 
     pub(in crate::decide::compute) fn check_name_is_free(&self, name: &str) -> Result<(), Refused> {
         check_name("name", name)?;
-        // A deleted server with backups keeps its name, against callers who cannot restore it.
+        // The name of a deleted server with backups stays reserved against callers who cannot
+        // restore it.
         let is_foreign = |id: &ServerId| {
             let last =
                 self.compute.points_of(*id).iter().rfind(|point| !self.compute.is_kept_for_undelete(point));
@@ -372,7 +373,7 @@ impl<'a> Rules<'a> {
             self.refuse_if_at_site(server)?;
         } else if let Some(away) = self.compute.taken_over_by(id).filter(|away| !away.is_off) {
             let detail = format!("the site {} runs {}; stop it there", away.site, server.profile.name);
-            return Err(Refused::Conflict("taken_over", detail));
+            return Err(Refused::conflict("taken_over", detail));
         }
         let state = self.compute.state_of(server);
         if state == ServerPhase::Deleting {
@@ -404,10 +405,11 @@ impl<'a> Rules<'a> {
         if self.compute.pool_broken_since(&server.place).is_some() {
             let name = &server.profile.name;
             let pool = &server.place.pool;
-            let detail = format!(
-                "{name} would not start again while its pool {pool} takes no writes; see `palisade alerts`"
+            let detail = RefusalText::advised(
+                format!("{name} would not start again while its pool {pool} takes no writes"),
+                "see `palisade alerts`",
             );
-            return Err(Refused::Conflict("host_not_ready", detail));
+            return Err(Refused::conflict("host_not_ready", detail));
         }
         let started = self.start(Some(server.subject()), server.place.clone(), TaskKind::Restart)?;
         // A restart that still waits for a moment without a call would be a second one.
@@ -474,14 +476,15 @@ impl<'a> Rules<'a> {
     }
 }
 
-/// Refuses a container from an image into which root could sign in only with the image's own
-/// password.
+/// Refuses a container from an image if root could sign in only with the image's built-in password.
 fn check_root_access(new: &NewServer, origin: &str, setup: Option<&SealedSetup>) -> Result<(), Refused> {
     let has_own_access = new.password.is_some() || setup.is_some_and(|setup| setup.has_ssh_key);
     match (new.engine, &new.source) {
         (None | Some(EngineKind::Lxc), Source::Image(_) | Source::Added(_)) if !has_own_access => {
-            let advice = "needs an SSH key or a new password for root, since its own is public; \
-                          use --ssh-key FILE or --root-password-stdin";
+            let advice = RefusalText::advised(
+                "needs an SSH key or a new password for root, since its own is public",
+                "use --ssh-key FILE or --root-password-stdin",
+            );
             Err(Refused::invalid("image", origin, advice))
         }
         _ => Ok(()),
@@ -493,8 +496,11 @@ fn server_busy_error(server: &Server, task: &Task) -> Refused {
     let work = task.work.name();
     let id = task.id.to_string();
     let id = id.get(..8).unwrap_or_default();
-    Refused::Conflict(
+    Refused::conflict(
         "vps_busy",
-        format!("{name} is busy with the task {id} ({work}); wait for it, or see `palisade tasks`"),
+        RefusalText::advised(
+            format!("{name} is busy with the task {id} ({work})"),
+            "wait for it, or see `palisade tasks`",
+        ),
     )
 }

@@ -12,7 +12,7 @@ use super::ports::ports_error;
 use crate::decide::compute::networks::forwards::collides;
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::values::{CYCLES, NO_CYCLE, check_name};
-use crate::decide::{Calendar, Refused};
+use crate::decide::{Calendar, RefusalText, Refused};
 
 /// The most processors that QEMU gives a virtual machine without further options.
 const MAX_MACHINE_CPUS: u32 = 255;
@@ -21,7 +21,7 @@ const DISK_BYTES: std::ops::RangeInclusive<u64> = 16 << 20..=1 << 50;
 /// The limits for processes. An init with a few services needs the lower one, and Linux has no more
 /// ids than the upper one.
 const PROCESSES: std::ops::RangeInclusive<u32> = 32..=1 << 22;
-/// The most bytes of swap, as for memory.
+/// The most swap, in bytes. It equals the limit for memory.
 const MAX_SWAP_BYTES: u64 = 16 << 40;
 /// The highest limit for disk I/O and for bandwidth, far above what a disk or a NIC does.
 const MAX_MBPS: u32 = 1_000_000;
@@ -74,7 +74,8 @@ impl Rules<'_> {
         }
     }
 
-    /// Copies take space on other hosts, so their options need the privilege for schedules.
+    /// Checks an option for replication or backups. Copies use space on other hosts, so it needs
+    /// the privilege for schedules.
     fn check_safety(&self, spec: &ServerSpec, option: &ServerOption) -> Result<(), Refused> {
         if !option.is_about_safety() || !is_looser(spec, option) {
             return Ok(());
@@ -83,8 +84,8 @@ impl Rules<'_> {
         if let ServerOption::Backup(backup) = option { self.compute.check_backup_to(backup) } else { Ok(()) }
     }
 
-    /// The disk of a machine only grows. Its size counts for the quota, and without this option only
-    /// the provider knows it.
+    /// Checks a change of a VM's disk, which can only grow. Its size counts for the quota, and
+    /// without this option only the provider knows it.
     fn check_disk_of_machine(&self, spec: &ServerSpec, option: &ServerOption) -> Result<(), Refused> {
         let (ServerOption::Disk(wanted), EngineKind::Qemu) = (option, spec.engine) else { return Ok(()) };
         let advice = match ServerOption::disk_bytes(&spec.options) {
@@ -100,8 +101,9 @@ impl Rules<'_> {
         Err(Refused::invalid(option.name(), &value_text(option), advice))
     }
 
-    /// The options of a restored server. A customer must not get back what the provider has taken
-    /// away since the backup, so those of the `present` server count, or else the filter is on.
+    /// The options of a restored server. A customer must not regain what the provider has taken
+    /// away since the backup, so the options of the `present` server apply. Without one, the
+    /// address filter is on.
     pub(super) fn restored_options(&self, then: &ServerSpec, present: Option<&ServerSpec>) -> Vec<ServerOption> {
         let mut spec = then.clone();
         if !self.is_provider() {
@@ -121,7 +123,8 @@ impl Rules<'_> {
         spec.options
     }
 
-    /// Like [`is_looser`], but a caller may allow the addresses of the caller's own networks.
+    /// Whether an option loosens a restriction ([`is_looser`]). Allowing addresses of the caller's
+    /// own networks does not count.
     fn loosens(&self, spec: &ServerSpec, option: &ServerOption) -> bool {
         let ServerOption::AllowedAddresses(AllowedAddresses(addresses)) = option else {
             return is_looser(spec, option);
@@ -242,9 +245,9 @@ fn reachability_error(reachability: &Reachability) -> Option<&'static str> {
     (!is_sound).then_some("cannot be used; a server has up to 32 forwards that share no port, and 20 names such as pbx.example.com")
 }
 
-/// What is wrong with an option that does not have its default value, and a right form.
-fn option_error(option: &ServerOption, engine: EngineKind) -> Option<&'static str> {
-    match (option, engine) {
+/// Why a non-default option is invalid, with an example of a valid value.
+fn option_error(option: &ServerOption, engine: EngineKind) -> Option<RefusalText> {
+    let flaw = match (option, engine) {
         (ServerOption::Cpus(cpus), EngineKind::Lxc) => {
             (Cpus::MAX < *cpus).then_some("is more than any host has; use a number such as 2")
         }
@@ -260,7 +263,7 @@ fn option_error(option: &ServerOption, engine: EngineKind) -> Option<&'static st
         }
         (ServerOption::Uefi(_), EngineKind::Lxc) => Some("is for virtual machines; leave the firmware out"),
         (ServerOption::Iso(_) | ServerOption::CpuModel(_), EngineKind::Lxc) => {
-            Some("is for virtual machines; add --engine qemu")
+            return Some(RefusalText::advised("is for virtual machines", "add --engine qemu"));
         }
         (ServerOption::Iso(name), EngineKind::Qemu) => (MAX_ISO_BYTES < name.len()
             || name.contains(char::is_control))
@@ -313,7 +316,8 @@ fn option_error(option: &ServerOption, engine: EngineKind) -> Option<&'static st
             (MAX_PRIORITY < *priority).then_some("is too high; use a number from 0 to 1000")
         }
         (ServerOption::AllowedAddresses(addresses), _) => allowed_addresses_error(&addresses.0),
-    }
+    };
+    flaw.map(RefusalText::from)
 }
 
 fn allowed_addresses_error(addresses: &[AllowedAddress]) -> Option<&'static str> {

@@ -9,7 +9,7 @@ use log_format::event::{
 };
 use log_format::ids::HostId;
 
-use crate::decide::Refused;
+use crate::decide::{RefusalText, Refused};
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::Compute;
 
@@ -137,7 +137,8 @@ impl Compute {
         (can_run && has_bridges && fits && serves && !is_exposed).then_some(place)
     }
 
-    /// Whether a network of these NICs ends at each host, and has servers only on other hosts.
+    /// Whether one of these NICs' networks is local to each host, and has servers only on other
+    /// hosts.
     pub(super) fn is_apart(&self, nics: &[Nic], host: HostId) -> bool {
         let networks =
             nics.iter().flat_map(|nic| &nic.addresses).filter_map(|nic| self.network(&nic.network));
@@ -209,16 +210,21 @@ impl Rules<'_> {
             true => "is a witness, which has no pools and no servers; choose another host".to_owned(),
             false => format!("is not ready: {missing} there"),
         };
-        Refused::Conflict("host_not_ready", format!("host {} {why}", self.host_name(host)))
+        // The log keeps the error of a pool that does not open, which may have advice of its own.
+        let detail = RefusalText::from_plain_text(format!("host {} {why}", self.host_name(host)));
+        Refused::conflict("host_not_ready", detail)
     }
 
     pub(in crate::decide::compute) fn require_active_host(&self, host: HostId) -> Result<(), Refused> {
         match self.model.host_is_active(host) {
             None => Err(Refused::NotFound("host", host.to_string())),
             Some(true) => Ok(()),
-            Some(false) => Err(Refused::Conflict(
+            Some(false) => Err(Refused::conflict(
                 "host_inactive",
-                format!("host {} does not answer; see `palisade cluster status`", self.host_name(host)),
+                RefusalText::advised(
+                    format!("host {} does not answer", self.host_name(host)),
+                    "see `palisade cluster status`",
+                ),
             )),
         }
     }
@@ -242,16 +248,19 @@ impl Rules<'_> {
             let name = self.host_name(host);
             let detail =
                 format!("host {name} is drained and takes no server; run `palisade host undrain {name}`");
-            return Err(Refused::Conflict("host_draining", detail));
+            return Err(Refused::conflict("host_draining", detail));
         }
         if needs.lacks_virtualization(capabilities) {
             let name = self.host_name(host);
             let reason = &capabilities.virtualization;
-            return Err(Refused::Conflict(
+            return Err(Refused::conflict(
                 "no_virtualization",
-                format!(
-                    "Hardware-assisted virtualization is not active on host {name}: {reason}. The KVM engine is \
-                     disabled for VPSs on this host. --allow-emulation runs one without it, many times slower"
+                RefusalText::advised(
+                    format!(
+                        "Hardware-assisted virtualization is not active on host {name}: {reason}. \
+                         The KVM engine is disabled for VPSs on this host."
+                    ),
+                    "--allow-emulation runs one without it, many times slower",
                 ),
             ));
         }
@@ -267,9 +276,9 @@ impl Rules<'_> {
         }
         let place = PoolRef { host, pool: pool.name.clone() };
         if let Some(obstacle) = self.compute.why_cannot_serve(&place, needs.nics) {
-            return Err(Refused::Conflict(
+            return Err(Refused::conflict(
                 "host_not_ready",
-                format!("host {} {obstacle}", self.host_name(host)),
+                obstacle.map_text(|obstacle| format!("host {} {obstacle}", self.host_name(host))),
             ));
         }
         needs.must_fit.map_or(Ok(()), |spec| self.require_capacity(&place, spec)).map(|()| place)
@@ -278,11 +287,11 @@ impl Rules<'_> {
     pub(super) fn require_cpu_model(&self, host: HostId, model: CpuModel) -> Result<(), Refused> {
         let newest = self.compute.host(host).and_then(|known| known.capabilities.virtualization.below(model));
         newest.map_or(Ok(()), |newest| {
-            let detail = format!(
-                "the processor of host {} lacks features of {model}; choose another host, or use --cpu-model {newest}",
-                self.host_name(host)
+            let detail = RefusalText::advised(
+                format!("the processor of host {} lacks features of {model}", self.host_name(host)),
+                format!("choose another host, or use --cpu-model {newest}"),
             );
-            Err(Refused::Conflict("host_not_ready", detail))
+            Err(Refused::conflict("host_not_ready", detail))
         })
     }
 
@@ -292,7 +301,8 @@ impl Rules<'_> {
         host: HostId,
     ) -> Result<(), Refused> {
         self.compute.bridge_trouble(network, host).map_or(Ok(()), |trouble| {
-            Err(Refused::Conflict("bridge_missing", format!("host {} {trouble}", self.host_name(host))))
+            let detail = trouble.map_text(|trouble| format!("host {} {trouble}", self.host_name(host)));
+            Err(Refused::conflict("bridge_missing", detail))
         })
     }
 

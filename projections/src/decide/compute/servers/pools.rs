@@ -6,7 +6,7 @@ use log_format::event::{
 };
 use log_format::ids::HostId;
 
-use crate::decide::Refused;
+use crate::decide::{RefusalText, Refused};
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
 use crate::decide::compute::state::task::Task;
@@ -14,7 +14,7 @@ use crate::decide::compute::values::{check_name, check_path};
 
 /// The most pools that one host can have.
 const MAX_POOLS: usize = 32;
-/// The most deleted servers that go with a pool, since a log entry holds 1,024 events.
+/// The most deleted servers that are purged with a pool, since a log entry holds 1,024 events.
 const MAX_PURGED_WITH_POOL: usize = 400;
 /// The longest name of a disk, in bytes.
 const MAX_DISK_BYTES: usize = 200;
@@ -83,7 +83,7 @@ impl Rules<'_> {
         self.start(None, place, TaskKind::MakePool { kind, site })
     }
 
-    /// Checks that the caller may give a host this further pool. Returns what the host can do.
+    /// Checks that the caller may add this pool to a host. Returns the host's capabilities.
     pub(in crate::decide::compute) fn check_new_pool(
         &self,
         place: &PoolRef,
@@ -105,7 +105,10 @@ impl Rules<'_> {
         self.capabilities_of_active_host(place.host)?;
         if self.compute.pool(place).is_none() || self.compute.is_being_removed(place) {
             let host = self.host_name(place.host);
-            let advice = format!("is no pool of host {host}; `palisade storage list` shows them");
+            let advice = RefusalText::advised(
+                format!("is no pool of host {host}"),
+                "`palisade storage list` shows them",
+            );
             return Err(Refused::invalid("pool", &place.pool, advice));
         }
         Ok(())
@@ -127,7 +130,7 @@ impl Rules<'_> {
         Ok([events, self.start(None, place, TaskKind::ChangePool(change))?].concat())
     }
 
-    /// The deleted servers of a pool go with it.
+    /// Purges the deleted servers in a pool that is being removed.
     fn purge_all_in(&self, place: &PoolRef) -> Decided {
         let is_there = |point: &RecoveryPoint| point.place == *place && self.compute.is_kept_for_undelete(point);
         let there = self
@@ -150,7 +153,7 @@ impl Rules<'_> {
         self.compute.open_tasks().find(is_on_disks).map_or(Ok(()), |task| {
             let detail =
                 format!("the task {} works on that host's disks; wait for it, or cancel a scrub", task.id);
-            Err(Refused::Conflict("still_in_use", detail))
+            Err(Refused::conflict("still_in_use", detail))
         })
     }
 }

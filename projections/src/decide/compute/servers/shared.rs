@@ -4,7 +4,7 @@ use log_format::event::{FailoverMode, TaskKind, Leftover, LeftoverKind, Recovery
 use log_format::ids::{HostId, ServerId};
 
 use super::placement::Requirements;
-use crate::decide::Refused;
+use crate::decide::{RefusalText, Refused};
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, Server};
@@ -43,7 +43,7 @@ impl Task {
 }
 
 impl Server {
-    /// Who takes the server over within a shared pool.
+    /// The server's failover mode within a shared pool.
     pub fn shared_failover(&self) -> FailoverMode {
         self.profile.failover().mode().unwrap_or(self.safety.failover)
     }
@@ -55,7 +55,6 @@ impl Compute {
         self.pool(place).filter(|pool| pool.kind == StoreKind::Rbd).map(|pool| pool.location.as_str())
     }
 
-    /// Whether a pool is a shared one.
     pub fn is_shared(&self, place: &PoolRef) -> bool {
         self.shared_location(place).is_some()
     }
@@ -69,13 +68,13 @@ impl Compute {
         self.pool(&server.place).map(|pool| pool.kind.inner(server.profile.engine))
     }
 
-    /// These requirements, narrowed to a pool like the server's present one.
+    /// Narrows `needs` to a pool like the server's current one.
     pub(in crate::decide::compute) fn in_like_pool<'a>(&'a self, server: &Server, needs: Requirements<'a>) -> Requirements<'a> {
         let store = self.pool(&server.place).map(|pool| pool.kind);
         Requirements { store, location: self.shared_location(&server.place), ..needs }
     }
 
-    /// The other hosts that have a server's shared pool, also if they are away.
+    /// The other hosts that have a server's shared pool, including those that are away.
     pub fn sharing_hosts<'a>(&'a self, server: &'a Server) -> impl Iterator<Item = Recovery<'a>> {
         self.hosts_sharing(&server.place)
     }
@@ -100,7 +99,7 @@ impl Compute {
         self.sharing_hosts(server).chain(self.replicas(server).rev().map(Recovery::from))
     }
 
-    /// A server's snapshots lie in its image, so they go to its new host with it.
+    /// Moves a server's snapshots to its new host, since they are stored in its image.
     pub(in crate::decide::compute) fn move_image(&mut self, server: ServerId, to: &PoolRef) {
         let Some(from) = self.server(server).map(|server| server.place.clone()) else { return };
         if self.is_same_shared_pool(&from, to) {
@@ -162,7 +161,7 @@ impl Rules<'_> {
             let name = &server.profile.name;
             let detail =
                 format!("host {host} is removing earlier data of {name} from that pool; try again later");
-            return Err(Refused::Conflict("still_in_use", detail));
+            return Err(Refused::conflict("still_in_use", detail));
         }
         let points = compute.points_of(server.id).iter().filter(|point| compute.repository_of(point).is_none());
         let left = compute
@@ -174,11 +173,14 @@ impl Rules<'_> {
             Some(other) if !compute.is_same_shared_pool(&server.place, to) => {
                 let host = self.host_name(other.host);
                 let name = &server.profile.name;
-                let detail = format!(
-                    "host {host} has earlier data of {name} in that pool; move it with `--to {host}`, or remove \
-                     what `palisade server points {name}` lists there"
+                let detail = RefusalText::advised(
+                    format!("host {host} has earlier data of {name} in that pool"),
+                    format!(
+                        "move it with `--to {host}`, or remove what `palisade server points \
+                         {name}` lists there"
+                    ),
                 );
-                Err(Refused::Conflict("still_in_use", detail))
+                Err(Refused::conflict("still_in_use", detail))
             }
             Some(_) | None => Ok(()),
         }

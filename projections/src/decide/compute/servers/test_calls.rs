@@ -11,13 +11,13 @@ use log_format::ids::{TaskId, SecretId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::decide::Refused;
+use crate::decide::{RefusalText, Refused};
 use crate::decide::compute::command::TestCallCommand;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, Server, ServerPhase};
 
-/// How long after a failover or a rollback the call waits. Servers that still boot come first.
+/// The delay between a failover or rollback and the test call, so that booting servers come first.
 const SETTLING_TIME: Duration = Duration::from_secs(15);
 /// The delay before a failed call is retried, so that its alert ends by itself.
 pub const TEST_CALL_RETRY: Duration = Duration::from_secs(15 * 60);
@@ -35,7 +35,7 @@ pub struct TestCalls {
     pub last_of_copy: Option<RecordedTestCall>,
     /// Whether any call to the server itself has worked.
     pub has_worked: bool,
-    /// The update before whose command the test call worked.
+    /// The update task before which the test call succeeded.
     worked_before: Option<TaskId>,
 }
 
@@ -83,15 +83,18 @@ impl Compute {
 
     /// Why a server can get no test call, with the remedy. Only its host knows whether a container
     /// has the account of the templates.
-    pub fn why_no_test_call(&self, server: &Server) -> Option<String> {
+    pub fn why_no_test_call(&self, server: &Server) -> Option<RefusalText> {
         let name = &server.profile.name;
         let setting = &self.test_calls(server.id).setting;
         if !self.has(Feature::TestCalls) {
-            Some("test calls begin once all hosts are upgraded".to_owned())
+            Some("test calls begin once all hosts are upgraded".into())
         } else if *setting == TestCallSetting::Off {
-            Some(format!("the test calls of {name} are off; `--template` or `--account` switches them on"))
+            Some(RefusalText::advised(
+                format!("the test calls of {name} are off"),
+                "`--template` or `--account` switches them on",
+            ))
         } else if server.profile.addresses().next().is_none() {
-            Some(format!("{name} has no address that a phone could call"))
+            Some(format!("{name} has no address that a phone could call").into())
         } else if *setting == TestCallSetting::Template && server.profile.engine != EngineKind::Lxc {
             Some(no_test_account_text(name))
         } else {
@@ -124,7 +127,8 @@ impl Compute {
         task.server().is_some_and(|server| self.test_calls(server).worked_before == Some(task.id))
     }
 
-    /// Fails a call whose audio a phone outside could not send. The host's own packets pass no forward.
+    /// Marks a call as failed if the forwards would not let an outside phone's audio through. The
+    /// host's own test packets bypass the forwards.
     pub fn judged_by_forwards(&self, id: ServerId, call: TestCall) -> TestCall {
         if !call.works() {
             return call;
@@ -140,7 +144,7 @@ impl Compute {
         TestCall { fault: is_missed.then_some(TestCallFault::PortNotForwarded), ..call }
     }
 
-    /// The failover or rollback that has lately ended, and that no call has followed yet.
+    /// A recently ended failover or rollback that no test call has followed yet.
     pub fn task_without_test_call(&self, server: &Server, now: Timestamp) -> Option<&Task> {
         let last_call = self.test_calls(server.id).last.map(|last| last.at);
         self.recent_tasks(now).filter(|task| task.server() == Some(server.id)).find(|task| {
@@ -150,7 +154,7 @@ impl Compute {
         })
     }
 
-    /// The call that a server's host should make by itself now, and the task that causes it.
+    /// The automatic test call that is due for a server now, and the task that causes it.
     pub fn due_test_call(&self, server: &Server, now: Timestamp) -> Option<(TestCallOccasion, Option<TaskId>)> {
         let serves = self.state_of(server) == ServerPhase::Running && self.outages().open_of(server.id).is_none();
         if !serves || self.is_in_update(server.id) || self.why_no_test_call(server).is_some() {
@@ -169,7 +173,7 @@ impl Compute {
         (is_harmless && TEST_CALL_RETRY <= now.since(failed.at)).then_some((TestCallOccasion::Retry, None))
     }
 
-    /// Whether an update, an outage or a call that is about to be made says more than the last call.
+    /// Whether the last test call is superseded by an update, an outage or an imminent call.
     pub(crate) fn is_test_call_overtaken(&self, server: &Server, now: Timestamp) -> bool {
         self.is_in_update(server.id)
             || self.outages().open_of(server.id).is_some()
@@ -199,10 +203,13 @@ impl Compute {
 }
 
 /// The message for a user about a server without an account for test calls.
-pub fn no_test_account_text(name: &str) -> String {
-    format!(
-        "{name} has no account for test calls; give it one with \
-         `palisade server test-call {name} --account 199 --echo 600 --password-stdin`"
+pub fn no_test_account_text(name: &str) -> RefusalText {
+    RefusalText::advised(
+        format!("{name} has no account for test calls"),
+        format!(
+            "give it one with `palisade server test-call {name} --account 199 --echo 600 \
+             --password-stdin`"
+        ),
     )
 }
 
@@ -225,7 +232,7 @@ impl Rules<'_> {
         }
     }
 
-    /// Records a call that a host has made by itself. One that an update has broken ends that update.
+    /// Records an automatic test call. If an update has broken the call, that update is ended.
     pub(in crate::decide::compute) fn record_test_call(
         &self,
         id: ServerId,

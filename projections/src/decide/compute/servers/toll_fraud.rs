@@ -10,22 +10,22 @@ use log_format::time::Timestamp;
 
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::{Compute, Server};
-use crate::decide::{Refused, Settings};
+use crate::decide::{RefusalText, Refused, Settings};
 
-/// Why toll fraud at a server would not be stopped by itself.
+/// Why toll fraud at a server would not be stopped automatically.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TollGap {
-    /// Its rule is off.
+    /// The server's toll fraud rule is off.
     Off,
-    /// Its rule only observes.
+    /// The server's toll fraud rule only observes.
     Observed,
-    /// The cluster only watches.
+    /// The cluster is in watch-only mode.
     WatchOnly,
-    /// A host of the cluster is too old.
+    /// A host of the cluster runs too old a version.
     OlderHost,
-    /// Its home country is not known.
+    /// The server's home country is not known.
     NoHome,
-    /// No domestic call has confirmed how its trunks write numbers.
+    /// No domestic call has confirmed the number format of the server's trunks.
     Unconfirmed,
 }
 
@@ -58,7 +58,7 @@ impl TollGap {
 }
 
 impl Compute {
-    /// What the provider has chosen for a customer.
+    /// The provider's toll fraud settings for a customer.
     pub fn toll_fraud_settings_of(&self, customer: &str) -> Option<&CustomerTollFraudSet> {
         self.toll_fraud_settings.get(customer)
     }
@@ -85,7 +85,8 @@ impl Compute {
         self.service_facts.get(&server)?.baseline.as_ref()
     }
 
-    /// Whether all hosts can read homes, formats and stops in the log.
+    /// Whether all hosts understand the log's events for home countries, number formats and call
+    /// stops.
     pub fn keeps_toll_stops(&self) -> bool {
         self.has(Feature::TollStops)
     }
@@ -109,8 +110,8 @@ impl Compute {
         gaps.into_iter().find_map(|(is_so, gap)| is_so.then_some(gap))
     }
 
-    /// What the filter of a server's port needs in order to stop calls; nothing while it stops
-    /// none.
+    /// The options that the filter on a server's port needs to stop calls; empty while no calls are
+    /// stopped.
     pub fn toll_options(&self, spec: &ServerSpec) -> Vec<ServerOption> {
         if !spec.stops_toll_fraud() {
             return Vec::new();
@@ -197,8 +198,8 @@ impl Rules<'_> {
         Some(vec![ServerChanged { server: id, before: server.profile.clone(), after, is_live: false }.into()])
     }
 
-    /// Records the destinations that a burst of calls closes. A stop that only narrows is accepted
-    /// in any mode, and one that grows only without a [`TollGap`].
+    /// Records the destinations that are barred after a burst of calls. A stop that bars less than
+    /// before is accepted in any mode, and one that bars more only without a [`TollGap`].
     pub(in crate::decide::compute) fn stop_burst(&self, id: ServerId, stop: TollStop) -> Option<Vec<Event>> {
         let server = self.server_of_reporter(id)?;
         let before = server.profile.toll_stop();
@@ -220,7 +221,7 @@ impl Rules<'_> {
         let before = server.profile.clone();
         if !before.stops_toll_fraud() {
             let text = format!("no destination is stopped at {}", before.name);
-            return Err(Refused::Conflict("nothing_stopped", text));
+            return Err(Refused::conflict("nothing_stopped", text));
         }
         let mut after = before.clone();
         after.set(ServerOption::HomeOnly(false));
@@ -233,12 +234,17 @@ impl Rules<'_> {
         ])
     }
 
-    /// Completes a change of a server. Under `enforce`, only the provider lets it call more.
+    /// Fills in the toll fraud options of a changed server. Under `enforce`, only the provider may
+    /// allow more destinations.
     pub(super) fn complete_toll_options(&self, server: &Server, after: &mut ServerSpec) -> Result<(), Refused> {
         let before = &server.profile;
-        // The home goes into the settings, so that a copy in another cluster has the same one.
+        // The home country is stored in the settings, so that a copy in another cluster has the
+        // same one.
         if after.is_home_only() && after.home_country().is_none() {
-            let advice = "needs a home country, and none is known; add one such as --home-country DE";
+            let advice = RefusalText::advised(
+                "needs a home country, and none is known",
+                "add one such as --home-country DE",
+            );
             let (home, _) =
                 self.compute.inherited_home(server).ok_or_else(|| Refused::invalid("trunks", "home", advice))?;
             after.set(ServerOption::HomeCountry(HomeCountry(Some(home))));

@@ -14,7 +14,7 @@ use log_format::event::{
 };
 use log_format::ids::{HostId, RecoveryPointId, ServerId};
 
-use crate::decide::Refused;
+use crate::decide::{RefusalText, Refused};
 use crate::decide::compute::tasks::moves::server_moved_event;
 use crate::decide::compute::leftovers::{leftover_in, snapshot};
 use crate::decide::compute::rules::{Decided, Rules};
@@ -66,13 +66,12 @@ impl Rules<'_> {
         let Some(away) = self.compute.taken_over_by(server.id) else { return Ok(()) };
         let name = &server.profile.name;
         let site = &away.site;
-        let mut detail = format!(
-            "the site {site} has taken {name} over; fetch it back with `palisade site failback {site} {name}`"
-        );
+        let fault = format!("the site {site} has taken {name} over");
+        let mut remedy = format!("fetch it back with `palisade site failback {site} {name}`");
         if self.compute.site(site).is_some_and(|state| state.problem.is_some()) {
-            detail += &format!(", or if that site is gone for good, run `palisade site remove {site}`");
+            remedy += &format!(", or if that site is gone for good, run `palisade site remove {site}`");
         }
-        Err(Refused::Conflict("taken_over", detail))
+        Err(Refused::conflict("taken_over", RefusalText::advised(fault, remedy)))
     }
 
     /// Records whether a site answers, and which servers it runs. These are killed here at once.
@@ -144,8 +143,11 @@ impl Rules<'_> {
         let server = self.server(id, Privilege::ServerTakeover)?;
         self.require_all_customers()?;
         if self.compute.taken_over_by(id).is_none() {
-            let detail = format!("no site has taken {} over; see `palisade site list`", server.profile.name);
-            return Err(Refused::Conflict("not_taken_over", detail));
+            let detail = RefusalText::advised(
+                format!("no site has taken {} over", server.profile.name),
+                "see `palisade site list`",
+            );
+            return Err(Refused::conflict("not_taken_over", detail));
         }
         let place = self.place_for_failback(server, to)?;
         let steps = if place == server.place { STEPS.to_vec() } else { STEPS_ON_ANOTHER_HOST.to_vec() };

@@ -19,7 +19,7 @@ use crate::decide::compute::state::Compute;
 use crate::decide::compute::values::{
     LONGEST_NAME, check_name, check_path, checked_grace, checked_memory, checked_rules,
 };
-use crate::decide::{Refused, SYSTEM};
+use crate::decide::{RefusalText, Refused, SYSTEM};
 
 /// The most snapshots and backups of one server that the cluster takes from outside.
 pub(super) const MAX_FOUND_POINTS: usize = 1_024;
@@ -154,11 +154,14 @@ impl Rules<'_> {
             let name = &old.name;
             let address = first.address;
             let network = &first.network;
-            let detail = format!(
-                "{name} had the address {address} in the network {network}, which this cluster lacks; add it with \
-                 `palisade network add`, choose another with --network, or use --isolated"
+            let detail = RefusalText::advised(
+                format!(
+                    "{name} had the address {address} in the network {network}, which this cluster \
+                     lacks"
+                ),
+                "add it with `palisade network add`, choose another with --network, or use --isolated",
             );
-            return Err(Refused::Conflict("network_missing", detail));
+            return Err(Refused::conflict("network_missing", detail));
         }
         // A customer must not choose an address in a network of others by way of a manifest.
         let may_keep =
@@ -238,7 +241,7 @@ impl Rules<'_> {
         if self.compute.server(id).is_some() || is_left || MAX_ADOPTED_EPOCH < epoch {
             let name = self.compute.server(id).map_or(&new.spec.name, |server| &server.profile.name);
             let detail = format!("the cluster has {name} already, so this volume is an older one of it");
-            return Err(Refused::Conflict("already_exists", detail));
+            return Err(Refused::conflict("already_exists", detail));
         }
         let is_on = new.is_on;
         let given = new.spec.clone();

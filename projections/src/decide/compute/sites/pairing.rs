@@ -16,7 +16,7 @@ use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
 use crate::decide::compute::state::sites::{ServerAtSite, SiteState, SourceServer};
 use crate::decide::compute::values::{check_name, check_path, check_range};
-use crate::decide::{Refused, SYSTEM};
+use crate::decide::{RefusalText, Refused, SYSTEM};
 
 /// How long an invitation can be used.
 pub const INVITATION_LASTS: Duration = Duration::from_secs(86_400);
@@ -231,10 +231,11 @@ impl<'a> Rules<'a> {
     ) -> Decided {
         let (site, policy) = self.source(name)?;
         let refuse = |why: &str| {
-            let detail = format!(
-                "this invitation {why}; ask for a new one with `palisade site invite {name}` at the site"
+            let detail = RefusalText::advised(
+                format!("this invitation {why}"),
+                format!("ask for a new one with `palisade site invite {name}` at the site"),
             );
-            Err(Refused::Conflict("invitation_refused", detail))
+            Err(Refused::conflict("invitation_refused", detail))
         };
         match policy.invitation {
             _ if site.pin == Some(pin) => Ok(Vec::new()),
@@ -280,7 +281,10 @@ impl<'a> Rules<'a> {
         check_name("network", &theirs.to_ascii_lowercase())?;
         policy.networks.retain(|(other, _)| !other.eq_ignore_ascii_case(theirs));
         if let Some(candidate) = local_name {
-            let advice = "is no network that this site's servers can use; `palisade network list` shows them";
+            let advice = RefusalText::advised(
+                "is no network that this site's servers can use",
+                "`palisade network list` shows them",
+            );
             let local = self
                 .former_network(candidate, &policy.customer)
                 .ok_or_else(|| Refused::invalid("to", candidate, advice))?;

@@ -16,7 +16,7 @@ use log_format::ids::{TaskId, RecoveryPointId, ServerId};
 use log_format::time::Timestamp;
 
 use super::incoming::MAX_FOUND_POINTS;
-use crate::decide::Refused;
+use crate::decide::{RefusalText, Refused};
 use crate::decide::compute::command::FoundRecoveryPoint;
 use crate::decide::compute::copies::schedules::MAX_KEPT_POINTS;
 use crate::decide::compute::leftovers::{leftover_in, snapshot};
@@ -143,7 +143,7 @@ impl Rules<'_> {
             Some(_) if self.compute.server(server).is_some() || self.has_volume_to_remove(server) => {
                 let detail =
                     format!("the site has taken {name} over, and takes no copy of it until its failback");
-                Err(Refused::Conflict("taken_over", detail))
+                Err(Refused::conflict("taken_over", detail))
             }
             Some(_) | None => Ok(()),
         }
@@ -202,7 +202,7 @@ impl Rules<'_> {
         }
         match policy.quota_bytes {
             Some(quota) if self.compute.room_of_source(name) == Some(0) => {
-                Err(Refused::Conflict("quota_exceeded", quota_text(name, quota)))
+                Err(Refused::conflict("quota_exceeded", quota_text(name, quota)))
             }
             _ => Ok(()),
         }
@@ -261,7 +261,7 @@ impl Rules<'_> {
         let bytes = copy.bytes.unwrap_or(0);
         // Parallel transfers were each allowed all the quota that was left when they began.
         if let Some(quota) = policy.quota_bytes && self.compute.room_of_source(name) < Some(bytes) {
-            return Err(Refused::Conflict("quota_exceeded", quota_text(name, quota)));
+            return Err(Refused::conflict("quota_exceeded", quota_text(name, quota)));
         }
         let received = SitePointReceived { server, point: copy.point, at, bytes, answers_sip };
         let copy = FoundRecoveryPoint { spec, taken_at: copy.taken_at.min(at), ..copy };
@@ -282,11 +282,10 @@ impl Rules<'_> {
 }
 
 /// The error for a source that has used its quota up.
-pub fn quota_text(site: &str, quota: u64) -> String {
-    format!(
-        "the quota of {} at the site is used up; raise it there with `palisade site set {site} --quota SIZE`, or keep \
-         fewer points",
-        format_bytes(quota)
+pub fn quota_text(site: &str, quota: u64) -> RefusalText {
+    RefusalText::advised(
+        format!("the quota of {} at the site is used up", format_bytes(quota)),
+        format!("raise it there with `palisade site set {site} --quota SIZE`, or keep fewer points"),
     )
 }
 

@@ -140,7 +140,7 @@ impl<'a> Rules<'a> {
         let from = from.ok_or_else(missing)?;
         if self.compute.server(id).is_some() || self.has_volume_to_remove(id) {
             let detail = format!("{} is taken over already, or is still being removed", from.profile.name);
-            return Err(Refused::Conflict("taken_over", detail));
+            return Err(Refused::conflict("taken_over", detail));
         }
         let theirs = self.compute.spec_at_source(from);
         let mut profile = self.spec_at_site(site, policy, id, &theirs)?;
@@ -176,7 +176,7 @@ impl<'a> Rules<'a> {
             let detail = format!(
                 "no network stands for {network} of {site}; run `palisade site map {site} {network} --to NETWORK`"
             );
-            return Err(Refused::Conflict("network_missing", detail));
+            return Err(Refused::conflict("network_missing", detail));
         }
         let mut old = ServerSpec { customer: policy.customer.clone(), ..theirs.clone() };
         for address in old.nics.iter_mut().flat_map(|nic| &mut nic.addresses) {
@@ -255,7 +255,7 @@ impl<'a> Rules<'a> {
         is_last: bool,
     ) -> Decided {
         let (site, policy) = self.source(name)?;
-        let refuse = |detail: String| Err(Refused::Conflict("cannot_fail_back", detail));
+        let refuse = |detail: String| Err(Refused::conflict("cannot_fail_back", detail));
         let Some(server) = self.taken_server(&site.name, id) else {
             return refuse("the site does not have this server any more".to_owned());
         };

@@ -16,7 +16,7 @@ use crate::decide::compute::state::batches::Batch;
 use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, ScheduleState, ServerPhase};
 use crate::decide::compute::values::check_range;
-use crate::decide::{Caller, Command, Refused, Rights, SYSTEM};
+use crate::decide::{Caller, Command, RefusalText, Refused, Rights, SYSTEM};
 
 /// The most servers of a batch. Their ids fit into one event.
 pub const MAX_BATCH_SERVERS: usize = 3_000;
@@ -125,7 +125,7 @@ impl Rules<'_> {
         };
         if !has_room {
             let detail = "too many batches are at work; wait for the end of one, or cancel it";
-            return Err(Refused::Conflict("list_full", detail.to_owned()));
+            return Err(Refused::conflict("list_full", detail.to_owned()));
         }
         let batch = self.new_batch_id();
         let Rights { user, token, .. } = &self.rights;
@@ -244,8 +244,11 @@ impl Rules<'_> {
         }
         self.require_active_host(server.place.host)?;
         let to = work.to.or_else(|| self.compute.best_other_host(server)).ok_or_else(|| {
-            let detail = format!("no other host can take {}; see `palisade capacity show`", server.profile.name);
-            Refused::Conflict("no_capacity", detail)
+            let detail = RefusalText::advised(
+                format!("no other host can take {}", server.profile.name),
+                "see `palisade capacity show`",
+            );
+            Refused::conflict("no_capacity", detail)
         })?;
         match work.idle_seconds {
             Some(seconds) => self.when_idle(id, IdleWork::Move(Some(to)), seconds),

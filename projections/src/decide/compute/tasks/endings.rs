@@ -29,7 +29,7 @@ impl Rules<'_> {
         };
         let task =
             self.compute.task(id).filter(reaches).ok_or_else(|| Refused::NotFound("task", id.to_string()))?;
-        let refuse = |why: &str| Err(Refused::Conflict("cannot_cancel", format!("this task {why}")));
+        let refuse = |why: &str| Err(Refused::conflict("cannot_cancel", format!("this task {why}")));
         self.rights.require(match task.work {
             TaskKind::Move { .. } | TaskKind::Takeover { .. } => Privilege::ServerTakeover,
             TaskKind::Copy { .. } => Privilege::ReplicationEdit,

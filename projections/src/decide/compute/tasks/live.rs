@@ -18,7 +18,7 @@ use log_format::event::{
 };
 use log_format::ids::{HostId, ServerId};
 
-use crate::decide::Refused;
+use crate::decide::{RefusalText, Refused};
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, Server};
@@ -94,9 +94,9 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn move_live(&self, id: ServerId, to: HostId) -> Decided {
         let server = self.server(id, Privilege::ServerTakeover)?;
         let refuse = |why| {
-            Refused::Conflict(
+            Refused::conflict(
                 "cannot_move_live",
-                format!("{} {why}; move it without --live", server.profile.name),
+                RefusalText::advised(format!("{} {why}", server.profile.name), "move it without --live"),
             )
         };
         if server.profile.engine != EngineKind::Qemu {

@@ -207,7 +207,7 @@ impl Rules<'_> {
         let is_off = self.compute.state_of(server) != ServerPhase::Running;
         if is_off || self.compute.is_in_update(id) {
             let why = if is_off { "does not run" } else { "is in another update" };
-            return Err(Refused::Conflict(
+            return Err(Refused::conflict(
                 "vps_busy",
                 format!("{} {why}, and was left as it is", server.profile.name),
             ));

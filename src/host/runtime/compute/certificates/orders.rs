@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actuators::fetch::Fetcher;
-use actuators::fetch::acme::Authority;
+use actuators::fetch::acme::AcmeClient;
 use anyhow::{Context, bail, ensure};
 use api::ports::RunsOn;
 use engine_protocol::session::{CertificateSession, SessionRequest};
@@ -106,13 +106,13 @@ impl CertificateOrderTask {
     async fn order(
         &self,
         due: &Due,
-        authority: &Authority,
+        authority: &AcmeClient,
         challenges: &mut Challenges<'_>,
     ) -> anyhow::Result<CertificateIssued> {
         let engines = &self.0;
         let Due { account: AcmeSet { settings, key }, server, names, targets, .. } = due;
         if let Some(name) = &due.foreign_name {
-            bail!(foreign_name_text(name));
+            bail!("{}", foreign_name_text(name));
         }
         let former = match due.former.as_ref().filter(|certificate_issued| certificate_issued.directory == settings.directory) {
             Some(former) => engines.open_certificate(former).await.ok(),
@@ -147,8 +147,8 @@ impl CertificateOrderTask {
 }
 
 impl EngineHost {
-    pub(super) fn authority(&self, settings: &AcmeSettings) -> Authority {
-        Authority::new(&Fetcher::new(self.outside.clone(), self.host.hosts_addresses()), settings)
+    pub(super) fn authority(&self, settings: &AcmeSettings) -> AcmeClient {
+        AcmeClient::new(&Fetcher::new(self.outside.clone(), self.host.hosts_addresses()), settings)
     }
 
     /// Makes or updates the account at an authority, and returns its key.
