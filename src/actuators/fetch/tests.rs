@@ -172,10 +172,11 @@ async fn private_addresses_are_refused_unless_the_configuration_names_them() {
         let refused = server.get_with(&strict, &url, None).await.unwrap_err();
         assert!(refused.contains("is this machine; if that is right, add it to outside.allow"), "{refused}");
     }
-    let metadata = server.get_with(&allowed, "http://169.254.169.254/latest", None).await.unwrap_err();
+    // These addresses are not the test's own, so only the check is called, and nothing connects.
+    let metadata = allowed.objection("https://169.254.169.254/latest").unwrap().to_string();
     assert!(metadata.contains("169.254.169.254 is link-local"), "{metadata}");
     let peer = Fetcher::new(Outside::default(), ["9.9.9.9".parse().unwrap()]);
-    let refused = server.get_with(&peer, "https://9.9.9.9/", None).await.unwrap_err();
+    let refused = peer.objection("https://9.9.9.9/").unwrap().to_string();
     assert!(refused.contains("9.9.9.9 is a host of this cluster"), "{refused}");
     assert_eq!(server.asked(), 0);
 }
