@@ -26,8 +26,9 @@ use log_format::time::Timestamp;
 use crate::decide::{Caller, Command, CommandBody, HostState, Model, Settings, decide_again, expired_events};
 use crate::read::{ListSource, ReadModels, network_of};
 
-/// The maximum number of sources with penalties: as many as can have failed authentications at
-/// once, and more than an administrator looks at. Further sources are only counted.
+/// The maximum number of sources with penalties. It equals the number of sources that can have
+/// failed authentications at once, and is more than an administrator reads. Further sources are
+/// only counted.
 pub const MAX_PENALTIES: usize = 65_536;
 
 /// Folds the log with other settings.
@@ -49,15 +50,15 @@ pub struct Penalties {
 /// The blocks of one source.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Penalty {
-    /// When its first block began.
+    /// When the source's first block began.
     pub since: Timestamp,
-    /// How often it was blocked, or its block extended.
+    /// How often the source was blocked, or its block extended.
     pub blocks: u32,
     /// The most severe sanction.
     pub sanction: Sanction,
-    /// The rule that triggered it.
+    /// The rule that triggered `sanction`.
     pub rule: Rule,
-    /// The evidence for it.
+    /// The evidence for `sanction`.
     pub evidence: Evidence,
 }
 
@@ -80,9 +81,9 @@ pub struct Difference {
     /// The source; a single address is a full-length prefix.
     pub source: IpNet,
     pub change: Change,
-    /// Its actual penalty.
+    /// The source's actual penalty.
     pub was: Option<Penalty>,
-    /// Its penalty with the other settings.
+    /// The source's penalty with the other settings.
     pub would: Option<Penalty>,
 }
 
@@ -239,12 +240,12 @@ impl Backtest {
         })
     }
 
-    /// Observations that were replayed.
+    /// The number of observations that were replayed.
     pub const fn observations(&self) -> u64 {
         self.observations
     }
 
-    /// Observations that cannot be replayed because they are erased.
+    /// The number of observations that cannot be replayed because they are erased.
     pub const fn erased(&self) -> u64 {
         self.erased
     }
@@ -267,7 +268,7 @@ enum Replay {
     Erased,
 }
 
-/// A model with the hosts and lists of [`known_sources`], and without blocks for attacks. It
+/// A model with the hosts and lists of [`hosts_and_lists`], and without blocks for attacks. It
 /// stands in for the past state when two sets of settings are compared.
 pub fn model_of(hosts_and_lists: Vec<Event>) -> Model {
     let (host, incarnation, sequence) = Default::default();
@@ -284,7 +285,7 @@ pub fn model_of(hosts_and_lists: Vec<Event>) -> Model {
 }
 
 /// The hosts and list entries in force, as events.
-pub fn known_sources(views: &ReadModels, now: Timestamp) -> Vec<Event> {
+pub fn hosts_and_lists(views: &ReadModels, now: Timestamp) -> Vec<Event> {
     let hosts = views.hosts.rows().filter(|row| row.state != HostState::Removed).map(|row| {
         Event::Host(HostEvent::Enrolled(HostEnrolled {
             host: row.host,
@@ -359,7 +360,6 @@ impl Penalties {
         }
     }
 
-    /// The number of sources.
     pub fn len(&self) -> usize {
         self.by_source.len()
     }
@@ -369,7 +369,7 @@ impl Penalties {
         self.by_source.is_empty()
     }
 
-    /// Blocks of sources beyond the maximum.
+    /// The number of blocks that were left out because the maximum number of sources was reached.
     pub const fn left_out(&self) -> u64 {
         self.left_out
     }

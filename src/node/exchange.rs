@@ -80,8 +80,8 @@ pub enum Input {
     StateHash {
         ticket: Ticket,
     },
-    /// Asks for the progress of each projection; answered by [`Output::KnownSources`].
-    KnownSources {
+    /// Asks for the progress of each projection; answered by [`Output::Progress`].
+    Progress {
         ticket: Ticket,
     },
     /// Projections that were rebuilt beside the served ones; answered by [`Output::Handover`].
@@ -188,7 +188,7 @@ pub enum Output {
         hash: [u8; 32],
     },
     /// The progress of each projection.
-    KnownSources {
+    Progress {
         ticket: Ticket,
         /// One element for each projection.
         progress: [Progress; 2],

@@ -39,7 +39,7 @@ impl Node {
     pub(super) fn progress(&self, ticket: Ticket, outputs: &mut Vec<Output>) {
         let views = self.views.read().unwrap_or_else(PoisonError::into_inner);
         let progress = [Progress::of(&self.model), Progress::of(&*views)];
-        outputs.push(Output::KnownSources { ticket, progress });
+        outputs.push(Output::Progress { ticket, progress });
     }
 
     /// Serves these projections from now on, if they have nearly caught up.

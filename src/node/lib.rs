@@ -374,7 +374,7 @@ impl Node {
                 outputs.push(Output::Plan { plan, upto: self.applied });
             }
             Input::StateHash { ticket } => self.state_hash(ticket, outputs),
-            Input::KnownSources { ticket } => self.progress(ticket, outputs),
+            Input::Progress { ticket } => self.progress(ticket, outputs),
             Input::Folded(green) => self.take_over(green, outputs),
             Input::Read { ticket } => self.ask_to_read(ticket, now, outputs),
             Input::Sealed { seal } => self.sealed(*seal),

@@ -157,10 +157,9 @@ fn deny_toml_names_the_same_single_users() {
 }
 
 #[test]
-fn modules_of_the_runtime_import_downwards_only_and_take_no_tuples() {
+fn modules_of_the_runtime_import_downwards_only() {
     let modules = Modules::read(&workspace_root().join("src/host"), "runtime");
     assert_eq!(modules.circles(), [""; 0]);
-    assert_eq!(modules.tuple_parameters(), [""; 0], "a struct or single parameters say what each part is");
 }
 
 #[test]
@@ -235,29 +234,4 @@ fn circles_of_imports_are_found() {
         (deep_two, "use super::super::one::One;"),
     ];
     assert_eq!(circles(&folders), ["a::one -> a::two -> a::one"]);
-}
-
-#[test]
-fn tuple_parameters_are_found() {
-    let found = |text: &str| {
-        let mut modules = Modules::default();
-        modules.add(&["a"], text);
-        modules.tuple_parameters().len()
-    };
-    for text in [
-        "fn f((one, other): (&One, Other)) {}",
-        "async fn f<T: Fn(u8) -> u8>(&self, range: (u8, u8)) -> u8 { 0 }",
-        "fn f(mut one: u8, other: &'a (u8, Vec<(u8, u8)>)) {}",
-        "type Pair = (u8, u8);\nfn f(pair: &Pair) {}",
-    ] {
-        assert_eq!(found(text), 1, "{text}");
-    }
-    for text in [
-        "fn f(one: &(dyn Error + 'static), other: ()) -> (u8, u8) { (0, 0) }",
-        "fn f(pairs: &[(u8, u8)], each: impl Fn((u8, u8))) {}",
-        "fn f(Pair(one, other): Pair) { g((one, other)) }",
-        "type Pairs = Vec<(u8, u8)>;\nfn f(pairs: Pairs) {}",
-    ] {
-        assert_eq!(found(text), 0, "{text}");
-    }
 }

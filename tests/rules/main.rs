@@ -3,6 +3,7 @@
 mod architecture;
 #[path = "../files.rs"]
 mod files;
+mod idiom;
 mod manual;
 mod stored_names;
 mod syntax;

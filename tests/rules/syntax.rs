@@ -20,7 +20,7 @@ impl RustFile {
     }
 
     pub(super) fn is_test(&self) -> bool {
-        self.path.split('/').any(|part| part == "tests" || part.ends_with("tests.rs"))
+        self.path.split('/').any(|part| part == "tests" || part == "tests.rs")
     }
 }
 

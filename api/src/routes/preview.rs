@@ -5,7 +5,7 @@ use std::time::Duration;
 use api_types::protection::PutFirewallSettings;
 use http::StatusCode;
 use log_format::event::Privilege;
-use projections::backtest::{Backtest, model_of, known_sources};
+use projections::backtest::{Backtest, hosts_and_lists, model_of};
 use serde::Deserialize;
 use warp::reply::Response;
 
@@ -31,8 +31,8 @@ struct Query {
     since: Option<String>,
 }
 
-/// The current settings and those of the body judge the same observations with today's lists, so
-/// only the settings make a difference.
+/// Replays the same observations with the current settings and with those in the body. Both use
+/// today's lists, so only the settings make a difference.
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let Query { since } = call.query()?;
     let now = call.app.ports.reads.now();
@@ -42,7 +42,7 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let reads = &call.app.ports.reads;
     let (current, known_source) = {
         let views = reads.views();
-        (views.settings.current().clone(), known_sources(&views, now))
+        (views.settings.current().clone(), hosts_and_lists(&views, now))
     };
     let changes = wanted.changes(&current);
     check_countries_exist(&changes, &current)?;

@@ -158,7 +158,7 @@ fn two_settings_can_be_compared_with_the_lists_of_today() {
     let run = |limit| {
         let changes = vec![SettingChange::BadRegistrationsPerMinute(limit)];
         let settings = Settings::default().after(changes, START).unwrap();
-        let mut backtest = Backtest::new(model_of(known_sources(&log.views, now)), settings);
+        let mut backtest = Backtest::new(model_of(hosts_and_lists(&log.views, now)), settings);
         for (index, entry) in (1..).zip(&log.entries) { backtest.fold(LogIndex::new(index), entry); }
         assert_eq!((backtest.observations(), backtest.erased()), (5, 0));
         backtest

@@ -36,7 +36,7 @@ const MAX_COMMON_NAME: usize = 64;
 const PEM_LINE_BYTES: usize = 48;
 
 /// An ACME client for one certificate authority (CA), identified by its directory URL.
-pub struct Authority {
+pub struct AcmeClient {
     link: Link,
     directory: String,
 }
@@ -70,7 +70,7 @@ pub struct Issued {
     pub expires_at: Timestamp,
 }
 
-impl Authority {
+impl AcmeClient {
     /// Creates a client. No request is sent yet.
     pub fn new(fetcher: &Fetcher, settings: &AcmeSettings) -> Self {
         let fetcher = Fetcher {

@@ -92,8 +92,8 @@ impl Cluster {
     }
 
     fn progress(&mut self, host: HostId) -> [Progress; 2] {
-        match self.outputs(host, Input::KnownSources { ticket: Ticket::new(1) }).pop() {
-            Some(Output::KnownSources { progress, .. }) => progress,
+        match self.outputs(host, Input::Progress { ticket: Ticket::new(1) }).pop() {
+            Some(Output::Progress { progress, .. }) => progress,
             other => panic!("{other:?}"),
         }
     }

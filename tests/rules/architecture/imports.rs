@@ -1,5 +1,4 @@
-//! Reads what the modules of a folder import from each other, and which parameters of their
-//! functions are tuples.
+//! Reads what the modules of a folder import from each other.
 //!
 //! It knows as much of Rust as that needs: comments, strings, `use` trees, paths in code, inline
 //! modules. Macros that make paths are beyond it.
@@ -86,22 +85,6 @@ impl Modules {
     fn module_of(&self, path: &[String]) -> Option<&ModulePath> {
         let prefixes = (1..=path.len()).rev().map(|length| &path[..length]);
         prefixes.into_iter().find_map(|prefix| self.0.get_key_value(prefix)).map(|(place, _)| place)
-    }
-
-    /// Functions with a tuple among their parameters, also one behind a `type`.
-    pub(super) fn tuple_parameters(&self) -> Vec<String> {
-        let aliases: BTreeSet<&str> = self.0.values().flat_map(|tokens| tuple_aliases(tokens)).collect();
-        let mut found = Vec::new();
-        for (place, tokens) in &self.0 {
-            for (at, _) in tokens.iter().enumerate().filter(|(_, token)| *token == "fn") {
-                let Some(name) = tokens.get(at + 1).filter(|name| is_name(name)) else { continue };
-                let parameters = parameters(&tokens[at + 2..]);
-                if parameters.iter().any(|parameter| is_tuple(parameter, &aliases)) {
-                    found.push(format!("{}::{name}", place.join("::")));
-                }
-            }
-        }
-        found
     }
 }
 
@@ -300,52 +283,4 @@ fn split(tokens: &[String]) -> Vec<&[String]> {
             depth == 0 && token == ","
         })
         .collect()
-}
-
-/// What stands in the first bracket of a function behind its name and type parameters.
-fn parameters(signature: &[String]) -> Vec<&[String]> {
-    let mut depth = 0;
-    let open = signature.iter().position(|token| {
-        match token.as_str() {
-            "<" => depth += 1,
-            ">" => depth -= 1,
-            _ => {}
-        }
-        depth == 0 && token == "("
-    });
-    let inner = open.map_or(&[][..], |open| &signature[open + 1..]);
-    let mut depth = 1;
-    let close = inner.iter().position(|token| {
-        match token.as_str() {
-            "(" => depth += 1,
-            ")" => depth -= 1,
-            _ => {}
-        }
-        depth == 0
-    });
-    split(&inner[..close.unwrap_or(inner.len())])
-}
-
-fn is_tuple(parameter: &[String], aliases: &BTreeSet<&str>) -> bool {
-    let colon = parameter.iter().position(|token| token == ":").unwrap_or(parameter.len());
-    let (pattern, kind) = parameter.split_at(colon);
-    let begin = |tokens: &[String]| {
-        tokens.iter().position(|token| !["&", "mut", ":"].contains(&token.as_str())).unwrap_or(tokens.len())
-    };
-    let (pattern, kind) = (&pattern[begin(pattern)..], &kind[begin(kind)..]);
-    let named = kind.iter().take_while(|token| is_name(token) || *token == "::").last();
-    has_comma(pattern) || has_comma(kind) || named.is_some_and(|name| aliases.contains(name.as_str()))
-}
-
-/// Whether this begins with a bracket of several parts.
-fn has_comma(tokens: &[String]) -> bool {
-    tokens.first().is_some_and(|token| token == "(") && 1 < parameters(tokens).len()
-}
-
-/// The names that a module gives to tuples.
-fn tuple_aliases(tokens: &[String]) -> impl Iterator<Item = &str> {
-    tokens.iter().enumerate().filter(|(_, token)| *token == "type").filter_map(|(at, _)| {
-        let equals = tokens[at..].iter().position(|token| *token == "=" || *token == ";")?;
-        has_comma(&tokens[at + equals + 1..]).then(|| tokens[at + 1].as_str())
-    })
 }

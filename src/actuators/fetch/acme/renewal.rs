@@ -11,7 +11,7 @@ use rustls_pki_types::pem::PemObject as _;
 use serde_json::Value;
 use x509_parser::extensions::ParsedExtension;
 
-use super::Authority;
+use super::AcmeClient;
 
 /// The period in which the CA wants a certificate renewed.
 pub type Window = std::ops::Range<Timestamp>;
@@ -29,7 +29,7 @@ pub(super) fn identifier(pem: &[u8]) -> Option<CertificateIdentifier<'static>> {
     Some(CertificateIdentifier { authority_key_identifier, serial })
 }
 
-impl Authority {
+impl AcmeClient {
     /// The window for the first certificate of a PEM text; `None` if the CA offers none.
     pub async fn renewal_window(&self, pem: &[u8]) -> anyhow::Result<Option<Window>> {
         let directory = self.link.get(&self.directory).await?;
