@@ -1,6 +1,6 @@
-//! The commands about servers. They travel between hosts in the forms of `wire`. The types inside
-//! them travel as they are, so their variants are only ever added at the end, and their fields
-//! never change: see docs/internals/versions.md.
+//! The commands about servers. Hosts send them to each other in the forms defined in `wire`. The
+//! types inside them are encoded unchanged, so their variants are only ever added at the end, and
+//! their fields never change: see docs/internals/versions.md.
 
 mod batch;
 mod calls;
@@ -42,8 +42,8 @@ pub use self::routing::{NewRouting, RoutingCommand};
 pub use self::test_call::TestCallCommand;
 use self::wire::WireCommand;
 
-/// Keeps the position of a form that no host sends any more. It has no value, so such a form does
-/// not decode.
+/// A placeholder that keeps the position of a variant which no host sends any more. It has no
+/// values, so such a variant cannot be decoded.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Retired {}
 
@@ -57,20 +57,17 @@ pub struct NicRequest {
     pub mac: Option<Mac>,
 }
 
-/// A server to be made. The cluster chooses what is not given.
+/// A request for a new server. The cluster chooses the values that are `None`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewServer {
     pub name: String,
-    /// The template or image from which the server is created.
     pub source: Source,
     /// The encrypted root password.
     pub password: Option<Sealed>,
-    /// The customer that will own the server.
     pub customer: Option<String>,
     pub host: Option<HostId>,
     /// The name of the pool that will hold the server's volume.
     pub pool: Option<String>,
-    /// Whether the server is a container or a virtual machine.
     pub engine: Option<EngineKind>,
     pub memory_bytes: Option<u64>,
     /// The seconds that the server gets to shut down before it is killed.
@@ -103,7 +100,7 @@ impl NewServer {
     }
 }
 
-/// New settings of a server; those that are not given stay.
+/// New settings of a server. Those that are `None` stay as they are.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct ServerChange {
     pub name: Option<String>,
@@ -132,7 +129,6 @@ pub struct SealedSetup {
 /// A server to be made as a copy of another one, on the same host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewClone {
-    /// The server that is copied.
     pub original: ServerId,
     pub name: String,
     /// The clone's first NIC.
@@ -153,7 +149,7 @@ pub struct NewImage {
     pub name: String,
     /// A path on the host, or a registry's address.
     pub source: String,
-    /// The host that reads the image.
+    /// The host that reads and unpacks the image.
     pub host: HostId,
     /// The pool into which that host unpacks the image; `None`: its first one for containers.
     pub pool: Option<String>,
@@ -164,9 +160,8 @@ pub struct NewImage {
 /// New settings of a network. Those that are `None` stay as they are.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct NetworkChange {
-    /// Whether the addresses that no server has are decoys.
+    /// Whether the network's unused addresses are decoys.
     pub has_decoys: Option<bool>,
-    /// The name servers of the network's guests.
     pub name_servers: Option<Vec<IpAddr>>,
     /// Whether the guests reach other networks under their host's address.
     pub has_nat: Option<bool>,
@@ -211,18 +206,18 @@ pub enum IdleWork {
 pub struct DefaultsChange {
     /// How often servers are copied to another host.
     pub copy_every: Option<ReplicationInterval>,
-    /// Who takes a server over when its host is down.
+    /// Whether a server is taken over automatically when its host is down.
     pub failover: Option<FailoverMode>,
     /// Where servers are backed up.
     pub backup: Option<BackupTarget>,
-    /// How often their backups get a restore test.
+    /// How often the servers' backups get a restore test.
     pub restore_test_every: Option<ReplicationInterval>,
 }
 
-/// What a host has found or done in a routine copy.
+/// A host's result for a routine copy: a scheduled replication that runs without a task.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RoutineResult {
-    /// The server has the data of its newest recovery point.
+    /// The server's data has not changed since its newest recovery point.
     Unchanged,
     /// The server's data may have changed.
     Changed,
@@ -237,7 +232,6 @@ pub enum RoutineResult {
 pub enum Report {
     /// The capabilities of the host's engine service, and the host's lease time in seconds.
     Capabilities { capabilities: Option<HostCapabilities>, lease_seconds: u32 },
-    /// The condition of a server.
     Condition {
         server: ServerId,
         /// The [`Server::generation`](super::Server::generation) on which the host acted.
@@ -245,18 +239,16 @@ pub enum Report {
         /// The state that the engine reported.
         condition: Condition,
     },
-    /// The result of a step.
+    /// The result of one step of a task.
     Step {
         task: TaskId,
         step: Step,
         /// The number of earlier failed attempts at this step.
         failures: u8,
-        /// The step's output, or why it failed.
         result: Result<Output, Problem>,
     },
     /// The host has removed a volume or snapshot that was marked for removal.
     Cleared {
-        /// The volume or snapshot that was removed.
         leftover: Leftover,
         /// Whether a volume left by a takeover existed and was saved as a snapshot.
         is_kept: bool,
@@ -268,10 +260,8 @@ pub enum Report {
     Bridges(Vec<(ServerNetwork, BridgeState)>),
     /// Snapshots that the log lists are missing from a pool of the reporting host.
     Lost {
-        /// The server from which the snapshots were taken.
         server: ServerId,
         pool: String,
-        /// The missing snapshots.
         points: Vec<RecoveryPointId>,
     },
     /// The measured size, in bytes, of a snapshot on the reporting host.
@@ -282,22 +272,22 @@ pub enum Report {
     Filtered(Vec<(ServerId, Vec<Filtered>)>),
     /// A server of the reporting host has answered OPTIONS on this port.
     SipAnswered { server: ServerId, port: u16 },
-    /// A server of the reporting host does not answer. `since` is when its present run began, as
-    /// the log has it.
+    /// A server of the reporting host does not answer its health check. `since` is the time of the
+    /// server's last start according to the log.
     Silent { server: ServerId, since: Timestamp },
-    /// A new lease policy of the reporting host. It replaces only the policy that the log has had
-    /// since `replaces_since`, so a late report changes nothing.
+    /// A new lease policy of the reporting host. It applies only if the policy in the log dates
+    /// from `replaces_since`, so a late report changes nothing.
     LeasePolicy { replaces_since: Timestamp, policy: LeasePolicy },
     /// These servers of the reporting host need no lease.
     Waive(Vec<ServerId>),
-    /// These servers of the reporting host have a lease again. The log has waived each since the
-    /// given time.
+    /// These servers of the reporting host have a lease again. Each comes with the time at which
+    /// the log waived its lease.
     Leased(Vec<(ServerId, Timestamp)>),
     /// The leader knows that the lease which this takeover waits for has ended.
     Lapsed(TaskId),
     /// The leader knows that the lease of this server has ended, and its host is down.
     FailOver(ServerId),
-    /// The usage of a day that is over.
+    /// The resource usage of a completed day.
     Usage(UsageReport),
     /// The size of the volume of a server on the reporting host, as a quota counts it.
     VolumeSize { server: ServerId, bytes: u64 },
@@ -305,13 +295,13 @@ pub enum Report {
     Fault(FaultObserved),
     /// The phones that this task has interrupted are back, or the wait for them is over.
     PhonesBack { task: TaskId, phones: PhonesBack },
-    /// The leader finds that the cluster lacks a safe default that no user has chosen against.
+    /// The leader has found that a safe default is not set, and that no user has chosen otherwise.
     FirstDefaults,
     /// The progress of routine copies of the reporting host's servers, each with its run.
     Routines(Vec<(ServerId, RunId, RoutineResult)>),
-    /// The host has removed snapshots that routine copies had displaced.
+    /// The host has removed old snapshots that routine copies had replaced.
     SpentRemoved(Vec<Leftover>),
-    /// The host has stopped its servers, since its machine shuts down.
+    /// The host has stopped its servers to shut down, and asks for a final copy of each.
     LastCopies,
     /// A hook has run on the reporting host.
     Hook(engine_protocol::HookResult),
@@ -322,20 +312,21 @@ pub enum Report {
     /// Whether the reporting host has mounted the folder of this dataset's repository from another
     /// machine.
     Mounted { dataset: String, is_mounted: bool },
-    /// The rate limit that this hook of the reporting host declares.
+    /// The rate limit declared by a hook of the reporting host.
     HookLimit { hook: String, requests_per_hour: Option<u32> },
     /// What the reporting host has learned of its server's calls.
     CallBaseline { server: ServerId, baseline: Box<log_format::event::CallBaseline> },
     /// The calls of this server look like toll fraud.
     Fraud(ServerId),
-    /// The settings that any event has set. The leader reads the log for them once.
+    /// The settings that an earlier event has set explicitly. The leader scans the log for them
+    /// once.
     EarlierChoices(BTreeSet<Choice>),
-    /// The public addresses of the reporting host's machine. Once after an upgrade, also the
-    /// services of hosts that are in use, each after the address of its guest.
+    /// The public addresses of the reporting host's machine. Once after an upgrade, the report also
+    /// lists the host services that guests use, each paired with the guest's address.
     PublicAddresses { addresses: Vec<IpAddr>, services_in_use: Option<Vec<(IpAddr, std::net::SocketAddr)>> },
     /// The keys of the reporting host, and which of its tunnels it encrypts.
     Encryption(log_format::event::HostEncryption),
-    /// The reporting host has made a test call by itself.
+    /// The reporting host has made an automatic test call.
     TestCall {
         server: ServerId,
         occasion: log_format::event::TestCallOccasion,
@@ -349,11 +340,11 @@ pub enum Report {
     TollStop { server: ServerId, stop: Box<log_format::event::TollStop> },
 }
 
-/// A setting whose value does not show whether it was chosen, since that may be the old default.
+/// A setting whose value does not show whether a user chose it, because it may be the old default.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Choice {
     BlockScope,
-    /// Whether this server is restarted when it is silent.
+    /// Whether this server is restarted when it stops answering.
     Restart(ServerId),
 }
 
@@ -363,7 +354,6 @@ pub enum Choice {
 pub enum ComputeCommand {
     Report(Report),
     MakePool {
-        /// The host on which the pool is created.
         host: HostId,
         name: String,
         /// The pool's storage technology.
@@ -375,13 +365,12 @@ pub enum ComputeCommand {
     /// Change the network with this name, and its policy.
     ChangeNetwork { name: String, change: NetworkChange, policy: PolicyChange },
     RemoveNetwork(String),
-    /// Make a server with these options, and perhaps with SSH keys, variables or SIP accounts.
+    /// Create a server with these options, and optionally with SSH keys, variables or SIP accounts.
     Create { server: NewServer, options: Vec<ServerOption>, setup: Option<SealedSetup> },
     /// Make a server from another one, on the same host.
     Clone(NewClone),
     /// Make a server from a backup or a recovery point, on the host that has it.
     Restore {
-        /// The backup or recovery point to restore.
         point: RecoveryPointId,
         /// The restored server's name; `None`: the original's name.
         name: Option<String>,
@@ -395,7 +384,8 @@ pub enum ComputeCommand {
     Start(ServerId),
     /// Stop a server, with this grace period in seconds or else its configured one.
     Stop { server: ServerId, grace_seconds: Option<u32> },
-    /// Delete a server and its recovery points. Its backups stay, and for some days its data.
+    /// Delete a server and its recovery points. Its backups stay, and its data is kept for some
+    /// days.
     Delete(ServerId),
     /// Move a server to this host; `None`: back to its previous host.
     Move { server: ServerId, to: Option<HostId> },
@@ -408,7 +398,6 @@ pub enum ComputeCommand {
         point: Option<RecoveryPointId>,
         /// Whether the administrator confirms that the server's current host is switched off.
         is_forced: bool,
-        /// The administrator's reason for the takeover.
         reason: String,
     },
     /// Test-boot a server's newest recovery point on this host, without a network.
@@ -436,7 +425,7 @@ pub enum ComputeCommand {
     RemoveAddress { server: ServerId, address: IpAddr },
     /// Replace one of a server's addresses.
     ChangeAddress { server: ServerId, address: IpAddr, request: NicRequest },
-    /// Record that the caller enters a server, if the caller may.
+    /// Authorize the caller's access to a guest, and record it.
     Enter { server: ServerId, access: GuestAccess },
     /// Stop a server and start it again.
     Restart(ServerId),
@@ -444,7 +433,7 @@ pub enum ComputeCommand {
     Snapshot { server: ServerId, label: String },
     /// Remove a server's snapshot with this label.
     RemoveSnapshot { server: ServerId, label: String },
-    /// Give the server of this snapshot, recovery point or backup the data that it had then.
+    /// Roll a server's data back to this snapshot, recovery point or backup.
     Rollback(RecoveryPointId),
     AddImage(NewImage),
     /// Choose the customers that may use the image with this name.
@@ -453,7 +442,7 @@ pub enum ComputeCommand {
     RemoveImage(String),
     /// Set quotas of the customer with this name; `None`: the default.
     SetQuotas { customer: String, quotas: Vec<(Resource, Option<u64>)> },
-    /// Set the memory that a host's servers may have together, in percent of the host's own.
+    /// Limit the total memory of a host's servers, in percent of the host's memory.
     SetOverbooking { percent: u32 },
     /// Grow or remove a pool.
     ChangePool { pool: PoolRef, change: PoolChange },
@@ -462,11 +451,11 @@ pub enum ComputeCommand {
     /// Move all servers off a host and keep new ones away. Each server moves at a moment without a
     /// call, or after `idle_seconds` at the latest.
     Drain { host: HostId, idle_seconds: u32 },
-    /// End the drain of a host, and move its servers back in the same way.
+    /// End the drain of a host, and move its servers back, each at a moment without a call.
     Undrain { host: HostId, idle_seconds: u32 },
     /// A command about archives, adopted pools, repositories or sites.
     Remote(RemoteCommand),
-    /// What a host has learnt from outside the cluster. Unlike a report, it can be refused.
+    /// A host's findings from outside the cluster. Unlike a [`Report`], they can be refused.
     RemoteReport(RemoteReport),
     /// A command about the customer with this name.
     Customer { name: String, command: CustomerCommand },
@@ -476,9 +465,9 @@ pub enum ComputeCommand {
     MoveLive { server: ServerId, to: HostId },
     /// Move a server to this pool; with a deadline in seconds, at a moment without a call.
     MoveToPool { server: ServerId, to: PoolRef, idle_seconds: Option<u32> },
-    /// Let the days and months of usage follow the time zone with this name.
+    /// Set the time zone in which the days and months of usage are counted.
     SetBillingZone(String),
-    /// Like `Create`, on the host that spreads the servers best.
+    /// Create a server on the host that balances the cluster's servers best.
     CreateAnywhere { server: NewServer, options: Vec<ServerOption>, setup: Option<SealedSetup> },
     /// Change the cluster's defaults.
     SetDefaults(DefaultsChange),
@@ -494,7 +483,7 @@ pub enum ComputeCommand {
     SetTollFraudSettings(log_format::event::CustomerTollFraudSet),
     /// Records that the caller reads the calls of these systems, and whether their messages too.
     ReadCalls { systems: Vec<RecordedSystem>, with_messages: bool },
-    /// A command about the same work for many servers.
+    /// A command about a batch: one operation on many servers.
     Batch(BatchCommand),
     /// A command about certificates.
     Certificate(CertificateCommand),
@@ -502,7 +491,8 @@ pub enum ComputeCommand {
     Purge(ServerId),
     /// Bring a deleted server back, perhaps under a new name.
     Undelete { server: ServerId, new_name: Option<String> },
-    /// Keep this pool's volume of a server that lives on another host, as data left behind.
+    /// Keep a stale volume in this pool for an administrator to examine. Its server runs on another
+    /// host.
     LeaveBehind { pool: PoolRef, server: ServerId },
     /// A command that assigns an address, with the results of probing the network for that address.
     Probed(Box<Probed>),
@@ -517,7 +507,8 @@ pub enum ComputeCommand {
 impl ComputeCommand {
     /// Makes a server. Options that have their default are left out.
     pub fn create(new: NewServer, mut options: Vec<ServerOption>, setup: Option<SealedSetup>) -> Self {
-        // A new server's filter is on unless it is named, even with the value of older servers.
+        // A new server's address filter is on unless this option is given, so the option is kept
+        // even with the value that is the default for older servers.
         options.retain(|option| !option.is_default() || matches!(option, ServerOption::AddressFilter(_)));
         Self::Create { server: new, options, setup }
     }

@@ -26,7 +26,7 @@ pub(in crate::decide) fn decide(
     let is_trial = matches!(asked, ComputeCommand::Remote(RemoteCommand::TryImport(_)));
     let mut events = dispatch(&rules, asked)?;
     if is_report {
-        // A takeover or a failback ends, and leaves the server of a suspended customer stopped.
+        // A takeover or failback of a suspended customer's server completes, but leaves it stopped.
         let is_start = |event: &Event| event.kind() == log_format::event::Kind::ServerPowerSet;
         events.retain(|event| !is_start(event) || rules.suspension_against(event).is_none());
     } else if !is_resumption {

@@ -3,11 +3,11 @@
 //!
 //! [`Compute`] is the state. Only applying events (the *fold*) changes it. `Rules` reads it, and
 //! turns a command into events or a refusal. Each folder adds its methods to these two types.
-//! `dispatch` stands above the folders, and their imports form no cycle.
+//! `dispatch` calls into the folders, and their imports form no cycle.
 //!
 //! Terms used throughout: a *place* is a host with one of its pools. A *leftover* is a volume or
 //! snapshot that a host has yet to remove. A server's *epoch* rises when it gets another host or
-//! volume, so that late requests are refused. A host is *silent* when the cluster does not hear
+//! volume, so that late requests are refused. A host is *silent* when the cluster receives nothing
 //! from it, and *away* when it is silent or has announced its stop. A *job* is a schedule of
 //! replication or backups.
 

@@ -77,7 +77,6 @@ pub struct EngineHost {
 #[serde(rename = "Vps")]
 pub struct Server {
     pub id: ServerId,
-    /// The server's settings.
     pub profile: ServerSpec,
     /// The host and pool that hold the server. Only that host may run it.
     pub place: PoolRef,
@@ -85,7 +84,6 @@ pub struct Server {
     pub epoch: Epoch,
     /// The server's previous host and pool, if it has moved.
     pub former_place: Option<PoolRef>,
-    /// When the server was added.
     pub created_at: Timestamp,
     /// Whether the server should be running.
     pub is_on: bool,
@@ -110,26 +108,26 @@ pub struct Server {
     /// When a restore test of one of the server's copies last passed.
     #[serde(rename = "drilled_at")]
     pub replica_tested_at: Option<Timestamp>,
-    /// The restore tests of its backups, for each dataset that has one.
+    /// The times of the restore tests of the server's backups, by dataset.
     #[serde(rename = "proofs")]
     pub backup_tests: BTreeMap<String, copies::TestTimes>,
     /// The server from which this one was restored, and whether it ever had schedules and copies.
     pub(super) history: History,
     /// Since when the server may run without a lease although it is replicated.
     pub waived_at: Option<Timestamp>,
-    /// Whether a person has switched it off at a site, and nobody has started it since.
+    /// Whether a user has switched the server off at a site, and it has not been started since.
     pub(super) was_stopped_at_site: bool,
-    /// When the cluster began a failover of the server, and to which host, since a person last
-    /// moved it.
+    /// The time and target host of each failover since a user last moved the server.
     pub(super) failovers: Vec<(Timestamp, HostId)>,
-    /// The addresses that were taken from the server, and that it may still run with.
+    /// Addresses that were removed from the server, but that it may still be using.
     pub(super) former_addresses: Vec<AllowedAddress>,
     /// The copies, backups and failover that follow from the defaults and the server's own
     /// settings.
     pub safety: EffectiveDefaults,
-    /// The names of the schedules that select it, in order.
+    /// The names of the schedules that select the server, in order.
     pub(super) schedules: Vec<String>,
-    /// The forwards and names that have not come with it, until it gets them or a person gives them up.
+    /// The forwards and certificate names that the server lost in a restore, import, takeover or
+    /// transfer. They stay listed until it gets them back or a user gives them up.
     #[serde(default)]
     pub lost: log_format::event::Reachability,
 }
@@ -167,26 +165,22 @@ impl Server {
 /// `Moving` and `Deleting` last as long as their task, and `Failed` until the next request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ServerPhase {
-    /// A task is creating the server.
     Creating,
     /// The server should run, but is not running yet.
     Starting,
-    /// The server is running.
     Running,
     /// The server was asked to stop, and has not stopped yet.
     Stopping,
-    /// The server is stopped.
     Stopped,
     /// The engine refused the last request for the server.
     Failed,
     /// The server is being moved to, or taken over by, another host.
     Moving,
-    /// A task is deleting the server.
     Deleting,
 }
 
 impl ServerPhase {
-    /// The name in the API.
+    /// The name of this variant in the API.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Creating => "creating",
@@ -204,7 +198,6 @@ impl ServerPhase {
 /// A schedule with its runs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScheduleState {
-    /// The schedule's settings.
     pub schedule: Schedule,
     /// Run times up to this time are used up, and can start no further run.
     pub claimed_until: Timestamp,
@@ -220,7 +213,7 @@ pub struct ScheduleState {
     pub slow_at: Timestamp,
     /// How the schedule's servers are taken over.
     pub failover: FailoverPolicy,
-    /// Whether it follows the cluster's defaults, and copies the servers that get those.
+    /// Whether the schedule follows the cluster's defaults, and copies the servers that use them.
     pub follows_defaults: bool,
     /// The host to which the schedule last tried to copy each server since that server last moved.
     pub(super) copied_to: BTreeMap<ServerId, HostId>,
@@ -240,8 +233,8 @@ impl ScheduleState {
         self.open_runs().next_back()
     }
 
-    /// Whether the last two slots have come while an earlier run left nothing to copy, or had
-    /// servers that still wait.
+    /// Whether the last two scheduled times both found an earlier run unfinished: it either covered
+    /// all servers or had servers still waiting.
     pub fn is_cycle_too_short(&self) -> bool {
         let since_waiting = self.runs.iter().skip_while(|run| run.waiting.is_empty()).skip(1);
         2 <= self.runs.iter().rev().take_while(|run| run.skip == Some(SkipReason::StillRunning)).count()
@@ -295,11 +288,11 @@ pub struct Compute {
     pub(super) removed: BTreeSet<HostId>,
     /// The pools that reinstalled hosts had before, and have yet to adopt.
     pub(super) awaited_pools: BTreeMap<HostId, Vec<Pool>>,
-    /// The hosts that do not answer, each with the time at which it was last heard.
+    /// The hosts that do not answer, each with the time of its last contact.
     pub(super) silent: BTreeMap<HostId, Timestamp>,
-    /// The faults of hosts, each with its beginning.
+    /// The faults of hosts, each with its start time.
     pub(super) faults: BTreeMap<HostId, BTreeMap<HostFault, Timestamp>>,
-    /// The hosts that are emptied, or that get their servers back.
+    /// The hosts that are being drained, or are getting their servers back.
     pub(super) drains: BTreeMap<HostId, Drain>,
     pub(super) networks: BTreeMap<String, ServerNetwork>,
     /// The state of each network's bridge, keyed like `networks` by the lower-case name.
@@ -308,7 +301,7 @@ pub struct Compute {
     pub(super) services: BTreeMap<String, NetworkServices>,
     /// The policies of the networks that have one, under the keys of `networks`.
     pub(super) policies: BTreeMap<String, NetworkPolicy>,
-    /// What is open to the servers of each network, under the keys of `networks`.
+    /// What the servers of each network may reach, under the keys of `networks`.
     #[serde(default)]
     pub(super) reaches: BTreeMap<String, Vec<ReachRule>>,
     /// The public addresses that each host has found on its machine.
@@ -331,7 +324,7 @@ pub struct Compute {
     pub(super) servers: BTreeMap<ServerId, Server>,
     /// The deleted servers that still have snapshots.
     pub(super) deleted: BTreeMap<ServerId, Deleted>,
-    /// The servers that were last removed here, and so are known to be off; the oldest first.
+    /// The most recently removed servers, which are known to be off; oldest first.
     #[serde(default)]
     pub(super) removed_servers: VecDeque<ServerId>,
     pub(super) kept: kept::Kept,
@@ -351,8 +344,8 @@ pub struct Compute {
     /// The order, size and last check of each snapshot; copies in several pools share one entry.
     pub(super) facts: BTreeMap<RecoveryPointId, RecoveryPointFacts>,
     pub(super) datasets: BTreeMap<String, Dataset>,
-    /// The datasets that were defined since backups are kept by time. Their retention is a
-    /// deliberate choice.
+    /// The datasets defined after retention by time was introduced. Their retention is a deliberate
+    /// choice.
     #[serde(default)]
     pub(super) meant_retentions: BTreeSet<String>,
     /// The repositories of the datasets that have one, under the keys of `datasets`.
@@ -378,9 +371,9 @@ pub struct Compute {
     /// The open batches and the last ended ones, in the order of their start.
     batches: Vec<Batch>,
     pub(super) defaults: Option<Defaults>,
-    /// The time zone of the cluster's settings, in whose night its own work is done.
+    /// The cluster's time zone, which determines when nightly maintenance runs.
     time_zone: Option<String>,
-    /// What the cluster, under `None`, and each customer have chosen for their calls.
+    /// The call retention settings of each customer, and of the cluster under `None`.
     pub(super) call_records: BTreeMap<Option<String>, CallRecordsSet>,
     /// The response to toll fraud for each customer.
     #[serde(rename = "tolls")]
@@ -388,22 +381,22 @@ pub struct Compute {
     /// The home country of the cluster, under `None`, and of each customer.
     #[serde(default)]
     pub(super) homes: BTreeMap<Option<String>, log_format::event::Country>,
-    /// Whether 0.2.0 or a later version has begun the log; `None` until that shows.
+    /// Whether the log was created by version 0.2.0 or later; `None` until that is known.
     pub(super) is_new: Option<bool>,
-    /// When the defaults got their present time between two restore tests.
+    /// When the default interval between restore tests last changed.
     #[serde(rename = "proof_cycle_set_at")]
     pub(super) restore_test_cycle_set_at: Timestamp,
     /// Until when each host rests after a restore test.
     pub(super) rests_until: BTreeMap<HostId, Timestamp>,
     pub(super) routines: Routines,
-    /// When the cluster got the state of a lost one.
+    /// When the cluster was recovered from the state of a lost cluster.
     #[serde(default)]
     pub(super) recovered_at: Timestamp,
     #[serde(default)]
     pub(super) choices: choices::Choices,
     #[serde(skip)]
     derived: derived::Derived,
-    /// The log's level, for the features that the fold asks for.
+    /// The log's level, which determines the features that apply when events are folded.
     level: Level,
     /// The number of events applied to this state.
     revision: u64,
@@ -461,12 +454,11 @@ impl Compute {
         self.servers().flat_map(|server| server.profile.addresses().map(move |address| (address.address, server)))
     }
 
-    /// Finds a server by its id.
     pub fn server(&self, id: ServerId) -> Option<&Server> {
         self.servers.get(&id)
     }
 
-    /// A server, by its name.
+    /// Finds a server by its name.
     pub fn named(&self, name: &str) -> Option<&Server> {
         self.servers().find(|server| server.profile.name == name)
     }
@@ -506,7 +498,6 @@ impl Compute {
         }
     }
 
-    /// Finds a task by its id.
     pub fn task(&self, id: TaskId) -> Option<&Task> {
         self.tasks.get(&id)
     }
@@ -521,7 +512,7 @@ impl Compute {
         self.open_tasks().rev().chain(self.ended.iter().rev().filter_map(|id| self.task(*id)))
     }
 
-    /// The newest task that was to give a server another host, however it has ended.
+    /// The newest task that tried to move a server to another host, whatever its outcome.
     pub fn last_move_of(&self, server: ServerId) -> Option<&Task> {
         self.tasks().find(|task| task.server() == Some(server) && task.changes_host())
     }
@@ -582,7 +573,6 @@ impl Compute {
         self.datasets.values()
     }
 
-    /// Finds a backup dataset by its name.
     pub fn dataset(&self, name: &str) -> Option<&Dataset> {
         self.datasets.get(name)
     }
@@ -592,8 +582,8 @@ impl Compute {
         self.plans.values()
     }
 
-    /// The schedules that select a server, in order of name. It does not walk those of other
-    /// customers.
+    /// The schedules that select a server, in order of name. This does not scan other customers'
+    /// schedules.
     pub fn plans_of<'a>(&'a self, server: &Server) -> impl Iterator<Item = &'a ScheduleState> {
         server.schedules.iter().filter_map(|name| self.plan(name))
     }

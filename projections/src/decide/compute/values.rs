@@ -11,7 +11,8 @@ pub const DEFAULT_GRACE: u32 = 60;
 pub const MAX_GRACE: u32 = 600;
 /// The default memory of a server, in bytes.
 pub const DEFAULT_MEMORY: u64 = 512 << 20;
-/// The least and the most memory of a server, in bytes. No init starts with less; no host has more.
+/// The least and the most memory of a server, in bytes. No init system starts with less, and no
+/// host has more.
 const MEMORY_BYTES_RANGE: (u64, u64) = (16 << 20, 16 << 40);
 /// The maximum length of a name, in bytes.
 pub(super) const LONGEST_NAME: usize = 31;

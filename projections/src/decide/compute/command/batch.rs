@@ -4,7 +4,7 @@ use log_format::event::{BatchWork, UpdateCommand};
 use log_format::ids::{BatchId, ServerId};
 use serde::{Deserialize, Serialize};
 
-/// A command about the same work for many servers.
+/// A command about a batch: one operation on many servers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BatchCommand {
     /// Do this work for these servers, in this order.

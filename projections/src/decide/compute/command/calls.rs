@@ -12,14 +12,14 @@ pub enum RecordedSystem {
     Named(IpNet),
 }
 
-/// A change of how long calls are kept. What is `None` stays as it is.
+/// A change of how long calls are kept. Fields that are `None` stay as they are.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RetentionChange {
     /// The customer; `None`: the cluster.
     pub customer: Option<String>,
-    /// The days for SIP messages.
+    /// How many days SIP messages are kept.
     pub message_days: Option<u16>,
-    /// The days for the summaries of calls.
+    /// How many days call summaries are kept.
     pub summary_days: Option<u16>,
     /// The maximum size of the call records on each host.
     pub size_bytes: Option<u64>,

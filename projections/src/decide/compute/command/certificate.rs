@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 /// A variant is encoded by its position, so new ones go to the end.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CertificateCommand {
-    /// Use this account from now on.
+    /// Use this ACME account from now on.
     SetAccount(AcmeSet),
     /// Let a customer have certificates for these names, and no others.
     GiveNames { customer: String, names: Vec<String> },

@@ -8,45 +8,47 @@ use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-/// A command about one customer, whose name travels beside it in `ComputeCommand::Customer`.
+/// A command about the customer that is named in `ComputeCommand::Customer`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CustomerCommand {
-    /// Let these blocked addresses reach its systems, and remove them from its denylist.
+    /// Let these blocked addresses reach the customer's systems, and remove them from its denylist.
     Unblock(Vec<IpAddr>),
-    /// Put networks on one of its lists.
+    /// Add networks to one of the customer's address lists.
     List {
         list: AddressList,
         /// The networks; a single address is a full-length prefix.
         networks: Vec<IpNet>,
-        /// For how long; `None`: until a user removes them.
+        /// How long the networks stay listed; `None`: until a user removes them.
         seconds: Option<u64>,
         /// A user's note; may be empty.
         note: Text,
     },
-    /// Remove networks from one of its lists.
+    /// Remove networks from one of the customer's address lists.
     Delist { list: AddressList, networks: Vec<IpNet> },
-    /// Choose the countries that may reach its systems.
+    /// Choose the countries that may reach the customer's systems.
     SetCountries(GeoProtection),
-    /// Shut out its users and tokens, and stop its servers, for this reason.
+    /// Lock out the customer's users and tokens, and stop its servers. The text is the reason.
     Suspend(String),
-    /// End its suspension, and start the servers that ran.
+    /// End the customer's suspension, and start the servers that were running before.
     Resume,
-    /// Suspend it, and then remove it with all that it has. Its data is kept for some days.
+    /// Suspend the customer, then remove it with everything it owns. Its data is kept for some
+    /// days.
     Remove,
-    /// Give it a server of another customer, with that server's copies.
+    /// Transfer another customer's server, with its copies, to this customer.
     TakeServer(ServerId),
-    /// Offer it the network with this name. Offers to other customers stay.
+    /// Offer the named network to the customer. Offers to other customers stay.
     OfferNetwork(String),
-    /// Set limits for all its servers. One with its default value is lifted.
+    /// Set limits for all the customer's servers. A limit set to its default value is lifted.
     SetLimits(Vec<ServerOption>),
-    /// Change its display name, its contact or its note.
+    /// Change the customer's display name, contact or note.
     Describe(DescriptionChange),
-    /// Like `Remove`, but keep no data. With the time of an earlier removal, erase the data that
-    /// was kept then.
+    /// Remove the customer and keep no data. Given the time of an earlier removal, erase the data
+    /// that was kept from that removal.
     Purge(Option<Timestamp>),
-    /// Bring back the customer of this name who was removed at this time, perhaps under a new name.
+    /// Restore the customer that was removed at this time, optionally under a new name.
     Undelete { removed_at: Timestamp, new_name: Option<String> },
-    /// Offer it the network of its first server, and with `with_copies` give that server copies.
+    /// Offer the customer the network of its first server. With `with_copies`, also set up copies
+    /// of that server.
     Equip { with_copies: bool },
 }
 
@@ -60,15 +62,15 @@ pub struct DescriptionChange {
     pub note: Option<String>,
 }
 
-/// The customers to which the network with this name is offered.
+/// A network's name, and the customers to which it is offered.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NetworkOffer(pub String, pub ImageOffer);
 
-/// What the servers of a host have used on a day that is over. Another host reports it for one that
-/// is gone.
+/// The resources that a host's servers used on a completed day. If the host is gone, another host
+/// reports them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UsageReport {
-    /// The host that measured it.
+    /// The host that measured the usage.
     pub host: HostId,
     /// The day, counted from 1970-01-01.
     pub day: u32,

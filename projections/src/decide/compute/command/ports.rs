@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 /// both take effect. The lists apply in the order `forget`, `close`, `open`.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct PortsChange {
-    /// The ports that `from` may reach, beside the sources that their rule names already.
+    /// The ports to open to `from`, in addition to the sources that their rule already names.
     pub open: Vec<(Protocol, PortRange)>,
-    /// The ports that `from` may reach no more.
+    /// The ports to close to `from`.
     pub close: Vec<(Protocol, PortRange)>,
     /// The ports that lose their rule, so that `closes_others` decides about them.
     pub forget: Vec<(Protocol, PortRange)>,

@@ -8,11 +8,12 @@ use serde::{Deserialize, Serialize};
 
 use super::{ComputeCommand, NewClone, NewServer, NicRequest, RemoteCommand, SealedSetup, Trusted};
 
-/// A command that takes an address on a switched network only if it was probed and is silent.
+/// A command that assigns an address on a switched network only if no machine answered a probe for
+/// it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Probed {
     pub claim: AddressClaim,
-    /// Each address that was probed, with the machine outside the cluster that has it.
+    /// Each probed address, with the MAC address of the foreign machine that answered, if any.
     pub answers: Vec<(IpAddr, Option<Mac>)>,
 }
 
@@ -20,27 +21,21 @@ pub struct Probed {
 /// that a command from another host cannot nest without end.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AddressClaim {
-    /// [`ComputeCommand::Undelete`].
     Undelete(ServerId, Option<String>),
-    /// [`ComputeCommand::Create`].
     Create(NewServer, Vec<ServerOption>, Option<SealedSetup>),
-    /// [`ComputeCommand::CreateAnywhere`].
     CreateAnywhere(NewServer, Vec<ServerOption>, Option<SealedSetup>),
-    /// [`ComputeCommand::Clone`].
     Clone(NewClone),
     /// [`ComputeCommand::Restore`], with its point, name, NIC and choice of trunks.
     Restore(RecoveryPointId, Option<String>, Option<NicRequest>, bool),
     /// An import, or a restore with further choices.
     Remote(RemoteCommand),
-    /// [`ComputeCommand::AddAddress`].
     AddAddress(ServerId, NicRequest),
-    /// [`ComputeCommand::ChangeAddress`].
     ChangeAddress(ServerId, IpAddr, NicRequest),
 }
 
 impl AddressClaim {
-    /// `None`: the command gives no address, or one that its former holder is about to give up, as
-    /// in a takeover, an adoption, or the import of a machine that moves in.
+    /// Returns `None` if the command assigns no address, or one that its former holder is about to
+    /// give up, as in a takeover, an adoption, or the import of a machine that moves in.
     #[expect(clippy::wildcard_enum_match_arm, reason = "few commands give an address")]
     pub fn of(command: ComputeCommand) -> Option<Self> {
         Some(match command {

@@ -1,5 +1,8 @@
-//! The commands about what lies outside the cluster: archives, pools of other clusters,
-//! repositories and sites. Variants are only added at the end, and their fields never change.
+//! The commands about things outside the cluster: archives, pools of other clusters, repositories
+//! and sites. Variants are only added at the end, and their fields never change.
+//!
+//! A *source* is a paired cluster that sends its recovery points here. A *site* is a paired cluster
+//! that receives this cluster's.
 
 use ipnet::IpNet;
 use log_format::event::{
@@ -12,18 +15,18 @@ use serde::{Deserialize, Serialize};
 
 use super::{NicRequest, Retired};
 
-/// A server that comes from outside the cluster, with what its new owner chooses.
+/// A server that comes from outside the cluster, with the settings that its new owner chooses.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IncomingServer {
     /// The settings that the server brings, not yet validated.
     pub spec: ServerSpec,
-    /// Its name; `None`: the one that it brings.
+    /// `None`: the server keeps the name in `spec`.
     pub name: Option<String>,
-    /// Its customer; `None`: its owner according to the log, or else the caller's.
+    /// `None`: the server's owner according to the log, or else the caller's customer.
     pub customer: Option<String>,
-    /// Its primary NIC; `None`: it gets no network.
+    /// The primary NIC; `None`: the server gets no network.
     pub nic: Option<NicRequest>,
-    /// Whether it is started.
+    /// Whether the server is started.
     pub is_on: bool,
 }
 
@@ -31,79 +34,77 @@ pub struct IncomingServer {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewImport {
     pub new: IncomingServer,
-    /// Its host; `None`: the cluster chooses one.
+    /// `None`: the cluster chooses a host.
     pub host: Option<HostId>,
-    /// Its pool; `None`: the cluster chooses one.
+    /// `None`: the cluster chooses a pool.
     pub pool: Option<String>,
     /// The server that was exported, by the id in its manifest.
     pub original: Option<ServerId>,
-    /// Whether it may use its trunks although that server may still run.
+    /// Whether the new server may use its trunks although the original may still run.
     pub with_trunks: bool,
 }
 
 /// A server to be made from a backup or a recovery point.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewRestore {
-    /// The backup or recovery point.
     pub point: RecoveryPointId,
     /// The server's name; `None`: the original's.
     pub name: Option<String>,
-    /// Its primary NIC; `None`: it gets no network.
+    /// The primary NIC; `None`: the server gets no network.
     pub nic: Option<NicRequest>,
-    /// Whether it may use its trunks although its original may still run.
+    /// Whether the new server may use its trunks although the original may still run.
     pub with_trunks: bool,
-    /// Its customer; `None`: that of the point.
+    /// `None`: the customer that owns the backup or recovery point.
     pub customer: Option<String>,
 }
 
 /// A new server whose manifest the provider vouches for.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Trusted {
-    /// As [`RemoteCommand::ImportCopy`].
+    /// Import the server, as [`RemoteCommand::ImportCopy`] does.
     Import(Box<NewImport>),
-    /// As [`RemoteCommand::RestoreInto`].
+    /// Restore the server, as [`RemoteCommand::RestoreInto`] does.
     Restore(NewRestore),
-    /// As [`RemoteCommand::AdoptServer`].
+    /// Adopt the server, as [`RemoteCommand::AdoptServer`] does.
     Adopt(PoolRef, ServerId, Epoch, Box<IncomingServer>),
 }
 
-/// What a source reports to its site about one server. The type is also a part of their protocol,
-/// in JSON.
+/// A source's report to its site about one server. The two clusters also exchange this type as
+/// JSON.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReportedServer {
     pub server: ServerId,
-    /// Its state at the source.
     pub state: SourceState,
-    /// Its settings there, unchecked; `None` for a deleted one.
+    /// The server's settings at the source, not yet validated; `None` for a deleted server.
     pub settings: Option<SettingsAtSource>,
 }
 
-/// A snapshot that lies in an adopted pool, or a backup that lies in a repository.
+/// A snapshot found in an adopted pool, or a backup found in a repository.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FoundRecoveryPoint {
     pub server: ServerId,
     pub point: RecoveryPointId,
     pub taken_at: Timestamp,
-    /// The label under which a user kept it.
+    /// The label that a user gave to the snapshot.
     pub label: Option<String>,
-    /// The settings of its server, unchecked.
+    /// The server's settings, not yet validated.
     pub spec: ServerSpec,
-    /// The size of its files, if that is known.
+    /// The size of the snapshot's files, if known.
     pub bytes: Option<u64>,
 }
 
 impl FoundRecoveryPoint {
-    /// The most copies in one command; each takes up to two of a log entry's 1,024 events.
+    /// The most recovery points in one command. Each needs up to two of a log entry's 1,024 events.
     pub const MAX: usize = 100;
 }
 
-/// What an administrator sets for a cluster that sends its copies here. `None`: it stays as it is,
-/// or has its default.
+/// New settings for a cluster that sends its copies here. A field that is `None` stays as it is, or
+/// gets its default.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct SourceChange {
     /// The most bytes that the copies may take; 0: no quota.
     pub quota_bytes: Option<u64>,
-    /// For how many days the first recovery point of each day stays.
+    /// For how many days the first recovery point of each day is kept.
     pub keep_days: Option<u16>,
 }
 
@@ -113,7 +114,7 @@ pub struct NewInvitation {
     /// The other cluster's name in this one. A source of that name is invited again, and keeps its
     /// recovery points.
     pub name: String,
-    /// The pairing: that of the source with this name, if there is one.
+    /// The pairing's id. If a source with this name exists, this is its id.
     pub id: PairingId,
     /// This cluster's key for the pairing.
     pub key: Sealed,
@@ -144,15 +145,15 @@ pub struct Pairing {
 pub enum RemoteCommand {
     /// Keeps the position of an earlier form of [`Self::ImportCopy`].
     Import(Retired),
-    /// Make the pool at this path one of the cluster, under this name.
+    /// Add the existing pool at this path to the cluster, under this name.
     AdoptPool { pool: PoolRef, path: String },
-    /// Make a volume in a pool a server, with this id and epoch.
+    /// Turn a volume in a pool into a server with this id and epoch.
     AdoptServer { pool: PoolRef, id: ServerId, epoch: Epoch, server: Box<IncomingServer> },
     /// List snapshots in a pool: as labelled snapshots of their server, or else as backups.
     AdoptPoints { pool: PoolRef, points: Vec<FoundRecoveryPoint> },
     /// Add a dataset whose backups are in a repository.
     AddRepository { dataset: Dataset, repository: Repository },
-    /// Give such a dataset other settings or keys.
+    /// Change the settings or keys of a dataset whose backups are in a repository.
     ChangeRepository { dataset: Dataset, repository: Repository },
     /// Invite another cluster to send its copies here.
     Invite(NewInvitation),
@@ -160,39 +161,40 @@ pub enum RemoteCommand {
     AddSite { name: String, pairing: Pairing },
     /// Change the quota and the retention of a source.
     ChangeSource { name: String, change: SourceChange },
-    /// End a pairing. With `with_points`, a source's recovery points are removed too. If they stay,
-    /// so does the source's name.
+    /// End a pairing. With `with_points`, a source's recovery points are removed too. If they are
+    /// kept, the source's name is kept as well.
     RemoveSite { name: String, with_points: bool },
     /// Map a source's network to a local one; `None` removes the mapping.
     MapNetwork { source: String, network: String, local_network: Option<String> },
     /// Run a source's server here, from this recovery point or else its newest one.
     TakeOver { server: ServerId, point: Option<RecoveryPointId> },
-    /// Fetch a server back from the site that has taken it over: to its own host if that answers.
+    /// Fetch a server back from the site that has taken it over, to its own host if that host
+    /// answers.
     FailBack(ServerId),
-    /// Like [`Self::FailBack`], but to this host.
+    /// Fetch a server back from the site that has taken it over, to this host.
     FailBackTo { server: ServerId, host: HostId },
     /// Make a server from an archive that the caller sends next.
     ImportCopy(Box<NewImport>),
     /// Make a server from a backup, perhaps for another customer.
     RestoreInto(NewRestore),
-    /// Make a server with all the settings of its manifest, also those that loosen a guard.
+    /// Create a server with all the settings of its manifest, even those that weaken a safeguard.
     KeepSettings(Trusted),
     /// Add or change a dataset in a repository, and say whether backups are removed there.
     DefineRepository {
         dataset: Dataset,
         repository: Repository,
-        /// Whether it is added.
+        /// Whether the dataset is added rather than changed.
         is_new: bool,
         /// Whether the cluster leaves the removal of backups to another machine.
         never_deletes: bool,
     },
     /// Read all data in the repository of this dataset, and repair what can be repaired.
     CheckRepository(String),
-    /// Refuse what [`Self::ImportCopy`] would refuse, and change nothing.
+    /// Validate an [`Self::ImportCopy`] without changing anything.
     TryImport(Box<NewImport>),
 }
 
-/// What a host has learnt from a repository or from another cluster. Ids are this cluster's.
+/// A host's findings from a repository or another cluster. All ids are this cluster's.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RemoteReport {
     /// The repository of this dataset has these backups.
@@ -215,12 +217,12 @@ pub enum RemoteReport {
         /// The name of the source.
         site: String,
         copy: Box<FoundRecoveryPoint>,
-        /// The kind of store that it needs.
+        /// The kind of storage that the recovery point needs.
         store: StoreKind,
-        /// How many of the server's newest points the source wants to stay.
+        /// How many of the server's newest recovery points the source wants to keep.
         keep: u16,
     },
-    /// The offered recovery point has arrived whole.
+    /// The offered recovery point has arrived completely.
     Received {
         /// The name of the source.
         site: String,
@@ -228,10 +230,10 @@ pub enum RemoteReport {
         copy: Box<FoundRecoveryPoint>,
         /// Whether its server answered SIP.
         answers_sip: bool,
-        /// How many of the server's newest points the source wants to stay.
+        /// How many of the server's newest recovery points the source wants to keep.
         keep: u16,
     },
-    /// A source has these blocks and this allowlist.
+    /// A source has sent its blocks and its allowlist.
     Lists {
         /// The name of the source.
         site: String,
@@ -239,11 +241,10 @@ pub enum RemoteReport {
         file: SharedFile,
         /// The number of networks in that file, and of those that were left out.
         counts: (u32, u32),
-        /// The allowlist.
         allowed: Vec<IpNet>,
     },
-    /// A source wants a snapshot of its server that runs here. It is repeated until the snapshot
-    /// is in the log.
+    /// A source requests a snapshot of its server that runs here. The source repeats the request
+    /// until the snapshot is in the log.
     SnapshotWanted {
         /// The name of the source.
         site: String,
@@ -257,12 +258,12 @@ pub enum RemoteReport {
     Failbacks {
         /// The name of the source.
         site: String,
-        /// The servers that it is fetching.
+        /// The servers that the source is fetching.
         open: Vec<ServerId>,
-        /// The servers that it runs again, each with the last snapshot that it has fetched.
+        /// The servers that run at the source again, each with the last snapshot that it fetched.
         done: Vec<(ServerId, RecoveryPointId)>,
     },
-    /// A site has answered, or has not.
+    /// The result of a request to a site.
     SiteAnswered {
         /// The name of the site.
         site: String,
@@ -275,10 +276,10 @@ pub enum RemoteReport {
     ServersReported { source: String, servers: Vec<ReportedServer> },
     /// The site with this name runs these servers, each with whether it is switched on there.
     PowerAtSite { site: String, servers: Vec<(ServerId, bool)> },
-    /// The findings of the task that tidies a repository.
+    /// The findings of a repository's maintenance task.
     Examined(RepositoryExamined),
-    /// A source has sent a recovery point of a server as changes to `base`; `None`: as a full
-    /// stream.
+    /// A source has sent a recovery point as an incremental stream from `base`, or as a full stream
+    /// if `base` is `None`.
     BuiltOn { source: String, server: ServerId, base: Option<RecoveryPointId> },
 }
 

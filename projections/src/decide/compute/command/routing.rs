@@ -15,7 +15,7 @@ use super::ports::PortsChange;
 pub struct NewRouting {
     /// Whether each address is routed by the host of its server.
     pub is_routed: bool,
-    /// The name of the hook that brings an address to another host.
+    /// The name of the hook that moves an address to another host.
     pub on_move: Option<String>,
 }
 
@@ -27,20 +27,21 @@ pub enum RoutingCommand {
     /// Change a network. `None` leaves a value as it is.
     Change {
         name: String,
-        /// Whether it spans the hosts.
+        /// Whether the network spans the hosts.
         spans: Option<bool>,
-        /// The name of its hook; `Some(None)` removes the hook.
+        /// The name of the network's hook; `Some(None)` removes the hook.
         on_move: Option<Option<String>>,
     },
-    /// Forward ports of an address; without one, of the server's outside address or of its host.
+    /// Forward ports to a server. Without `address`, the server's outside address or its host's
+    /// address is used.
     AddForward { server: ServerId, forward: Forward, address: Option<IpAddr> },
     /// Remove the forward of these outside ports.
     RemoveForward { server: ServerId, protocol: Protocol, ports: PortRange },
     /// Choose how the network with this name is fenced.
     SetFence { network: String, fence: NetworkFence },
-    /// Put all forwards of a server at this address; without one, at that of its host.
+    /// Move all of a server's forwards to this address; `None`: to its host's address.
     MoveForwards { server: ServerId, address: Option<IpAddr> },
-    /// Set what the servers of the network with this name reach of hosts and private networks.
+    /// Set which hosts and private networks the servers on the named network may reach.
     SetReach { network: String, rules: Vec<ReachRule> },
     /// Change who may reach which port of a server.
     ChangePorts { server: ServerId, change: PortsChange },

@@ -1,8 +1,8 @@
-//! The commands about servers as they travel between hosts. Some operations have several forms
-//! here, and one command inside the rules. A host sends the newest form that holds the value.
+//! The encoding of the commands about servers between hosts. One command may have several wire
+//! forms. A host sends the newest form that can represent the command.
 //!
-//! These forms are only read, since hosts of 0.3.0 send them: `Create`, `Clone`, `Change`,
-//! `AddNetwork`, `AddNetworkWith`, `SetDecoys` and `ChangeNetwork`.
+//! These forms are decoded only because hosts of version 0.3.0 send them: `Create`, `Clone`,
+//! `Change`, `AddNetwork`, `AddNetworkWith`, `SetDecoys` and `ChangeNetwork`.
 
 use std::net::IpAddr;
 
@@ -138,7 +138,7 @@ pub(super) enum WireCommand {
     AllowTollCalls(ServerId),
 }
 
-/// A [`NewClone`] without the choice of its trunks.
+/// A [`NewClone`] without the field `with_trunks`.
 #[derive(Serialize, Deserialize)]
 pub(super) struct WireClone {
     original: ServerId,
@@ -163,7 +163,8 @@ impl From<NewClone> for WireCommand {
     }
 }
 
-/// A `match` from one enum to the other: these arms, and one for each variant that both have alike.
+/// Converts one enum into the other with a `match`: the given arms, plus one for each variant that
+/// is the same in both.
 macro_rules! convert {
     ($value:ident: $from:ident { $($arms:tt)* }) => {
         convert!($value: $from { $($arms)* } alike:

@@ -14,10 +14,10 @@ use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, Server};
 
 pub(super) const DAY: Duration = Duration::from_secs(86_400);
-/// The delay before a first restore test, which keeps it out of the way of a set-up or a recovery.
+/// The delay before a first restore test, so that it does not disturb a setup or a recovery.
 const FIRST_DELAY: Duration = Duration::from_secs(3_600);
-/// After a restore test, its host rests this many times as long. So the tests take at most a
-/// quarter of its time.
+/// After a restore test, its host pauses for this multiple of the test's duration. So the tests
+/// take at most a quarter of the host's time.
 const REST_FACTOR: u32 = 3;
 /// A restore test is late once it has been due for a quarter of its cycle, and at least this long.
 const MIN_GRACE: Duration = Duration::from_secs(2 * 86_400);
@@ -27,7 +27,7 @@ impl TestTimes {
         self.passed_at.map_or(self.since.after(cycle.min(FIRST_DELAY)), |at| at.after(cycle))
     }
 
-    /// An attempt that has failed is repeated after a day.
+    /// When the next attempt is due. A failed attempt is repeated after a day.
     pub(super) fn next_attempt(&self, cycle: Duration) -> Timestamp {
         let has_failed = self.passed_at < self.tried_at;
         let failed_at = if has_failed { self.tried_at } else { None };
@@ -45,8 +45,8 @@ impl Compute {
         MIN_GRACE.max(cycle / 4) < now.since(times.due_at(cycle).max(self.restore_test_cycle_set_at))
     }
 
-    /// Whether a restore test of a server's backups is late, or the check of a repository that has
-    /// them.
+    /// Whether the restore test of a server's backups, or the check of their repository, is
+    /// overdue.
     pub fn has_late_restore_test(&self, server: &Server, now: Timestamp) -> bool {
         self.restore_test_cycle().is_some_and(|cycle| {
             server.backup_tests.iter().any(|(dataset, times)| {
@@ -76,7 +76,7 @@ impl Compute {
             && self.open_tasks().all(|task| task.at.host != host || !matches!(task.work, TaskKind::RestoreTest { .. }))
     }
 
-    /// The backups that wait for a restore test, each with the start of that wait.
+    /// The backups that are due for a restore test, each with the time since which it has waited.
     pub(super) fn backups_to_test(&self, now: Timestamp) -> Vec<(Timestamp, &RecoveryPoint)> {
         let Some(cycle) = self.restore_test_cycle() else { return Vec::new() };
         let free = self.datasets().filter(|dataset| {
@@ -91,7 +91,7 @@ impl Compute {
         due.collect()
     }
 
-    /// Applies the end of a task. A restore test that a person has asked for counts too.
+    /// Records the end of a restore test, whether it was scheduled or requested by a user.
     pub(in crate::decide::compute) fn note_test_boot(&mut self, task: &Task, at: Timestamp) {
         let Some(RecoveryPoint { server, purpose: SnapshotPurpose::Backup(dataset), .. }) =
             self.point_booted_by(task).cloned()
@@ -116,7 +116,7 @@ impl Server {
 
 impl Rules<'_> {
     /// Starts the restore test that has waited longest. If its host has no capacity for it, the
-    /// other tests take turns.
+    /// other waiting tests are tried in rotation.
     pub(in crate::decide::compute) fn start_backup_test(&self) -> Option<Vec<Event>> {
         let now = self.now.clock;
         let due = self.compute.backups_to_test(self.now.clock);

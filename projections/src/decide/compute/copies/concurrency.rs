@@ -1,5 +1,5 @@
-//! How many copies run at once. Full and incremental copies wait in separate queues, so a copy that
-//! takes hours holds up none that takes a second.
+//! Limits how many copies run at once. Full and incremental copies wait in separate queues, so a
+//! copy that takes hours does not delay one that takes a second.
 
 use std::time::Duration;
 
@@ -13,17 +13,17 @@ use crate::decide::compute::state::{Compute, Server};
 
 /// The most incremental copies that one host sends at once, and the most that it receives.
 pub(super) const MAX_COPIES_PER_HOST: usize = 4;
-/// The most full copies at once for one host, and for one site. More would only finish later.
+/// The most concurrent full copies per host and per site. With more, each would only finish later.
 const MAX_FULL_COPIES: usize = 2;
 /// The most copies that go to one site at once, which is less than a site accepts.
 const MAX_COPIES_PER_SITE: usize = 4;
 /// The most copies of one customer in one queue.
 const MAX_COPIES_PER_CUSTOMER: usize = 3;
-/// After this time, or after half of its schedule's cycle, a copy counts as slow and lets other
-/// copies begin beside it.
+/// After this time, or after half of its schedule's cycle, a copy counts as slow, and further
+/// copies may start alongside it.
 const SLOW_AFTER: Duration = Duration::from_secs(10 * 60);
 
-/// What a copy sends.
+/// Whether a copy is full or incremental.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum TransferKind {
     Full,
@@ -47,7 +47,7 @@ impl Compute {
         Some(self.transfer_kind_of_copy(self.server(task.server()?)?, to, purpose))
     }
 
-    /// Whether a server is being sent whole to another host.
+    /// Whether a full copy of any server to another host is in progress.
     pub(super) fn has_full_replication(&self) -> bool {
         self.open_tasks().any(|task| {
             matches!(task.work, TaskKind::Copy { purpose: SnapshotPurpose::Replica(_), .. })
@@ -61,7 +61,7 @@ impl Compute {
         let full = copies.iter().filter(|task| self.transfer_kind_of(task) == Some(TransferKind::Full)).count();
         copies.len() < MAX_COPIES_PER_SITE
             && (transfer_kind == TransferKind::Incremental || full < MAX_FULL_COPIES)
-            && has_share(&copies, server)
+            && is_below_customer_limit(&copies, server)
     }
 }
 
@@ -89,17 +89,17 @@ impl Rules<'_> {
         let copies = copies.filter(|task| self.compute.transfer_kind_of(task) == Some(transfer_kind));
         #[cfg(bug = "copies_unbounded")]
         if log_format::planted::is_on("copies_unbounded") {
-            return has_share(&[], server);
+            return is_below_customer_limit(&[], server);
         }
         let copies = Vec::from_iter(copies);
         let most = if transfer_kind == TransferKind::Full { MAX_FULL_COPIES } else { MAX_COPIES_PER_HOST };
         let slow = copies.iter().filter(|task| self.is_slow(task)).count();
-        copies.len() < most + slow.min(most) && has_share(&copies, server)
+        copies.len() < most + slow.min(most) && is_below_customer_limit(&copies, server)
     }
 }
 
-/// Whether a server's customer may have a further copy beside these.
-fn has_share(copies: &[&Task], server: &Server) -> bool {
+/// Whether the server's customer is still below its limit of copies among `copies`.
+fn is_below_customer_limit(copies: &[&Task], server: &Server) -> bool {
     let customer = &server.profile.customer;
     customer == SYSTEM
         || copies.iter().filter(|task| task.is_of_customer(customer)).count() < MAX_COPIES_PER_CUSTOMER

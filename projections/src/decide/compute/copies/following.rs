@@ -10,14 +10,15 @@ use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, ScheduleState, Server};
 
 impl Compute {
-    /// Whether a schedule's next run copies this server. While a site runs it, its volume here is
-    /// outdated.
+    /// Whether a schedule's next run copies this server. A server that a site runs is skipped,
+    /// because its volume here is outdated.
     pub fn copies(&self, plan: &ScheduleState, server: &Server) -> bool {
         if self.has_outdated_volume(server.id) {
             return false;
         }
         if let Destination::Site(..) = &plan.schedule.destination {
-            // A server that this cluster runs for another one goes back to that one alone.
+            // A server that this cluster runs for another cluster is copied only back to that
+            // cluster.
             return plan.selects(server) && self.source_server(server.id).is_none();
         }
         if let Destination::AnyHost(_) = plan.schedule.destination {
@@ -26,7 +27,8 @@ impl Compute {
         plan.copies_to_destination(server) || (plan.selects(server) && self.copy_host(plan, server).is_some())
     }
 
-    /// Whether a site runs a server, so that a copy of its volume here would only look new.
+    /// Whether a site runs this server, so that a fresh copy of its volume here would hold old
+    /// data.
     pub fn has_outdated_volume(&self, server: ServerId) -> bool {
         #[cfg(bug = "copied_while_at_site")]
         if log_format::planted::is_on("copied_while_at_site") {
@@ -35,9 +37,9 @@ impl Compute {
         self.taken_over_by(server).is_some()
     }
 
-    /// The host to which a replication job copies a server: its target, or the server's former host
-    /// while the server runs on that target. Another host stands in if the target was removed, or
-    /// if the server has come from a host that cannot take a copy.
+    /// The host to which a replication job copies a server: the job's target, or the server's
+    /// former host while the server runs on that target. A substitute host is used if the target
+    /// was removed, or if the former host cannot receive a copy.
     pub fn copy_host(&self, plan: &ScheduleState, server: &Server) -> Option<HostId> {
         if let Destination::AnyHost(_) = plan.schedule.destination {
             return self.kept_target(plan, server);
@@ -53,19 +55,19 @@ impl Compute {
         if former.is_none() && !self.removed.contains(target) {
             return (*target != server_host).then_some(*target);
         }
-        let takes = |host: &HostId| *host != server_host && self.takes_copy(*host, server) && !self.is_draining(*host);
-        // A host that has the server's copies keeps them through a restart or a drain.
+        let takes = |host: &HostId| *host != server_host && self.can_receive_copy(*host, server) && !self.is_draining(*host);
+        // A host that has the server's copies remains the target while it restarts or is drained.
         let last = plan.copied_to.get(&server.id).filter(|last| **last != server_host && !self.removed.contains(last));
         let other = || self.hosts.keys().copied().find(takes);
         former.filter(takes).or(last.copied()).or_else(other).or((*target != server_host).then_some(*target))
     }
 
-    fn takes_copy(&self, host: HostId, server: &Server) -> bool {
+    fn can_receive_copy(&self, host: HostId, server: &Server) -> bool {
         !self.is_away(host) && self.store_of(server).is_some_and(|kind| self.pool_of(host, kind).is_ok())
     }
 
-    /// The servers that a job copies at once, without waiting for its next slot. It has not tried
-    /// to copy them since they got another host or another volume, or since it got another target.
+    /// The servers that a job copies immediately, without waiting for its next scheduled time. The
+    /// job has not tried to copy them since their host, their volume or its own target changed.
     pub(super) fn awaiting_first_copy<'a>(
         &'a self,
         plan: &'a ScheduleState,
@@ -86,7 +88,7 @@ impl Compute {
             return self.awaits_target(plan, server) && self.copies(plan, server) && self.is_settled(server);
         }
         let last = plan.copied_to.get(&server.id);
-        let is_new = |host| last != Some(&host) && self.takes_copy(host, server);
+        let is_new = |host| last != Some(&host) && self.can_receive_copy(host, server);
         (server.former_place.is_some() || last.is_some())
             && server.history.had_replica
             && plan.selects(server)
@@ -100,8 +102,8 @@ impl Compute {
             && !self.open_tasks().any(|task| task.server() == Some(server.id) && task.controls_start_and_stop())
     }
 
-    /// Whether a server's first backup is due. A server has one copy at a time, and the one that
-    /// lets it fail over comes first.
+    /// Whether a server's first backup is due. Only one copy of a server runs at a time, and the
+    /// replication that enables failover comes first.
     fn awaits_first_backup(&self, plan: &ScheduleState, server: &Server) -> bool {
         let purpose = || plan.purpose();
         let comes_first = |first: &ScheduleState| {
@@ -131,8 +133,9 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    /// The snapshots that a new recovery point in the pool `to` makes needless: the job's points on
-    /// stand-in hosts, their bases, and the bases from the time when the server ran in `to`.
+    /// The snapshots that a new recovery point in the pool `to` makes obsolete: the job's recovery
+    /// points on substitute hosts, their incremental bases, and the bases from when the server ran
+    /// in `to`.
     pub(in crate::decide::compute) fn left_by_former_targets(
         &self,
         server: &Server,

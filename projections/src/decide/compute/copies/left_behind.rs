@@ -1,4 +1,4 @@
-//! Data that a server has left behind on a former host, until a person has looked at it.
+//! Data that a server has left behind on a former host. It is kept until a user has examined it.
 
 use log_format::event::{Event, Feature, GuestAccess, Leftover, RecoveryPoint, RecoveryPointKept, SnapshotPurpose, ServerSpec};
 use log_format::ids::{HostId, TaskId, RecoveryPointId, ServerId};
@@ -7,12 +7,12 @@ use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::Compute;
 
 impl Compute {
-    /// Whether a snapshot holds data left behind that no person has looked at.
+    /// Whether a snapshot holds data from a server's former host that no user has examined yet.
     pub fn is_unseen(&self, point: &RecoveryPoint) -> bool {
         self.facts(point).is_some_and(|facts| facts.is_unseen)
     }
 
-    /// The servers whose volumes a host will keep as data left behind once it answers again.
+    /// The servers whose abandoned volumes a host will save as snapshots once it answers again.
     pub fn abandoned_on(&self, host: HostId) -> impl Iterator<Item = (ServerId, &ServerSpec)> {
         self.leftovers
             .keys()
@@ -53,8 +53,8 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    /// Records the snapshot that a host has taken of an abandoned volume; `None`: the server's
-    /// customer is gone, and its data goes too.
+    /// Records the snapshot that a host has taken of an abandoned volume. Returns `None` if the
+    /// server's customer is gone, so that the data is removed too.
     pub(in crate::decide::compute) fn keep_left_behind(
         &self,
         leftover: &Leftover,

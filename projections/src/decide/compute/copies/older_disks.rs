@@ -1,9 +1,10 @@
-//! A pool that has gone back in time, as when a host gets an earlier image of its disk back.
+//! Handles a pool that has gone back in time, for example when a host's disk is restored from an
+//! earlier image.
 //!
-//! Each copy leaves its snapshot in the server's own pool too. If that pool lacks the newest one,
-//! the volume may be older than the copy. The copy is then kept as data left behind, which no later
-//! one displaces. A snapshot that was deleted by hand looks the same, so the server and its jobs go
-//! on, and a person chooses between the two states.
+//! Each copy also leaves its snapshot in the server's own pool. If that pool lacks the newest
+//! snapshot, the volume may be older than the copy. The copy is then kept as data left behind,
+//! which later copies do not replace. A snapshot that was deleted by hand looks the same, so the
+//! server and its jobs keep running, and an administrator chooses between the two states.
 
 use log_format::event::{Event, Feature, RecoveryPoint, RecoveryPointKept, SnapshotPurpose};
 use log_format::ids::ServerId;
@@ -17,7 +18,8 @@ impl Compute {
         self.facts(point).is_some_and(|facts| facts.is_newer_than_disk)
     }
 
-    /// The newest copy of a server from which its volume may not descend, if these snapshots are lost.
+    /// The server's newest copy, if the loss of these snapshots suggests that the volume is older
+    /// than it.
     fn copy_ahead_of_volume(&self, id: ServerId, lost: &[&RecoveryPoint]) -> Option<&RecoveryPoint> {
         let own_pool = &self.server(id)?.place;
         let order = |point: &RecoveryPoint| self.facts(point).map(|facts| facts.order);
@@ -36,7 +38,8 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    /// The events that keep what a server's volume may lack, now that these snapshots are lost.
+    /// The events that preserve a copy which may be newer than the server's volume, after these
+    /// snapshots were lost.
     pub(super) fn keep_newer_copy(&self, id: ServerId, lost: &[&RecoveryPoint]) -> Vec<Event> {
         #[cfg(bug = "old_disk_unnoticed")]
         if log_format::planted::is_on("old_disk_unnoticed") {

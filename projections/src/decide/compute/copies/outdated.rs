@@ -1,6 +1,6 @@
-//! A copy is *outdated* once its server has got another volume, and so no longer has that data. No
-//! failover uses such a copy, and the server's jobs copy it again without waiting for their next
-//! slot.
+//! A copy is *outdated* once its server's volume has been replaced, because the server no longer
+//! has that data. No failover uses such a copy, and the server's jobs copy it again without waiting
+//! for their next scheduled time.
 
 use log_format::event::{Destination, TaskKind, RecoveryPoint};
 
@@ -8,8 +8,8 @@ use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, ScheduleState, Server};
 
 impl Compute {
-    /// Whether a snapshot's server has got other data since, by a rollback, a failback, or a
-    /// takeover from an older recovery point.
+    /// Whether the server's data has been replaced since this snapshot: by a rollback, a failback,
+    /// or a takeover from an older recovery point.
     pub fn is_outdated(&self, point: &RecoveryPoint) -> bool {
         self.facts(point).is_some_and(|facts| facts.is_outdated)
     }
@@ -24,7 +24,7 @@ impl Compute {
         if !task.has_own_epoch() {
             return;
         }
-        // The points that are older than the one which a takeover used are still earlier states of
+        // Recovery points older than the one that a takeover used remain valid earlier states of
         // the server.
         let last_good = if task.changes_host() { self.facts.get(&used).map(|facts| facts.order) } else { None };
         for point in self.points.get(&server).into_iter().flatten() {

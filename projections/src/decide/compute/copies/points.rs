@@ -1,5 +1,5 @@
-//! The list of recovery points and backups: what is known of each, and the rules that keep the list
-//! in line with the pools' contents.
+//! The list of recovery points and backups: their metadata, and the rules that keep the list in
+//! line with the pools' contents.
 
 use log_format::event::{
     Dataset, Event, Feature, TaskKind, TaskOutcome, Output, RecoveryPoint, RecoveryPointTested, RecoveryPointLost, RecoveryPointMeasured,
@@ -44,8 +44,7 @@ impl Compute {
         self.open_tasks().any(|task| task.work == TaskKind::RestoreTest { point })
     }
 
-    /// The points of the same server that are kept for the same reason in the same pool, the newest
-    /// first.
+    /// The snapshots with the same server, purpose and pool as `point`, newest first.
     pub(in crate::decide::compute) fn peers_of<'a>(
         &'a self,
         point: &'a RecoveryPoint,
@@ -106,8 +105,7 @@ impl Compute {
         let is_at_work = |task: &Task| task.end.as_ref().is_none_or(|(ended_at, _)| *ended_at == at);
         let is_found = matches!(point.purpose, SnapshotPurpose::Backup(_) | SnapshotPurpose::Labelled(_))
             && !self.task_that_created(point.id).is_some_and(is_at_work);
-        // A backup that had expired, and that its repository has kept, returns to its old position
-        // in the list.
+        // An expired backup that its repository has kept returns to its old position in the list.
         let has_returned = is_found && self.is_left_to_others(point);
         let is_later =
             |recovery_point: &RecoveryPoint| has_returned && recovery_point.purpose == point.purpose && point.taken_at < recovery_point.taken_at;
@@ -235,7 +233,7 @@ impl Rules<'_> {
         events
     }
 
-    /// The error that says that a snapshot is lost, and names the newest remaining one.
+    /// The error for a lost snapshot. It names the newest remaining one.
     fn lost_point_problem(&self, point: &RecoveryPoint, lost: &[RecoveryPointId]) -> Problem {
         let next = self.compute.peers_of(point).find(|peer| !lost.contains(&peer.id)).map_or_else(
             || "it has no other one there".to_owned(),

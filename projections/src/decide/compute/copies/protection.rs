@@ -20,7 +20,7 @@ pub enum ProtectionGap<'a> {
     OnTarget(&'a str),
     /// The server has no recovery point any more, until the named job runs.
     NoRecoveryPoint(&'a str),
-    /// The server has got other data since its recovery points, until the named job runs.
+    /// The server's recovery points predate a replacement of its data, until the named job runs.
     Outdated(&'a str),
     /// The server has no backup any more, until the named job runs.
     NoBackup(&'a str),
@@ -32,7 +32,7 @@ pub enum ProtectionGap<'a> {
 }
 
 impl ProtectionGap<'_> {
-    /// The name in the API.
+    /// The name of this variant in the API.
     pub const fn name(self) -> &'static str {
         match self {
             Self::NoSchedule => "no_job",
@@ -47,7 +47,8 @@ impl ProtectionGap<'_> {
 }
 
 impl Compute {
-    /// The worst gap in a server's replication or backups. Never having had a schedule is no gap.
+    /// The worst gap in a server's replication or backups. A server that never had a schedule has
+    /// no gap.
     pub fn protection_gap<'a>(&'a self, server: &'a Server) -> Option<ProtectionGap<'a>> {
         if self.taken_over_by(server.id).is_some() {
             return None;
@@ -111,7 +112,7 @@ impl Compute {
         !self.servers().any(|server| self.copies(plan, server) || is_left_out_once(server))
     }
 
-    /// The id that a server, also a deleted one, had before any restore.
+    /// The id that a server had before any restore. The server may be deleted.
     pub fn original_of(&self, id: ServerId) -> ServerId {
         self.history_of(id).map_or(id, |history| history.original)
     }
@@ -139,8 +140,8 @@ impl Compute {
         )
     }
 
-    /// Whether a restored server can serve the phones of the one that it was made from. One that
-    /// was restored without its network is only for looking at the data.
+    /// Whether a restored server can serve the phones of its original, `of`. A server restored
+    /// without its network serves only to inspect the data.
     fn can_replace(&self, restored: &Server, of: ServerId) -> bool {
         !restored.profile.nics.is_empty()
             || self.points_of(of).iter().all(|point| point.profile.nics.is_empty())
@@ -165,7 +166,8 @@ impl Compute {
         self.servers.entry(id).and_modify(|server| server.history = history);
     }
 
-    /// Lets the backups of another cluster's server be found by its name, as if it were deleted.
+    /// Records another cluster's server like a deleted one, so that its backups can be found by
+    /// name.
     pub(super) fn remember_found(&mut self, point: &RecoveryPoint) {
         let history = History::new(point.server);
         let new = || Deleted {
@@ -197,9 +199,8 @@ impl Compute {
         }
     }
 
-    /// The time from which the backups of a server that is being removed age. They expire only
-    /// after a deletion, or after a failed attempt to undo one. That task has ended in the same log
-    /// entry.
+    /// The time from which the retention of a removed server's backups is counted. They expire only
+    /// after a deletion or a failed undelete, whose task has ended in the same log entry.
     fn start_of_expiry(&self, id: ServerId) -> Option<Timestamp> {
         let task = self.task(*self.ended.back()?)?;
         let is_deletion = task.server() == Some(id) && (task.work == TaskKind::Delete || self.is_undelete(task));
@@ -223,7 +224,7 @@ impl Rules<'_> {
         plans.flat_map(|plan| self.replace_in_schedule(plan, of, restored.id)).collect()
     }
 
-    /// Puts a server that is undeleted into the schedules that listed it.
+    /// Puts an undeleted server back into the schedules that listed it.
     pub(in crate::decide::compute) fn list_in_schedules_again(&self, id: ServerId) -> Vec<Event> {
         let names = self.compute.deleted.get(&id).into_iter().flat_map(|gone| &gone.schedules);
         let plans = names.filter_map(|name| self.compute.plan(name));

@@ -1,4 +1,4 @@
-//! What a backup of the cluster's state needs to know, and what a recovered cluster waits for.
+//! Queries for backing up the cluster's state, and for recovering a cluster from such a backup.
 
 use log_format::event::{DefaultsFollowed, Event, FailoverSet, Feature, ScheduleDefined, Selection};
 use log_format::ids::ServerId;
@@ -8,7 +8,7 @@ use crate::decide::compute::state::kept::KeptCustomer;
 use crate::decide::compute::state::{Compute, ScheduleState};
 
 impl Compute {
-    /// When the cluster got the state of a lost one; zero if it never did.
+    /// When the cluster was recovered from the state of a lost cluster; zero if it never was.
     pub const fn recovered_at(&self) -> Timestamp {
         self.recovered_at
     }
@@ -19,8 +19,8 @@ impl Compute {
         }
     }
 
-    /// The jobs that list a server of the lost cluster, until a restored one takes its place. A
-    /// server that is deleted here leaves its jobs.
+    /// The jobs that still list this server of the lost cluster, until a restored server replaces
+    /// it. A server that is deleted in this cluster is removed from its jobs instead.
     pub(super) fn schedules_awaiting(&self, id: ServerId) -> impl Iterator<Item = &ScheduleState> {
         let is_absent = self.server(id).is_none();
         self.plans().filter(move |plan| {

@@ -35,7 +35,7 @@ impl Compute {
         self.facts(point).is_some_and(|facts| facts.answered_sip)
     }
 
-    /// The snapshot that a restore restore tests; `None` for other tasks, or if it was removed.
+    /// The snapshot that a restore test boots; `None` for other tasks, or if it was removed.
     pub fn point_booted_by(&self, task: &Task) -> Option<&RecoveryPoint> {
         let TaskKind::RestoreTest { point } = task.work else { return None };
         let is_booted = |recovery_point: &&RecoveryPoint| recovery_point.id == point && (recovery_point.place == task.at || task.repository.is_some());
@@ -95,7 +95,8 @@ impl Rules<'_> {
             {
                 None
             }
-            // An inactive host says nothing about a backup, so its restore test is repeated.
+            // A failure due to an inactive host says nothing about the backup, so the test is
+            // repeated.
             TaskOutcome::Failed(Problem { code: ProblemCode::HostInactive, .. })
                 if self.compute.restore_test_cycle().is_some()
                     && self.compute.dataset_of(point).is_some_and(|dataset| !dataset.tests_each_backup) =>

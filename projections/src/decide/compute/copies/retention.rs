@@ -1,4 +1,4 @@
-//! Which backups of one server stay.
+//! Retention: which of a server's backups are kept.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use crate::decide::compute::state::Compute;
 const DAY: Duration = Duration::from_secs(86_400);
 /// For how long all backups stay under [`Retention::RECENT`].
 const RECENT_TIME: Duration = DAY.saturating_mul(2);
-/// The most backups of deleted servers that one log entry gives up.
+/// The most backups of deleted servers that expire in one log entry.
 const MAX_EXPIRED_PER_ENTRY: usize = 256;
 /// How many of the newest backups a dataset kept by default up to version 0.3.0.
 const FORMER_COUNT: u8 = 7;
@@ -46,10 +46,10 @@ fn indices_to_keep(times: &[Timestamp], retention: Retention, calendar: Calendar
     kept
 }
 
-/// The indices of the backups to keep of a server that was deleted `elapsed` ago. No new backup
-/// displaces the old ones, so each count stands for a span of time. The newest backup's age counts
-/// from the deletion, since it may have been old by then. The count of newest backups stands for no
-/// time, so those stay.
+/// The indices of the backups to keep for a server that was deleted `elapsed` ago. No new backups
+/// replace the old ones, so each retention count is treated as a span of time. The newest backup's
+/// age counts from the deletion, since it may have been old by then. The count of newest backups
+/// corresponds to no span of time, so those are kept.
 fn indices_to_keep_of_deleted(
     times: &[Timestamp],
     retention: Retention,
@@ -89,8 +89,9 @@ impl Compute {
         }
     }
 
-    /// A dataset that still has the default of earlier versions. A repository that another machine
-    /// prunes keeps it, since that machine's removals would count as losses under a wider rule.
+    /// A dataset that still has the default retention of earlier versions. Repositories that
+    /// another machine prunes are skipped: under a longer retention, that machine's removals would
+    /// count as losses.
     pub(in crate::decide::compute) fn dataset_awaiting_retention(&self) -> Option<&Dataset> {
         let former = Retention { last: FORMER_COUNT.into(), daily: 0, weekly: 0, monthly: 0 };
         self.datasets().find(|dataset| {
@@ -101,8 +102,7 @@ impl Compute {
         })
     }
 
-    /// The backups of deleted servers whose time is over. None expires while its server can be
-    /// undeleted.
+    /// The expired backups of deleted servers. None expires while its server can be undeleted.
     pub(super) fn expired_backups(&self, now: Timestamp) -> impl Iterator<Item = &RecoveryPoint> {
         let deleted = self.deleted.iter().filter_map(|(id, gone)| Some((*id, gone.deleted_at?)));
         deleted.filter(|(id, _)| self.kept_server(*id).is_none()).flat_map(move |(id, at)| {
@@ -110,9 +110,9 @@ impl Compute {
         })
     }
 
-    /// Whether the cluster's time zone is still unset, and setting one would cost no backup. Two
-    /// backups of different days can fall on one day in another zone, unless a count keeps them
-    /// both.
+    /// Whether the cluster's time zone is still unset, and setting one would remove no backup. Two
+    /// backups of different days can fall on one day in another zone, so that one is removed unless
+    /// a retention count keeps both.
     pub fn can_take_time_zone(&self) -> bool {
         let is_safe = |point: &RecoveryPoint| {
             self.dataset_of(point).is_none_or(|dataset| {
@@ -122,7 +122,7 @@ impl Compute {
         !self.has_time_zone() && self.points().all(is_safe)
     }
 
-    /// The backups that a dataset keeps, and that it would give up with these settings.
+    /// The backups that a dataset keeps now, but would remove under the settings `wanted`.
     pub fn backups_lost_with(&self, wanted: &Dataset, now: Timestamp) -> Vec<&RecoveryPoint> {
         let Some(current) = self.dataset(&wanted.name) else { return Vec::new() };
         let mut lost = Vec::new();
@@ -188,8 +188,8 @@ fn all_but<'a>(all: Vec<&'a RecoveryPoint>, kept: &BTreeSet<usize>) -> Vec<&'a R
 }
 
 impl Rules<'_> {
-    /// Moves an older dataset to retention by time. Its former count stays beside the new rule, so
-    /// that no backup goes earlier than before.
+    /// Switches an older dataset to retention by time. Its former count applies in addition, so
+    /// that no backup is removed earlier than before.
     pub(in crate::decide::compute) fn keep_older_dataset_by_time(&self) -> Option<Vec<Event>> {
         let retention = Retention { last: Retention::recent_and(FORMER_COUNT), ..Retention::BY_TIME };
         let dataset = Dataset { retention, ..self.compute.dataset_awaiting_retention()?.clone() };
@@ -214,7 +214,7 @@ mod tests {
         kept.iter().map(|place| times[*place]).collect()
     }
 
-    /// What is left after a year of nightly backups.
+    /// The backups that remain after a year of nightly backups.
     fn after_a_year() -> Vec<Timestamp> {
         let first = Timestamp::parse("2026-01-01T02:30:00Z").unwrap();
         (0..365).fold(Vec::new(), |mut times, day| {

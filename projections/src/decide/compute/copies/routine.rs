@@ -28,8 +28,8 @@ use crate::decide::compute::state::{Compute, ScheduleState, Server};
 
 /// The most results in one report of a host.
 pub(crate) const MAX_RESULTS: usize = 512;
-/// The most servers that get a full copy on a better host in one round. Each changes what is best
-/// for the others.
+/// The most servers that get a full copy on a better host in one round. Each such copy changes
+/// which host is best for the others.
 const MAX_NEW_TARGETS: usize = 4;
 
 /// Whether two times lie in different periods of `minutes` minutes.
@@ -39,7 +39,7 @@ const fn differ(one: Timestamp, other: Timestamp, minutes: u16) -> bool {
 }
 
 impl Compute {
-    /// The routine copies that may go on, each with its server's id.
+    /// The routine copies that are still valid, each with its server's id.
     pub fn routines(&self) -> impl Iterator<Item = (ServerId, &Routine)> {
         self.routines.open.keys().filter_map(|id| Some((*id, self.routine_of(*id)?)))
     }
@@ -64,8 +64,8 @@ impl Compute {
         may_go_on.then_some(routine)
     }
 
-    /// The servers whose time for a copy has come. One whose copy has failed or was left out is
-    /// tried again after the usual minutes at the latest.
+    /// The servers that are due for a copy. A failed or skipped copy is retried after the usual
+    /// interval at the latest.
     pub(super) fn servers_for_round(&self, now: Timestamp) -> Vec<(&ScheduleState, &Server)> {
         if !differ(self.routines.round_at, now, 1) {
             return Vec::new();
@@ -90,7 +90,7 @@ impl Compute {
         due
     }
 
-    /// Those of these servers that need no task for their next copy.
+    /// The given servers whose next copy can be a routine copy, which needs no task.
     fn routine_among(&self, servers: &[(&ScheduleState, &Server)]) -> Vec<ServerId> {
         // A move to a better target can wait, so it does not queue behind a full copy.
         let mut new_targets = if self.has_full_replication() { MAX_NEW_TARGETS } else { 0 };
@@ -165,7 +165,7 @@ impl Rules<'_> {
         self.routines_advanced_events(advanced)
     }
 
-    /// Gives up the routine copies that cannot go on.
+    /// Abandons the routine copies that cannot continue.
     pub(in crate::decide::compute) fn drop_routines(&self) -> Option<Vec<Event>> {
         let open = self.compute.routines.open.keys().copied();
         let dropped = open.filter(|id| self.compute.routine_of(*id).is_none()).take(MAX_RESULTS).collect();

@@ -27,7 +27,7 @@ impl Slots {
         Self { calendar, cycle: schedule.cycle_minutes.max(1), start: schedule.start_minute }
     }
 
-    /// The slots strictly after a time, in order, without end.
+    /// An endless iterator over the slots strictly after `time`, in order.
     pub fn after(self, time: Timestamp) -> impl Iterator<Item = Timestamp> {
         // The leader asks for the next slot often, so a binary search skips the day's earlier ones.
         let minutes = move |day| {

@@ -1,4 +1,4 @@
-//! The host that gets a server's copies, where its job leaves the choice to the cluster.
+//! Chooses the host that receives a server's copies, for jobs that leave the choice to the cluster.
 
 use std::time::Duration;
 
@@ -11,11 +11,11 @@ use crate::decide::compute::servers::spread::Loads;
 use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, ScheduleState, Server};
 
-/// How long a host that has stopped cleanly remains the target of its copies. A restart takes less,
-/// and another host would need all the data.
+/// How long a cleanly stopped host remains the target of its copies. A reboot is shorter than this,
+/// and another host would need a full copy.
 const ORDERLY_ABSENCE: Duration = Duration::from_secs(15 * 60);
-/// How long a host that fell silent remains the target. A switch restarts in less, and so do most
-/// machines.
+/// How long a host that stopped answering remains the target. A switch reboots within this time,
+/// and so do most machines.
 const SUDDEN_ABSENCE: Duration = Duration::from_secs(5 * 60);
 
 impl Compute {
@@ -25,7 +25,7 @@ impl Compute {
         plan.copied_to.get(&server.id).copied().or_else(newest).filter(|host| *host != server.place.host)
     }
 
-    /// The last target, unless it has to be replaced. It may be away for a moment.
+    /// The last target, unless it has to be replaced. It may be briefly unreachable.
     pub(super) fn kept_target(&self, plan: &ScheduleState, server: &Server) -> Option<HostId> {
         self.last_target(plan, server).filter(|host| {
             let now = self.routines.round_at.max(plan.claimed_until);
@@ -48,8 +48,8 @@ impl Compute {
         orderly.max(sudden).max(self.awaited_until(host))
     }
 
-    /// Whether the wait for a target has ended since the last round. The state learns the time only
-    /// from a round, and waiting servers start no round.
+    /// Whether the wait for an absent target has ended since the last round of copies. The state
+    /// learns the time only from a round, and waiting servers start none.
     pub(super) fn has_overdue_target(&self, now: Timestamp) -> bool {
         let has_copies = |host: &HostId| {
             let mut chosen = self.plans().filter(|plan| plan.chooses_hosts());
@@ -67,7 +67,7 @@ impl Compute {
             .then_some(place)
     }
 
-    /// Whether any other host has a pool for a server's copies, also if it is away.
+    /// Whether any other host, even one that is away, has a pool for a server's copies.
     pub(crate) fn has_host_for_copies(&self, server: &Server) -> bool {
         let kind = self.store_of(server);
         let others =
@@ -75,7 +75,8 @@ impl Compute {
         others.flat_map(|(_, known)| &known.capabilities.pools).any(|pool| Some(pool.kind) == kind)
     }
 
-    /// The pools among which the next copy's is chosen; none while the target is expected back.
+    /// The candidate pools for the server's next copy; empty while the current target is expected
+    /// back.
     fn candidates(&self, plan: &ScheduleState, server: &Server) -> impl Iterator<Item = PoolRef> {
         let all = || self.engine_hosts().filter_map(|host| self.pool_for_copy(host, server));
         let kept = self.kept_target(plan, server);
@@ -90,8 +91,8 @@ impl Compute {
         !self.is_away(server.place.host) && self.candidates(plan, server).next().is_some()
     }
 
-    /// Whether a server is copied at once, since it has no lasting target. The failovers from a
-    /// dead target come first.
+    /// Whether a server is to be copied immediately because it has no valid target. Failovers from
+    /// a dead target come first.
     pub(super) fn awaits_target(&self, plan: &ScheduleState, server: &Server) -> bool {
         let last = plan.copied_to.get(&server.id).copied();
         let awaits_start_time = last.is_none() && Some(plan.claimed_until) < plan.first_slot;
@@ -102,8 +103,8 @@ impl Compute {
             && !self.open_tasks().any(|task| task.is_failover() && Some(task.at.host) == last)
     }
 
-    /// Whether a host needs only a server's changes: it has a recovery point that the server's pool
-    /// has too, or a snapshot from the time when the server ran there.
+    /// Whether a host needs only an incremental copy of a server: it has a recovery point that the
+    /// server's pool has too, or a snapshot from when the server ran there.
     pub(super) fn needs_only_changes(&self, server: &Server, host: HostId) -> bool {
         self.points_of(server.id).iter().any(|point| {
             let is_replica = matches!(point.purpose, SnapshotPurpose::Replica(_));
@@ -113,7 +114,8 @@ impl Compute {
         })
     }
 
-    /// Whether a task sends a server whole, although a host that needs only the changes is back.
+    /// Whether a task sends a full copy, although a host that needs only an incremental one is
+    /// back.
     pub(in crate::decide::compute) fn is_needless_copy(&self, task: &Task) -> Option<bool> {
         let TaskKind::Copy { to, purpose: SnapshotPurpose::Replica(name), .. } = &task.work else { return None };
         let plan = self.plan(name).filter(|plan| plan.chooses_hosts())?;

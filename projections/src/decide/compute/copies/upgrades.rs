@@ -1,4 +1,4 @@
-//! The rules that give a cluster each safe default which no person has chosen against.
+//! The rules that apply each safe default to a cluster, unless a user has chosen otherwise.
 
 use std::collections::BTreeSet;
 
@@ -30,8 +30,8 @@ impl Model {
             && (choices.knows_earlier || self.settings().version == 0)
     }
 
-    /// The next server for which restarts on silence are switched on. A server that does not serve
-    /// would be restarted at once, so it waits until it serves.
+    /// The next server for which to enable the restart after a failed health check. A server that
+    /// is not serving would be restarted immediately, so it is skipped until it serves.
     fn server_awaiting_restarts(&self) -> Option<&Server> {
         let compute = self.compute();
         if !compute.choices.knows_earlier {
@@ -72,8 +72,8 @@ impl Rules<'_> {
         Some(events)
     }
 
-    /// Switches restarts on silence on for one server. Only the host reads this option, so the
-    /// server runs on untouched.
+    /// Enables the restart after a failed health check for one server. Only the host reads this
+    /// option, so the server keeps running.
     fn switch_restarts_on(&self) -> Option<Vec<Event>> {
         let server = self.model.server_awaiting_restarts()?;
         let mut after = server.profile.clone();

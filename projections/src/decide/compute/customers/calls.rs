@@ -9,32 +9,32 @@ use crate::decide::{Refused, SYSTEM};
 
 /// The smallest size that can be set for a host's call records.
 const MIN_BYTES: u64 = 1 << 20;
-/// The most systems in one request to read calls: as many as a list has calls.
+/// The most systems in one request to read calls. It equals the most calls in one listing.
 const MAX_SYSTEMS: usize = 200;
-/// The most such readings with each former owner counted separately; a log entry holds 1,024
-/// events.
+/// The most audit events for one request to read calls, with each former owner of a system counted
+/// separately. A log entry holds 1,024 events.
 const MAX_READINGS: usize = 1_000;
 
 impl Compute {
-    /// How long the calls of a customer are kept; `None`: the cluster's choice.
+    /// How long a customer's calls are kept. With `None`, returns the cluster's setting.
     pub fn call_retention(&self, customer: Option<&str>) -> CallRetention {
         let chosen = |name: Option<&str>| Some(self.call_records.get(&name.map(str::to_owned))?.retention);
         let of_cluster = chosen(None).unwrap_or_else(|| self.first_call_retention());
         chosen(customer).map_or(of_cluster, |retention| retention.within(of_cluster))
     }
 
-    /// The bytes of calls that each host keeps at most.
+    /// The maximum size of the call records on each host, in bytes.
     pub fn call_store_bytes(&self) -> u64 {
         self.call_records.get(&None).and_then(|set| set.size_bytes).unwrap_or(CallRetention::USUAL_BYTES)
     }
 
-    /// The retention until a person chooses one. Calls are personal data, so no upgrade begins to
-    /// record them in a cluster that is older than call records.
+    /// The retention that applies until a user chooses one. Calls are personal data, so an upgrade
+    /// does not start recording them in a cluster that predates call records.
     fn first_call_retention(&self) -> CallRetention {
         if self.is_new == Some(true) { CallRetention::USUAL } else { CallRetention::default() }
     }
 
-    /// The events that give a new cluster the same choices.
+    /// The events that reproduce the current call retention settings in a new cluster.
     pub fn call_choices(&self) -> impl Iterator<Item = CallRecordsSet> {
         let retention = self.first_call_retention();
         let is_unsaid = retention != CallRetention::USUAL && !self.call_records.contains_key(&None);
@@ -80,7 +80,7 @@ impl Rules<'_> {
         Ok(Vec::from_iter((self.compute.call_records.get(&set.customer) != Some(&set)).then(|| set.into())))
     }
 
-    /// The events that put a reading into the audit log. The API answers only after them.
+    /// Records in the audit log that the caller reads calls. The API answers only after that.
     pub(in crate::decide::compute) fn read_calls(
         &self,
         systems: &[RecordedSystem],
@@ -102,8 +102,8 @@ impl Rules<'_> {
         Ok(events)
     }
 
-    /// The customers whose calls of a system the caller may read, each with its name for the
-    /// system.
+    /// The customers whose calls on this system the caller may read, each with that customer's name
+    /// for the system.
     fn owners_of_calls(&self, system: RecordedSystem) -> Result<Vec<(String, String)>, Refused> {
         let id = match system {
             RecordedSystem::Server(id) => id,

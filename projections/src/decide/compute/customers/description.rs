@@ -11,7 +11,7 @@ use crate::decide::compute::state::kept::KeptCustomer;
 use crate::decide::{Accounts, Refused};
 use crate::erasure::Forgotten;
 
-/// The most characters of each text.
+/// The maximum length of a display name, in characters.
 const MAX_DISPLAY_NAME: usize = 100;
 const MAX_CONTACT: usize = 200;
 const MAX_NOTE: usize = 2_000;
@@ -45,7 +45,6 @@ impl DescriptionChange {
 }
 
 impl Compute {
-    /// What the provider has written about a customer.
     pub fn description_of(&self, customer: &str) -> Option<&CustomerDescribed> {
         self.descriptions.get(customer)
     }
@@ -55,7 +54,7 @@ impl Compute {
         self.descriptions.values().filter(|customer_described| !self.removals.contains(&customer_described.customer))
     }
 
-    /// Removes from a state of the past the contacts and notes of customers who have gone since.
+    /// Removes from a historical state the contacts and notes of customers that were removed since.
     pub(crate) fn forget_contacts(&mut self, accounts: &Accounts, present: &Forgotten) {
         let has_gone = |name: &String| present.customers.get(name) != Some(&accounts.customer_since(name));
         let gone = self.descriptions.values_mut().filter(|customer_described| has_gone(&customer_described.customer));
@@ -65,7 +64,7 @@ impl Compute {
         }
     }
 
-    /// When the customers were removed whose data is kept.
+    /// The removal times of the customers whose data is still kept.
     pub(crate) fn removal_times(&self) -> impl Iterator<Item = Timestamp> {
         self.kept.customers.iter().map(|customer| customer.removed_at)
     }

@@ -1,5 +1,5 @@
-//! What a new customer's first server gets besides its settings: the offer of its network to the
-//! customer, and copies.
+//! Sets up a new customer's first server: offers its network to the customer, and enables
+//! replication and backups.
 
 use log_format::event::{BackupTarget, ReplicationInterval, Destination, Privilege, ServerOption};
 
@@ -8,10 +8,10 @@ use crate::decide::compute::command::ServerChange;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::{Compute, ScheduleState, Server};
 
-/// The minutes between the copies of a new customer's server that no job would copy.
+/// The replication interval, in minutes, for a new customer's server that no job covers.
 const COPY_MINUTES: u16 = 60;
 
-/// Why a new server can get no copies of one kind.
+/// Why a new server cannot get replication, or cannot get backups.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NoCopiesReason {
     /// The defaults say that copies to another host are off.
@@ -30,7 +30,7 @@ impl Compute {
         let copies_it = |plan: &&ScheduleState| {
             let is_own_host =
                 matches!(plan.schedule.destination, Destination::Host(host, _) if host == server.place.host);
-            // With defaults, a job to a site does not stand for copies to a host.
+            // With defaults, a job that copies to a site does not count as replication to a host.
             let is_of_kind = plan.is_replication() != is_backup
                 && (is_backup || self.defaults().is_none() || plan.schedule.destination.is_host());
             plan.schedule.is_enabled
@@ -49,7 +49,7 @@ impl Compute {
         self.plans().find(copies_it).map(|plan| plan.schedule.name.clone()).or(of_cluster)
     }
 
-    /// The setting that gives a server such a job.
+    /// The server option that enables backups or replication, or why that is impossible.
     pub fn option_that_protects(&self, server: &Server, is_backup: bool) -> Result<ServerOption, NoCopiesReason> {
         if is_backup {
             return self.first_dataset().map(|name| ServerOption::Backup(BackupTarget::Dataset(name.clone())));
@@ -82,8 +82,8 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    /// Gives a new customer the offer of a network and copies of the first server. A customer works
-    /// without these, so what the caller may not give is skipped, and the command is not refused.
+    /// Offers the first server's network to a new customer, and sets up copies of that server. Both
+    /// are optional, so a step that the caller may not take is skipped instead of refused.
     pub(super) fn equip_first_server(&self, customer: &str, wants_copies: bool) -> Decided {
         self.require_customer(customer, Privilege::CustomerEdit)?;
         let Some(server) = self.compute.servers().find(|server| server.profile.customer == customer) else {

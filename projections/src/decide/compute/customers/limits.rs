@@ -1,5 +1,5 @@
-//! The provider's limits on a customer's servers. They belong to the customer, who cannot shed them
-//! by deleting a server and making it again.
+//! The provider's limits on a customer's servers. They are attached to the customer, who therefore
+//! cannot escape them by deleting a server and creating it again.
 
 use log_format::event::{
     EngineKind, Event, LimitsImposed, PoolRef, Privilege, StoreKind, ServerChanged, ServerOption, ServerSpec,
@@ -30,15 +30,15 @@ impl Compute {
         self.customer_limits.suspended.contains(&server.profile.customer)
     }
 
-    /// The seconds that an order of the provider waits for a server to shut down. A longer grace
-    /// period than the default counts only if the provider has given it.
+    /// The seconds that a provider's command waits for a server to shut down. A grace period above
+    /// the default counts only if the provider has set it.
     pub fn grace_for_provider(&self, server: &Server) -> u32 {
         let given = self.customer_limits.of_servers.get(&server.id).map_or(0, |imposed| imposed.grace_seconds);
         let configured = server.profile.grace_seconds;
         if server.profile.customer == SYSTEM { configured } else { configured.min(given.max(DEFAULT_GRACE)) }
     }
 
-    /// Lowers a server's limits to these, as far as its engine and its pool can keep them.
+    /// Lowers a server's limits to the given ones, as far as its engine and pool can enforce them.
     pub(in crate::decide::compute) fn tighten(
         &self,
         spec: &mut ServerSpec,
@@ -122,8 +122,8 @@ impl Rules<'_> {
             .concat())
     }
 
-    /// The event that records the limits and the grace period which the provider has just named for
-    /// a customer's server.
+    /// The event that records the limits and the grace period which the provider has just set for a
+    /// customer's server.
     pub(in crate::decide::compute) fn limits_imposed_event(
         &self,
         server: ServerId, customer: &str,
@@ -138,8 +138,8 @@ impl Rules<'_> {
         })
     }
 
-    /// Gives a new server the limits of its customer. A limit that the provider names for the
-    /// server stays. `original` is the server whose data it gets.
+    /// Applies the customer's limits to a new server. A limit that the provider sets for this
+    /// server takes precedence. `original` is the server whose data it gets.
     pub(in crate::decide::compute) fn add_customers_limits(
         &self,
         spec: &mut ServerSpec,

@@ -1,7 +1,7 @@
-//! What each server has used in each month, and the rule that records a host's day.
+//! Each server's monthly usage, and the rule that records a host's daily report.
 //!
 //! A month closes when every host has recorded its last day, and two hours after its end at the
-//! latest. A day that comes later counts for the first month that is open.
+//! latest. A day that is reported later is counted in the first open month.
 
 use log_format::event::{BillingZoneSet, Event, Privilege, UsageRecorded};
 
@@ -12,7 +12,6 @@ use crate::decide::compute::state::usage::{Month, UsageBook};
 use crate::decide::{Calendar, Day, Refused};
 
 impl Compute {
-    /// The usage that is in the log.
     pub const fn usage(&self) -> &UsageBook {
         &self.usage
     }

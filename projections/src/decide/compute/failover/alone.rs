@@ -1,4 +1,5 @@
-//! What becomes of a server that a person has started from its recovery point on a lone host.
+//! Reconciles the log after an administrator has started a server from its recovery point on an
+//! isolated host.
 
 use log_format::event::{
     ComputeEvent, Event, TaskKind, Leftover, LeftoverKind, LeftoverRemoved, PoolRef, ServerRemembered,
@@ -13,8 +14,9 @@ use crate::decide::compute::state::Compute;
 use crate::decide::compute::state::task::Task;
 
 impl Rules<'_> {
-    /// Records such a start as a forced takeover from `holder`, whose data is left behind. If the
-    /// server has got another host meanwhile, the data of the lone host is left behind instead.
+    /// Records a start on an isolated host as a forced takeover from `holder`, whose data is left
+    /// behind. If the server has got another host meanwhile, the isolated host's data is left
+    /// behind instead.
     pub(super) fn record_run_alone(&self, id: ServerId, pool: String, holder: HostId) -> Option<Vec<Event>> {
         let host = self.command.origin.host;
         let compute = self.compute;
@@ -34,7 +36,7 @@ impl Rules<'_> {
             ) || (task.changes_host() && !task.has_switched() && !task.may_have_arrived())
         };
         let mut events = self.end_tasks_or_refuse(server, gives_way).ok()?;
-        // A takeover that was to come here has made no volume, and its leftover would wipe this one.
+        // A pending takeover to this host has made no volume, and its cleanup would wipe this one.
         let is_wipe = |leftover: &Leftover| {
             (leftover.server, leftover.place.host) == (id, host) && matches!(leftover.remains, LeftoverKind::Volume(_))
         };
@@ -61,8 +63,8 @@ impl Rules<'_> {
         Some(events)
     }
 
-    /// Records such a start of a server that was deleted before or meanwhile. What it has written
-    /// here is left behind, with the settings that the host reports if the log has none.
+    /// Records a start on an isolated host of a server that is deleted in the log. Its data there
+    /// is kept as left behind, with the settings that the host reports if the log has none.
     pub(super) fn record_run_of_deleted(&self, id: ServerId, pool: String, reported: ServerSpec) -> Option<Vec<Event>> {
         let host = self.command.origin.host;
         let compute = self.compute;

@@ -20,22 +20,22 @@ use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, ScheduleState, Server};
 use crate::decide::compute::values::check_range;
 
-/// The most failovers of one server within an hour, unless a person has moved it in between. A
-/// server that brings its hosts down must not be handed on for ever.
+/// The most failovers of one server within an hour, unless a user has moved it in between. A server
+/// that crashes its hosts must not be passed from host to host for ever.
 pub const MAX_FAILOVERS_AN_HOUR: usize = 2;
 const HOUR: Duration = Duration::from_secs(3_600);
 /// How long after a cold start a failover waits for a host that is late.
 pub const COLD_START_WAIT: Duration = Duration::from_secs(180);
 /// No host starts faster than this.
 const SHORTEST_START: Duration = Duration::from_secs(1);
-/// Hosts that were last heard within this time of each other have fallen silent at once.
+/// Hosts whose last contacts are within this time of each other count as having failed together.
 const AT_ONCE: Duration = Duration::from_secs(60);
 /// The shortest and the longest age that can be set for the recovery point of a failover.
 const MAX_AGE_SECONDS: (u32, u32) = (60, 31 * 86_400);
-/// The reason that the takeover of a failover has in the log.
+/// The reason that the log records for an automatic takeover.
 pub(super) const FAILOVER_REASON: &str = "automatic failover";
 
-/// Why a server whose host is down waits for a person, although its failover is automatic.
+/// Why a server whose host is down waits for an administrator, although its failover is automatic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FailoverHold {
     /// The server has no lease, so it may still be on the network.
@@ -49,21 +49,19 @@ pub enum FailoverHold {
     /// The newest usable recovery point was older than the schedule allows when the host fell
     /// silent.
     TooOld {
-        /// The age of that point.
         age: Duration,
-        /// The age that the schedule allows.
         limit: Duration,
     },
-    /// The server has got other data since its recovery points, as by a rollback.
+    /// The server's data has been replaced since its recovery points, for example by a rollback.
     Outdated,
     /// The hosts with a fresh recovery point lack the memory or the disk space.
     NoRoom,
-    /// Its address, or the other servers of its network, would not follow it.
+    /// The server's address, or the other servers of its network, would not follow it.
     AddressStays,
 }
 
 impl FailoverHold {
-    /// The name in the API.
+    /// The name of this variant in the API.
     pub const fn name(self) -> &'static str {
         match self {
             Self::NoLease => "no_lease",
@@ -79,20 +77,20 @@ impl FailoverHold {
 }
 
 impl ScheduleState {
-    /// The age of a recovery point above which a failover needs a person: the set one, or else two
-    /// cycles of this many minutes and an hour.
+    /// The maximum age of a recovery point for an automatic failover: the configured one, or else
+    /// two replication cycles plus an hour.
     pub fn max_age(&self, cycle_minutes: u16) -> Duration {
         let usual = Duration::from_secs(u64::from(cycle_minutes) * 120) + HOUR;
         self.failover.max_age_seconds.map_or(usual, |seconds| Duration::from_secs(seconds.into()))
     }
 }
 
-/// An outage that has happened, or one that is only supposed.
+/// An outage, either real or assumed for a forecast.
 #[derive(Clone, Copy)]
 pub(super) struct Failure<'a> {
     pub(super) outage: OutageReason,
     pub(super) since: Timestamp,
-    /// When the server's host was last heard, if it is silent.
+    /// The last contact with the server's host, if that host is silent.
     pub(super) heard: Option<Timestamp>,
     /// Returns the bytes of memory that the servers of another host have booked.
     pub(super) booked: &'a dyn Fn(HostId) -> u64,
@@ -116,9 +114,9 @@ impl Task {
 }
 
 impl Compute {
-    /// Where a server fails over to once its lease has ended, or why it waits for a person. `None`:
-    /// it is switched off, its host is well, its failover is not automatic, a takeover is running,
-    /// or no other host reaches its network either.
+    /// Where a server fails over to once its lease has ended, or why it waits for an administrator.
+    /// `None`: the server is switched off, its host is healthy, its failover is not automatic, a
+    /// takeover is running, or no other host reaches its network either.
     pub fn failover_of<'a>(
         &'a self,
         server: &'a Server,
@@ -149,14 +147,15 @@ impl Compute {
         })?
     }
 
-    /// Whether a takeover gives way to its source: it is a failover, and the source's pool works.
+    /// Whether a takeover is cancelled if its source host returns: it is a failover, and the
+    /// source's pool works.
     pub fn gives_way(&self, task: &Task) -> bool {
         let outage = task.server().and_then(|id| self.outage_of(self.server(id)?));
         task.is_failover() && !matches!(outage, Some((OutageReason::Pool, _)))
     }
 
-    /// Whether a failover has lost its cause, and its successor does not run yet. The source then
-    /// keeps the server with all its writes.
+    /// Whether a failover's source host is back before the server runs on the new host. The source
+    /// then keeps the server with all its writes.
     pub(in crate::decide::compute) fn is_source_back(&self, task: &Task) -> bool {
         #[cfg(bug = "returning_source_loses")]
         if log_format::planted::is_on("returning_source_loses") {
@@ -168,7 +167,7 @@ impl Compute {
             && task.server().and_then(|id| self.server(id)).is_some_and(|server| !is_down(server))
     }
 
-    /// Whether a move for a lost uplink has lost its cause, and has not stopped its server yet.
+    /// Whether the lost uplink that caused a move is back before the move has stopped its server.
     pub(in crate::decide::compute) fn is_uplink_back(&self, task: &Task) -> bool {
         let is_needless = |server: &Server| {
             server.failovers.iter().any(|(at, _)| *at == task.started_at)
@@ -179,7 +178,7 @@ impl Compute {
             && task.server().and_then(|id| self.server(id)).is_some_and(is_needless)
     }
 
-    /// What a failure means for a server; `None`: its failover is not automatic.
+    /// The outcome of a failure for a server; `None`: its failover is not automatic.
     pub(super) fn failover_after<'a>(
         &'a self,
         server: &'a Server,
@@ -213,8 +212,8 @@ impl Compute {
         })
     }
 
-    /// Until when the servers of a silent host wait for it, since all hosts that answer have started
-    /// after it was last heard. After a cold start it may only be slow to boot.
+    /// Until when a failover waits for a silent host, if all active hosts started after its last
+    /// contact. After such a cold start, the host may only be slow to boot.
     pub fn awaited_until(&self, host: HostId) -> Option<Timestamp> {
         let heard = self.silent.get(&host)?;
         // Each host's process begins by setting its lease policy, so that time shows when it
@@ -228,7 +227,7 @@ impl Compute {
         let recent = server.failovers.iter().filter(|(at, _)| now.since(*at) < HOUR).count();
         #[cfg(bug = "failover_in_a_circle")]
         let recent = if log_format::planted::is_on("failover_in_a_circle") { 0 } else { recent };
-        // In the other outages its host stops the server itself.
+        // In other kinds of outage the host stops the server itself, so no lease is needed.
         if failure.outage == OutageReason::Host && !self.has_lease(server) {
             Some(if self.is_tied_to_host(server) { FailoverHold::AddressStays } else { FailoverHold::NoLease })
         } else if failure.heard.is_some_and(|heard| self.is_one_of_many_silent(server.place.host, heard)) {
@@ -238,8 +237,8 @@ impl Compute {
         }
     }
 
-    /// Whether a host fell silent together with others, which are more than a third of the hosts
-    /// that can run servers. Hosts on which Palisade has stopped cleanly do not count.
+    /// Whether this host is among several that fell silent together and make up more than a third
+    /// of the hosts that can run servers. Hosts on which Palisade has stopped cleanly do not count.
     fn is_one_of_many_silent(&self, host: HostId, last_heard: Timestamp) -> bool {
         let at_once = last_heard.before(AT_ONCE)..=last_heard.after(AT_ONCE);
         let others =
@@ -250,8 +249,9 @@ impl Compute {
         2 <= silent && self.leases.len() < 3 * silent
     }
 
-    /// Chooses among recovery points, each with the age that its schedule allows. A host at which a
-    /// failover has just failed comes last, and then one that is being emptied.
+    /// Chooses the recovery point for a failover. Each candidate comes with the maximum age that
+    /// its schedule allows. A host at which a failover has just failed is the last choice, and a
+    /// draining host the second to last.
     fn failover_point<'a>(
         &self,
         server: &Server,
@@ -277,7 +277,7 @@ impl Compute {
             Duration::ZERO => since,
             long => leases.since.after(long),
         };
-        // Its gateway may have kept it on the network for days after that.
+        // Fencing by the gateway may have kept the server on the network for days after that.
         let end = end.max(self.unanswered_since(server.id).unwrap_or(end));
         #[cfg(bug = "failover_from_old_point")]
         let end = if log_format::planted::is_on("failover_from_old_point") { Timestamp::ZERO } else { end };
@@ -293,7 +293,8 @@ impl Compute {
             .ok_or(FailoverHold::NoRoom)
     }
 
-    /// A server whose host and pool work is moved, so the age of its recovery points does not matter.
+    /// Chooses the target for a server whose host and pool still work. Such a server is moved, so
+    /// the age of its recovery points does not matter.
     fn point_at_host_for_move<'a>(
         &self,
         server: &Server,
@@ -313,8 +314,8 @@ impl Compute {
             .ok_or(FailoverHold::NoRoom)
     }
 
-    /// Chooses among the hosts of a server's shared pool: one that its settings ask for, and then the
-    /// one whose servers have the least memory.
+    /// Chooses among the hosts of a server's shared pool: first by the server's affinity settings,
+    /// then by the least booked memory.
     fn sharing_host<'a>(&'a self, server: &'a Server, failure: Failure<'_>) -> Result<Recovery<'a>, FailoverHold> {
         let Failure { outage, since, booked, .. } = failure;
         let mut all = Vec::from_iter(self.sharing_hosts(server).filter(|recovery| self.could_take_over(server, *recovery)));
@@ -351,8 +352,8 @@ impl Compute {
             && !self.misses_claims_of(server, at.host)
     }
 
-    /// The place with the newest data at which a person could take a server over now. An outdated
-    /// recovery point comes last, and then a host without room.
+    /// The place with the newest data at which a user could take a server over now. An outdated
+    /// recovery point is the last choice, and a host without capacity the second to last.
     pub fn best_recovery<'a>(&'a self, server: &'a Server) -> Option<Recovery<'a>> {
         let usable = self.recoveries(server).filter(|recovery| self.could_take_over(server, *recovery));
         usable.min_by_key(|recovery| {

@@ -33,15 +33,14 @@ const MAX_CHANGED_MOVES: usize = 256;
 /// ```
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DrainState<'a> {
-    /// Its move begins when it is its turn, and its other tasks have ended.
+    /// The server waits for its turn, and for its other tasks to end.
     Queued,
-    /// No host that answers could take it now.
+    /// No active host could take the server now.
     NoRoom,
     /// This task moves the server.
     Moving(&'a Task),
-    /// Its move has failed or was cancelled; `None`: the state no longer has that task.
+    /// The move has failed or was cancelled; `None`: the state no longer has that task.
     Failed(Option<&'a Task>),
-    /// It has moved.
     Done,
 }
 
@@ -60,7 +59,8 @@ impl Compute {
         self.drain_of(host).is_some_and(|drain| drain.is_draining)
     }
 
-    /// The servers that a host's drain or their return concerns, the highest priority first.
+    /// The state of each server in a host's drain or in the return after it, highest priority
+    /// first.
     pub fn drain_progress(&self, host: HostId) -> Vec<(&Server, DrainState<'_>)> {
         let Some(drain) = self.drain_of(host) else { return Vec::new() };
         let state = |server: &Server| {
@@ -93,9 +93,9 @@ impl Compute {
         })
     }
 
-    /// The host to which a drain moves a server: one that its settings ask for, one that has its
-    /// recovery points, or else the one with the most free memory. After the drain it is the
-    /// drained host.
+    /// The host to which a drain moves a server: one that its affinity settings ask for, one that
+    /// has its recovery points, or else the one with the most free memory. After the drain, the
+    /// target is the drained host.
     fn drain_target(&self, drained: HostId, server: &Server, loads: &Loads) -> Option<HostId> {
         let needs = self.in_like_pool(server, Requirements::with_capacity(&server.profile));
         let is_wanted = |host: &HostId| (*host == drained) == (server.place.host != drained);

@@ -11,32 +11,32 @@ use super::faults::OutageReason;
 use crate::decide::compute::servers::shared::Recovery;
 use crate::decide::compute::state::{Compute, Server};
 
-/// What would become of a server.
+/// The forecast for one server if its host fails.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Survival<'a> {
-    /// It would be back by itself, at this place.
+    /// The server would fail over automatically to this place.
     FailsOver(Recovery<'a>),
-    /// It would wait for a person, who could start it at this place.
+    /// The server would wait for an administrator, who could start it at this place.
     NeedsPerson(Recovery<'a>, ManualReason),
-    /// No other host could start it.
+    /// No other host could start the server.
     NoReplica,
-    /// It is switched off, and could start at this place.
+    /// The server is switched off, and could start at this place.
     SwitchedOff(Recovery<'a>),
 }
 
-/// Why a server would wait for a person.
+/// Why a server would wait for an administrator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ManualReason {
     /// The other hosts would have no majority.
     NoMajority,
-    /// Its failover is not automatic.
+    /// The server's failover is not automatic.
     Manual,
-    /// Its automatic failover is held back for this reason.
+    /// The automatic failover is held back for this reason.
     Held(FailoverHold),
 }
 
 impl ManualReason {
-    /// The name in the API.
+    /// The name of this variant in the API.
     pub const fn name(self) -> &'static str {
         match self {
             Self::NoMajority => "no_majority",

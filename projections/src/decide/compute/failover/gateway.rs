@@ -18,25 +18,28 @@ use crate::decide::compute::state::{Compute, Server};
 /// The most networks whose fence one log entry sets; an entry holds 1,024 events.
 const MAX_FENCES_PER_ENTRY: usize = 512;
 
-/// Why a server leaves the network when its host loses the majority.
+/// Why a server is not fenced by its gateway, and so leaves the network when its host loses the
+/// majority.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FenceGap {
-    /// Its network is set to `majority`.
+    /// The network's fence is set to `majority`.
     Chosen,
-    /// Its network has no single gateway outside the hosts, or one of its addresses is routed.
+    /// The network has no single gateway outside the hosts, or one of the server's addresses is
+    /// routed.
     NoSingleGateway,
-    /// Its host has no leases, or a kernel that cannot end them.
+    /// The server's host has no leases, or a kernel that cannot end them.
     Kernel,
-    /// The gateway does not answer the probes of this host: its own, or a standby.
+    /// The gateway does not answer the probes of this host, which is the server's host or a
+    /// standby.
     GatewaySilent(HostId),
-    /// Its host and this standby do not receive each other's broadcasts.
+    /// The server's host and this standby do not receive each other's broadcasts.
     Unheard(HostId),
     /// The hosts have not tested the path yet.
     Untested,
 }
 
 impl FenceGap {
-    /// The name in the API.
+    /// The name of this variant in the API.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Chosen => "chosen",
@@ -55,7 +58,8 @@ impl Compute {
         self.fencing.networks.get(&network.name.to_ascii_lowercase()).map(|probed_network| probed_network.fence).unwrap_or_default()
     }
 
-    /// Whether a network has a gateway that could fence its servers: one that is no host and no guest.
+    /// Whether a network has a gateway that could fence its servers: one that is neither a host nor
+    /// a guest.
     pub fn has_single_gateway(&self, network: &ServerNetwork) -> bool {
         let known = self.fencing.networks.get(&network.name.to_ascii_lowercase());
         self.is_probed(network) && known.is_none_or(|probed_network| probed_network.paths.values().all(|path| !path.is_gateway))
@@ -88,7 +92,7 @@ impl Compute {
         self.fencing.servers.values().map(|fence| fence.network.as_str())
     }
 
-    /// Whether a server stays on the network for as long as it hears its gateway.
+    /// Whether a server stays on the network for as long as its gateway answers.
     pub fn is_armed(&self, server: ServerId) -> bool {
         self.fence_of(server).is_some_and(|fence| fence.stage == FenceStage::Armed)
     }
@@ -122,10 +126,10 @@ impl Compute {
         if path.gateway.is_none() {
             return Some(FenceGap::GatewaySilent(host));
         }
-        // A standby that phones do not reach takes nothing over, so it need not be heard.
+        // A standby that phones cannot reach takes nothing over, so its broadcasts need not arrive.
         let standbys = self.standbys(server).filter(|host_id| self.path_trouble(*host_id, network).is_none());
         let gap = |host_id| match [self.hears(host, host_id, name), self.hears(host_id, host, name)] {
-            // Without the gateway's answers it could not claim the server.
+            // Without the gateway's answers, the standby could not claim the server.
             _ if self.is_probe_unanswered(host_id, name) && self.down_since(host_id).is_none() => {
                 Some(FenceGap::GatewaySilent(host_id))
             }
@@ -139,14 +143,15 @@ impl Compute {
         standbys.filter_map(gap).min_by_key(|gap| *gap == FenceGap::Untested)
     }
 
-    /// The stage that a server should begin now.
+    /// The next stage of gateway fencing that a server should enter now.
     fn next_stage(&self, server: &Server) -> Option<FenceStage> {
         let is_moving = || self.open_tasks().any(|task| task.server() == Some(server.id) && task.changes_host());
         let first = server.profile.addresses().next().map(|address| (&address.network, address.address));
         let next = match self.fence_of(server.id) {
             None => (self.is_leased(server) && self.fence_gap(server).is_none()).then_some(FenceStage::Arming),
             Some(fence) if fence.stage == FenceStage::Disarming => None,
-            // A successor has no standby until its first copy, and must not lose its fence meanwhile.
+            // A server that was just taken over has no standby until its first copy, and must keep
+            // its fence meanwhile.
             Some(fence) => (first != Some((&fence.network, fence.address))
                 || self.fence_gap(server).is_some_and(|gap| gap != FenceGap::Untested))
             .then_some(FenceStage::Disarming),
@@ -173,19 +178,19 @@ impl Compute {
         self.servers().filter_map(|server| Some((server.id, self.next_stage(server)?))).collect()
     }
 
-    /// Whether a server answers the standbys that ask for it, and since when. One answer outweighs
-    /// any silence.
+    /// Whether a server answers its standbys' probes, and since when. An answer to one standby
+    /// outweighs silence towards the others.
     pub fn answer_of(&self, server: ServerId) -> Option<(bool, Timestamp)> {
         let all = self.fencing.answers.get(&server)?.iter().filter(|(host, _)| !self.is_away(**host));
         all.map(|(_, answer)| *answer).max()
     }
 
-    /// Whether a server is known to answer on the phones' network.
+    /// Whether a server is known to answer on its guest network.
     pub fn is_answering(&self, server: ServerId) -> bool {
         self.answer_of(server).is_some_and(|(answers, _)| answers)
     }
 
-    /// Since when a server is known not to answer on the phones' network.
+    /// Since when a server is known not to answer on its guest network.
     pub fn unanswered_since(&self, server: ServerId) -> Option<Timestamp> {
         self.answer_of(server).filter(|(answers, _)| !answers).map(|(_, since)| since)
     }
@@ -195,7 +200,8 @@ impl Compute {
         self.fencing.answers.iter().filter_map(move |(id, answers)| Some((*id, answers.get(&host)?.0)))
     }
 
-    /// Whether a server of a host is silent on the phones' network, and none answers there.
+    /// Whether at least one of a host's servers is known to be silent on its guest network, and
+    /// none answers.
     pub fn has_vanished(&self, host: HostId) -> bool {
         let servers =
             self.fencing.answers.keys().filter(|id| self.server(**id).is_some_and(|server| server.place.host == host));
@@ -208,7 +214,8 @@ impl Compute {
         self.takeover_of(server).map_or(server.epoch, |task| Epoch::new(task.epoch.get().saturating_sub(1)))
     }
 
-    /// Whether a standby could find a server silent, and claim it. That needs the gateway.
+    /// Whether a standby could detect that a server is silent, and claim it. That requires the
+    /// gateway to answer.
     pub(super) fn could_ask(&self, server: &Server, standby: HostId) -> bool {
         let fence = if self.needs_claims(server) { self.fence_of(server.id) } else { None };
         fence.is_none_or(|fence| {
@@ -217,7 +224,7 @@ impl Compute {
         })
     }
 
-    /// Whether a server's host is known not to hear the claims of a standby.
+    /// Whether a server's host is known not to receive the claims of a standby.
     pub(super) fn misses_claims_of(&self, server: &Server, standby: HostId) -> bool {
         self.fence_of(server.id)
             .is_some_and(|fence| self.hears(server.place.host, standby, &fence.network) == Some(false))
@@ -241,7 +248,8 @@ impl Rules<'_> {
             return Err(Refused::invalid("fence", fence.name(), advice));
         }
         let set = NetworkFenceSet { name: network.name.clone(), fence };
-        // A first choice is written even if it changes nothing, so that an upgrade leaves it.
+        // The first choice is recorded even if it changes nothing, so that an upgrade does not
+        // override it.
         let known = compute.fencing.networks.get(&network.name.to_ascii_lowercase());
         let is_news = known.is_none_or(|network| !network.is_chosen || network.fence != fence);
         Ok(Vec::from_iter(is_news.then(|| set.into())))

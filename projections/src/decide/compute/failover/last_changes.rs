@@ -56,7 +56,8 @@ impl Rules<'_> {
         sends.then(|| TaskPlanned { task: self.new_task_id(), steps: STEPS.to_vec(), cause: None }.into())
     }
 
-    /// Lets a takeover go on from its recovery point. The source's volume is then left behind.
+    /// Continues a takeover from its recovery point, without the last changes. The source's volume
+    /// is then left behind.
     pub(in crate::decide::compute) fn skip_last_changes(&self, task: &Task) -> Option<Vec<Event>> {
         if !task.sends_last_changes() || task.has_sent_last_changes() {
             return None;
@@ -80,7 +81,7 @@ impl Rules<'_> {
         self.skip_last_changes(task)
     }
 
-    /// What follows if the last changes could not be sent; `None`: another step has failed.
+    /// Handles a failure to send the last changes; `None`: a different step has failed.
     pub(in crate::decide::compute) fn after_failed_sending(
         &self,
         task: &Task,

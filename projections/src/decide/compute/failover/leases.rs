@@ -15,14 +15,14 @@ use crate::decide::compute::state::failover::HostLeases;
 use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, Server};
 
-/// What a takeover waits beyond the lease of a host whose kernel unplugs the server.
+/// How long a takeover waits beyond the lease, if the host's kernel disconnects the server.
 const UNPLUG_MARGIN: Duration = Duration::from_secs(2);
 /// How long a takeover waits beyond lease and grace period, if the host's engine service has to
 /// kill the server.
 const STOP_MARGIN: Duration = Duration::from_secs(10);
-/// Two clocks that a time server corrects differ by at most this part of a wait.
+/// Two clocks that a time server corrects differ by at most the length of a wait divided by this.
 const DRIFT_DIVISOR: u32 = 500;
-/// How long a target may take for its claims, beyond any wait for a lease.
+/// How long a target may take to claim the server on the network, beyond any wait for a lease.
 const CLAIMS_TIMEOUT: Duration = Duration::from_secs(40);
 
 impl Compute {
@@ -32,7 +32,7 @@ impl Compute {
         self.leases.get(&host).copied().unwrap_or(none)
     }
 
-    /// Whether a host is silent, or has said that it stops.
+    /// Whether a host is silent, or has announced its stop.
     pub fn is_away(&self, host: HostId) -> bool {
         self.silent.contains_key(&host) || self.leases_of(host).policy.absence.is_some()
     }
@@ -50,7 +50,8 @@ impl Compute {
         self.open_tasks().find(|task| task.server() == Some(server.id) && matches!(task.work, TaskKind::Takeover { .. }))
     }
 
-    /// The hosts that could take a server over, now or after a running task. A host may come twice.
+    /// The hosts that could take a server over, now or after a running task. May contain
+    /// duplicates.
     pub fn standbys<'a>(&'a self, server: &'a Server) -> impl Iterator<Item = HostId> {
         let sharing = self.sharing_hosts(server).map(|recovery| recovery.host);
         self.replication_targets(server).map(|(host, _)| host).chain(sharing)
@@ -71,7 +72,7 @@ impl Compute {
     }
 
     /// Whether a replicated server's lease may be waived, since it enables no failover: each of its
-    /// targets is away, or would not start it without a person.
+    /// targets is away, or would not start it automatically.
     pub fn may_waive(&self, server: &Server) -> bool {
         self.may_waive_without(server, None)
     }
@@ -94,8 +95,9 @@ impl Compute {
                 || self.sharing_hosts(server).all(|recovery| self.is_away(recovery.host) || Some(recovery.host) == leaving))
     }
 
-    /// Whether only a person could bring a server back from a silent host. Until all hosts are
-    /// upgraded that holds only for `forced`, since an older host would end any other waiver.
+    /// Whether only an administrator could recover a server from a silent host. Until all hosts are
+    /// upgraded, this is true only for the mode `forced`, since an older host would end any other
+    /// waiver.
     fn needs_person(&self, server: &Server, mode: FailoverMode) -> bool {
         if self.has(Feature::SchedulesOnlyAdd) {
             mode != FailoverMode::Automatic || self.is_tied_to_host(server)
@@ -119,13 +121,13 @@ impl Compute {
         self.wait_for(server, self.lease_length(server.place.host))
     }
 
-    /// Whether a takeover of a server has to claim it on the phones' network, since its gateway may
-    /// renew its lease.
+    /// Whether a takeover has to claim the server on its guest network, because the gateway may
+    /// renew the server's lease.
     pub fn needs_claims(&self, server: &Server) -> bool {
         self.fence_of(server.id).is_some() && !self.is_off_for_certain(server)
     }
 
-    /// When a takeover gives up whose target has not fenced the server by its claims.
+    /// The deadline by which a takeover's target must have fenced the server by claiming it.
     pub(in crate::decide::compute) fn claims_due_by(&self, task: &Task) -> Option<Timestamp> {
         let is_waiting =
             matches!(task.work, TaskKind::Takeover { is_forced: false, .. }) && self.may_lapse(task);
@@ -165,7 +167,7 @@ impl Compute {
             unplugs: policy.unplugs || log_format::planted::is_on("old_host_not_awaited"),
             ..policy
         };
-        // An armed server has no lease that outlasts the claims.
+        // A server that its gateway fences has no lease that outlasts the target's claims.
         if self.is_off_for_certain(server) || self.is_armed(server.id) {
             Duration::ZERO
         } else if policy.unplugs {
@@ -175,8 +177,8 @@ impl Compute {
         }
     }
 
-    /// When a takeover from an absent host can go on at the earliest, by the log's time; `None`
-    /// while the host answers. It is for people: hosts count by their own clocks.
+    /// The earliest log time at which a takeover from an absent host can continue; `None` while the
+    /// host answers. This is for display only: hosts count by their own clocks.
     pub fn lease_end(&self, server: &Server) -> Option<Timestamp> {
         let leases = self.leases_of(server.place.host);
         let stopped = leases.policy.absence.map(|_| leases.since.after(self.wait_after_stop(server)));

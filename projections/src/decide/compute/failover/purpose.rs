@@ -1,5 +1,4 @@
-//! Whether a server has left its former host because of that host, or because a person wanted it
-//! elsewhere.
+//! Whether a server left its former host because of that host, or because a user moved it.
 
 use log_format::event::{Actor, TaskKind, TaskOutcome};
 

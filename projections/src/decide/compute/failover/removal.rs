@@ -1,4 +1,4 @@
-//! What the cluster gives up with a host, and what goes to another one.
+//! What the cluster loses when a host is removed, and what passes to another host.
 
 use log_format::event::{Dataset, Destination, Feature, RecoveryPoint, PoolRef, SnapshotPurpose, ServerSpec};
 use log_format::ids::{HostId, ServerId};
@@ -6,20 +6,22 @@ use log_format::ids::{HostId, ServerId};
 use crate::decide::compute::state::servers::AddedImage;
 use crate::decide::compute::state::{Compute, ScheduleState};
 
-/// What lies on a host or names it, apart from its servers.
+/// Everything that is stored on a host or refers to it, apart from its servers.
 #[derive(Debug, Clone)]
 pub struct HostTies<'a> {
-    /// Its backups, snapshots, recovery points and data left behind. The cluster forgets them.
+    /// The host's backups, snapshots, recovery points and data left behind. The cluster forgets
+    /// them.
     pub copies: Vec<&'a RecoveryPoint>,
-    /// The servers whose data it would keep as left behind if it came back.
+    /// The servers whose data the host would keep as left behind if it came back.
     pub abandoned: Vec<(ServerId, &'a ServerSpec)>,
-    /// The datasets in its pools. Their jobs fail until they get another dataset.
+    /// The datasets in the host's pools. Their jobs fail until they get another dataset.
     pub datasets: Vec<&'a Dataset>,
-    /// The replication jobs whose target it is. Another host stands in until they get a new one.
+    /// The replication jobs that target the host. They use a substitute until they get a new
+    /// target.
     pub schedules: Vec<&'a ScheduleState>,
     /// The images that no other host has.
     pub images: Vec<&'a AddedImage>,
-    /// The names of the sources whose copies it receives.
+    /// The names of the paired clusters whose copies the host receives.
     pub sources: Vec<&'a str>,
 }
 
@@ -29,7 +31,7 @@ impl Compute {
         self.removed.contains(&host)
     }
 
-    /// What the removal of a host would concern.
+    /// Everything that the removal of a host would affect.
     pub fn ties_of(&self, host: HostId) -> HostTies<'_> {
         let is_copy = |point: &&RecoveryPoint| {
             !matches!(point.purpose, SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_))

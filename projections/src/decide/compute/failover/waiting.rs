@@ -1,5 +1,5 @@
-//! A failover begins on a suspicion, and is cancelled if its source comes back. So the server's
-//! other tasks wait beside it, and end only once the source is off the network for certain.
+//! A failover begins on a suspicion, and is cancelled if its source host comes back. So the
+//! server's other tasks are paused, and end only once the source is certainly off the network.
 
 use log_format::event::{Event, Feature, TaskKind, TaskOutcome, ProblemCode, Step};
 
@@ -9,7 +9,8 @@ use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, Server};
 
 impl Task {
-    /// Whether the task has not used an epoch of its own, which a failover would overtake.
+    /// Whether the task can be paused: it has not yet used an epoch of its own, which a failover
+    /// would supersede.
     fn can_wait_for_failover(&self) -> bool {
         match self.work {
             TaskKind::Copy { .. }

@@ -30,7 +30,7 @@ pub enum TunnelState {
 }
 
 impl TunnelState {
-    /// The name in the API.
+    /// The name of this variant in the API.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Encrypted => "encrypted",
@@ -121,8 +121,8 @@ impl Compute {
         }
     }
 
-    /// The peer to which a server with these NICs on `host` would send through a tunnel that should
-    /// be encrypted but is not, if it would be the first server to do so.
+    /// A peer whose tunnel lacks its required encryption, and would come into use if a server with
+    /// these NICs were the first of its network on `host`.
     pub(in crate::decide::compute) fn exposed_peer(&self, host: HostId, nics: &[Nic]) -> Option<HostId> {
         let addresses = nics.iter().flat_map(|nic| &nic.addresses);
         let networks = addresses.filter_map(|address| self.network(&address.network));

@@ -1,4 +1,5 @@
-//! Whether an address would follow its server, and whether it leads to it now.
+//! Whether an address would follow its server to another host, and whether it reaches the server
+//! now.
 
 use std::net::IpAddr;
 
@@ -14,7 +15,7 @@ pub enum AddressFailover {
     Switch,
     /// The hosts' bridges are joined by VXLAN.
     Tunnel,
-    /// A routing daemon announces it from the server's host.
+    /// A routing daemon announces the address from the server's host.
     Bgp,
     /// The server's host runs the provider's hook.
     Hook,
@@ -23,7 +24,7 @@ pub enum AddressFailover {
 }
 
 impl AddressFailover {
-    /// The name in the API.
+    /// The name of this variant in the API.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Switch => "switch",
@@ -42,20 +43,20 @@ pub enum Unreachable {
     HookPending,
     /// The hook has failed, and is repeated.
     HookFailed,
-    /// Its host has no BGP session, while others have one.
+    /// The server's host has no BGP session, while other hosts have one.
     NotAnnounced,
-    /// The other host that holds it does not answer.
+    /// The address is on another host, which does not answer.
     HostDown,
-    /// The tunnel to that host carries nothing.
+    /// The address is on another host, and the tunnel to that host is down.
     TunnelDown,
-    /// A program of its host listens on a forwarded port.
+    /// A program on the host listens on a forwarded port.
     PortInUse,
     /// The server has left the network to which its forwards lead.
     NoNetwork,
 }
 
 impl Unreachable {
-    /// The name in the API.
+    /// The name of this variant in the API.
     pub const fn name(self) -> &'static str {
         match self {
             Self::HookPending => "hook_pending",
@@ -72,20 +73,20 @@ impl Unreachable {
 /// Why a server's packets still pass a host that it has left.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Dependence {
-    /// Its forwards are at that host's own address.
+    /// The server's forwards use that host's own address.
     ForwardAtHost,
-    /// Another server keeps the address of its forwards there.
+    /// Another server shares the address of the forwards, and keeps it on that host.
     SharedAddress,
-    /// The hook that switches its address has not ended yet.
+    /// The hook that moves the server's address has not ended yet.
     HookPending,
-    /// That hook has failed.
+    /// The hook that moves the server's address has failed.
     HookFailed,
     /// Neither a hook nor BGP moves the route.
     RouteStays,
 }
 
 impl Dependence {
-    /// The name in the API.
+    /// The name of this variant in the API.
     pub const fn name(self) -> &'static str {
         match self {
             Self::ForwardAtHost => "forward_at_host",
@@ -97,21 +98,21 @@ impl Dependence {
     }
 }
 
-/// What a start on another host would mean in one of a server's networks.
+/// A consequence, for one of a server's networks, of starting the server on another host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MoveWarning {
-    /// It would no longer reach the servers that stay.
+    /// The server would no longer reach the servers that stay.
     PartsServers,
-    /// Its address would go on leading to its present host.
+    /// The server's address would still lead to its current host.
     AddressStays,
     /// The tunnel to some host carries nothing.
     TunnelDown,
-    /// The outside would see it under another host's address.
+    /// The server's outbound traffic would come from another host's address.
     NatChanges,
 }
 
 impl MoveWarning {
-    /// The name in the API.
+    /// The name of this variant in the API.
     pub const fn name(self) -> &'static str {
         match self {
             Self::PartsServers => "parts_servers",
@@ -143,7 +144,7 @@ impl Compute {
             .any(|(fault, _)| matches!(fault, HostFault::Route(name) if *name == network.name))
     }
 
-    /// The hosts that answer, but not through their tunnel to this one.
+    /// The hosts that are active, but unreachable through their tunnel to this host.
     pub fn beyond_tunnels(&self, host: HostId) -> impl Iterator<Item = HostId> {
         self.faults_of(host).filter_map(|(fault, _)| {
             let HostFault::Tunnel(peer) = *fault else { return None };
@@ -151,7 +152,7 @@ impl Compute {
         })
     }
 
-    /// Whether no packet of a network passes from one host to another.
+    /// Whether a network is local to each host, so that no packet passes between hosts.
     pub fn ends_at_each_host(&self, network: &ServerNetwork) -> bool {
         let routing = self.routing_of(network);
         !routing.spans && routing.on_move.is_none()
@@ -176,7 +177,7 @@ impl Compute {
             .find(|network| self.lacks_route(host, network) && self.follows(network) != AddressFailover::No)
     }
 
-    /// What a start on another host would mean, for each network with a warning.
+    /// The warnings about starting a server on another host, each with its network.
     pub fn move_warnings(&self, server: &Server) -> Vec<(MoveWarning, &ServerNetwork)> {
         let host = server.place.host;
         let forwards = self.forwards_of(server.id);
@@ -234,7 +235,7 @@ impl Compute {
         parted.any(|network| self.awaits_bridge(network) || self.neighbours(server, network).any(stays))
     }
 
-    /// An address that does not lead to its server although that runs, and why.
+    /// An address that does not reach its running server, and the reason.
     pub fn unreachable(&self, server: &Server) -> Option<(IpAddr, Unreachable)> {
         if self.state_of(server) != ServerPhase::Running {
             return None;
@@ -245,7 +246,8 @@ impl Compute {
             .or_else(|| addresses.find_map(|address| Some((address, self.trouble_of_route(address)?))))
     }
 
-    /// The servers of other hosts that phones would lose with this one, each with the address and why.
+    /// The servers on other hosts that would become unreachable if this host failed, each with the
+    /// address and the reason.
     pub fn dependents_of(&self, host: HostId) -> Vec<(&Server, IpAddr, Dependence)> {
         #[cfg(bug = "drain_forgets_forwards")]
         if log_format::planted::is_on("drain_forgets_forwards") {
@@ -290,8 +292,8 @@ impl Compute {
     fn trouble_of_forwards(&self, server: &Server) -> Option<Unreachable> {
         let forwards = self.forwards_of(server.id)?;
         let holder = self.forwarding_host(forwards)?;
-        // Only a movable address ends with the leases. A host's own address works while its machine
-        // does.
+        // Only a movable address is withdrawn when the leases end. A host's own address works as
+        // long as its machine does.
         let is_down = if forwards.host.is_some() {
             self.silent.contains_key(&holder)
         } else {

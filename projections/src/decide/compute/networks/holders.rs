@@ -38,7 +38,7 @@ impl Compute {
         forwards.host.or_else(|| Some(self.routes.holders.get(&forwards.outside.address)?.host))
     }
 
-    /// Whether the log should get a hook's result: its success, and its first failure.
+    /// Whether a hook's result should be written to the log: only a success or a first failure is.
     pub fn is_hook_result_unrecorded(&self, host: HostId, result: &HookResult) -> bool {
         self.routes.holders.get(&result.address).is_some_and(|holder| {
             (holder.host, holder.generation) == (host, result.generation)
@@ -60,7 +60,7 @@ impl Compute {
         count.try_into().unwrap_or(u32::MAX)
     }
 
-    /// Whether the log should get the limit that a host's hook names.
+    /// Whether the rate limit that a host's hook declares should be written to the log.
     pub fn is_hook_limit_unrecorded(&self, host: HostId, hook: &str, limit: Option<u32>) -> bool {
         let known = self.routes.limits.get(hook).and_then(|by_host| by_host.get(&host));
         known.copied() != limit

@@ -1,4 +1,4 @@
-//! What follows from the probes that hosts send along a guest's path.
+//! Evaluates the probes that hosts send along the network path of their guests.
 
 use log_format::event::{BridgeFilter, BridgeState, Event, GuestPath, HostFault, PathProbed, ServerNetwork};
 use log_format::ids::HostId;
@@ -33,7 +33,7 @@ pub enum PathTrouble {
 }
 
 impl PathTrouble {
-    /// The name in the API.
+    /// The name of this variant in the API.
     pub const fn name(self) -> &'static str {
         match self {
             Self::GatewaySilent => "gateway_silent",
@@ -46,7 +46,8 @@ impl PathTrouble {
 }
 
 impl Compute {
-    /// Whether the hosts probe a network: it is a switch that they share, and not one of their own.
+    /// Whether the hosts probe a network: it is a shared switched network, not a cluster-internal
+    /// one.
     pub fn is_probed(&self, network: &ServerNetwork) -> bool {
         self.is_own(network) == Some(false) && self.follows(network) == AddressFailover::Switch
     }
@@ -74,7 +75,7 @@ impl Compute {
         self.path_of(host, network).is_some_and(|path| path.gateway.is_none())
     }
 
-    /// What a host last found on the path to the network with this name.
+    /// A host's latest probe results for the named network.
     pub fn path_of(&self, host: HostId, network: &str) -> Option<&GuestPath> {
         self.fencing.networks.get(&network.to_ascii_lowercase())?.paths.get(&host)
     }
@@ -95,7 +96,8 @@ impl Compute {
             return None;
         }
         let path = known.paths.get(&host)?;
-        // The hosts that have an address of the network, or else its servers, show where it is.
+        // The hosts that have an address in the network, or else those that run its servers, serve
+        // as the reference for where the network is.
         let has_addresses = known.paths.values().any(|guest_path| guest_path.has_address);
         let is_inside = |host: HostId, guest_path: &GuestPath| match has_addresses {
             true => guest_path.has_address,
@@ -117,8 +119,8 @@ impl Compute {
         }
     }
 
-    /// The report that a host has lost a network or has it again, by its probes and by whether its
-    /// bridge lacks a carrier. `None`: the log knows that, or neither says anything.
+    /// The report that a host has lost or regained a network, based on its probes and its bridge's
+    /// carrier. `None`: the log is up to date, or both signals are inconclusive.
     pub fn uplink_report(
         &self,
         host: HostId,

@@ -1,7 +1,7 @@
 //! Keeps servers off the addresses of machines that the cluster does not know.
 //!
-//! Only the leader knows which address a command takes, and only a host can ask the network. So the
-//! leader refuses with [`Unprobed`], and the API probes and sends the command again.
+//! Only the leader knows which address a command takes, and only a host can probe the network. So
+//! the leader refuses with [`Unprobed`], and the API probes and sends the command again.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -12,7 +12,8 @@ use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::Compute;
 use crate::decide::{Refused, Unprobed};
 
-/// A span of fewer addresses may well belong to one machine.
+/// The smallest assignable range from which control addresses are picked. A smaller one may belong
+/// to a single machine, so the whole network is used instead.
 const MIN_CONTROL_SPAN: u128 = 8;
 /// A machine that answers for this many control addresses is taken to answer for all addresses.
 const CONTROLS_OF_A_PROXY: usize = 2;
@@ -25,7 +26,8 @@ fn number_of(address: IpAddr) -> u128 {
 }
 
 impl Compute {
-    /// Whether a network is probed: other machines share it, and all hosts can ask them.
+    /// Whether addresses on a network are probed: other machines share it, and all hosts can probe
+    /// it.
     pub fn needs_address_probe(&self, network: &ServerNetwork) -> bool {
         self.has(Feature::AddressProbes)
             && self.is_own(network) == Some(false)
@@ -37,8 +39,9 @@ impl Compute {
         self.holder_of(mac).is_some() || self.other_holder(AllowedAddress::Mac(mac), "").is_some()
     }
 
-    /// The addresses that unmask a machine which answers for all, as with proxy ARP: four that lie
-    /// far apart. The gateway is none of them, since it could take the probe for a conflict.
+    /// Four widely spaced addresses that expose a machine which answers for every address, as with
+    /// proxy ARP. The gateway is excluded, since it could mistake the probe for an address
+    /// conflict.
     pub fn control_addresses(&self, network: &ServerNetwork) -> Vec<IpAddr> {
         let whole = (number_of(network.range.network()), number_of(network.range.broadcast()));
         let given = self.policy_of(network).give.map(|give| (number_of(give.first), number_of(give.last)));
@@ -57,7 +60,8 @@ impl Compute {
         Vec::from_iter(controls)
     }
 
-    /// Whether an answer means nothing, since its sender has also given those in `of_controls`.
+    /// Whether an answer is meaningless because its sender also answered for the control addresses,
+    /// as listed in `of_controls`.
     pub fn is_answer_of_proxy(
         &self,
         network: &ServerNetwork,

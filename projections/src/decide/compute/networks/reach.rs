@@ -15,17 +15,17 @@ use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::{Compute, Server};
 
 impl Compute {
-    /// Whether all hosts have a version that closes them to guests.
+    /// Whether all hosts run a version that blocks guests' access to the hosts.
     pub fn guards_hosts(&self) -> bool {
         self.has(Feature::GuardedHosts)
     }
 
-    /// What is open to the servers of a network.
+    /// The rules for what a network's servers may reach.
     pub fn reaches_of(&self, network: &ServerNetwork) -> &[ReachRule] {
         self.reaches.get(&network.name.to_ascii_lowercase()).map_or(&[], Vec::as_slice)
     }
 
-    /// What is open to a server, from one of its addresses or another.
+    /// The rules for what a server may reach from any of its addresses.
     pub(super) fn openings_of<'a>(&'a self, server: &'a Server) -> impl Iterator<Item = &'a ReachRule> {
         self.networks_of(&server.profile).flat_map(|network| self.reaches_of(network))
     }
@@ -36,8 +36,8 @@ impl Compute {
         self.public_addresses.get(&host).map(Vec::as_slice)
     }
 
-    /// Whether a host drops nothing yet, since it has not reported which services of hosts are in
-    /// use.
+    /// Whether a host does not filter its guests' traffic yet, because it has not reported which
+    /// host services are in use.
     pub fn is_unguarded(&self, host: HostId) -> bool {
         self.unguarded.contains(&host)
     }
@@ -70,8 +70,8 @@ impl Compute {
         self.services_of(network).has_nat || forwarded.any(|address| network.range.contains(&address))
     }
 
-    /// Opens to the networks in use what their trunks and phones may depend on. In a private network
-    /// that can be anything, such as the database with the accounts.
+    /// Lets the networks in use keep reaching what their trunks and phones may depend on. In a
+    /// private network that can be anything, such as the database with the accounts.
     pub(in crate::decide::compute) fn keep_paths_of_calls(&mut self) {
         let calls = ReachRule { target: OpenTarget::Hosts, ports: OpenPorts::Calls };
         let private = ReachRule { target: OpenTarget::Private, ports: OpenPorts::All };

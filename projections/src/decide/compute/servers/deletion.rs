@@ -66,7 +66,7 @@ impl Compute {
 impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn delete(&self, id: ServerId, is_purged: bool) -> Decided {
         if is_purged && let Some(kept) = self.compute.kept_server(id) {
-            return self.kept(id).and_then(|_| self.purge(kept, PurgeCause::Asked));
+            return self.find_kept_server(id).and_then(|_| self.purge(kept, PurgeCause::Asked));
         }
         let server = self.server(id, Privilege::ServerEdit)?;
         let mut events =
@@ -164,7 +164,7 @@ let Some(server) = by_itself else {
         })
     }
 
-    fn kept(&self, id: ServerId) -> Result<&'a KeptServer, Refused> {
+    fn find_kept_server(&self, id: ServerId) -> Result<&'a KeptServer, Refused> {
         let kept =
             self.compute.kept_server(id).filter(|kept| self.rights.reaches(&kept.server.profile.customer));
         let kept = kept.ok_or_else(|| Refused::NotFound("deleted server", id.to_string()))?;
@@ -179,7 +179,7 @@ let Some(server) = by_itself else {
         name: Option<String>,
         is_on: Option<bool>,
     ) -> Decided {
-        let kept = self.kept(id)?;
+        let kept = self.find_kept_server(id)?;
         let point = self.point_to_return_from(kept)?;
         let then = &kept.server.profile;
         let name = name.unwrap_or_else(|| then.name.clone());

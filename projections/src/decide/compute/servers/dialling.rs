@@ -1,4 +1,5 @@
-//! What it takes to read a server's numbers: its home country, and the format of its trunks.
+//! The settings needed to interpret a server's dialled numbers: its home country, and the number
+//! format of its trunks.
 
 use log_format::event::{
     Country, Dialling, DiallingLearned, Event, HomeCountrySet, Privilege, TrunkPrefixes,
@@ -8,7 +9,7 @@ use log_format::ids::ServerId;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::{Compute, Server};
 
-/// Where a server's home country comes from. The first that has one decides.
+/// Where a server's home country comes from, in order of precedence.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum HomeSource {
     /// The server's own setting.
@@ -20,7 +21,7 @@ pub enum HomeSource {
 }
 
 impl HomeSource {
-    /// The name in the API.
+    /// The name of this variant in the API.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Server => "server",
@@ -32,12 +33,12 @@ impl HomeSource {
 }
 
 impl Compute {
-    /// The home that was set for a customer, or with `None` for the cluster.
+    /// The home country that was set for a customer, or with `None` for the cluster.
     pub fn home_of(&self, customer: Option<&str>) -> Option<Country> {
         self.homes.get(&customer.map(str::to_owned)).copied()
     }
 
-    /// A server's home, and where that comes from.
+    /// A server's home country, and where that comes from.
     pub fn home(&self, server: &Server) -> Option<(Country, HomeSource)> {
         let set = server.profile.home_country().map(|country| (country, HomeSource::Server));
         set.or_else(|| self.inherited_home(server))
@@ -48,7 +49,7 @@ impl Compute {
         self.home(server).map(|(country, _)| country)
     }
 
-    /// The home of a server that has no setting of its own.
+    /// The home country of a server that has no setting of its own.
     pub(super) fn inherited_home(&self, server: &Server) -> Option<(Country, HomeSource)> {
         let homes = [
             (self.home_of(Some(&server.profile.customer)), HomeSource::Customer),
@@ -58,7 +59,7 @@ impl Compute {
         homes.into_iter().find_map(|(country, source)| Some((country?, source)))
     }
 
-    /// What its hosts have learned of a server's numbers.
+    /// The number format that hosts have learned from a server's calls.
     pub fn dialling(&self, server: ServerId) -> Option<&Dialling> {
         self.service_facts.get(&server).map(|facts| &facts.dialling)
     }

@@ -31,8 +31,8 @@ impl Compute {
         others.min_by_key(|other| (!has_it(other), self.is_away(other.host)))
     }
 
-    /// The images that have lost both their host and their server, each with that host's pool. Only
-    /// those for which no member has the pool outlast the event that leaves them so.
+    /// The images that have lost both their host and their server, each with that host's pool. An
+    /// orphan is passed on within the same event, unless no remaining host has the pool.
     pub fn orphans(&self) -> BTreeSet<(ServerId, PoolRef)> {
         let has_ceph = |host: &HostId| {
             self.host(*host)
@@ -43,7 +43,7 @@ impl Compute {
         }
         let points = self.points_in_pools().map(|point| (point.server, &point.place));
         let all = points.chain(self.leftovers.keys().map(|leftover| (leftover.server, &leftover.place)));
-        // An open task may turn back to its image. Its end passes the image on.
+        // An open task may still fall back to its image. The image is passed on when the task ends.
         let is_needed = |server, place: &PoolRef| {
             self.open_tasks().any(|task| task.server() == Some(server) && task.at == *place && task.has_own_epoch())
         };
@@ -62,7 +62,7 @@ impl Compute {
         }
     }
 
-    /// Forgets the orphans, which a person has given up. Nothing changes in Ceph.
+    /// Forgets the orphans after an administrator has given them up. Nothing changes in Ceph.
     pub(in crate::decide::compute) fn forget_orphans(&mut self) {
         for (server, place) in self.orphans().iter() {
             self.forget_image(*server, place);
@@ -97,16 +97,16 @@ impl Compute {
         self.forget_points(server, |point| lost.contains(point));
     }
 
-    /// The snapshots in a server's image. A backup in a repository has the place of its dataset,
-    /// but lies in no image.
+    /// The snapshots in a server's image. A backup in a repository is listed at its dataset's pool,
+    /// but is not in any image.
     fn snapshots_at(&self, server: ServerId, place: &PoolRef) -> impl Iterator<Item = &RecoveryPoint> {
         self.points_of(server)
             .iter()
             .filter(move |point| point.place == *place && self.repository_of(point).is_none())
     }
 
-    /// Takes out the leftovers that stand for an image's volume. Returns the snapshot that one of
-    /// them asks for, with its task.
+    /// Removes the leftover entries for an image's volume. Returns the snapshot that one of them
+    /// requests, with its task.
     fn take_volumes(
         &mut self,
         server: ServerId,

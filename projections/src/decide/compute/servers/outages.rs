@@ -1,4 +1,5 @@
-//! What only a server's host sees: that the server serves again, and where its backups go.
+//! Facts that only a server's host can observe: that the server is back in service, and whether its
+//! backup folder is mounted.
 
 use log_format::event::{Event, OutageCause, OutageEnded, RepositoryLocated, ServerOutage};
 use log_format::ids::ServerId;
@@ -7,16 +8,16 @@ use serde::{Deserialize, Serialize};
 
 use crate::decide::compute::rules::Rules;
 
-/// A server serves, as its host sees it. The times are those of the log.
+/// A host's report that a server is in service. All times are log times.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServiceReport {
-    /// Since when it has served without a break.
+    /// Since when the server has been in service without a break.
     pub since: Timestamp,
-    /// When its present run began.
+    /// When the server was last started.
     pub run_began: Timestamp,
-    /// The beginning and the cause of the outage before, if the host has seen that itself.
+    /// The start and cause of the preceding outage, if the host observed it.
     pub down: Option<(Timestamp, OutageCause)>,
-    /// The calls that the end of its last run has cut.
+    /// The number of calls that were cut when the server last stopped.
     pub calls_cut: Option<u32>,
 }
 
@@ -29,7 +30,7 @@ impl Rules<'_> {
         let server = self.server_of_reporter(id).filter(|server| server.is_on)?;
         let outages = self.compute.outages();
         let until = report.since.min(self.now.log);
-        // A repeated report begins before the end that it has already recorded, and so is ignored.
+        // In a repeated report, the outage begins before the last recorded end, and so is ignored.
         let seen = report.down.filter(|(from, _)| outages.last_end(id) < *from && *from < until);
         let mut outage = match (outages.open_of(id), seen) {
             (Some(open), _) => open.clone(),
@@ -40,7 +41,7 @@ impl Rules<'_> {
             }
             (None, None) => return None,
         };
-        // A takeover of a host that was not heard may be on its way.
+        // A takeover may be in progress because this host was unreachable.
         if self.compute.open_tasks().any(|task| task.server() == Some(id) && task.controls_start_and_stop()) {
             return None;
         }

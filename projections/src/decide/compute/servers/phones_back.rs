@@ -19,12 +19,12 @@ const RECENT: Duration = Duration::from_secs(900);
 const RECOUNTED_FOR: Duration = Duration::from_secs(2 * 3_600);
 
 impl Compute {
-    /// The open tasks, and then those that have ended lately, the newest first.
+    /// The open tasks, followed by those that ended recently, newest first.
     pub fn recent_tasks(&self, now: Timestamp) -> impl Iterator<Item = &Task> {
         self.tasks().take_while(move |task| task.end.as_ref().is_none_or(|(at, _)| now.since(*at) < RECENT))
     }
 
-    /// The task that has last stopped a server or moved it live, if that was lately.
+    /// The last task that stopped a server or moved it live, if that was recent.
     pub fn last_interruption(&self, server: &Server, now: Timestamp) -> Option<&Task> {
         let interrupts = |task: &Task| task.result_of(Step::Stop).is_some() || task.arrival().is_some();
         self.recent_tasks(now).find(|task| task.server() == Some(server.id) && interrupts(task))
@@ -39,9 +39,9 @@ impl Compute {
         (task.end.is_some() && task.arrival().is_none() && task.phones.is_none()).then_some(task)
     }
 
-    /// The task whose count of phones `count` should replace: all phones are back now, or a quarter
-    /// of those that were away. So a count is replaced only a few times, however many phones there
-    /// are.
+    /// The task whose recorded count of phones `count` should replace, because all phones are back
+    /// now, or a quarter of those that were missing. So a count is replaced only a few times,
+    /// however many phones there are.
     pub fn task_with_older_count(&self, server: &Server, count: &PhonesBack, now: Timestamp) -> Option<&Task> {
         let is_recent = |task: &&Task| task.end.as_ref().is_none_or(|(at, _)| now.since(*at) < RECOUNTED_FOR);
         let mut recent = self.tasks().take_while(is_recent).filter(|task| task.server() == Some(server.id));
@@ -52,7 +52,7 @@ impl Compute {
         (is_last && is_news).then_some(task)
     }
 
-    /// Whether the phones are still worth a wait after this task.
+    /// Whether it is still worth waiting for the phones to register after this task.
     pub fn awaits_phones(&self, task: &Task, now: Timestamp) -> bool {
         let is_fresh = task.end.as_ref().is_some_and(|(at, _)| now.since(*at) < LONGEST_WAIT);
         if !is_fresh || task.result_of(Step::Stop).is_none() {
@@ -66,7 +66,8 @@ impl Compute {
         })
     }
 
-    /// The latest takeover of each server that has lately left this host, unless that has failed.
+    /// The latest takeover of each server that recently left this host, unless that takeover
+    /// failed.
     pub fn takeovers_from(&self, host: HostId, now: Timestamp) -> Vec<&Task> {
         let is_takeover = |task: &&Task| {
             matches!(

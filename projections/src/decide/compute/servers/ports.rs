@@ -81,7 +81,8 @@ impl PortsChange {
         for (protocol, range) in &self.open {
             let named = take_out(&mut after.rules, *protocol, *range);
             for mut rule in with_gaps(named, *protocol, *range, &[]) {
-                // To name sources for a port that is open to everybody means: only these.
+                // Naming sources for a port that is open to everybody restricts it to those
+                // sources.
                 rule.from.retain(|source| *source != OpenTo::Everybody);
                 rule.from = tidied([rule.from.as_slice(), from.as_slice()].concat());
                 after.rules.push(rule);
@@ -124,8 +125,8 @@ impl PortsChange {
         }
     }
 
-    /// Refuses a rule that lies within the ports at which SIP always passes. It would promise a
-    /// protection that it does not give.
+    /// Refuses a rule for ports on which SIP is always let through. It would promise a protection
+    /// that it does not give.
     pub fn refuse_restricted_sip(&self, sip_ports: &[PortRange]) -> Result<(), Refused> {
         let is_for_everybody = self.from.is_empty() || self.from.contains(&OpenTo::Everybody);
         let restricted = if is_for_everybody { &[] } else { self.open.as_slice() };
@@ -142,7 +143,7 @@ impl PortsChange {
     }
 }
 
-/// Removes a range from the rules, and returns the parts of rules that lay in it, in their order.
+/// Removes a port range from the rules, and returns the removed parts in order.
 fn take_out(rules: &mut Vec<PortRule>, protocol: Protocol, range: PortRange) -> Vec<PortRule> {
     let touched =
         Vec::from_iter(rules.extract_if(.., |rule| rule.protocol == protocol && rule.ports.overlaps(range)));
@@ -203,7 +204,7 @@ fn tidied(mut sources: Vec<OpenTo>) -> Vec<OpenTo> {
     sources
 }
 
-/// Sorts the rules, and makes one of those that follow each other with the same sources.
+/// Sorts the rules, and merges adjacent ones that have the same sources.
 fn join_neighbours(rules: &mut Vec<PortRule>) {
     rules.sort();
     rules.dedup_by(|next, kept| {
@@ -242,7 +243,7 @@ fn excess(ports: &InboundPorts) -> Option<&'static str> {
     }
 }
 
-/// What is wrong with rules that come whole, as in a manifest.
+/// Why a complete set of rules, such as that of a manifest, is invalid.
 pub(super) fn ports_error(ports: &InboundPorts) -> Option<&'static str> {
     let is_sound = |rule: &PortRule| {
         is_range(rule.ports)

@@ -1,5 +1,5 @@
-//! Which forwards and names come with a server that is restored, imported, taken over or handed to
-//! another customer. What does not come is recorded, and so is an alert.
+//! Which forwards and certificate names a server keeps when it is restored, imported, taken over or
+//! transferred to another customer. Any loss is recorded, and raises an alert.
 
 use log_format::event::{
     CertificateChange, CertificateChanged, Event, ForwardSet, RecoveryPoint, Reachability, ReachabilityLost,
@@ -19,7 +19,7 @@ pub(in crate::decide::compute) enum Origin<'a> {
     Log,
     /// A manifest, which names this server as its original.
     Manifest(Option<ServerId>),
-    /// A source with this policy.
+    /// A paired source cluster with this policy.
     Source(&'a SourcePolicy),
 }
 
@@ -32,7 +32,8 @@ fn beyond(had: &Reachability, got: &Reachability) -> Reachability {
 }
 
 impl Compute {
-    /// What a server of a source would lack after its takeover, by the networks and names of this cluster.
+    /// The forwards and names that a source's server would lose in a takeover, given this cluster's
+    /// networks and names.
     pub fn lost_in_takeover(&self, theirs: &ServerSpec, policy: &SourcePolicy) -> Reachability {
         beyond(theirs.reachability(), &self.granted_to_source(theirs, policy))
     }
@@ -55,7 +56,7 @@ impl Compute {
         granted
     }
 
-    /// Whether a name goes with a server from one owner to the next.
+    /// Whether a server keeps this name when it is transferred between these customers.
     fn name_goes_along(&self, name: &str, from: &str, to: &str) -> bool {
         #[cfg(bug = "handover_keeps_name")]
         if log_format::planted::is_on("handover_keeps_name") {
@@ -83,7 +84,8 @@ impl<'a> Rules<'a> {
         then: &ServerSpec,
         origin: Origin<'_>,
     ) -> Vec<Event> {
-        // An isolated copy needs none. A server whose removal is undone is no copy.
+        // An isolated copy needs no forwards or names. An undeleted server does not count as a
+        // copy.
         let is_isolated_copy = spec.nics.is_empty() && self.compute.kept_server(id).is_none();
         #[cfg(bug = "restore_drops_forwards")]
         let is_isolated_copy = is_isolated_copy || log_format::planted::is_on("restore_drops_forwards");
@@ -93,7 +95,7 @@ impl<'a> Rules<'a> {
         let (had, mut got) = self.granted_from(spec, then, origin);
         let subject = Subject { id, name: spec.name.clone(), customer: spec.customer.clone() };
         let forwards = self.take_free_forwards(&subject, spec, &mut got);
-        // DNS leads to the old address. After a takeover, a person changes it.
+        // DNS still points to the old address. After a takeover, an administrator changes it.
         let has_address = match had.forwards {
             _ if matches!(origin, Origin::Source(_)) => true,
             Some(_) => !forwards.is_empty(),
@@ -110,7 +112,8 @@ impl<'a> Rules<'a> {
         forwards.into_iter().chain(names).chain(lost_event(subject, beyond(&had, &got))).collect()
     }
 
-    /// What a copy's original had, and what of that the provider has granted.
+    /// The forwards and names of a copy's original, and those of them that the provider has
+    /// granted.
     fn granted_from(
         &self,
         spec: &ServerSpec,
@@ -153,7 +156,7 @@ impl<'a> Rules<'a> {
         events
     }
 
-    /// The events that take from a server the names which its next owner may not have. They come
+    /// The events that remove the names which a server's next owner may not have. The removals come
     /// before its `ServerChanged`, and the record of the loss after it.
     pub(in crate::decide::compute) fn leave_names_behind(
         &self,

@@ -13,8 +13,8 @@ use log_format::time::Timestamp;
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::{Compute, Server, ServerPhase};
 
-/// The most restarts of a silent server within [`RESTART_PERIOD`]. A restart by a person begins a
-/// new count.
+/// The most restarts of a silent server within [`RESTART_PERIOD`]. A user's restart resets the
+/// count.
 pub const MAX_RESTARTS_WHEN_SILENT: usize = 3;
 const RESTART_PERIOD: Duration = Duration::from_secs(86_400);
 /// How long a container and a virtual machine, respectively, may take until their first answer.
@@ -35,8 +35,8 @@ impl Server {
 }
 
 impl Compute {
-    /// Turns on restarts on silence for a new telephone system from a template, whose health check
-    /// is known to fit it.
+    /// Enables the restart after a failed health check for a new telephone system from a template,
+    /// whose health check is known to be suitable.
     pub(super) fn restart_template_when_silent(&self, profile: &mut ServerSpec) {
         if self.has(Feature::CallsSpared) && TELEPHONE_TEMPLATES.contains(&profile.origin.as_str()) {
             profile.set(ServerOption::RestartWhenSilent(true));
@@ -101,8 +101,8 @@ impl<'a> Rules<'a> {
         Some(vec![SipAnswered { subject: server.subject(), port }.into()])
     }
 
-    /// Restarts a silent server. `since` is when the silent run began, so that a late report does
-    /// not end the next run.
+    /// Restarts a server that does not answer. `since` is the time of its last start, so that a
+    /// late report does not restart it again.
     pub(in crate::decide::compute) fn restart_silent_server(
         &self,
         id: ServerId,
@@ -113,7 +113,8 @@ impl<'a> Rules<'a> {
         if self.compute.is_shared(&server.place) && self.compute.pool_broken_since(&server.place).is_some() {
             return None;
         }
-        // A restart would cancel a person's stop, or end the command of an update.
+        // A restart would cancel a stop that a user requested, or interrupt the command of an
+        // update.
         if self.compute.waiting_stops(id).next().is_some() || self.compute.is_in_update(id) {
             return None;
         }

@@ -1,4 +1,5 @@
-//! Spreads servers and their copies, so that the other hosts can carry any one of them.
+//! Spreads servers and their copies, so that the other hosts can absorb the failure of any one
+//! host.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,22 +12,22 @@ use crate::decide::compute::state::{Compute, Server};
 
 /// The most moves that one balance proposes, since all of them copy their data at once.
 pub const MAX_BALANCE_MOVES: usize = 16;
-/// The memory that a host counts with until it has reported its own.
+/// The memory that is assumed for a host until it has reported its own.
 const ASSUMED_MEMORY_BYTES: u64 = 64 << 30;
 
 /// Why a server should move.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MoveReason {
-    /// It shares its host with a server from which it is to stay apart.
+    /// The server shares its host with a server from which it is to stay apart.
     Apart,
-    /// A server that is to stay with it is on another host.
+    /// The server is to stay together with a server on another host.
     Together,
-    /// Its host is fuller than another.
+    /// The server's host is fuller than another.
     Load,
 }
 
 impl MoveReason {
-    /// The name in the API.
+    /// The name of this variant in the API.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Apart => "apart",
@@ -54,8 +55,8 @@ fn paired_with(pairs: &BTreeSet<(ServerId, ServerId)>, id: ServerId) -> impl Ite
 }
 
 impl Loads {
-    /// Computes the present loads. The servers of a network that ends at each host count as asked
-    /// to stay together.
+    /// Computes the current loads. The servers of a host-local network are treated as if they were
+    /// set to stay together.
     pub(in crate::decide::compute) fn of(compute: &Compute) -> Self {
         let mut loads = Self::as_asked(compute);
         for network in compute.networks().filter(|network| compute.ends_at_each_host(network)) {
@@ -98,7 +99,7 @@ impl Loads {
         self.booked.get(&host).copied().unwrap_or_default()
     }
 
-    /// The memory of a host's servers after the failover of this one's host, with this one.
+    /// The memory booked on `host` after a failover of this server's host, including this server.
     pub(in crate::decide::compute) fn after_failover(&self, server: &Server, host: HostId) -> u64 {
         let standby = self.standby.get(&(server.place.host, host)).copied().unwrap_or_default();
         let is_counted = self.targets.get(&server.id) == Some(&host);
@@ -139,13 +140,13 @@ impl Compute {
         u128::from(bytes) * 1_000_000 / u128::from(memory.max(1))
     }
 
-    /// The servers that are not apart from others, or together with them, as their settings ask.
+    /// The servers whose affinity settings are violated.
     pub fn misplaced(&self) -> Vec<&Server> {
         let loads = Loads::as_asked(self);
         self.servers().filter(|server| loads.affinity_violations(server.id, server.place.host) != (0, 0)).collect()
     }
 
-    /// The moves that put servers where their settings ask, and then even out the hosts' memory.
+    /// The moves that satisfy the servers' affinity settings, and then even out the hosts' memory.
     pub fn balance(&self) -> Vec<(&Server, HostId, MoveReason)> {
         let busy = BTreeSet::from_iter(
             self.open_tasks().filter(|task| task.run().is_none()).filter_map(|task| task.server()),
@@ -211,8 +212,8 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    /// Chooses the host of a new server: first as its settings ask, then by free space in the pool,
-    /// and then the one whose memory is least full with it.
+    /// Chooses the host of a new server: first by its affinity settings, then by free space in the
+    /// pool, then by the lowest share of memory in use with the server added.
     pub(super) fn place_for_spread(&self, needs: Requirements<'_>) -> Option<PoolRef> {
         let mut loads = Loads::of(self.compute);
         let id = self.new_id();

@@ -30,7 +30,7 @@ pub enum TollGap {
 }
 
 impl TollGap {
-    /// The name in the API.
+    /// The name of this variant in the API.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Off => "off",
@@ -198,8 +198,8 @@ impl Rules<'_> {
         Some(vec![ServerChanged { server: id, before: server.profile.clone(), after, is_live: false }.into()])
     }
 
-    /// Records the destinations that are barred after a burst of calls. A stop that bars less than
-    /// before is accepted in any mode, and one that bars more only without a [`TollGap`].
+    /// Records the destinations that are barred after a burst of calls. An update that only clears
+    /// `spared` is accepted in any mode. A stop for a new burst needs there to be no [`TollGap`].
     pub(in crate::decide::compute) fn stop_burst(&self, id: ServerId, stop: TollStop) -> Option<Vec<Event>> {
         let server = self.server_of_reporter(id)?;
         let before = server.profile.toll_stop();

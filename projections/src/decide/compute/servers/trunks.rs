@@ -1,5 +1,6 @@
-//! Which new servers may use the trunks that their data names. A carrier sends calls to the server
-//! that has registered last, so a copy beside its original would take the customer's calls.
+//! Decides whether a new server may use the trunks configured in its data. A carrier sends calls to
+//! the server that registered last, so a copy running beside its original would take the customer's
+//! calls.
 
 use log_format::event::{
     Event, Feature, Output, RecoveryPoint, SnapshotPurpose, SourceState, Step, Trunks, ServerChanged, ServerOption, ServerSpec,
@@ -13,7 +14,8 @@ use crate::decide::compute::state::{Compute, Server};
 const MAX_REMOVED: usize = 4_096;
 
 impl Compute {
-    /// The first server that had the data of this one, which may be deleted or a source's.
+    /// The first server that had this server's data. It may be deleted, or belong to a paired
+    /// cluster.
     pub(in crate::decide::compute) fn ancestor_of(&self, id: ServerId) -> ServerId {
         let reported = || Some(self.reported_state_of(id)?.settings.as_ref()?.ancestor);
         self.history_of(id).map(|history| history.ancestor).or_else(reported).unwrap_or(id)
@@ -55,8 +57,9 @@ impl Compute {
         self.removed_servers.push_back(id);
     }
 
-    /// Whether this cluster would know it if the server `id` still ran: it has had that server, or
-    /// its source has reported the deletion. A recovered cluster has only found the backups.
+    /// Whether this cluster would know if the server `id` were still running: it has had that
+    /// server, or the server's source has reported the deletion. A recovered cluster knows only the
+    /// backups.
     fn is_accounted_for(&self, id: ServerId) -> bool {
         let is_taken_here = |point: &RecoveryPoint| {
             !matches!(point.purpose, SnapshotPurpose::FromSite(_))
@@ -77,8 +80,8 @@ impl Compute {
         }
     }
 
-    /// Makes the settings of a copy of the server `of` share no address and no trunk with another
-    /// server. With `with_trunks`, a person wants its trunks on nevertheless.
+    /// Changes the settings of a copy of the server `of` so that it shares no address and no trunk
+    /// with another server. `with_trunks` keeps the trunks on at the user's request.
     pub(in crate::decide::compute) fn set_apart(&self, spec: &mut ServerSpec, of: ServerId, with_trunks: bool) {
         self.drop_held_addresses(spec);
         #[cfg(bug = "copy_keeps_trunks")]

@@ -61,7 +61,7 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    /// Refuses to run a server that a site runs.
+    /// Refuses to run a server while a site is running it.
     pub(in crate::decide::compute) fn refuse_if_at_site(&self, server: &Server) -> Result<(), Refused> {
         let Some(away) = self.compute.taken_over_by(server.id) else { return Ok(()) };
         let name = &server.profile.name;
@@ -74,7 +74,8 @@ impl Rules<'_> {
         Err(Refused::conflict("taken_over", RefusalText::advised(fault, remedy)))
     }
 
-    /// Records whether a site answers, and which servers it runs. These are killed here at once.
+    /// Records whether a site answers, and which servers it runs. Those servers are killed here
+    /// immediately.
     pub(in crate::decide::compute) fn record_site_answer(
         &self,
         site: &str,
@@ -162,8 +163,8 @@ impl Rules<'_> {
         Ok(events)
     }
 
-    /// The pool to which a server comes back: its own, unless another host is named or its own does
-    /// not answer. A host that has recovery points of the server then comes first.
+    /// The pool to which a server fails back: its own, unless another host is named or its own host
+    /// does not answer. In that case a host with recovery points of the server is preferred.
     fn place_for_failback(&self, server: &Server, to: Option<HostId>) -> Result<PoolRef, Refused> {
         let present_place = self.capabilities_of_active_host(server.place.host).map(|_| server.place.clone());
         let is_bound = to.map_or(present_place.is_ok(), |to| to == server.place.host);
@@ -184,7 +185,8 @@ impl Rules<'_> {
         other.or_else(|| self.place_anywhere(any, |_| true)).map_or(present_place, Ok)
     }
 
-    /// Adds what follows from the end of a failback. Its last snapshot is the base of the next copy.
+    /// Adds the events that follow the end of a failback. Its last snapshot is the base of the next
+    /// copy.
     pub(in crate::decide::compute) fn end_failback(
         &self,
         task: &Task,
@@ -234,7 +236,8 @@ impl Rules<'_> {
         }
     }
 
-    /// The bases for a site that a new one makes needless, also on the server's former hosts.
+    /// The incremental bases for a site that a new base replaces, including those on the server's
+    /// former hosts.
     pub(in crate::decide::compute) fn bases_displaced_by(&self, new: &RecoveryPoint) -> Vec<Leftover> {
         let older = self.compute.points_of(new.server).iter().rev().filter(|point| point.purpose == new.purpose);
         older

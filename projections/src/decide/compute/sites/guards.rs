@@ -13,15 +13,15 @@ use crate::decide::compute::servers::options::is_looser;
 use crate::decide::compute::state::Compute;
 
 impl Compute {
-    /// The settings that this cluster has given a server: as it has them now, as its newest copy
-    /// has them, or as a restored state had them.
+    /// The settings that this cluster has granted to a server: its current ones, those of its
+    /// newest copy, or those from a restored cluster state.
     pub(in crate::decide::compute) fn granted_to(&self, id: ServerId) -> Option<&ServerSpec> {
         let is_own = |point: &&RecoveryPoint| self.facts(point).is_some_and(|facts| !facts.is_found);
         let copied = || self.points_of(id).iter().rfind(is_own).map(|point| &point.profile);
         self.server(id).map(|server| &server.profile).or_else(copied).or_else(|| self.customer_limits.remembered.get(&id))
     }
 
-    /// The events with which a backup of the cluster's state knows what each server was granted.
+    /// The events that record each server's granted settings in a backup of the cluster's state.
     pub fn grants(&self) -> Vec<Event> {
         let mut ids = Vec::from_iter(
             self.servers.keys().chain(self.deleted.keys()).chain(self.customer_limits.remembered.keys()),
@@ -37,8 +37,8 @@ impl Compute {
         ids.into_iter().filter_map(event).collect()
     }
 
-    /// Settings from outside, without what would loosen a guard. They keep what the same customer
-    /// was `granted`, and the allowed addresses in a customer's own networks.
+    /// Strips from foreign settings anything that would loosen a guard. What the same customer was
+    /// `granted` is kept, and so are allowed addresses in a customer's own networks.
     pub(in crate::decide::compute) fn guarded(&self, given: &ServerSpec, granted: Option<&ServerSpec>) -> ServerSpec {
         let granted = granted.filter(|granted| granted.customer == given.customer);
         let mut usual = ServerSpec { options: Vec::new(), rules: OwnRules::default(), ..given.clone() };
@@ -54,7 +54,8 @@ impl Compute {
                 || granted.is_some_and(|spec| spec.allowed_addresses().contains(address))
         });
         let mut spec = usual.clone();
-        // The default filter is that of servers from before the filter, which is the looser one.
+        // The option's default is the looser filter of servers that predate address filters, so it
+        // is checked explicitly.
         for option in given.options.iter().cloned().chain([ServerOption::AddressFilter(given.address_filter())])
         {
             if !is_looser(&usual, &option) || granted.is_some_and(|granted| !is_looser(granted, &option)) {
@@ -77,8 +78,8 @@ impl Compute {
     }
 }
 
-/// The settings of a manifest that would have loosened a guard of the server which was made from
-/// it, by their names in the API.
+/// The API names of a manifest's settings that were dropped because they would have loosened a
+/// guard.
 pub fn dropped_settings(given: &ServerSpec, made: &ServerSpec) -> Vec<&'static str> {
     let options = given.options.iter().filter(|option| !matches!(option, ServerOption::AddressFilter(_)));
     let filter = ServerOption::AddressFilter(given.address_filter());

@@ -23,8 +23,8 @@ use crate::decide::{RefusalText, Refused, SYSTEM};
 
 /// The most snapshots and backups of one server that the cluster takes from outside.
 pub(super) const MAX_FOUND_POINTS: usize = 1_024;
-/// The highest epoch of an adopted server. No engine service has counted this far, and the epochs
-/// above it never run out.
+/// The highest epoch of an adopted server. No engine service has counted this far, and enough
+/// epochs remain above it.
 const MAX_ADOPTED_EPOCH: Epoch = Epoch::new(1 << 48);
 
 impl Compute {
@@ -42,7 +42,8 @@ impl Compute {
         self.sites().map(|state| state.site.other_id(id)).find(is_known).unwrap_or(id)
     }
 
-    /// Gives each address of another cluster's server the network that holds it here, if any does.
+    /// Assigns each address of another cluster's server to the local network that contains it, if
+    /// any.
     pub(in crate::decide::compute) fn with_own_networks(&self, mut spec: ServerSpec) -> ServerSpec {
         let customer = spec.customer.clone();
         for address in spec.nics.iter_mut().flat_map(|nic| &mut nic.addresses) {
@@ -106,8 +107,8 @@ impl Rules<'_> {
         self.compute.granted_to(original).filter(|spec| self.rights.reaches(&spec.customer))
     }
 
-    /// The customer of an incoming server for which the caller names none. A manifest chooses only
-    /// among the caller's own customers, or if the provider vouches for it.
+    /// The customer of an incoming server if the caller names none. The manifest's customer is used
+    /// only if it is one of the caller's own, or if the provider vouches for the manifest.
     fn customer_for<'b>(&'b self, brought: &'b str, granted: Option<&'b ServerSpec>) -> &'b str {
         let may_choose = self.keeps_settings || !self.is_provider();
         let brought = may_choose.then_some(brought);
@@ -115,7 +116,7 @@ impl Rules<'_> {
         known.find(|name| self.check_customer(name).is_ok()).unwrap_or_else(|| self.usual_customer())
     }
 
-    /// Settings from a manifest, as far as the new server may have them.
+    /// A manifest's settings, reduced to what the new server may have.
     pub(in crate::decide::compute) fn admitted(
         &self,
         given: &ServerSpec,
@@ -132,7 +133,7 @@ impl Rules<'_> {
         Ok(spec)
     }
 
-    /// The settings of an incoming server: its own, with the IP and MAC addresses that are free.
+    /// The settings of an incoming server. It keeps its IP and MAC addresses if they are free.
     fn spec_of(&self, new: IncomingServer, original: Option<ServerId>) -> Result<ServerSpec, Refused> {
         let IncomingServer { spec: given, name, customer, nic, is_on: _ } = new;
         let granted = self.granted_to_original(original);
@@ -163,7 +164,8 @@ impl Rules<'_> {
             );
             return Err(Refused::conflict("network_missing", detail));
         }
-        // A customer must not choose an address in a network of others by way of a manifest.
+        // A customer must not use a manifest to choose an address in a network that it does not
+        // own.
         let may_keep =
             self.is_provider() || self.compute.networks_of(&old).all(|network| self.owns_link(network));
         let addresses = if may_keep { OldAddresses::KeptIfFree } else { OldAddresses::Replaced };
@@ -185,7 +187,7 @@ impl Rules<'_> {
         let given = new.spec.clone();
         let mut spec = self.spec_of(new, original)?;
         self.refuse_second_unsized_import(&spec)?;
-        // A machine that moves in has no manifest, and is switched off before its server starts.
+        // A migrated machine has no manifest, and is switched off before its server starts.
         if let Some(original) = original {
             self.compute.spare_unseen_original(&mut spec, original);
         }
@@ -196,7 +198,8 @@ impl Rules<'_> {
             _ => self.place_on(host.unwrap_or(self.command.origin.host), needs),
         }?;
         self.check_imported_limits(&place, &spec)?;
-        // A customer's manifest must not make the new server the twin of another customer's.
+        // A customer's manifest must not mark the new server as a copy of another customer's
+        // server.
         let is_own = |original: &ServerId| {
             let ancestor = self.compute.ancestor_of(*original);
             let mut related = self.compute.servers().filter(|server| server.history.ancestor == ancestor);
@@ -277,7 +280,7 @@ impl Rules<'_> {
                     && self.compute.labelled(copy.server, label).is_none()
                     && !labels.contains(&(copy.server, label.clone()))
             });
-            // A snapshot in an image goes where its server goes, which a backup does not.
+            // A snapshot in a shared pool's image moves with its server, unlike a backup.
             let is_in_image = self.compute.is_shared(place);
             if is_in_image && !is_home {
                 continue;

@@ -34,7 +34,6 @@ impl Compute {
         self.sites.by_name.values()
     }
 
-    /// Finds a site by its name.
     pub fn site(&self, name: &str) -> Option<&SiteState> {
         self.sites.by_name.get(name)
     }
@@ -49,7 +48,6 @@ impl Compute {
         self.sites.servers.iter().filter(move |(_, server)| server.site == site).map(|(id, server)| (*id, server))
     }
 
-    /// What is known of a server that belongs to a source.
     pub fn source_server(&self, server: ServerId) -> Option<&SourceServer> {
         self.sites.servers.get(&server)
     }
@@ -59,13 +57,14 @@ impl Compute {
         self.points_of(server).iter().filter(|point| matches!(point.purpose, SnapshotPurpose::FromSite(_)))
     }
 
-    /// The newest snapshot of a server that a site has got.
+    /// The newest snapshot of a server that a site has received.
     pub fn last_sent_to(&self, site: &str, server: ServerId) -> Option<&RecoveryPoint> {
         let is_sent = |point: &&RecoveryPoint| matches!(&point.purpose, SnapshotPurpose::SentToSite(to) if to == site);
         self.points_of(server).iter().rfind(is_sent)
     }
 
-    /// The site that runs a server of this cluster in its place. The server cannot start here.
+    /// The site that has taken over a server of this cluster. The server cannot start here
+    /// meanwhile.
     pub fn taken_over_by(&self, server: ServerId) -> Option<&ServerAtSite> {
         self.sites.away.get(&server).filter(|away| away.returned.is_none())
     }
@@ -151,7 +150,7 @@ impl Compute {
 }
 
 impl<'a> Rules<'a> {
-    /// Refuses a caller who does not reach every customer.
+    /// Refuses a caller who lacks access to any of the customers.
     pub(in crate::decide::compute) fn require_all_customers(&self) -> Result<(), Refused> {
         allow(self.rights.reaches_all(), "that concerns all customers; ask an administrator of all")
     }

@@ -1,7 +1,7 @@
-//! The site's rules for the recovery points of a source: which it accepts, and which stay.
+//! The site's rules for a source's recovery points: which it accepts, and which it keeps.
 //!
-//! The source may have been broken into. So the site counts by its own clock, and holds the *first*
-//! point of each hour and day: no later point can displace that one.
+//! The source may be compromised. So the site counts by its own clock, and *holds* the first point
+//! of each hour and day: no later point can displace a held one.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -25,23 +25,23 @@ use crate::decide::compute::servers::lifecycle::MAX_SERVERS;
 use crate::decide::compute::state::Compute;
 use crate::decide::compute::state::sites::SourceServer;
 
-/// The most recovery points of one source that are on their way, or lie unfinished in a pool.
+/// The most recovery points of one source that are in transit, or incomplete in a pool.
 pub const MAX_OFFERS: usize = 8;
 /// The most points of one server that are held because later ones do not build on them.
 const MAX_BYPASSED: usize = 8;
-/// The fewest days for which such a point is held.
+/// The fewest days for which a point is held that later ones do not build on.
 const BYPASSED_DAYS: u16 = 7;
 const HOUR: Duration = Duration::from_secs(3_600);
 const DAY: Duration = Duration::from_secs(86_400);
 
 impl SourceServer {
-    /// The leftover for a recovery point that has not arrived whole.
+    /// The leftover for a recovery point that has not arrived completely.
     pub(super) fn unfinished_point(&self, server: ServerId) -> Option<Leftover> {
         self.expected.as_ref().map(|(point, place)| leftover_in(place, server, LeftoverKind::Snapshot(*point)))
     }
 }
 
-/// Until when the site holds each of a server's points, given their arrivals from the oldest on.
+/// Until when the site holds each of a server's points, given their arrival times, oldest first.
 fn holds(arrivals: &[Timestamp], keep_days: u16) -> Vec<Timestamp> {
     let rules = [(HOUR, DAY * u32::from(0 < keep_days)), (DAY, DAY * u32::from(keep_days))];
     let mut seen = BTreeSet::new();
@@ -85,8 +85,8 @@ impl Compute {
         (can_hold && base != Some(newest.id)).then_some(newest)
     }
 
-    /// The most bytes that a source's points can take: for each server all of its oldest point,
-    /// and the streams of the later ones.
+    /// An upper bound on the bytes that a source's points use: for each server the full size of its
+    /// oldest point, plus the streams of the later ones.
     pub fn bytes_of_source(&self, site: &str) -> u64 {
         let of_server = |(server, _)| {
             self.points_from_site(server).enumerate().map(|(position, point)| {
@@ -110,8 +110,8 @@ impl Compute {
             || self.task(TaskId::new(id.get())).is_some_and(|task| task.server() != Some(server))
     }
 
-    /// Lets the point after a dropped one count the dropped stream too, since it may share all of
-    /// that data. Only a measured size of the oldest point ends that.
+    /// Adds a dropped point's bytes to the next point, which may share all of that data. The
+    /// estimate is corrected only when the oldest point is measured.
     pub(in crate::decide::compute) fn pass_bytes_on(&mut self, dropped: &RecoveryPoint) {
         let mut later = self.points_from_site(dropped.server).skip_while(|point| point.id != dropped.id).skip(1);
         let Some(next) = later.next().map(|point| point.id) else { return };
@@ -208,7 +208,8 @@ impl Rules<'_> {
         }
     }
 
-    /// The pool that has the server's newest point, so that only changes are sent, or else any.
+    /// The pool that has the server's newest point, so that the copy is incremental, or else any
+    /// pool.
     fn pool_for_source(&self, policy: &SourcePolicy, server: ServerId, store: StoreKind) -> Result<PoolRef, Refused> {
         let suits = |place: &&PoolRef| {
             place.host == policy.host && self.compute.pool(place).is_some_and(|pool| pool.kind == store)
@@ -239,7 +240,7 @@ impl Rules<'_> {
         Ok(Vec::from_iter(bypassed.map(|point| RecoveryPointKept { point: point.clone() }.into())))
     }
 
-    /// Keeps the expected recovery point, and drops those whose time is over.
+    /// Records the expected recovery point, and drops the expired ones.
     pub(in crate::decide::compute) fn keep_received_point(
         &self,
         name: &str,

@@ -43,7 +43,7 @@ impl Compute {
         }
     }
 
-    /// The servers that a site may have a copy of, deleted ones too.
+    /// The servers that a site may have a copy of, including deleted ones.
     pub fn sent_to(&self, site: &str) -> &[ServerId] {
         self.site(site).and_then(|state| self.sites.sent.get(&state.site.id)).map_or(&[], Vec::as_slice)
     }
@@ -88,7 +88,8 @@ impl Compute {
         self.sites.reported.get(&server)
     }
 
-    /// The state because of which a takeover of all servers of a source leaves this one out.
+    /// The reported state that excludes this server from a takeover of all its source's servers, if
+    /// any.
     pub fn reason_to_leave_out(&self, server: ServerId) -> Option<SourceState> {
         #[cfg(bug = "site_starts_all")]
         if log_format::planted::is_on("site_starts_all") {
@@ -97,7 +98,7 @@ impl Compute {
         self.reported_state_of(server).map(|reported| reported.state).filter(|state| *state != SourceState::Running)
     }
 
-    /// Whether a person here has switched off a server that this cluster runs for a source.
+    /// Whether a local user has switched off a server that this cluster runs for a source.
     pub(super) fn is_off_here(&self, id: ServerId) -> bool {
         match self.source_server(id).filter(|server| server.returning.is_some()) {
             Some(server) => server.was_off,
@@ -110,7 +111,7 @@ impl Compute {
     }
 
     /// The servers that this cluster has taken over from a source, by their ids there. Each comes
-    /// with whether it is switched on, as far as people here are concerned.
+    /// with whether it is switched on, counting only stops by local users.
     pub fn power_for_source(&self, site: &str) -> Vec<(ServerId, bool)> {
         let Some(state) = self.site(site) else { return Vec::new() };
         let taken = self.servers_of_source(site).filter_map(|(id, _)| self.server(id));
@@ -118,8 +119,8 @@ impl Compute {
         taken.map(|server| (state.site.other_id(server.id), !self.is_off_here(server.id))).collect()
     }
 
-    /// What a source has reported and the log lacks, with the ids of this cluster, in parts that
-    /// fit a log entry.
+    /// A source's reports that are not in the log yet, converted to this cluster's ids and split to
+    /// fit log entries.
     pub fn unrecorded_from_source(&self, site: &str, reported: Vec<ReportedServer>) -> Vec<Vec<ReportedServer>> {
         let Some(pairing) = self.site(site).map(|state| &state.site) else { return Vec::new() };
         let translated = reported.into_iter().take(MAX_REPORTED).map(|ReportedServer { server, state, settings }| {
@@ -182,8 +183,9 @@ impl Rules<'_> {
         Ok(servers.into_iter().flat_map(|reported| self.follow_source(site, reported)).collect())
     }
 
-    /// A server that runs here stops when its source deletes it or suspends its customer, and starts
-    /// again with the end of that suspension. A stop at the source concerns only the copy there.
+    /// Applies a source's report to a server that runs here. The server stops when its source
+    /// deletes it or suspends its customer, and starts again when that suspension ends. A stop at
+    /// the source concerns only the copy there.
     fn follow_source(&self, site: &str, ReportedServer { server: id, state, settings }: ReportedServer) -> Vec<Event> {
         let is_barred = matches!(state, SourceState::Suspended | SourceState::Deleted);
         let has_changed = self.compute.reported_state_of(id).is_none_or(|known| known.state != state);

@@ -87,7 +87,8 @@ impl Compute {
         spec
     }
 
-    /// The addresses that the living servers of all sources would get here, each with its server.
+    /// The addresses that the existing servers of all sources would get here, each with its
+    /// server.
     pub(in crate::decide::compute) fn addresses_for_takeovers(
         &self,
     ) -> impl Iterator<Item = (ServerId, IpAddr)> {
@@ -246,8 +247,8 @@ impl<'a> Rules<'a> {
         self.compute.taken_from(site).find(|server| server.id == id)
     }
 
-    /// Does the next thing for a snapshot that a source wants for its failback: stops the server if
-    /// it is the last one, and then starts the task that takes it.
+    /// Advances the snapshot that a source requests for its failback: stops the server if this is
+    /// the last snapshot, and then starts the task that takes it.
     pub(in crate::decide::compute) fn snapshot_for_source(
         &self,
         name: &str,
@@ -299,8 +300,8 @@ impl<'a> Rules<'a> {
         }
     }
 
-    /// Removes one server that its source runs again, or else starts those again whose failback
-    /// has failed. A server is removed only while it is as its last snapshot, which stays.
+    /// Removes one server that runs at its source again, or else restarts those whose failback has
+    /// failed. A server is removed only if it is unchanged since its last snapshot, which is kept.
     pub(in crate::decide::compute) fn follow_failbacks(
         &self,
         name: &str,

@@ -11,29 +11,29 @@ use serde::{Deserialize, Serialize};
 
 use super::Compute;
 
-/// The most ended batches that the state keeps. The next constant limits the servers in all of
-/// them.
+/// The most ended batches that the state keeps. The next constant limits their total number of
+/// servers.
 const MAX_ENDED_BATCHES: usize = 64;
 const MAX_ENDED_ITEMS: usize = 9_000;
 
-/// The same work for many servers.
+/// One operation on many servers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Batch {
     /// The work, its servers and its author.
     pub order: BatchOrdered,
     /// The command that ordered the batch.
     pub command: CommandId,
-    /// The servers, with the names and customers that they had then.
+    /// The servers, with the names and customers that they had when the batch was ordered.
     pub subjects: Vec<Subject>,
     /// The servers whose work has begun, and how far each is.
     #[serde(rename = "turns")]
     pub items: BTreeMap<ServerId, BatchItem>,
     /// Whether the waiting servers are skipped.
     pub is_cancelled: bool,
-    /// The waiting servers that a later order has switched the other way.
+    /// The waiting servers for which a later command has requested the opposite power state.
     pub(in crate::decide::compute) overruled: BTreeSet<ServerId>,
     pub started_at: Timestamp,
-    /// When its last item ended.
+    /// When the batch's last item ended.
     pub ended_at: Option<Timestamp>,
     /// The command that the batch runs, if it is an update.
     #[serde(default)]
@@ -70,7 +70,6 @@ impl Compute {
         self.batches.iter()
     }
 
-    /// Finds a batch by its id.
     pub fn batch(&self, id: BatchId) -> Option<&Batch> {
         self.batches().find(|batch| batch.order.batch == id)
     }
@@ -85,8 +84,8 @@ impl Compute {
         alike.any(|batch| !batch.overruled.contains(&id) && batch.waiting().any(|server| server == id))
     }
 
-    /// Keeps earlier batches from switching these servers the other way, since the newer command
-    /// wins.
+    /// Stops earlier batches from setting the opposite power state on these servers, since the
+    /// newer command wins.
     pub(super) fn overrule_batches(&mut self, servers: &[ServerId], is_on: bool) {
         for batch in self.batches.iter_mut().filter(|batch| power_of(batch.order.work.action) == Some(!is_on))
         {

@@ -52,7 +52,8 @@ impl Capacities {
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub(in crate::decide::compute) struct PoolWarning {
     pub(in crate::decide::compute) is_nearly_full: bool,
-    /// No rule reads it, but it is part of the state hash that hosts of two versions compare.
+    /// No rule reads this field, but it is part of the state hash that hosts of two versions
+    /// compare.
     mailed_at: Timestamp,
 }
 

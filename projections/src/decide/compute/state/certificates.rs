@@ -1,4 +1,4 @@
-//! The certificates that the cluster keeps, and when each needs an order.
+//! The certificates that the cluster manages, and when each needs an ACME order.
 
 mod exposure;
 
@@ -18,13 +18,13 @@ use self::exposure::Placed;
 use super::{Compute, Server};
 use crate::decide::SYSTEM;
 
-/// The first and the longest pause after a failed order; it doubles in between. Let's Encrypt
-/// allows five failed validations of a name in an hour.
+/// The first and the longest delay after a failed order. The delay doubles with each failure. Let's
+/// Encrypt allows five failed validations of a name in an hour.
 const PAUSES: (Duration, Duration) = (Duration::from_secs(120), Duration::from_secs(6 * 3_600));
 /// For how long an order counts against the customer who has caused it.
 const CHARGED_FOR: Duration = Duration::from_secs(7 * 86_400);
 
-/// Whether a name is one of these, or lies below one that begins with `*.`.
+/// Whether a name is in `given`, or matches a wildcard (`*.`) in it.
 pub(in crate::decide::compute) fn is_among(given: &[String], name: &str) -> bool {
     given.iter().any(|candidate| candidate == name || candidate.strip_prefix('*').is_some_and(|domain| name.ends_with(domain)))
 }
@@ -33,8 +33,8 @@ fn domain_of(name: &str) -> &str {
     name.split_once('.').map_or(name, |(_, domain)| domain)
 }
 
-/// A server has one certificate for all its names, since Asterisk shows only one. The console has
-/// one for each name, so that a dead host's name holds up no other.
+/// The owner of a certificate. A server has one certificate for all its names, since Asterisk
+/// presents only one. The console has one per name, so that a dead host's name blocks no other.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 enum Owner {
     Console(String),
@@ -54,11 +54,11 @@ pub struct CertificateRecord {
     pub issued: Option<CertificateIssued>,
     /// The last order, if it has failed.
     pub failed: Option<CertificateFailed>,
-    /// The orders that have failed since a person last asked.
+    /// The number of failed orders since the last request by a user.
     failures: u32,
     wants_renewal: bool,
     installed: Option<CertificateInstalled>,
-    /// The serial number of the last certificate whose public part the log has got.
+    /// The serial number of the last certificate whose public part is recorded in the log.
     #[serde(default)]
     pub(in crate::decide::compute) noted: Option<String>,
     /// When `issued` is to be replaced, because its key has left the server.
@@ -75,9 +75,9 @@ pub(in crate::decide::compute) struct Certificates {
     /// The records by owner. A server's names are in its settings.
     all: BTreeMap<Owner, CertificateRecord>,
     given: BTreeMap<String, Vec<String>>,
-    /// When each customer has caused orders.
+    /// The times of the orders that count against each customer.
     charged: BTreeMap<String, Vec<Timestamp>>,
-    /// Until when the authority takes no first order below each domain.
+    /// Until when the CA refuses orders for new names under each domain.
     #[serde(default)]
     limited: BTreeMap<String, Timestamp>,
     /// The certificates whose keys a server or its copies may hold, the oldest first.
@@ -97,22 +97,21 @@ pub(super) struct CustomerCertificates {
 pub struct Certificate<'a> {
     /// The server; `None`: the console.
     pub server: Option<&'a Server>,
-    /// The names that it should have.
+    /// The names that the certificate should cover.
     pub names: &'a [String],
-    /// The results of its orders.
     pub record: &'a CertificateRecord,
     directory: &'a str,
     limited: &'a BTreeMap<String, Timestamp>,
 }
 
 impl<'a> Certificate<'a> {
-    /// Whether its server runs. A stopped server can neither validate a name nor take a
-    /// certificate.
+    /// Whether the certificate's server is running. A stopped server can neither validate a name
+    /// nor receive a certificate.
     pub fn is_running(self) -> bool {
         self.server.is_none_or(|server| server.is_on && matches!(server.condition.0, Condition::Running(_)))
     }
 
-    /// When the authority is to be asked next.
+    /// When the next order is due.
     pub fn next_order(self) -> Timestamp {
         let CertificateRecord { issued, failed, failures, wants_renewal, .. } = self.record;
         let suits = |issued: &&CertificateIssued| {
@@ -131,14 +130,15 @@ impl<'a> Certificate<'a> {
         renewal.max(retry).max(self.limited_until()).unwrap_or(Timestamp::ZERO)
     }
 
-    /// Whether an authority has issued all its names before. Rate limits count the others.
+    /// Whether a CA has issued all these names before. Only other orders count towards its rate
+    /// limits.
     pub fn is_renewal(self) -> bool {
         let issued = self.record.issued.as_ref();
         issued.is_some_and(|issued| self.names.iter().all(|name| issued.names.contains(name)))
     }
 
-    /// Until when a rate limit of the authority holds this certificate up. Any order for the same
-    /// domain may have hit that limit.
+    /// Until when a rate limit of the CA delays this certificate. Any order for the same domain may
+    /// have hit that limit.
     pub fn limited_until(self) -> Option<Timestamp> {
         if self.is_renewal() {
             return None;
@@ -146,7 +146,7 @@ impl<'a> Certificate<'a> {
         self.names.iter().filter_map(|name| self.limited.get(domain_of(name))).max().copied()
     }
 
-    /// What the server's host has reported about the newest certificate in the present run.
+    /// The host's report about installing the newest certificate since the server's last start.
     pub fn installed(self) -> Option<&'a CertificateInstalled> {
         let (server, issued) = self.server.zip(self.record.issued.as_ref())?;
         self.record.installed.as_ref().filter(|certificate_installed| certificate_installed.serial == issued.serial && certificate_installed.run == server.condition.1)
@@ -175,7 +175,7 @@ impl Certificates {
         }
     }
 
-    /// Gives a returning customer the former names, except those that another customer was given
+    /// Restores an undeleted customer's names, except those that another customer was given
     /// meanwhile.
     pub(super) fn give_back(&mut self, customer: &str, had: CustomerCertificates) {
         let CustomerCertificates { mut names, orders } = had;
@@ -264,7 +264,7 @@ impl Certificates {
 }
 
 impl Compute {
-    /// The cluster's account at an authority.
+    /// The cluster's ACME account.
     pub const fn acme(&self) -> Option<&AcmeSet> {
         self.certificates.account.as_ref()
     }
@@ -295,13 +295,12 @@ impl Compute {
         self.certificates().find(|certificate| certificate.names.iter().any(|other| other == name))
     }
 
-    /// The certificate of a server.
     pub fn certificate_of(&self, id: ServerId) -> Option<Certificate<'_>> {
         let (owner, record) = self.certificates.all.get_key_value(&Owner::Server(id))?;
         self.certificate_with(owner, record)
     }
 
-    /// Of the certificates that need an order, the most urgent: renewals by their end, then new names.
+    /// The most urgent certificate that needs an order: renewals by expiry, then new names.
     pub fn certificate_to_order(&self, now: Timestamp) -> Option<Certificate<'_>> {
         let due = self.certificates().filter(|certificate| certificate.is_running() && certificate.next_order() <= now);
         due.min_by_key(|certificate| {
@@ -322,7 +321,7 @@ impl Compute {
         self.certificates.given.get(customer).map_or(&[], Vec::as_slice)
     }
 
-    /// An event that adds each name of a server, also of one that can be restored.
+    /// One event for each certificate name of each server, including servers that can be restored.
     pub(in crate::decide::compute) fn certificate_additions(&self) -> Vec<CertificateChanged> {
         let ids = self.servers.keys().chain(self.points.keys()).chain(self.customer_limits.remembered.keys());
         let specs = BTreeMap::from_iter(ids.filter_map(|id| Some((*id, self.last_granted(*id)?))));
@@ -346,7 +345,8 @@ impl Compute {
         self.certificates.apply_changed(changed, has_names, at);
     }
 
-    /// The events that give a new cluster the same account and names. Those of servers are in their grants.
+    /// The events that give a new cluster the same account and names. Servers' names travel with
+    /// their granted settings instead.
     pub fn certificate_choices(&self) -> impl Iterator<Item = Event> {
         let given = self
             .certificates
@@ -359,7 +359,8 @@ impl Compute {
         self.acme().cloned().map(Event::from).into_iter().chain(given).chain(additions)
     }
 
-    /// Up to 0.2.0, the names of a deleted server went to the newest one that was restored from it.
+    /// Passes a deleted server's names to the newest server restored from it, as versions up to
+    /// 0.2.0 did.
     pub(in crate::decide::compute) fn pass_certificate_on(&mut self, deleted: &ServerSpec, ancestor: ServerId) {
         let is_old = !self.has(Feature::Reachability);
         #[cfg(bug = "trial_takes_name")]

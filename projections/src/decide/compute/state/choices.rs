@@ -1,4 +1,4 @@
-//! Which settings no person has chosen, so that an upgrade may give them their safe defaults.
+//! Which settings no user has chosen, so that an upgrade may give them their safe defaults.
 
 use std::collections::BTreeSet;
 
@@ -30,8 +30,8 @@ impl Choice {
     }
 }
 
-/// The settings that no person has chosen. Tracking begins at level 18, since earlier saved states
-/// do not record choices.
+/// The settings that no user has chosen. Tracking begins at log level 18, since earlier saved
+/// states do not record choices.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(in crate::decide::compute) struct Choices {
     /// The settings that no event is known to have set. It only shrinks.

@@ -27,21 +27,22 @@ pub struct RecoveryPointFacts {
     pub answered_sip: bool,
     /// The snapshot's size in bytes, once it has been measured.
     pub bytes: Option<u64>,
-    /// The result of the snapshot's last restore test.
     #[serde(rename = "check")]
     pub restore_test: Option<RestoreTestResult>,
     /// When a source's recovery point arrived, and the bytes that it counts against the quota.
     pub arrival: Option<(Timestamp, u64)>,
-    /// Whether the server has got other data since, so that the snapshot is no earlier state of it.
+    /// Whether the server's data has been replaced since, so that the snapshot is not an earlier
+    /// state of it.
     pub is_outdated: bool,
-    /// Whether the snapshot holds data left behind at which no person has looked.
+    /// Whether the snapshot holds data from a former host that no user has examined yet.
     pub is_unseen: bool,
-    /// Whether its settings come from a manifest, and not from this cluster's log.
+    /// Whether the snapshot's settings come from a manifest rather than from this cluster's log.
     pub is_found: bool,
     /// Whether an update has taken the snapshot, so that it expires.
     #[serde(default)]
     pub is_before_update: bool,
-    /// Whether it is kept because its server's disk may have gone back to a time before it.
+    /// Whether the snapshot is kept because its server's disk may have gone back to an earlier
+    /// time.
     #[serde(default)]
     pub is_newer_than_disk: bool,
     /// When a source sent a point that does not build on this one, which was its newest until then.
@@ -97,7 +98,7 @@ pub(in crate::decide::compute) struct Deleted {
     pub(in crate::decide::compute) history: History,
     /// Whether a site had taken the server over, and so may still have it.
     pub(in crate::decide::compute) is_at_site: bool,
-    /// When it was deleted; `None`: its backups do not expire.
+    /// When the server was deleted; `None`: its backups do not expire.
     #[serde(default)]
     pub(in crate::decide::compute) deleted_at: Option<Timestamp>,
 }
@@ -109,29 +110,30 @@ pub struct RepositoryState {
     pub repository: Repository,
     /// Whether the repository was ever opened. Until then it is created if it does not exist.
     pub is_open: bool,
-    /// The backups that are to be removed from it, each with the time at which it expired.
+    /// The backups that are to be removed from the repository, each with the time at which it
+    /// expired.
     pub expired: BTreeMap<RecoveryPointId, Timestamp>,
-    /// Whether its backups have changed since it was last tidied.
+    /// Whether the backups have changed since the repository was last tidied.
     pub(in crate::decide::compute) needs_tidying: bool,
-    /// Why it could not be tidied the last time.
+    /// Why the last tidying failed.
     pub problem: Option<Problem>,
-    /// When the last task that tidied it began.
+    /// When the last tidying began.
     pub tidied_at: Option<Timestamp>,
-    /// When the cluster's state was last backed up there.
+    /// When the cluster's state was last backed up to this repository.
     pub state_at: Option<Timestamp>,
-    /// When the cluster's state is next backed up there, if it is kept there.
+    /// When the next backup of the cluster's state is due, if this repository keeps it.
     pub(in crate::decide::compute) state_due_at: Option<Timestamp>,
-    /// Whether a person has left the removal of its backups to others.
+    /// Whether an administrator has left the removal of backups to another machine.
     pub never_deletes: bool,
-    /// Whether its server has refused a removal since its settings were last saved.
+    /// Whether the storage server has refused a removal since the settings were last saved.
     pub refuses_removal: bool,
     pub checks: RepositoryChecks,
-    /// The hosts that have mounted its folder from another machine.
+    /// The hosts that have mounted the repository's folder from another machine.
     pub mounted_at: Vec<log_format::ids::HostId>,
 }
 
 impl RepositoryState {
-    /// Whether no backup in it expires.
+    /// Whether backups in this repository never expire.
     pub const fn keeps_all(&self) -> bool {
         self.never_deletes || self.refuses_removal
     }
@@ -142,15 +144,13 @@ impl RepositoryState {
     }
 }
 
-/// When something was tested: a server's backups in one dataset, or a repository.
+/// When a server's backups in one dataset, or a repository, were last tested.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename = "Proofs")]
 pub struct TestTimes {
-    /// Since when there is something to test.
+    /// Since when there has been something to test.
     pub(in crate::decide::compute) since: Timestamp,
-    /// The last attempt.
     pub(in crate::decide::compute) tried_at: Option<Timestamp>,
-    /// The last success.
     #[serde(rename = "proven_at")]
     pub passed_at: Option<Timestamp>,
 }
@@ -158,7 +158,7 @@ pub struct TestTimes {
 /// What the checks of a repository have read and found.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct RepositoryChecks {
-    /// The checks that have read data.
+    /// The times of the checks that have read data.
     #[serde(rename = "proofs")]
     pub times: TestTimes,
     /// The share that the running task reads.
@@ -172,19 +172,18 @@ pub struct RepositoryChecks {
 }
 
 impl RepositoryChecks {
-    /// The damage that is known.
     pub fn damage(&self) -> Option<&Problem> {
         self.integrity.as_ref()?.problem()
     }
 }
 
 impl RepositoryState {
-    /// Its folder, unless it is reached over the network.
+    /// The repository's folder; `None` if it is reached over the network.
     pub fn folder(&self) -> Option<&str> {
         Some(self.repository.location.as_str()).filter(|location| location.starts_with('/'))
     }
 
-    /// Whether what a host writes into it leaves that host.
+    /// Whether data that this host writes to the repository is stored outside the host.
     pub fn is_outside_of(&self, host: log_format::ids::HostId) -> bool {
         self.folder().is_none() || self.mounted_at.contains(&host)
     }

@@ -1,4 +1,4 @@
-//! What the provider has imposed on customers, and what their volumes are known to take.
+//! The limits that the provider has imposed on customers, and the measured sizes of their volumes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,7 +24,6 @@ impl Limits {
         Self(options.iter().filter(|option| amount_of(option).is_some()).cloned().collect())
     }
 
-    /// The limits that are set.
     pub fn options(&self) -> &[ServerOption] {
         &self.0
     }
@@ -75,7 +74,8 @@ pub(in crate::decide::compute) struct Imposed {
     pub(in crate::decide::compute) grace_seconds: u32,
 }
 
-/// Each map has at most one entry for a customer, or for a server.
+/// The provider's limits for customers and their servers. Each map has at most one entry per
+/// customer or server.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(rename = "Terms")]
 pub(in crate::decide::compute) struct CustomerLimits {
@@ -90,6 +90,6 @@ pub(in crate::decide::compute) struct CustomerLimits {
     pub(in crate::decide::compute) suspended: BTreeSet<String>,
     /// The last measured size of the volumes that were larger than their settings say.
     pub(in crate::decide::compute) volumes: BTreeMap<ServerId, u64>,
-    /// The servers of the cluster whose state was restored.
+    /// The servers' settings from a restored cluster state.
     pub(in crate::decide::compute) remembered: BTreeMap<ServerId, ServerSpec>,
 }

@@ -23,7 +23,7 @@ pub(in crate::decide::compute) static NO_LISTS: CustomerLists = CustomerLists {
 pub struct CustomerEntry {
     pub list: AddressList,
     pub since: Timestamp,
-    /// When it ends; `None`: when a user removes it.
+    /// When the entry expires; `None`: it stays until a user removes it.
     pub until: Option<Timestamp>,
     /// A user's note; may be empty.
     pub note: Text,
@@ -37,13 +37,13 @@ pub struct Unblock {
     pub until: Timestamp,
 }
 
-/// What a customer has decided for its systems. What has ended stays until its next change.
+/// A customer's own lists, unblocks and countries. Expired entries stay until the next change.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "PartitionLists")]
 pub struct CustomerLists {
     pub(in crate::decide::compute) entries: BTreeMap<IpNet, CustomerEntry>,
     pub(in crate::decide::compute) unblocks: BTreeMap<IpAddr, Unblock>,
-    /// The countries that may reach its systems.
+    /// The countries that may reach the customer's systems.
     pub geo: GeoProtection,
 }
 
@@ -54,7 +54,7 @@ impl CustomerLists {
         live.map(|(network, entry)| (*network, entry))
     }
 
-    /// The entry that decides about an address: that of the smallest network around it.
+    /// The entry that applies to an address: that of the smallest network which contains it.
     pub fn entry_for(&self, address: IpAddr, now: Timestamp) -> Option<(IpNet, &CustomerEntry)> {
         let around = self.entries(now).filter(|(network, _)| network.contains(&address));
         around.max_by_key(|(network, _)| network.prefix_len())
@@ -86,7 +86,7 @@ pub(in crate::decide::compute) struct AllLists {
 }
 
 impl AllLists {
-    /// Changes the lists of a customer, and forgets what has ended in them.
+    /// Changes a customer's lists, and drops their expired entries.
     fn change(&mut self, customer: &str, at: Timestamp, change: impl FnOnce(&mut CustomerLists)) {
         let mut lists = self.take(customer);
         change(&mut lists);
@@ -113,7 +113,7 @@ impl AllLists {
         lists
     }
 
-    /// Gives a customer that comes back its lists and countries. Its unblocks are decided again.
+    /// Restores an undeleted customer's lists and countries. Its unblocks are decided again.
     pub(super) fn give_back(&mut self, customer: &str, old: CustomerLists) {
         self.change(customer, Timestamp::ZERO, |lists| (lists.entries, lists.geo) = (old.entries, old.geo));
     }

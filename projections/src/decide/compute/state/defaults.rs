@@ -24,11 +24,11 @@ pub(in crate::decide::compute) const BACKUPS_IN: &str = "backups_";
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename = "Safety")]
 pub struct EffectiveDefaults {
-    /// The job that copies it to another host, and the minutes between two copies.
+    /// The job that replicates the server to another host, and the minutes between two copies.
     pub copies: Option<(String, u16)>,
-    /// Who takes it over, unless its own setting says otherwise.
+    /// The failover mode, unless the server's own setting overrides it.
     pub failover: FailoverMode,
-    /// The job that backs it up.
+    /// The job that backs the server up.
     pub backups: Option<String>,
 }
 
@@ -43,7 +43,7 @@ impl EffectiveDefaults {
 }
 
 impl ScheduleState {
-    /// Whether the cluster, and not a person, has made this job for the defaults.
+    /// Whether the cluster, rather than a user, created this job to implement the defaults.
     pub fn is_of_cluster(&self) -> bool {
         self.schedule.name.contains('_')
     }
@@ -54,14 +54,15 @@ impl ScheduleState {
         copies.map_or(self.schedule.cycle_minutes, |(_, minutes)| *minutes)
     }
 
-    /// Who takes a server over from this job's recovery points.
+    /// The failover mode of a server for this job's recovery points.
     pub fn failover_of(&self, server: &Server) -> FailoverMode {
         let is_raised = server.safety.failover == FailoverMode::Automatic;
         let usual = if self.follows_defaults || is_raised { server.safety.failover } else { self.failover.mode };
         server.profile.failover().mode().unwrap_or(usual)
     }
 
-    /// Whether its copies begin in the rounds of the defaults, and not at times of its own.
+    /// Whether the job's copies start in the cluster-wide rounds of the defaults, rather than on
+    /// its own schedule.
     pub(in crate::decide::compute) const fn runs_in_rounds(&self) -> bool {
         self.follows_defaults && self.is_replication()
     }
@@ -81,7 +82,7 @@ impl ScheduleState {
 }
 
 impl Compute {
-    /// The cluster's defaults; `None` until a person sets them or all hosts have level 18.
+    /// The cluster's defaults; `None` until a user sets them or all hosts have log level 18.
     pub const fn defaults(&self) -> Option<&Defaults> {
         self.defaults.as_ref()
     }
@@ -103,7 +104,8 @@ impl Compute {
         self.time_zone.is_some()
     }
 
-    /// The cluster's own backup jobs follow its time zone, unless a person has given them another.
+    /// Moves the cluster's own backup jobs to its new time zone, unless a user has given them
+    /// another.
     pub(super) fn follow_time_zone(&mut self, zone: &str) {
         let before = self.calendar().name();
         self.time_zone = Some(zone.to_owned());
@@ -122,8 +124,8 @@ impl Compute {
         self.follow_defaults();
     }
 
-    /// Gives the defaults back to the servers from which jobs had taken them. No job is `forced`
-    /// unless a person has said so, and such a server keeps that choice as its own setting.
+    /// Makes the defaults apply again to servers for which users' jobs had replaced them. A job is
+    /// `forced` only by a user's choice, so its servers keep that mode as their own setting.
     pub(super) fn end_displacement_by_schedules(&mut self) {
         let is_forced = |server: &&mut Server| {
             server.safety.failover == FailoverMode::Forced && server.profile.failover() == OwnFailover::Default
@@ -160,7 +162,7 @@ impl Compute {
     }
 
     /// The protection that a server would have under these defaults. Its own settings override
-    /// them. A person's job takes nothing away, and can make the failover automatic.
+    /// them. A user's job never reduces the protection, and can make the failover automatic.
     pub fn safety_under(&self, defaults: &Defaults, server: &Server) -> EffectiveDefaults {
         let selecting = self.plans().filter(|plan| server.is_in(&plan.schedule.selection));
         let (following, explicit): (Vec<_>, Vec<_>) = selecting.partition(|plan| plan.follows_defaults);
@@ -195,8 +197,8 @@ impl Compute {
         if self.has(Feature::SchedulesOnlyAdd) { safety } else { self.displaced_by(&explicit, server, safety) }
     }
 
-    /// What is left of a server's safety in the older part of a log, where a person's jobs replace
-    /// the defaults.
+    /// The defaults that still apply to a server in older parts of a log, where a user's jobs
+    /// replace the defaults.
     fn displaced_by(&self, schedules: &[&ScheduleState], server: &Server, mut safety: EffectiveDefaults) -> EffectiveDefaults {
         let to_hosts = || schedules.iter().filter(|plan| plan.schedule.destination.is_host());
         // A job does not copy a server that was made on its target.

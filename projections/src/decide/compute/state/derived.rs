@@ -1,5 +1,4 @@
-//! Indexes for questions that are asked about each of many servers, and would otherwise search the
-//! whole state.
+//! Indexes for queries that run once per server, and would otherwise each scan the whole state.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
@@ -11,8 +10,8 @@ use log_format::time::Timestamp;
 use super::task::Task;
 use super::{Compute, Server};
 
-/// Each part is made when a reader first needs it, and is dropped after the next event. So the fold
-/// must not use it.
+/// Cached indexes. Each is built on first use and dropped after the next event, so code that
+/// applies events must not use them.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Derived {
     booked: OnceLock<BTreeMap<HostId, u64>>,
@@ -40,7 +39,7 @@ impl Compute {
         booked.get(&host).copied().unwrap_or_default()
     }
 
-    /// The newest failover of a server that has failed.
+    /// A server's newest failed failover.
     pub(crate) fn failed_failover(&self, server: ServerId) -> Option<&Task> {
         let failed = self.derived.failed_failovers.get_or_init(|| {
             let ended = self.ended.iter().filter_map(|id| self.task(*id));
@@ -57,7 +56,7 @@ impl Compute {
         self.host(host).is_some() && !matches!(self.leases_of(host).policy.absence, Some(LeaseAbsence::Stopped(_)))
     }
 
-    /// The hosts that should answer and do not, each with the time at which it was last heard.
+    /// The hosts that should answer and do not, each with the time of its last contact.
     pub(in crate::decide::compute) fn fallen_silent(&self) -> &[(HostId, Timestamp)] {
         let silent = self.silent.iter().map(|(host, heard)| (*host, *heard));
         self.derived

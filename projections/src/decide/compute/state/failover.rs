@@ -14,13 +14,13 @@ pub struct Drain {
     /// Whether the host is being emptied, and takes no new servers. If not, it gets its servers
     /// back.
     pub is_draining: bool,
-    /// When a person last asked for the drain or the return.
+    /// When a user last requested the drain or the return.
     pub since: Timestamp,
     /// When the servers move even if they have calls.
     pub deadline: Timestamp,
     /// The servers that have left during the drain and have not moved since, with their hosts.
     pub(in crate::decide::compute) moved: BTreeMap<ServerId, HostId>,
-    /// The move of each server since a person last asked. A move that fails is not repeated.
+    /// Each server's move since the last request. A failed move is not retried.
     pub(in crate::decide::compute) attempts: BTreeMap<ServerId, TaskId>,
 }
 
@@ -34,10 +34,9 @@ impl Drain {
 /// A host's lease policy, as the log has it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostLeases {
-    /// What the host promises.
     #[serde(rename = "terms")]
     pub policy: LeasePolicy,
-    /// Since when the log has this policy.
+    /// When this policy was recorded.
     pub since: Timestamp,
 }
 

@@ -19,9 +19,9 @@ use super::Compute;
 pub struct GatewayFence {
     /// The stage, which is never `Off`.
     pub stage: FenceStage,
-    /// Since when it has that stage on its present host.
+    /// When the server entered this stage on its current host.
     pub since: Timestamp,
-    /// The name of the network of its first address when the fencing began.
+    /// The network of the server's first address when the fencing began.
     pub network: String,
     pub address: IpAddr,
 }
@@ -31,12 +31,12 @@ pub(in crate::decide::compute) struct ProbedNetwork {
     pub(in crate::decide::compute) fence: NetworkFence,
     /// Whether an event has set the fence, which an upgrade then leaves as it is.
     pub(in crate::decide::compute) is_chosen: bool,
-    /// Whether its gateway has ever answered a host. One that has not may only ignore probes.
+    /// Whether the gateway has ever answered a host. If not, it may simply ignore probes.
     pub(in crate::decide::compute) has_answered: bool,
     pub(in crate::decide::compute) paths: BTreeMap<HostId, GuestPath>,
 }
 
-/// Each map has at most one entry for a network, or for a server.
+/// The state of fencing by gateways. Each map has at most one entry per network or server.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(in crate::decide::compute) struct Fencing {
     pub(in crate::decide::compute) key: Option<Sealed>,
@@ -98,15 +98,16 @@ impl Fencing {
 }
 
 impl Compute {
-    /// A network from before all hosts could fence by its gateway begins with the majority.
+    /// Starts a new network with fencing by the majority if not all hosts support fencing by
+    /// gateways yet.
     pub(super) fn note_new_network(&mut self, name: &str) {
         if self.has(Feature::GatewayFencing) && self.network(name).is_none() {
             self.fencing.network(name).fence = NetworkFence::Gateway;
         }
     }
 
-    /// A new cluster may get networks before its level is raised. One that 0.2.0 has founded has
-    /// had that version's level in between.
+    /// Sets the fence of networks that a new cluster got before its log level was raised. A cluster
+    /// founded by version 0.2.0 has passed through that version's level.
     pub(super) fn fence_first_networks(&mut self, has_had_level_16: bool) {
         if self.has(Feature::GatewayFencing) && self.is_new == Some(true) && !has_had_level_16 {
             for name in self.networks.keys() {

@@ -16,7 +16,7 @@ use super::{Compute, ScheduleState};
 const MAX_ENDED_TASKS: usize = 5_000;
 /// This many of the newest ended tasks stay, whatever their kind.
 const NEWEST_ENDED_TASKS: usize = 2_000;
-/// The most ended tasks of servers that are gone, beside those that have failed or were takeovers.
+/// The most ended tasks of deleted servers, not counting failed tasks and takeovers.
 const MAX_TASKS_OF_GONE_SERVERS: usize = 1_000;
 /// The most runs that the state keeps for each schedule.
 const MAX_RUNS: usize = 50;
@@ -114,8 +114,8 @@ impl Compute {
         if task.has_own_epoch() { Task { epoch: task.epoch.next(), ..task } } else { task }
     }
 
-    /// Keeps the ended tasks within their bound. Scheduled copies and restore tests go first, so
-    /// that they push out no failover.
+    /// Keeps the ended tasks within their limit. Scheduled copies and restore tests are dropped
+    /// first, so that they never push out a failover.
     fn forget_ended_task(&mut self) {
         if self.ended.len() <= MAX_ENDED_TASKS {
             return;
@@ -167,7 +167,7 @@ impl Compute {
             // Raise the epoch again: the task's own epoch is used up by the clean-up on the host
             // that does not keep the server.
             self.change_desired_state(server, |server| server.epoch = task.epoch.next());
-            // A move that has waited for this task needs a later one still.
+            // A move that has waited for this task needs an even later epoch.
             let waiting = self.open_tasks().find(|other| other.server() == Some(server) && other.has_own_epoch());
             if let Some(id) = waiting.map(|other| other.id) {
                 self.tasks.entry(id).and_modify(|other| other.epoch = task.epoch.next().next());
@@ -177,7 +177,8 @@ impl Compute {
             && task.changes_host()
             && self.has(Feature::GatewayFencing)
         {
-            // A failover that has given way to its source has cost nothing.
+            // A failover that was cancelled because its source came back does not count towards the
+            // limit.
             self.servers.entry(server).and_modify(|server| server.failovers.retain(|(at, _)| *at != task.started_at));
         }
         if *ending == TaskOutcome::Completed {

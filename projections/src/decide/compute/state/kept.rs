@@ -1,4 +1,4 @@
-//! The deleted servers and the removed customers that can still come back.
+//! The deleted servers and removed customers that can still be undeleted.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -28,16 +28,15 @@ pub struct KeptServer {
     /// The server at its deletion.
     #[serde(rename = "vps")]
     pub server: Server,
-    /// When it was deleted.
     pub deleted_at: Timestamp,
     /// When its data is erased at the latest.
     pub until: Timestamp,
     /// The snapshot with its newest data. A host that was away has yet to take it.
     pub(in crate::decide::compute) point: RecoveryPointId,
-    /// Whether a site may still run it, or it was a source's.
+    /// Whether a site may still run the server, or it belonged to a source.
     pub(in crate::decide::compute) is_of_two_clusters: bool,
     imposed: Option<Imposed>,
-    /// Since when its owner had each address that no other server has had after it.
+    /// Since when the owner had each address that no other server has used since.
     #[serde(default)]
     pub(in crate::decide::compute) held_since: BTreeMap<IpAddr, Timestamp>,
     #[serde(default)]
@@ -69,7 +68,7 @@ pub(in crate::decide::compute) struct KeptNetwork {
     pub(in crate::decide::compute) services: NetworkServices,
     pub(in crate::decide::compute) policy: NetworkPolicy,
     pub(in crate::decide::compute) routing: NewRouting,
-    /// How it was fenced, if a person had chosen that.
+    /// The network's fence, if a user had chosen one.
     #[serde(default)]
     pub(in crate::decide::compute) fence: Option<NetworkFence>,
     #[serde(default)]
@@ -84,7 +83,7 @@ pub(in crate::decide::compute) struct KeptSchedule {
     pub(in crate::decide::compute) follows_defaults: bool,
 }
 
-/// What comes back with a customer at once.
+/// The settings that are restored immediately when a customer is undeleted.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 struct Settings {
     quotas: Option<BTreeMap<Resource, u64>>,
@@ -127,7 +126,7 @@ pub struct KeptCustomer {
     /// The name under which the customer returns.
     #[serde(rename = "partition")]
     pub(in crate::decide::compute) customer: String,
-    /// All servers of which the customer has data, also those that were deleted earlier.
+    /// All servers of which the customer has data, including those deleted earlier.
     pub(in crate::decide::compute) owned: BTreeSet<ServerId>,
     pub(in crate::decide::compute) networks: Vec<KeptNetwork>,
     #[serde(rename = "jobs")]
@@ -234,7 +233,8 @@ impl Compute {
         self.kept.servers.insert(id, kept);
     }
 
-    /// The keys of the passwords for test calls. An undelete brings that of a deleted server back.
+    /// The keys that encrypt the passwords for test calls, including those of servers that can be
+    /// undeleted.
     pub(super) fn keys_of_test_accounts(&self) -> impl Iterator<Item = log_format::ids::SecretId> {
         let of_deleted = self.kept.servers.values().filter_map(|kept| kept.service.as_ref());
         self.service_facts.values().chain(of_deleted).filter_map(|facts| facts.test_calls.key())
@@ -246,7 +246,7 @@ impl Compute {
             customer.servers.remove(&id);
         }
         let Some((kept, server)) = self.kept.servers.get_mut(&id).zip(self.servers.get_mut(&id)) else { return };
-        // An attempt that fails has used its epoch up.
+        // Even a failed attempt uses up its epoch.
         kept.server.epoch = *epoch;
         server.epoch = *epoch;
         server.created_at = kept.server.created_at;
@@ -266,7 +266,7 @@ impl Compute {
             if task.server() == Some(of) && self.kept.servers.get(&of).is_some_and(|kept| !kept.is_of_two_clusters))
     }
 
-    /// A server that is back is not kept any more.
+    /// Drops an undeleted server from the kept servers.
     pub(super) fn note_undeleted(&mut self, task: &Task) {
         if self.is_undelete(task) && let Some(id) = task.server() {
             self.kept.servers.remove(&id);
@@ -366,16 +366,16 @@ impl Compute {
         }
     }
 
-    /// Forgets a customer's removal, which is over, is called off, or overtakes the customer's
-    /// return.
+    /// Forgets a customer's removal because it has ended, was cancelled, or supersedes an undelete
+    /// of that customer.
     pub(in crate::decide::compute) fn drop_removal(&mut self, customer: &str) {
         self.kept.customers.retain(|kept_customer| {
             kept_customer.customer != customer || matches!(kept_customer.stage, CustomerStage::Removed | CustomerStage::Purging)
         });
     }
 
-    /// Gives the provider what is left of a removed customer, so that no later customer of that
-    /// name sees it.
+    /// Transfers a removed customer's remaining data to the provider, so that no later customer of
+    /// that name sees it.
     pub(in crate::decide::compute) fn set_data_aside(&mut self, customer: &str) {
         let copies = self.points().map(|point| (point.server, &point.profile));
         let kept = self.kept_servers().map(|kept| (kept.server.id, &kept.server.profile));

@@ -25,7 +25,7 @@ pub(in crate::decide::compute) struct Routes {
     /// The rate limit of each hook, in requests an hour, as each host declares it.
     #[serde(default)]
     pub(in crate::decide::compute) limits: BTreeMap<String, BTreeMap<HostId, u32>>,
-    /// The addresses in use of the networks that are routed or have a hook.
+    /// The host of each address in use on networks that are routed or have a hook.
     pub(in crate::decide::compute) holders: BTreeMap<IpAddr, Holder>,
     #[serde(default)]
     pub(in crate::decide::compute) encryption: EncryptionSet,
@@ -38,12 +38,12 @@ pub(in crate::decide::compute) struct Routes {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Holder {
     pub host: HostId,
-    /// The server there that has the address, or one with forwards at it.
+    /// The server on that host that has the address, or has forwards at it.
     #[serde(rename = "vps")]
     pub server: ServerId,
-    /// Distinguishes this stay at the host from earlier ones.
+    /// Distinguishes this assignment to the host from earlier ones.
     #[serde(rename = "turn")]
     pub generation: u64,
-    /// How the hook has ended there; `None`: it has not yet.
+    /// The hook's result on that host; `None`: it has not finished.
     pub hook: Option<Result<(), String>>,
 }

@@ -20,7 +20,7 @@ use super::{Compute, Server};
 use crate::alert_kinds::AlertKind;
 use crate::decide::compute::failover::faults::OutageReason;
 
-/// The most ended outages that the state keeps. The sums of the months count those that are gone.
+/// The most ended outages that the state keeps. The monthly sums still include dropped ones.
 const MAX_ENDED_OUTAGES: usize = 20_000;
 /// The most ended outages of one server, so that a guest cannot push out the records of others.
 const MAX_OUTAGES_OF_A_SERVER: usize = 200;
@@ -31,11 +31,11 @@ const NOTICED_PAUSE: Duration = Duration::from_secs(1);
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OutageRecord {
     pub outage: ServerOutage,
-    /// Its end; `None`: it lasts.
+    /// When the outage ended; `None`: it is ongoing.
     pub until: Option<Timestamp>,
-    /// The calls that it has cut; `None`: not known.
+    /// The number of calls that the outage cut; `None`: not known.
     pub calls_cut: Option<u32>,
-    /// The last count of the phones after it.
+    /// The last count of the phones that came back after the outage.
     pub phones: Option<PhonesBack>,
 }
 
@@ -53,9 +53,9 @@ pub struct Downtime {
     pub unplanned: Duration,
     /// Moves, restarts and the like.
     pub planned: Duration,
-    /// The server was switched off.
+    /// The time in which the server was switched off.
     pub stopped: Duration,
-    /// No host saw the server.
+    /// The time in which no host saw the server.
     pub unknown: Duration,
     /// The part of `unplanned` in which the server ran.
     pub while_running: Duration,
@@ -85,20 +85,20 @@ impl Downtime {
         }
     }
 
-    /// The share of service beside these outages; `None` if the server was never meant to serve.
+    /// The share of time in service, given these outages; `None` if the server was never meant to
+    /// serve.
     pub fn availability(self, served: Duration) -> Option<f64> {
         let all = served + self.unplanned + self.planned;
         (!all.is_zero()).then(|| served.div_duration_f64(all))
     }
 }
 
-/// The outages of all servers.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Outages {
     open: BTreeMap<ServerId, OutageRecord>,
     /// In the order of their end.
     ended: VecDeque<OutageRecord>,
-    /// The end of each server's last one.
+    /// The end of each server's last outage.
     ends: BTreeMap<ServerId, Timestamp>,
     months: BTreeMap<Month, BTreeMap<(String, ServerId), Downtime>>,
 }
@@ -124,7 +124,7 @@ impl Outages {
         self.ends.get(&server).copied().unwrap_or_default()
     }
 
-    /// Moves the sums of a customer who comes back to its new name, which its bills have too.
+    /// Moves an undeleted customer's sums to its new name, which its bills use too.
     pub(super) fn rename_customer(&mut self, id: u32, name: &str, usage: &UsageBook) {
         let is_his = |(customer, server): &(String, ServerId), _: &mut Downtime| {
             usage.payer_for(customer, *server).is_some_and(|payer| payer.id == id)
@@ -177,12 +177,11 @@ impl Outages {
 }
 
 impl Compute {
-    /// The outages of all servers.
     pub const fn outages(&self) -> &Outages {
         &self.outages
     }
 
-    /// The outages of a server within a month in which a customer had it, with the one that lasts.
+    /// A server's downtime in a month while this customer owned it, including an ongoing outage.
     pub fn downtime(&self, month: Month, customer: &str, server: ServerId, now: Timestamp) -> Downtime {
         let recorded = self.outages.months.get(&month).and_then(|all| all.get(&(customer.to_owned(), server)));
         let mut sums = recorded.copied().unwrap_or_default();
@@ -192,7 +191,7 @@ impl Compute {
         sums
     }
 
-    /// A server has one outage at a time. It keeps the cause that began it.
+    /// Begins an outage. A server has one outage at a time, which keeps its original cause.
     fn begin_outage(&mut self, id: ServerId, cause: OutageCause, from: Timestamp) -> Option<&mut ServerOutage> {
         let server = self.servers.get(&id)?;
         let from = from.max(self.outages.last_end(id));
@@ -211,7 +210,7 @@ impl Compute {
         }
     }
 
-    /// Follows an event before it changes the rest of the state.
+    /// Updates the outages for an event, before that event changes the rest of the state.
     #[expect(clippy::wildcard_enum_match_arm, reason = "few events begin or end an outage")]
     pub(super) fn follow_outages(&mut self, event: &ComputeEvent, at: Timestamp) {
         match event {
@@ -248,7 +247,8 @@ self.follow_step(done, at);
                     record.phones = Some(counted.count.clone());
                 }
             }
-            // From then on the site has the records. A server that is switched off stays so there.
+            // From here on the site records the outages. A server that is switched off stays off
+            // there.
             ComputeEvent::ServerLocationSet(set) if set.location == ServerLocation::AtSite => {
                 let is_on = |open: &ServerOutage| open.cause != OutageCause::Stopped;
                 self.outages.open.retain(|id, open| *id != set.subject.id || !is_on(&open.outage));
@@ -274,7 +274,8 @@ self.follow_step(done, at);
         }
     }
 
-    /// The time from a stop on does not count against availability, so it is an outage of its own.
+    /// Begins a separate outage at a requested stop, because that time does not count against
+    /// availability.
     fn follow_stop(&mut self, id: ServerId, at: Timestamp) {
         if self.server(id).is_some_and(|server| server.is_on && self.taken_over_by(id).is_none()) {
             self.outages.end(id, at, &self.usage);
@@ -292,7 +293,8 @@ self.follow_step(done, at);
         self.outages.open.insert(id, record);
     }
 
-    /// A site restores a source's server under its own id.
+    /// Updates the outages when this site takes over a source's server, which it restores under the
+    /// same id.
     fn follow_takeover_at_site(&mut self, started: &TaskStarted, at: Timestamp) -> Option<()> {
         let TaskKind::Restore { of, .. } = started.work else { return None };
         started.subject.as_ref().filter(|subject| subject.id == of && self.server(of).is_some_and(|server| server.is_on))?;
@@ -351,7 +353,7 @@ self.follow_step(done, at);
         Some(())
     }
 
-    /// Follows an event after it has changed what is known of a host.
+    /// Updates the outages after an event has changed a host's state.
     pub(super) fn follow_faults(&mut self, event: &ComputeEvent, at: Timestamp) {
         if let ComputeEvent::FaultObserved(observed) = event {
             self.follow_host(observed.host, at);
@@ -364,7 +366,7 @@ self.follow_step(done, at);
         }
     }
 
-    /// Follows a change of what is known of a host.
+    /// Updates the outages of a host's servers after the host's state has changed.
     pub(super) fn follow_host(&mut self, host: HostId, at: Timestamp) {
         for id in Vec::from_iter(self.servers().filter(|server| server.place.host == host).map(|server| server.id)) {
             self.follow_fault(id, None, at);
@@ -398,7 +400,7 @@ self.follow_step(done, at);
         Some(())
     }
 
-    /// An alert of a server's host shows an outage while it lasts.
+    /// Treats an alert from a server's host as an outage for as long as the alert is open.
     pub(super) fn follow_alert(&mut self, alert: &Alert) -> Option<()> {
         if !self.has(Feature::Observations) {
             return None;
@@ -419,7 +421,7 @@ const fn cause_of(outage: OutageReason) -> OutageCause {
 }
 
 impl AlertKind {
-    /// The outage that an alert of this kind shows of its server.
+    /// The cause of the outage that an alert of this kind indicates.
     pub(crate) fn outage(self) -> Option<OutageCause> {
         [
             (Self::ServerSilent, OutageCause::Silent),

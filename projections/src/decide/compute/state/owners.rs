@@ -1,7 +1,7 @@
-//! Who owns the records of the past, after a server has changed hands or a customer has come back.
+//! Who owns historical records after a server has changed owner or a customer has been undeleted.
 //!
 //! Records name a customer. But a name can pass to another customer, and a customer can come back
-//! under another name. So the state says which of today's customers an old name stands for.
+//! under another name. So the state maps old names to today's customers.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,9 +15,9 @@ use super::Compute;
 use super::kept::CustomerStage;
 use crate::decide::Accounts;
 
-/// The most owners that are remembered of a server, and names of a customer. The oldest goes.
+/// The most owners remembered per server, and names per customer. The oldest is dropped first.
 const MAX_REMEMBERED: usize = 64;
-/// No call is kept for longer.
+/// The longest time for which any call is kept.
 const CALLS_EXPIRE_WITHIN: Duration =
     Duration::from_secs(CallRetention::LONGEST.summary_days as u64 * 86_400);
 
@@ -29,7 +29,7 @@ enum Tenant {
     Removed(Timestamp),
 }
 
-/// One owner's time with a server.
+/// The period in which one customer owned a server.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename = "Tenure")]
 struct OwnershipPeriod {
@@ -61,10 +61,10 @@ pub(super) struct CustomerIdentity {
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(super) struct Ownership {
-    /// A server without an entry has had one owner, whose name its folder of calls has.
+    /// A server without an entry has had one owner, and its folder of calls has that owner's name.
     #[serde(rename = "tenures")]
     periods: BTreeMap<ServerId, Vec<OwnershipPeriod>>,
-    /// By the present name.
+    /// Keyed by the customer's current name.
     former_names: BTreeMap<String, Vec<FormerName>>,
 }
 
@@ -72,7 +72,7 @@ pub(super) struct Ownership {
 #[derive(Debug, Clone, Copy)]
 pub struct FormerCalls<'a> {
     pub server: ServerId,
-    /// Its name when it was given away.
+    /// The server's name when it was transferred.
     pub name: &'a str,
     /// The customer that has kept the calls.
     pub customer: &'a str,
@@ -103,7 +103,7 @@ impl Compute {
         self.kept.owners.periods.contains_key(&server)
     }
 
-    /// What the hosts call the folder with a customer's calls of a server; `None`: it has none.
+    /// The name of the hosts' folder with a customer's calls on a server; `None`: there is none.
     pub fn call_folder(&self, server: ServerId, customer: &str) -> Option<&str> {
         let Some(periods) = self.kept.owners.periods.get(&server) else {
             let owner = self.server(server)?.profile.customer.as_str();
@@ -114,7 +114,7 @@ impl Compute {
         periods.iter().find(is_his).map(|period| period.folder.as_str())
     }
 
-    /// How long the calls in a folder are kept; `None`: nobody can get them any more.
+    /// How long the calls in a folder are kept; `None`: no customer can read them any more.
     pub fn retention_in_folder(&self, server: ServerId, folder: &str) -> Option<CallRetention> {
         let Some(periods) = self.kept.owners.periods.get(&server) else {
             return self.call_folder(server, folder).map(|customer| self.call_retention(Some(customer)));
@@ -129,7 +129,7 @@ impl Compute {
         }
     }
 
-    /// Follows an event that this state has folded, and `accounts` has not yet.
+    /// Updates the owners for an event that was applied to this state, but not yet to `accounts`.
     pub(crate) fn follow_owners(&mut self, event: &Event, accounts: &mut Accounts, at: Timestamp) {
         if !self.has(Feature::WholeUndo) {
             return;
@@ -181,9 +181,9 @@ impl Compute {
         self.kept.owners.periods.entry(server).or_insert_with(|| vec![first]);
     }
 
-    /// An owner who has had the server before goes on with the same folder. A new folder has the
-    /// time in its name, since a host that was away may still have that of an earlier customer of
-    /// this name.
+    /// Starts a new owner's period for a server's calls. A previous owner reuses its old folder. A
+    /// new folder has the time in its name, since a host that was away may still have the folder of
+    /// an earlier customer of this name.
     fn pass_calls_on(&mut self, server: ServerId, name: &str, customer: &str, at: Timestamp) {
         let tenant = Tenant::Customer(customer.to_owned());
         let periods = self.kept.owners.periods.entry(server).or_default();
@@ -221,7 +221,8 @@ impl Compute {
         }
     }
 
-    /// Takes a customer's records from its name, so that no later customer of that name gets them.
+    /// Detaches a customer's records from its name, so that no later customer of that name gets
+    /// them.
     fn set_records_aside(&mut self, customer_name: &str, accounts: &Accounts, at: Timestamp) {
         let from = accounts.customer_since(customer_name);
         let mut names = self.kept.owners.former_names.remove(customer_name).unwrap_or_default();
@@ -229,7 +230,8 @@ impl Compute {
         names.drain(..names.len().saturating_sub(MAX_REMEMBERED));
         let id = self.usage.customer_named(customer_name).map_or(0, |customer| customer.id);
         let named = self.kept.customers.iter_mut().filter(|kept| kept.name == customer_name);
-        // Times alone do not tell namesakes apart: a recovery writes many events at one time.
+        // Times alone cannot distinguish customers of the same name: a recovery writes many events
+        // at one time.
         let mut unclaimed =
             named.filter(|kept| kept.stage == CustomerStage::Removed && kept.identity.is_none());
         let customer = unclaimed.rfind(|kept| from <= kept.removed_at);

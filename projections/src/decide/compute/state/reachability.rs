@@ -1,4 +1,5 @@
-//! Keeps a server's forwards and names in its settings, and in those of its copies.
+//! Keeps a server's forwards and certificate names up to date in its settings, and in those of its
+//! copies.
 
 use log_format::event::{
     CertificateChange, CertificateChanged, ComputeEvent, Event, Feature, ForwardSet, Forwards, OutsideAddress,
@@ -31,8 +32,8 @@ impl Compute {
             .or_else(|| self.customer_limits.remembered.get(&id))
     }
 
-    /// Takes forwards and names out of the settings in an event. So no copy of settings grants
-    /// them. The fold adds those that the server has.
+    /// Removes forwards and names from the settings in an event, so that copying settings cannot
+    /// grant them. Applying the event adds back those that the server has.
     #[expect(clippy::wildcard_enum_match_arm, reason = "few events hold settings")]
     pub(in crate::decide::compute) fn leave_reachability_out(&self, event: &mut Event) {
         let Event::Compute(event) = event else { return };
@@ -82,7 +83,8 @@ impl Compute {
         }
     }
 
-    /// What the provider takes back must not return with a deleted server.
+    /// Withdraws forwards or names from deleted servers too, so that they do not come back with the
+    /// server.
     fn withdraw_from_deleted(&mut self, withdraw: impl Fn(&mut Reachability)) {
         let gone = self.points.iter_mut().filter(|(id, _)| !self.servers.contains_key(id));
         let copies = gone.flat_map(|(_, all)| all).filter(|point| !is_of_source(point));
@@ -138,7 +140,7 @@ impl Compute {
     ) {
         let withdraw = |reachability: &mut Reachability| reachability.names.retain(|other| other != name);
         let id = server.as_ref().map(|server| server.id);
-        // From that level on, a restore that fails leaves the name to the next attempt.
+        // From this log level on, a failed restore leaves the name for the next attempt.
         if *change == CertificateChange::Remove
             || (*change == CertificateChange::Add && !self.has(Feature::Reachability))
         {
@@ -165,7 +167,7 @@ impl Compute {
         all_lost.names.truncate(Reachability::MAX_NAMES);
     }
 
-    /// A person gives up what the alert with this id names.
+    /// Forgets the lost forwards and names of this alert, after a user has given them up.
     pub(super) fn give_up_lost(&mut self, kind: AlertKind, alert: &str) {
         let is_meant = |server: &&mut Server| {
             !server.lost.is_empty()

@@ -1,5 +1,5 @@
-//! Routine copies in the state. Their events name only servers, so what follows from them here is
-//! part of the log's format, and never changes.
+//! The state of routine copies. Their events list only servers, so the state changes derived here
+//! are part of the log's format, and must never change.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,12 +21,12 @@ pub(in crate::decide::compute) const BASE_SNAPSHOTS_PER_TARGET: usize = 2;
 /// A copy without a task: the changes since a server's newest recovery point, to the same pool.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Routine {
-    /// The name of its job.
+    /// The name of the copy's job.
     #[serde(rename = "job")]
     pub schedule: String,
     /// The run in which the server waits meanwhile.
     pub run: RunId,
-    /// The id that its snapshot gets.
+    /// The id that the new snapshot gets.
     pub point: RecoveryPointId,
     /// The newest recovery point.
     pub base: RecoveryPointId,
@@ -48,7 +48,7 @@ pub(in crate::decide::compute) struct Routines {
     /// When the last round began, on the leader's clock.
     pub(in crate::decide::compute) round_at: Timestamp,
     pub(in crate::decide::compute) open: BTreeMap<ServerId, Routine>,
-    /// The leftovers that are snapshots which such copies have displaced.
+    /// The leftovers that are snapshots which routine copies have replaced.
     pub(in crate::decide::compute) spent: BTreeSet<Leftover>,
 }
 
@@ -77,7 +77,7 @@ impl Compute {
         self.routines.spent.contains(leftover)
     }
 
-    /// The first spent snapshot of each server on a host.
+    /// For each server on a host, the first snapshot that a routine copy has replaced.
     pub(in crate::decide::compute) fn first_spent(&self, host: HostId) -> BTreeMap<ServerId, &Leftover> {
         let on_host = self.routines.spent.iter().rev().filter(|spent| spent.place.host == host);
         on_host.map(|spent| (spent.server, spent)).collect()
@@ -146,9 +146,9 @@ impl Compute {
         }
     }
 
-    /// Moves the point of an unchanged server behind those of other jobs. It holds all that they
-    /// have copied since, and otherwise the server would seem to lose what was written after
-    /// theirs.
+    /// Marks an unchanged server's recovery point as newer than those of other jobs. It contains
+    /// everything that they have copied since. Otherwise a takeover from it would appear to lose
+    /// data.
     fn make_newest_replica(&mut self, id: ServerId, routine: &Routine) {
         if !self.has(Feature::SchedulesOnlyAdd) {
             return;

@@ -33,16 +33,16 @@ impl AddedImage {
 /// What the log knows of a server's service.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(in crate::decide::compute) struct ServiceFacts {
-    /// The port on which it has answered its host.
+    /// The port on which the server has answered its host's OPTIONS.
     pub(in crate::decide::compute) sip_port: Option<u16>,
-    /// When the cluster has restarted it for its silence.
+    /// When the cluster has restarted the server because it did not answer.
     pub(in crate::decide::compute) restarts: Vec<Timestamp>,
     /// The server's usual calls.
     #[serde(rename = "habits", default)]
     pub(in crate::decide::compute) baseline: Option<log_format::event::CallBaseline>,
     #[serde(default)]
     pub(in crate::decide::compute) dialling: log_format::event::Dialling,
-    /// When a user has last found its stopped calls legitimate.
+    /// When a user last declared the server's stopped calls legitimate.
     #[serde(rename = "tolls_allowed_at", default)]
     pub(in crate::decide::compute) toll_calls_allowed_at: Timestamp,
     #[serde(default)]

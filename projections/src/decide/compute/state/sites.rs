@@ -11,9 +11,8 @@ use serde::{Deserialize, Serialize};
 /// A site, and what the cluster knows of it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SiteState {
-    /// The site's settings.
     pub site: Site,
-    /// Since when a target does not answer, and why.
+    /// Since when a target site has not answered, and why.
     pub problem: Option<(Timestamp, Problem)>,
     /// The allowlist of a source.
     pub allowlist: Vec<IpNet>,
@@ -22,17 +21,17 @@ pub struct SiteState {
 /// A server of another cluster whose recovery points this one keeps.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SourceServer {
-    /// The name of its source.
+    /// The name of the server's source cluster.
     pub site: String,
-    /// The epoch in which it is received, and in which it would be taken over.
+    /// The epoch in which the server's copies are received, and in which it would be taken over.
     pub epoch: Epoch,
-    /// The recovery point that is on its way, or of which a part may lie in this pool.
+    /// The recovery point that is in transit, or that may be partly stored in this pool.
     pub expected: Option<(RecoveryPointId, PoolRef)>,
     /// When that point was offered.
     pub offered_at: Timestamp,
     /// The last snapshot for a failback, while the server stays stopped for that.
     pub returning: Option<RecoveryPointId>,
-    /// Whether a person had switched the server off before that failback.
+    /// Whether a user had switched the server off before its failback.
     pub was_off: bool,
 }
 
@@ -42,9 +41,9 @@ pub struct SourceServer {
 pub struct ReportedState {
     /// The name of the source.
     pub site: String,
-    /// The server's state there.
+    /// The server's state at the source.
     pub state: SourceState,
-    /// The server's settings there.
+    /// The server's settings at the source.
     pub settings: Option<SettingsAtSource>,
     /// Whether this cluster has stopped the server because of that state.
     pub is_stopped_here: bool,
@@ -59,7 +58,7 @@ pub struct ServerAtSite {
     pub since: Timestamp,
     /// The last snapshot of a finished failback. The site has yet to remove its server.
     pub returned: Option<RecoveryPointId>,
-    /// Whether a person has switched the server off at the site.
+    /// Whether a user has switched the server off at the site.
     pub is_off: bool,
 }
 
@@ -70,7 +69,7 @@ pub(in crate::decide::compute) struct Sites {
     pub(in crate::decide::compute) away: BTreeMap<ServerId, ServerAtSite>,
     #[serde(rename = "told")]
     pub(in crate::decide::compute) reported: BTreeMap<ServerId, ReportedState>,
-    /// The servers that each target may have a copy of, deleted ones too, in the order of their
-    /// first copy. They outlast the end of a pairing, since it may be made again.
+    /// The servers that each target site may have a copy of, including deleted ones, in the order
+    /// of their first copy. The list outlasts a pairing, since that may be made again.
     pub(in crate::decide::compute) sent: BTreeMap<PairingId, Vec<ServerId>>,
 }

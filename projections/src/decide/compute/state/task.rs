@@ -16,7 +16,6 @@ pub struct StepResult {
     pub step: Step,
     /// When the step ended.
     pub at: Timestamp,
-    /// The step's result.
     pub output: Output,
 }
 
@@ -36,13 +35,11 @@ pub struct Task {
     pub epoch: Epoch,
     /// The pool that holds the server, is being created, or holds the snapshot to test-boot.
     pub at: PoolRef,
-    /// What the task does.
     pub work: TaskKind,
     /// The SSH keys, variables and SIP accounts of the server that the task creates, encrypted.
     pub setup: Option<Sealed>,
     /// The user or component that requested the task.
     pub by: Actor,
-    /// When the task started.
     pub started_at: Timestamp,
     /// The steps from a `TaskPlanned` event; `None`: the default steps for this kind of task.
     pub planned: Option<Vec<Step>>,
@@ -64,7 +61,7 @@ pub struct Task {
     pub site: Option<String>,
     /// Whether the server was switched off while the task was running.
     pub is_switched_off: bool,
-    /// Whether what the task takes counts for the quotas of the customer who has asked for it.
+    /// Whether the task's resources count towards the quotas of the customer who requested it.
     pub is_charged: bool,
     /// How many phones came back after the task had interrupted its server.
     pub phones: Option<PhonesBack>,
@@ -190,7 +187,7 @@ impl Task {
         RecoveryPointId::new(self.id.get().map(|byte| !byte))
     }
 
-    /// The server id of the temporary copy that a restore restore tests.
+    /// The server id of the temporary copy that a restore test boots.
     pub const fn restore_test_copy_id(&self) -> ServerId {
         ServerId::new(self.id.get())
     }
@@ -305,7 +302,6 @@ pub struct Run {
     pub skip: Option<SkipReason>,
     /// The schedule's destination and bandwidth limit (Mbit/s) when the run started.
     pub settings: (Destination, Option<u32>),
-    /// When the run started.
     pub started_at: Timestamp,
     /// The servers that have yet to be copied.
     pub waiting: Vec<ServerId>,
@@ -322,11 +318,8 @@ pub struct Run {
 /// The totals over the ended copy tasks of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Tally {
-    /// The number of tasks that completed their copy.
     pub completed: usize,
-    /// The number of tasks that failed.
     pub failed: usize,
-    /// The number of tasks that were cancelled.
     pub cancelled: usize,
     /// The number of tasks whose copy failed its first restore test.
     #[serde(rename = "failed_checks")]
@@ -381,12 +374,11 @@ pub enum RunState {
     Failed,
     /// The run's tasks were cancelled.
     Cancelled,
-    /// The run was skipped.
     Skipped,
 }
 
 impl RunState {
-    /// The name in the API.
+    /// The name of this variant in the API.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Running => "running",

@@ -32,13 +32,12 @@ impl Month {
         Self(Calendar::UTC.day_of(now).month())
     }
 
-    /// The month after.
     #[must_use]
     pub const fn next(self) -> Self {
         Self(self.0.saturating_add(1))
     }
 
-    /// Its first moment, in UTC.
+    /// The month's first moment, in UTC.
     pub fn start(self) -> Timestamp {
         let date = i32::try_from(self.0 / 12)
             .ok()
@@ -68,14 +67,13 @@ struct Progress {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename = "Customer")]
 pub struct CustomerUsage {
-    /// Counts the customers that were ever made, from 1.
+    /// A serial number over all customers ever created, from 1.
     pub id: u32,
-    /// Whether the customer was removed.
     pub is_removed: bool,
-    /// The servers that it has had, each with the last month in which it is known to have had it.
+    /// The servers that the customer has owned, each with the last known month of ownership.
     servers: BTreeMap<ServerId, Month>,
-    /// The name under which the customer has last come back. It gets the rows that have this
-    /// entry's name.
+    /// The name under which the customer was last undeleted. The rows with this entry's name count
+    /// for it.
     #[serde(default)]
     returned_as: Option<String>,
 }
@@ -186,7 +184,7 @@ impl UsageBook {
         }
     }
 
-    /// Drops a month, and the servers and removed customers that only it has needed.
+    /// Drops the oldest month, and the servers and removed customers that only that month needed.
     fn forget_first_month(&mut self) {
         let Some((gone, _)) = self.months.pop_first() else { return };
         self.customers.retain(|_, named| {
@@ -203,7 +201,7 @@ impl UsageBook {
         Month(day.month()).max(self.first_open(now))
     }
 
-    /// The first day of a host that is not whole in the log.
+    /// A host's first day that is not completely recorded.
     pub fn next_day(&self, host: HostId) -> Day {
         Day(self.hosts.get(&host).map_or(0, |progress| progress.next_day))
     }

@@ -22,7 +22,7 @@ use crate::decide::{Caller, Command, RefusalText, Refused, Rights, SYSTEM};
 pub const MAX_BATCH_SERVERS: usize = 3_000;
 /// The most open batches. Customers get none once half of them are taken.
 const MAX_OPEN_BATCHES: usize = 64;
-/// A customer gets no further batch while this many open ones have servers of that customer.
+/// A customer gets no further batch while this many open batches contain its servers.
 const MAX_BATCHES_OF_CUSTOMER: usize = 2;
 /// The most running items of a batch, including those that wait for a moment without a call.
 pub(super) const MAX_ITEMS: usize = 64;
@@ -31,8 +31,8 @@ const MAX_POWER_ITEMS: usize = 16;
 const MAX_MOVING_ITEMS: usize = 4;
 /// The most items that one log entry begins or ends.
 const MAX_ITEMS_PER_ENTRY: usize = 16;
-/// A batch adds no run to a schedule with this many open ones. The rest is for the schedule's own
-/// slots.
+/// A batch adds no run to a schedule with this many open runs. The rest are reserved for scheduled
+/// runs.
 const MAX_RUNS_BESIDE: usize = 8;
 /// The most characters that the log keeps of a refusal.
 const MAX_REFUSAL_CHARACTERS: usize = 500;
@@ -70,8 +70,8 @@ impl Batch {
 }
 
 impl Compute {
-    /// The end of a server's copies in these runs: the first that has not completed, or else the
-    /// last.
+    /// The outcome of a server's copies in these runs: that of the first one that did not complete,
+    /// or else of the last.
     fn end_of_copies(&self, server: ServerId, runs: &[RunId]) -> Option<BatchItem> {
         let end_in = |id: &RunId| {
             let run = self.run(*id).map(|(_, run)| run);
@@ -198,7 +198,8 @@ impl Rules<'_> {
         Some(accounts.rights_of(accounts.user(user).filter(|user| user.is_active())?, token))
     }
 
-    /// An entry begins the work of one server, so that its audit record is of one customer.
+    /// Begins the next items. One log entry begins the work of only one server, so that its audit
+    /// record concerns one customer.
     fn next_items(&self, batch: &Batch) -> Option<(Vec<Event>, Vec<BatchItem>)> {
         let work = batch.order.work;
         let server = batch.waiting().next()?;
@@ -227,7 +228,8 @@ impl Rules<'_> {
                 let state = if events.is_empty() { BatchItemState::Done } else { BatchItemState::Running(Vec::new()) };
                 Some((events, vec![BatchItem { server, task, state }]))
             }
-            // The cluster or the customer has all tasks that it may have, until one ends.
+            // The cluster or the customer has reached its limit of tasks, so the item waits until
+            // one ends.
             Err(Refused::Full(..) | Refused::Conflict("quota_exceeded", _))
                 if !self.compute.open.is_empty() =>
             {
@@ -295,7 +297,7 @@ impl Rules<'_> {
         Some(BatchItem { state, ..*item })
     }
 
-    /// A start or a stop is over when the server's host has answered it, or cannot.
+    /// The final state of a start or stop, once the server's host has confirmed it or cannot.
     pub(super) fn end_of_power(&self, id: ServerId, is_on: bool) -> Option<BatchItemState> {
         let Some(server) = self.compute.server(id).filter(|server| server.is_on == is_on) else {
             return Some(BatchItemState::Cancelled);

@@ -238,7 +238,7 @@ impl Rules<'_> {
                     places.map(|place| leftover_in(place, server.id, LeftoverKind::Snapshot(task.point()))),
                 );
             }
-            // The move has made no volume, and a wipe in its epoch could hit that of the failover.
+            // The move has made no volume, and a wipe in its epoch could hit the failover's volume.
             TaskKind::Move { .. } if self.compute.waits_for_failover(task) => {}
             TaskKind::Move { to } | TaskKind::Takeover { to, .. } => {
                 if task.has_switched() {
@@ -247,8 +247,8 @@ impl Rules<'_> {
                 // While the target still has an older volume to remove, this task has created no
                 // volume there.
                 if self.compute.host_with_blocking_leftover(task).is_none() {
-                    // The server may have run on a target that has tried to start it, or whose
-                    // lease was waited out.
+                    // The server may have run on the target, if the target tried to start it or its
+                    // lease had to expire.
                     let may_have_run = task.has_switched();
                     #[cfg(bug = "turned_back_move_wipes")]
                     let may_have_run = may_have_run && !log_format::planted::is_on("turned_back_move_wipes");

@@ -14,9 +14,9 @@ use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, ServerPhase};
 use crate::decide::compute::values::{check_range, checked_grace};
 
-/// How long work waits for a moment without a call, unless a person sets another time.
+/// How long work waits for a moment without a call, unless a user sets another time.
 pub const DEFAULT_DEADLINE_SECONDS: u32 = 30 * 60;
-/// The longest such wait.
+/// The longest wait that a user may set.
 pub const MAX_DEADLINE_SECONDS: u32 = 86_400;
 
 impl Compute {
@@ -82,7 +82,8 @@ impl Rules<'_> {
         self.start(Some(server.subject()), server.place.clone(), TaskKind::Stop { grace_seconds })
     }
 
-    /// Lets the task that these events start wait before its stop, for `seconds` at most.
+    /// Makes the task that these events start wait up to `seconds` for a moment without a call
+    /// before it stops the server.
     pub(super) fn with_wait_for_idle(&self, mut events: Vec<Event>, seconds: u32) -> Vec<Event> {
         let task = self.new_task_id();
         let compute =
@@ -105,7 +106,7 @@ impl Rules<'_> {
         events
     }
 
-    /// Lets a task go on whose deadline has come while its server still has calls.
+    /// Continues a task whose deadline has passed while its server still has calls.
     pub(super) fn end_overdue_wait(&self, task: &Task) -> Option<Vec<Event>> {
         if self.compute.waits_for_failover(task) {
             return None;

@@ -23,8 +23,8 @@ use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, Server};
 
-/// The steps until the machine has arrived. With `checks_service`, the move finds out whether
-/// phones reach it.
+/// The steps until the VM has arrived. With `checks_service`, the move checks whether phones reach
+/// it.
 fn first_steps(checks_service: bool) -> Vec<Step> {
     let mut steps = vec![Step::CheckTarget, Step::CheckHardware];
     if checks_service {
@@ -34,7 +34,7 @@ fn first_steps(checks_service: bool) -> Vec<Step> {
     steps
 }
 
-/// The steps after the machine has arrived.
+/// The steps after the VM has arrived.
 fn last_steps(keeps_volume: bool, checks_service: bool) -> Vec<Step> {
     let mut steps = Vec::from_iter(keeps_volume.then_some(Step::Detach));
     steps.push(Step::Start);
@@ -45,17 +45,17 @@ fn last_steps(keeps_volume: bool, checks_service: bool) -> Vec<Step> {
 }
 
 impl Task {
-    /// Whether the task moves a machine while it runs.
+    /// Whether the task moves a VM while it runs.
     pub fn is_live(&self) -> bool {
         self.steps().contains(&Step::CheckHardware)
     }
 
-    /// Whether the target of a live move may run the machine, although the source still owns it.
+    /// Whether the target of a live move may be running the VM, although the source still owns it.
     pub fn may_have_arrived(&self) -> bool {
         matches!(self.step(), Some(Step::Migrate | Step::CheckArrival))
     }
 
-    /// The milliseconds for which a machine stood still, once its live move has brought it.
+    /// The milliseconds for which the VM was paused, once its live move has arrived.
     pub fn arrival(&self) -> Option<u32> {
         self.done
             .iter()
@@ -69,8 +69,9 @@ impl Compute {
         task.step() == Some(Step::CheckArrival) && task.work.target().is_some_and(|to| self.has_leases(to.host))
     }
 
-    /// A move to the host with a server's recovery points leaves one behind. A live move takes no
-    /// snapshot, so it needs a base for that, which a server lacks after a change of its pool.
+    /// Whether a live move would leave the server without a recovery point. A move to the host with
+    /// its recovery points leaves one on the former host. A live move takes no snapshot, so it
+    /// needs an incremental base for that, which a server lacks after a change of its pool.
     fn loses_point_if_live(&self, server: &Server, to: HostId) -> bool {
         let mut here = self.points_of(server.id).iter().filter(|point| point.place == server.place);
         !self.is_shared(&server.place)
@@ -78,8 +79,8 @@ impl Compute {
             && !here.any(|point| matches!(&point.purpose, SnapshotPurpose::Base(of) if of.host == to))
     }
 
-    /// Whether a server moves live without being asked to. Where its address comes late or changes,
-    /// the calls would end all the same.
+    /// Whether a server is moved live by default. If its address would follow late or change, the
+    /// calls would drop anyway.
     fn suits_live_move(&self, server: &Server, to: HostId) -> bool {
         let last_move = self.last_move_of(server.id);
         self.move_warnings(server).is_empty()
@@ -130,7 +131,7 @@ impl Rules<'_> {
         Ok(self.with_wait_for_idle(self.move_server(server.id, Some(to))?, seconds))
     }
 
-    /// Handles a target whose QEMU, processor or pool does not fit the machine.
+    /// Handles a target whose QEMU, processor or pool is incompatible with the VM.
     pub(super) fn after_incompatible_target(&self, task: &Task, problem: &Problem) -> Vec<Event> {
         // A move that was asked to be live has no deadline.
         if task.deadline.is_some() {
@@ -150,7 +151,7 @@ impl Rules<'_> {
         self.end(task, TaskOutcome::Failed(Problem::new(problem.code, detail)))
     }
 
-    /// Handles a report about a step during which the machine may have arrived.
+    /// Handles a report about a step during which the VM may have arrived.
     pub(super) fn record_live_step(
         &self,
         task: &Task,
@@ -167,8 +168,8 @@ impl Rules<'_> {
                 Some(self.step_done_events(task, step, output))
             }
             (Step::Migrate, Err(problem)) => Some(vec![check_arrival(task, &[], problem)]),
-            // The target asks its engine service again, until the other hosts have waited out its
-            // lease.
+            // The target keeps asking its engine service, until the other hosts have waited for its
+            // lease to end.
             _ => None,
         }
     }
@@ -183,7 +184,7 @@ impl Rules<'_> {
             .then(|| self.end(task, TaskOutcome::Failed(problem)))
     }
 
-    /// Cancels a live move while the machine may run at the target. If it does, the move completes.
+    /// Cancels a live move while the VM may be running at the target. If it is, the move completes.
     pub(super) fn cancel_live_move(&self, task: &Task) -> Vec<Event> {
         if task.step() != Some(Step::Migrate) {
             return Vec::new();
@@ -194,7 +195,7 @@ impl Rules<'_> {
         vec![cancelled.into(), check_arrival(task, &[Step::Migrate], cause)]
     }
 
-    /// How a live move ends whose machine has not arrived; `None`: the task goes on.
+    /// The outcome of a live move whose VM has not arrived; `None`: the task continues.
     pub(super) fn outcome_without_arrival(&self, task: &Task) -> Option<TaskOutcome> {
         task.output_of(Step::CheckArrival)?;
         if task.arrival().is_some() {

@@ -24,8 +24,8 @@ pub(in crate::decide::compute) fn server_moved_event(server: &Server, to: &PoolR
 }
 
 impl Task {
-    /// What a move or a takeover leaves where its server does not stay, if that has no data of its
-    /// own.
+    /// The leftover to remove on the host that does not keep the server after a move or takeover,
+    /// if that host has no data of its own.
     pub(super) fn remains_without_data(&self) -> Option<LeftoverKind> {
         let second = self.stays_on_host().then_some(LeftoverKind::SecondVolume(self.epoch));
         self.keeps_volume().then_some(LeftoverKind::Attachment(self.epoch)).or(second)
@@ -33,18 +33,18 @@ impl Task {
 }
 
 impl Compute {
-    /// Whether all hosts know if a server has answered on the route that phones use, or only from
-    /// nearby.
+    /// Whether all hosts distinguish an answer on the route that phones use from a merely local
+    /// one.
     pub fn knows_phones_way(&self) -> bool {
         self.has(Feature::PhonesWay)
     }
 
-    /// Whether a move finds out that phones reach this server, before and after.
+    /// Whether a move checks, before and after, that phones reach this server.
     pub(super) fn is_asked_around_move(&self, server: &Server) -> bool {
         self.knows_phones_way() && server.is_on && self.required_check(server).is_some()
     }
 
-    /// Whether a provider has to bring one of a server's addresses to its new host.
+    /// Whether a hook has to move one of the server's addresses to its new host.
     pub fn is_moved_by_hook(&self, server: &Server) -> bool {
         self.networks_of(&server.profile).any(|network| self.routing_of(network).on_move.is_some())
     }
@@ -54,8 +54,8 @@ impl Compute {
         !task.stays_on_host() && !task.work.target().into_iter().chain([&task.at]).any(|pool| self.is_shared(pool))
     }
 
-    /// The purpose of the recovery point that a move leaves on the former host: that of the points
-    /// on the new host, which are of no use once the server runs there.
+    /// The purpose of the recovery point that a move leaves on the former host. It is taken from
+    /// the points on the new host, which are useless once the server runs there.
     pub(in crate::decide::compute) fn purpose_at_former_host(&self, task: &Task) -> Option<&SnapshotPurpose> {
         #[cfg(bug = "move_leaves_no_point")]
         if log_format::planted::is_on("move_leaves_no_point") {
@@ -131,8 +131,8 @@ impl Rules<'_> {
         }
     }
 
-    /// Handles a step that failed for good after the target became the server's owner. The move
-    /// rolls back only if the engine itself refused the start, or the server is not reached. After
+    /// Handles a step that failed permanently after the target became the server's owner. The move
+    /// rolls back only if the engine itself refused the start, or the server is unreachable. After
     /// any other failure the target may be unable to stop it, and it would run twice.
     pub(super) fn after_failed_start(&self, task: &Task, problem: Problem) -> Vec<Event> {
         let may_turn_back = (task.step() == Some(Step::Start) && !task.is_live())

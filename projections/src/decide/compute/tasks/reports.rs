@@ -129,7 +129,8 @@ impl Rules<'_> {
         if let Some(cancelled) = self.cancel_needless_task(task) {
             return Some(cancelled);
         }
-        // Its host repeats the step after the failover. A command cannot be repeated.
+        // The host repeats the step after the failover. Only an update's command cannot be
+        // repeated.
         if self.compute.waits_for_failover(task) && step != Step::RunCommand {
             return None;
         }
@@ -140,8 +141,8 @@ impl Rules<'_> {
             let is_from_target = task.work.target().is_some_and(|to| to.host == reporter);
             return if is_from_target { self.record_lapse(task) } else { None };
         }
-        // The kernel unplugs a server that its engine service fails to stop, so the takeover waits
-        // for the end of the lease instead.
+        // The kernel disconnects a server that its engine service fails to stop, so the takeover
+        // waits for the end of the lease instead.
         let outwaits = self.compute.may_lapse(task) && self.compute.leases_of(task.at.host).policy.unplugs;
         if reporter != task.host() || self.removed_target(task).is_some() || (outwaits && result.is_err()) {
             return None;
@@ -178,8 +179,8 @@ impl Rules<'_> {
         })
     }
 
-    /// Handles a task whose target is fit but has an old volume of the server. That volume is kept
-    /// as data left behind first.
+    /// Handles a task whose target is suitable but has an old volume of the server. That volume is
+    /// first saved as data left behind.
     fn make_way(&self, task: &Task, step: Step, problem: Problem) -> Option<Vec<Event>> {
         let Some(to) = task.work.target().filter(|to| to.host != task.at.host) else {
             return Some(self.step_done_events(task, step, Output::Done));
@@ -188,15 +189,17 @@ impl Rules<'_> {
         if log_format::planted::is_on("old_volume_fails_failover") {
             return Some(self.after_failed_step(task, problem));
         }
-        // The target refuses the epoch of a wipe from then on, and the task needs its own.
+        // The target refuses an epoch once it has wiped in it, so the wipe must not use the task's
+        // epoch.
         let earlier = Epoch::new(task.epoch.get().saturating_sub(1));
         let failed = TaskStepFailed { task: task.id, step, problem };
         Some([vec![failed.into()], self.set_aside(to, task.server()?, earlier)].concat())
     }
 
-    /// Cancels the copy of a server that a site has turned out to run, a failover whose source or
-    /// uplink is back, a full copy whose former target is back, a tidying for which a restore
-    /// waits, and an update's wait for a server that was switched off.
+    /// Cancels a task that has become pointless: the copy of a server that a site turns out to run,
+    /// a failover whose source or uplink is back, a full copy whose former target is back, a
+    /// repository's tidying for which a restore waits, or an update that waits for a server which
+    /// was switched off.
     fn cancel_needless_task(&self, task: &Task) -> Option<Vec<Event>> {
         ((task.run().is_some() && self.compute.has_outdated_volume(task.server()?))
             || self.compute.is_source_back(task)
@@ -232,7 +235,8 @@ impl Rules<'_> {
         events
     }
 
-    /// Ends a task whose step has failed for good. A rollback may instead go on with other steps.
+    /// Ends a task whose step has failed permanently. A rollback may instead continue with other
+    /// steps.
     fn after_failed_step(&self, task: &Task, problem: Problem) -> Vec<Event> {
         if let Some(planned) = self.replan_rollback(task, &problem) {
             return vec![planned];
@@ -288,7 +292,8 @@ impl Rules<'_> {
 
     /// Why a task cannot continue: a host that it needs has not answered for too long.
     fn reason_task_is_stuck(&self, task: &Task) -> Option<Problem> {
-        // Its source fell silent after the takeover was accepted, and has no lease to wait for.
+        // The source host fell silent after the takeover was accepted, and has no lease to wait
+        // for.
         if task.ends_lease()
             && task.step() == Some(Step::Stop)
             && task.failures == 0

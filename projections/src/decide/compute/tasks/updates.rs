@@ -27,18 +27,18 @@ use crate::decide::compute::state::{Compute, Server, ServerPhase};
 use crate::decide::compute::values::check_range;
 use crate::decide::{Caller, Command, Refused, Rights};
 
-/// How many servers are updated at once, unless a person sets another number.
+/// How many servers are updated at once, unless a user sets another number.
 pub const DEFAULT_AT_ONCE: u16 = 4;
-/// The most servers at once that a person may set.
+/// The highest number of concurrent updates that a user may set.
 pub const MAX_AT_ONCE: u16 = 16;
-/// How long the command may take, unless a person sets another time.
+/// How long the command may take, unless a user sets another time.
 pub const DEFAULT_TIMEOUT_SECONDS: u32 = 30 * 60;
-/// The longest timeout that a person may set.
+/// The longest timeout that a user may set.
 pub const MAX_TIMEOUT_SECONDS: u32 = 6 * 3_600;
 /// How long the snapshot before an update is kept, and with it the command's output.
 const SNAPSHOT_LASTS: Duration = Duration::from_secs(7 * 86_400);
-/// How long a rollback waits for the end of calls: after a failed command, and if the server has
-/// ceased to serve.
+/// How long a rollback waits for calls to end: the first value after a failed command, the second
+/// if the server is out of service.
 const ROLLBACK_WAIT_SECONDS: (u32, u32) = (30 * 60, 60);
 
 impl Task {
@@ -77,7 +77,7 @@ impl Batch {
 }
 
 impl Compute {
-    /// Whether all hosts know that a failed command may have changed nothing.
+    /// Whether all hosts support reporting that a failed command has changed nothing.
     pub fn knows_unchanged_updates(&self) -> bool {
         self.has(Feature::UnchangedUpdates)
     }
@@ -116,7 +116,7 @@ impl Compute {
             && task.server().and_then(|id| self.server(id)).is_some_and(|server| !server.is_on)
     }
 
-    /// When the cluster removes a snapshot by itself.
+    /// When the cluster removes a snapshot automatically.
     pub fn expiry_of(&self, point: &RecoveryPoint) -> Option<Timestamp> {
         let is_ours =
             matches!(point.purpose, SnapshotPurpose::Labelled(_)) && self.facts(point)?.is_before_update;
@@ -140,8 +140,8 @@ impl Compute {
     }
 }
 
-/// Whether an ended update leaves its server in a state that no check has passed. A person who
-/// cancels the wait after a command keeps the server as it is.
+/// Whether an ended update leaves its server in a state that has passed no check. If a user cancels
+/// the wait after a command, the server is kept as it is.
 fn needs_rollback(task: &Task, server: &Server) -> bool {
     task.may_have_updated()
         && match task.end.as_ref().map(|(_, ending)| ending) {
@@ -155,7 +155,7 @@ fn needs_rollback(task: &Task, server: &Server) -> bool {
         }
 }
 
-/// The failure of a batch's item: that of its update, and what has become of the server.
+/// The failed state of a batch's item: the update's error, followed by what happened to the server.
 fn failed(task: &Task, follow_up: &str) -> BatchItemState {
     let failure = task
         .end
@@ -223,7 +223,8 @@ impl Rules<'_> {
         Ok(events)
     }
 
-    /// Why an update ends after a wait. It cuts no call, so a deadline leaves its server out.
+    /// Why an update ends after a wait. An update never cuts a call, so at the deadline its server
+    /// is skipped.
     pub(super) fn reason_to_end_update(&self, task: &Task, step: Step) -> Option<Problem> {
         if !matches!(task.work, TaskKind::Update { .. }) {
             return None;
@@ -291,7 +292,8 @@ impl Rules<'_> {
         if !batch.is_cancelled && tasks.any(has_failed) {
             return Some(vec![BatchCancelled { batch: id }.into()]);
         }
-        // A rollback is owed to the server, whatever has become of the author's rights.
+        // The rollback runs with the system's rights, since the author may have lost the right to
+        // it.
         let command = Command { by: Caller { actor: by.clone(), ..Caller::SYSTEM }, ..self.command.clone() };
         let rules = Rules { rights: Rights::all(), command: &command, ..*self };
         batch.running().find_map(|item| {
@@ -338,7 +340,7 @@ impl Rules<'_> {
         Some(UpdateFollowUp::End(failed(task, &follow_up)))
     }
 
-    /// What has become of a server that was to be rolled back; `None` while that lasts.
+    /// Describes how a server's rollback has ended; `None` while it is still running.
     fn end_of_rollback(&self, rollback: &Task, server: &Server) -> Option<String> {
         let name = &server.profile.name;
         let kept = rollback.label().unwrap_or_default();

@@ -1,6 +1,6 @@
-//! Certificates whose keys have left their server: in the disk of a virtual machine, which no host
-//! opens, or with the server and its snapshots to another customer. They are replaced, and then
-//! revoked.
+//! Certificates whose keys have left their server: in a copy of a VM's disk, which no host opens,
+//! or in a transfer of the server and its snapshots to another customer. They are replaced, and
+//! then revoked.
 
 use std::time::Duration;
 
@@ -15,8 +15,8 @@ use serde::{Deserialize, Serialize};
 use super::{Certificates, Owner};
 use crate::decide::compute::state::{Compute, Task};
 
-/// The least time between two replacements that copies cause. Let's Encrypt issues five
-/// certificates a week for the same names, and a machine may be exported every night.
+/// The minimum time between two replacements caused by copies. Let's Encrypt issues five
+/// certificates a week for the same names, and a VM may be exported every night.
 const BETWEEN_REPLACEMENTS: Duration = Duration::from_secs(3 * 86_400);
 /// The most valid certificates of one server that can be revoked.
 const MAX_PLACED: usize = 64;
@@ -28,7 +28,7 @@ enum Exposure {
     NewOwner,
 }
 
-/// A certificate that a server has got.
+/// A certificate that was delivered to a server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Placed {
     noted: CertificateNoted,
@@ -40,7 +40,7 @@ impl Certificates {
         self.forget_placed(|known| known.expires_at <= at);
         let Some(record) = self.all.get_mut(&Owner::Server(noted.subject.id)) else { return };
         record.noted = Some(noted.serial.clone());
-        // The key may have left before its certificate was noted.
+        // The key may have been exposed before its certificate was recorded.
         let exposure = record.replace_at.map(|_| Exposure::Copy);
         let placed = self.placed.entry(noted.subject.id).or_default();
         placed.push(Placed { noted: noted.clone(), exposure });
@@ -95,7 +95,7 @@ impl Compute {
         })
     }
 
-    /// The exposed certificates that their servers can do without.
+    /// The exposed certificates that their servers no longer need.
     pub fn certificates_to_revoke(&self, now: Timestamp) -> impl Iterator<Item = &CertificateNoted> {
         let valid =
             self.certificates.placed.values().flatten().filter(move |placed| now < placed.noted.expires_at);
@@ -114,7 +114,8 @@ impl Compute {
         is_replaced || (*exposure == Exposure::NewOwner && has_lost_a_name)
     }
 
-    /// The event for a server whose keys cannot be withheld; `None` if it has got no valid ones.
+    /// The event that records the exposure of a server's keys; `None` if it has no valid
+    /// certificate.
     pub(in crate::decide::compute) fn keys_exposed(
         &self,
         subject: Subject,
@@ -128,7 +129,8 @@ impl Compute {
         (has_valid && self.has(Feature::Revocation)).then(|| KeysExposed { subject, has_new_owner }.into())
     }
 
-    /// Like `keys_exposed`, for a copy of a server. The copy of a container gets other keys.
+    /// The event that records the exposure of keys by a copy of a VM. A container's copy gets other
+    /// keys.
     pub(in crate::decide::compute) fn keys_copied(
         &self,
         subject: Subject,
@@ -147,7 +149,7 @@ impl Compute {
         let Some(server) = task.server().and_then(|id| self.server(id)) else { return false };
         let is_of_another =
             |copy: &RecoveryPoint| copy.id == point && copy.profile.customer != server.profile.customer;
-        // A site runs a source's server for the same people.
+        // A server that a site runs for its source still belongs to the same owner.
         server.profile.engine == EngineKind::Lxc
             && self.source_server(server.id).is_none()
             && self.points_of(of).iter().any(is_of_another)
