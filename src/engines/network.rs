@@ -49,7 +49,7 @@ pub(crate) fn ip(words: &str) -> Result<String, Problem> {
     program::run(program::command("ip").args(words.split(' ')), &CallContext::default())
 }
 
-/// The address that a host takes as a NIC's gateway.
+/// The address that a host assigns to itself as a NIC's gateway.
 fn gateway_address(nic: &NicConfig) -> IpNet {
     let length = match nic.address.contains(&nic.gateway) {
         true => nic.address.prefix_len(),
@@ -69,7 +69,7 @@ pub(crate) fn add_gateway_address(interface: &str, nic: &NicConfig) -> Result<()
     ip(&format!("address add {} dev {interface}{more}", gateway_address(nic))).map(drop)
 }
 
-/// Runs these commands of `ip` or `bridge`, also those after one that fails.
+/// Runs these `ip` or `bridge` commands as a batch, and continues after a command that fails.
 fn batch(name: &str, lines: &[String]) -> Result<(), Problem> {
     if lines.is_empty() {
         return Ok(());

@@ -66,7 +66,7 @@ pub(crate) const SPARE_BYTES: u64 = 16 << 20;
 /// A callback that copies a machine's disk as it is at one instant.
 pub type CopyDisk<'a> = &'a mut dyn FnMut(&DiskCopyRequest<'_>) -> Result<Copied, Problem>;
 
-/// What a [`CopyDisk`] is asked for.
+/// The arguments of a [`CopyDisk`] callback.
 pub struct DiskCopyRequest<'a> {
     /// The sparse raw file to create, with the length of the disk.
     pub target: &'a Path,
@@ -80,7 +80,8 @@ pub struct DiskCopyRequest<'a> {
 
 /// What a [`CopyDisk`] has put into its file.
 pub enum Copied {
-    /// The whole disk, with the reason if the pool has an earlier snapshot.
+    /// The whole disk. If the pool has an earlier snapshot, the text says why a full copy was
+    /// needed.
     Whole(Option<String>),
     /// The ranges that were written since this snapshot. Those with `false` are zeros.
     Changes(Guid, Vec<Extent<bool>>),
@@ -182,7 +183,8 @@ pub trait VolumeStore: Send + Sync {
     /// Syncs the draft to disk and makes it the volume. Returns the folder, which may have changed.
     fn finish(&self, server: ServerId) -> Result<PathBuf, Problem>;
 
-    /// Like [`Self::draft`] from the snapshot of an unpacked image, whose data the draft shares.
+    /// Begins a draft volume from the snapshot of an unpacked image, whose data the draft shares.
+    /// Otherwise it works like [`Self::draft`].
     fn draft_from_image(
         &self,
         server: ServerId,
@@ -192,8 +194,8 @@ pub trait VolumeStore: Send + Sync {
         self.draft(server, Some(image), context)
     }
 
-    /// Like [`Self::finish`] for a draft from an image. It does not wait until the data of the
-    /// pool's other volumes is on the disk.
+    /// Makes a draft from an image the volume. Unlike [`Self::finish`], it does not wait until the
+    /// data of the pool's other volumes is on the disk.
     fn finish_from_image(&self, server: ServerId) -> Result<PathBuf, Problem> {
         self.finish(server)
     }
@@ -257,8 +259,8 @@ pub trait VolumeStore: Send + Sync {
     /// Estimates the size of a stream, in bytes.
     fn estimate(&self, header: &StreamHeader, context: &CallContext) -> Result<u64, Problem>;
 
-    /// Like [`Self::estimate`], for checking the free space at a target. A rough number is enough
-    /// there, which may save a pass over all files.
+    /// Roughly estimates the size of a stream, for checking the free space at a target. This may
+    /// save the pass over all files that [`Self::estimate`] needs.
     fn rough_estimate(&self, header: &StreamHeader, context: &CallContext) -> Result<u64, Problem> {
         self.estimate(header, context)
     }
@@ -286,7 +288,8 @@ pub trait VolumeStore: Send + Sync {
     /// Removes what killed transfers left, and snapshots whose removal had to wait.
     fn sweep(&self) -> Result<(), Problem>;
 
-    /// Something that keeps the pool from being removed. Drafts and partial copies do not count.
+    /// The first item that keeps the pool from being removed. Drafts and partial copies do not
+    /// count.
     fn first_content(&self) -> Result<Option<Content>, Problem>;
 
     /// Removes the drafts, partial copies and own folders of a pool that has no content and no

@@ -48,13 +48,15 @@ pub(crate) fn announce_macs(nics: &[(String, Mac)]) -> Result<(), Problem> {
             let _counts_as_lost = sender.as_mut().map(|sender| sender.sendpacket(reverse_request(**mac)));
         }
     }
-    // The kernel takes tens of milliseconds to close a capture, so a start does not wait.
+    // The kernel takes tens of milliseconds to close a capture, so the captures are closed in the
+    // background.
     let senders = Vec::from_iter(senders.into_iter().map(|(.., sender)| sender));
     drop(thread::Builder::new().spawn(move || drop(senders)));
     Ok(())
 }
 
-/// Sends a gratuitous ARP request for each IPv4 address. All but the first wait for the budget.
+/// Sends a gratuitous ARP request for each IPv4 address. All but the first wait for the host's ARP
+/// rate limit.
 pub(crate) fn announce_addresses(names: &NicNames) -> Result<(), Problem> {
     let links = netlink::links().failed_to("list the server's interfaces")?;
     let addresses = netlink::addresses().failed_to("list the server's addresses")?;

@@ -77,8 +77,8 @@ impl AudioCounters {
         let _counts_nothing_without_a_budget = (self.budgets.remove(&port), SLOT.detach(port));
     }
 
-    /// Gives each server the streams of its ports, forgets idle streams, and renews the budgets.
-    /// `ports` has the position of each port's server.
+    /// Adds to each server the streams of its ports, deletes idle streams, and renews each port's
+    /// budget of map entries. `ports` maps a port to its server's index in `servers`.
     pub(crate) fn read(&mut self, ports: &BTreeMap<u32, usize>, servers: &mut [ServerAudio]) {
         let now = self.now();
         let mut held = BTreeMap::<u32, u32>::new();

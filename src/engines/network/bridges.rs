@@ -51,7 +51,7 @@ pub struct BridgeView {
 /// Whether a bridge leads out of its host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Uplink {
-    /// A port that is no server's has a carrier, or the host is the gateway itself.
+    /// A port that does not belong to a server has a carrier, or the host itself is the gateway.
     Up,
     /// No port other than those of servers has a carrier.
     Down,
@@ -125,7 +125,7 @@ struct HostNetwork<'a> {
     bridge: &'a str,
     range: IpNet,
     gateway: IpAddr,
-    /// Whether `range` has only the gateway, which other bridges may have too.
+    /// Whether `range` contains only the gateway's address, which other bridges may have too.
     is_routed: bool,
     links: Vec<Link>,
     addresses: Vec<Prefix>,

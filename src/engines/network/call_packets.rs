@@ -1,11 +1,11 @@
-//! The nftables tests that recognise the datagrams of a call by their first bytes. The filter of a
-//! port and the guard of the hosts share them, so that neither drops what the other treats as a
-//! call.
+//! The nftables matches that recognise the datagrams of a call by their first bytes. A port's
+//! filter and the guard (the tables that keep guests away from hosts) share them, so that neither
+//! drops what the other treats as a call.
 
 use data_encoding::HEXLOWER;
 
 pub(super) const SIP_RESPONSE: &str = "SIP/";
-/// The first four bytes of the requests of SIP.
+/// The first four bytes of each SIP request method.
 const SIP_REQUESTS: [&str; 14] = [
     "ACK ", "BYE ", "CANC", "INFO", "INVI", "MESS", "NOTI", "OPTI", "PRAC", "PUBL", "REFE", "REGI", "SUBS",
     "UPDA",
@@ -20,19 +20,19 @@ const MEDIA_STARTS: [&str; 5] = [
     "@th,64,8 0 @th,80,8 != 0",
 ];
 
-/// The rules that give the media of a call this verdict.
+/// The rules that apply `verdict` to the media packets of a call.
 pub(super) fn media_rules(verdict: &str) -> String {
     MEDIA_STARTS.map(|start| format!("{start} {verdict}")).join("\n")
 }
 
-/// The rule that gives a message of SIP this verdict.
+/// The rule that applies `verdict` to SIP messages.
 pub(super) fn sip_rule(verdict: &str) -> String {
     let requests = SIP_REQUESTS.map(raw_text).join(", ");
     let response = raw_text(SIP_RESPONSE);
     format!("@th,64,32 {{ {requests}, {response} }} {verdict}")
 }
 
-/// A text as the number with which nftables compares raw bytes.
+/// Encodes a text as the number that nftables compares with raw bytes.
 pub(super) fn raw_text(text: &str) -> String {
     format!("0x{}", HEXLOWER.encode(text.as_bytes()))
 }

@@ -37,11 +37,12 @@ pub(crate) struct Responder {
 impl Responder {
     /// How often to call [`Self::answer`].
     pub(crate) const TICK: Duration = Duration::from_millis(50);
-    /// The timeout of the rules, which ends them if no service is left to remove them.
+    /// The timeout of the nftables rules, so that they expire if the service dies before it removes
+    /// them.
     pub(crate) const LONGEST: Duration = Duration::from_secs(1_800);
 
-    /// Begins to answer at these addresses, and replaces `table` by the rules for that. `bridges`
-    /// are those on which a neighbour's request would pass.
+    /// Starts answering challenges at these addresses, and replaces `table` with the necessary
+    /// rules. `bridges` are the bridges that a request from a neighbouring machine would cross.
     pub(crate) fn begin(
         table: &str,
         addresses: Vec<IpNet>, bridges: &[String],
@@ -105,8 +106,8 @@ fn removal(table: &str) -> String {
         .concat()
 }
 
-/// Builds the rules that keep the request for a token from any web server, and hide that port 80 is
-/// closed.
+/// Builds the rules that keep a challenge request from reaching any web server, and hide that port
+/// 80 is closed.
 fn script(table: &str, addresses: &[IpNet], answers: &[String]) -> String {
     let mut requests = String::new();
     for token in answers.iter().filter_map(|answer| answer.split('.').next()).filter(|answer| !answer.is_empty()) {

@@ -35,10 +35,10 @@ const INGRESS_AND_EGRESS: [u32; 2] = [0xffff_fff2, 0xffff_fff3];
 
 pub(super) type LoadError = Box<dyn std::error::Error>;
 
-/// What happens if a port has a classifier already.
+/// What to do if a port already has a classifier.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Existing {
-    /// It is replaced atomically, so no frame is lost or slips through.
+    /// Replace the classifier atomically, so that no frame is lost or passes unchecked.
     Replace,
     Keep,
 }

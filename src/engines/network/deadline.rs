@@ -1,6 +1,6 @@
-//! The deadline of a port: an eBPF classifier on its ingress and egress drops every frame from then
-//! on. The port's filters keep the program and its maps in the kernel, so both outlive the process
-//! that loaded them. docs/internals/fencing.md gives the reasons.
+//! Enforces a port's deadline: once it has passed, an eBPF classifier on the port's ingress and
+//! egress drops every frame. The port's filters keep the program and its maps in the kernel, so
+//! both outlive the process that loaded them. docs/internals/fencing.md gives the reasons.
 
 mod gates;
 
@@ -34,16 +34,17 @@ const PROBE_SLOT: Slot = Slot { name: PROGRAMS[1], priority: 1 };
 /// The flag of linux/bpf.h with which an entry that exists stays as it is.
 const BPF_NOEXIST: u64 = 1;
 
-/// When the kernel unplugs a server.
+/// The time at which the kernel cuts a server off from the network.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Deadline {
     /// The end of the server's lease, by the boot clock.
     pub(crate) end: Duration,
-    /// Set if the server is fenced through its gateway. It then applies instead of `end`.
+    /// Set if the server is fenced through its gateway, in which case `end` does not apply.
     pub(crate) fenced_server: Option<FencedServer>,
 }
 
-/// The numbers under which other processes find a classifier, during one boot.
+/// The kernel's ids by which other processes find a loaded classifier. They are valid until the
+/// next boot.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct KernelIds {
     /// The hash of the compiled program, since another version may have other maps.
@@ -98,7 +99,8 @@ impl Classifier {
         loaded.map_err(|error| failed(format!("cannot load the classifier for leases: {error}")))
     }
 
-    /// The classifier that another process of this version has loaded, if it is still there.
+    /// Finds the classifier that another process of this version has loaded, if the kernel still
+    /// has it.
     pub(crate) fn find(ids: &KernelIds) -> Option<Self> {
         let program = |id| loaded_programs().flatten().find(|info| info.id() == id)?.fd().ok();
         let [lease, probe] = ids.programs.map(program);
@@ -157,8 +159,8 @@ impl Classifier {
         outcome.inspect_err(|_| self.forget(port))
     }
 
-    /// Like [`Self::set`], for a process other than the service. A deadline that the service has
-    /// set is newer, and stays.
+    /// Sets a port's deadline unless it has one. Processes other than the service use this, since a
+    /// deadline that the service has set is newer.
     pub(crate) fn set_first(&mut self, port: u32, deadline: &Deadline) -> io::Result<()> {
         match (self.deadlines.insert(port, self.kernel_time(deadline.end), BPF_NOEXIST), &deadline.fenced_server) {
             (Err(error), _) => self.deadlines.get(&port, 0).map(drop).map_err(|_| io::Error::other(error)),
@@ -176,7 +178,7 @@ impl Classifier {
         self.deadlines.keys().map_while(Result::ok).collect()
     }
 
-    /// Attaches the classifier to both directions of a port, which needs its deadline first.
+    /// Attaches the classifier to both directions of a port. The port's deadline must be set first.
     pub(crate) fn attach(&self, port: u32, existing: Existing) -> io::Result<()> {
         SLOT.attach(port, [&self.programs[0]; 2], existing)
     }

@@ -21,11 +21,11 @@ use crate::process::{Process, wait_for};
 use crate::program::{self, first_missing_program};
 use crate::records::{self, held};
 
-/// The folder in the service's folder that has a folder for each bridge.
+/// The subfolder of the service's folder that contains one folder for each bridge.
 const FOLDER: &str = "dhcp";
 const SETTINGS: &str = "dnsmasq.conf";
 const PID_FILE: &str = "dnsmasq.pid";
-/// Root, and the user without rights that dnsmasq becomes.
+/// The user ids of root, and of the unprivileged user that dnsmasq switches to.
 const OWNERS: [u32; 2] = [0, 65_534];
 const END_TIMEOUT: Duration = Duration::from_secs(10);
 const COMMON_SETTINGS: &str =
@@ -53,12 +53,13 @@ fn require_dnsmasq() -> Result<(), Problem> {
     })
 }
 
-/// Fails if this machine would be served, and the host cannot do that.
+/// Fails if this machine needs DHCP and the host cannot provide it.
 pub(crate) fn check(definition: &RunConfig) -> Result<(), Problem> {
     served(definition).next().map_or(Ok(()), |_| require_dnsmasq())
 }
 
-/// Serves exactly the machines that `running` returns. dnsmasq outlives the service, as they do.
+/// Serves DHCP to exactly the machines that `running` returns. Like the machines, dnsmasq outlives
+/// the service.
 pub(crate) fn follow(directory: &Path, running: impl FnOnce() -> Vec<RunConfig>) -> Result<(), Problem> {
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
     let _guard = held(&ONE_AT_A_TIME);
@@ -78,7 +79,8 @@ pub(crate) fn follow(directory: &Path, running: impl FnOnce() -> Vec<RunConfig>)
     outcomes.into_iter().collect()
 }
 
-/// The lines for one NIC. An option without a value keeps dnsmasq from naming itself there.
+/// The dnsmasq settings for one NIC. An option without a value keeps dnsmasq from sending its own
+/// address in it.
 fn settings_of(definition: &RunConfig, nic: &NicConfig) -> String {
     let mac = nic.mac;
     let tag = nic.mac.to_string().replace(':', "");
@@ -98,7 +100,8 @@ fn settings_of(definition: &RunConfig, nic: &NicConfig) -> String {
     )
 }
 
-/// The lines for a NIC behind a tunnel, and for an address in no subnet of its bridge.
+/// The extra dnsmasq settings for a NIC behind a tunnel, and for an address outside its bridge's
+/// subnets.
 fn link_settings(bridge: &str, nic: &NicConfig) -> String {
     let tag = nic.mac.to_string().replace(':', "");
     let mut lines = tunnels::mtu_of(bridge)

@@ -67,7 +67,7 @@ pub(crate) fn lacks_script(config: &str) -> bool {
     has(".link = ") && !has(".script.up = ")
 }
 
-/// The files about the ports of the server with this folder.
+/// The files that describe a server's ports. The path is the server's folder.
 #[derive(Clone, Copy)]
 pub(crate) struct PortFiles<'a>(pub(crate) &'a Path);
 
@@ -81,7 +81,8 @@ impl PortFiles<'_> {
         records::read(&self.path(SETTINGS)).ok()?
     }
 
-    /// Whether a running server lacks its filter until a request brings its definition.
+    /// Whether a running server lacks its filter, which can be restored only when a request
+    /// supplies the server's definition.
     pub(crate) fn needs_repair(self) -> bool {
         !self.path(SETTINGS).exists() || self.path(FAILED).exists()
     }
@@ -174,7 +175,7 @@ impl PortFiles<'_> {
         ip(&format!("link set dev {} up", port.name)).map(drop)
     }
 
-    /// Adds to the problem of a failed start what the script has printed, which LXC does not log.
+    /// Adds the script's output to the problem of a failed start, since LXC does not log it.
     pub(crate) fn explain(self, problem: Problem) -> Problem {
         let printed = fs::read_to_string(self.path(ERRORS)).unwrap_or_default();
         match printed.lines().next() {

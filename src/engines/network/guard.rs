@@ -23,11 +23,11 @@ use crate::records::{self, held};
 /// The file in the service's folder with the last [`Guard`] that has guests.
 const RECORD_FILE: &str = "guard.json";
 const FAMILIES: [Family; 2] = [Family::Ipv4, Family::Ipv6];
-/// The maximum number of reports of each kind for one server, which leaves room for those of its
-/// port.
+/// The maximum number of reports of each kind for one server. The rest of the limit is left for the
+/// reports of its port's filter.
 const MAX_REPORTED: usize = PacketsFiltered::MAX / 4;
 
-/// Names a dropped packet by its target and port.
+/// Builds the report for a dropped packet from its destination and port.
 type Describe = fn(IpAddr, u16) -> Filtered;
 /// The maximum number of services in use that one answer names.
 const MAX_IN_USE: usize = 1_024;
@@ -45,7 +45,7 @@ struct State {
     guard: Guard,
     /// The commands that this process has last run.
     loaded: String,
-    /// Whether the kernel still remembers flows from before a change of the openings.
+    /// Whether connection tracking still has flows from before the openings changed.
     must_forget: bool,
 }
 
@@ -71,7 +71,7 @@ impl GuardTables {
         let stored = if is_stored { Ok(()) } else { records::write(&self.record, &guard) };
         state.must_forget |= openings(&state.guard) != openings(&guard);
         state.guard = guard;
-        // A full disk must not keep the rules from the kernel.
+        // Load the rules even if storing them has failed, for example on a full disk.
         self.load(&mut state).and(stored)?;
         self.reports(&state.guard).failed_to("read what guests have sent to hosts and private networks")
     }
@@ -132,8 +132,9 @@ impl GuardTables {
     }
 }
 
-/// The services of hosts to which guests are connected, unless they stay open anyway. The host's
-/// sockets show its own services, and connection tracking those that guests reach through NAT.
+/// The hosts' services to which guests are connected, except those that stay open anyway. The
+/// host's sockets show its own services, and connection tracking shows the ones that guests reach
+/// through NAT.
 pub(crate) fn services_in_use(guard: &Guard) -> Vec<(IpAddr, SocketAddr)> {
     let guests = BTreeSet::from_iter(guard.servers.iter().map(|(address, _)| *address));
     let is_forwarded = |to: &SocketAddr| {

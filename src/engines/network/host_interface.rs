@@ -13,7 +13,7 @@ use super::netlink::{Link, Prefix};
 use super::ports;
 use crate::problem::{IoContext, failed};
 
-/// Enough for a neighbour advertisement.
+/// The capture length, which is enough for a neighbour advertisement.
 const FRAME_BYTES: u16 = 128;
 const BUFFER_BYTES: i32 = 64 << 10;
 /// More frames than the capture's buffer holds.
@@ -30,8 +30,9 @@ const PACKET_TYPE: u32 = 0xffff_f004;
 const MARK: u32 = 0xffff_f014;
 const HAS_VLAN_TAG: u32 = 0xffff_f030;
 
-/// Passes ARP and neighbour advertisements for this host, unless a guest has forged them. The
-/// language of libpcap cannot read that mark. A jump names how many instructions it skips.
+/// A classic BPF filter that passes ARP and neighbour advertisements for this host, unless they are
+/// marked as forged by a guest. libpcap's filter language cannot read that mark. A jump's operands
+/// are the numbers of instructions to skip.
 const ANSWERS: [SockFilter; 15] = [
     SockFilter::new(LOAD_WORD, 0, 0, MARK),
     SockFilter::new(IF_BITS, 12, 0, FORGED_MARK),
@@ -55,7 +56,7 @@ const ANSWERS: [SockFilter; 15] = [
 pub(crate) struct HostInterface {
     name: String,
     pub(crate) mac: Mac,
-    /// The host's address there, if possible one in the gateway's subnet.
+    /// The host's address on this interface, if possible one in the gateway's subnet.
     pub(crate) address: Option<Ipv4Addr>,
 }
 

@@ -9,7 +9,8 @@ use log_format::event::{Capacity, Mac};
 use super::netlink;
 use super::ports::{is_probe_port, is_server_port};
 
-/// The addresses, sorted. If there are too many, those of the gateways are kept.
+/// Returns the MAC addresses in use, sorted. If there are too many, the gateways' addresses have
+/// priority.
 pub(crate) fn taken(gateways: &[IpAddr]) -> io::Result<Vec<Mac>> {
     let gateways: BTreeSet<_> = gateways.iter().collect();
     let neighbours = if gateways.is_empty() { Vec::new() } else { netlink::neighbours()? };

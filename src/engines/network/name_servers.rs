@@ -3,8 +3,8 @@
 use std::fs;
 use std::net::IpAddr;
 
-/// The host's files that may name its servers, in the order in which they are tried. With
-/// systemd-resolved or NetworkManager's own cache, the first file names only a loopback address.
+/// The host's files that may list its name servers, in the order in which they are tried. With
+/// systemd-resolved or NetworkManager's own cache, the first file lists only a loopback address.
 const HOST_FILES: [&str; 3] =
     ["/etc/resolv.conf", "/run/systemd/resolve/resolv.conf", "/run/NetworkManager/no-stub-resolv.conf"];
 
@@ -16,7 +16,7 @@ pub(crate) fn of_guest(of_networks: &[IpAddr]) -> Vec<IpAddr> {
     }
 }
 
-/// The name servers of the first file that has any which a container can reach.
+/// Returns the name servers of the first file that lists one which a container can reach.
 fn first_usable(files: impl Iterator<Item = String>) -> Vec<IpAddr> {
     let server_in = |line: &str| {
         let address: IpAddr = line.strip_prefix("nameserver")?.split_whitespace().next()?.parse().ok()?;

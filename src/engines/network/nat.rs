@@ -42,7 +42,6 @@ struct Applied {
     listing: String,
 }
 
-/// A network with NAT.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Network {
     bridge: String,

@@ -33,15 +33,16 @@ const ADVERTISEMENT: u8 = 136;
 const ICMPV6: u8 = 58;
 /// An unanswered request is sent a second time, since a frame can be lost.
 const ROUNDS: usize = 2;
-/// A machine on a switch answers within a millisecond or two, and a new server waits for this.
+/// How long to wait for answers. A machine on a switch answers within a millisecond or two, and the
+/// wait delays a new server.
 const ANSWER_WAIT: Duration = Duration::from_millis(30);
-/// Enough for a neighbour advertisement with a VLAN tag.
+/// The capture length, which is enough for a neighbour advertisement with a VLAN tag.
 const FRAME_BYTES: i32 = 128;
 const BUFFER_BYTES: i32 = 256 << 10;
 /// The maximum number of frames that are read in one round, however busy the network is.
 const MAX_FRAMES: usize = 4_096;
 
-/// The engine service's share of the host's budget for ARP.
+/// The engine service's share of the host's rate limit for ARP.
 static BUDGET: Mutex<ArpBudget> = Mutex::new(ArpBudget::new());
 /// The results of the latest probes. The lock is held during a probe, so that servers which are
 /// added at the same time do not probe one address twice.
@@ -105,7 +106,8 @@ pub(crate) fn await_budget() {
     thread::sleep(slot.saturating_sub(since_boot()));
 }
 
-/// The address that a frame answers for, and who has it; `None` if the frame is no answer.
+/// Parses an ARP reply or a neighbour advertisement into its IP and MAC address; `None` for any
+/// other frame.
 pub(crate) fn answer_in(frame: &[u8]) -> Option<(IpAddr, Mac)> {
     let (source, rest) = frame.get(6..)?.split_first_chunk::<6>()?;
     let (kind, payload) = rest.split_first_chunk::<2>()?;
@@ -154,8 +156,7 @@ fn devices_for<'a>(links: &'a [Link], bridge: &'a Link, vlan: Option<u16>) -> Ve
     links.iter().filter(is_uplink).collect()
 }
 
-/// Returns those addresses of a probe that a machine has, each with its MAC address. This host
-/// counts too.
+/// Returns the probed addresses that are in use, also by this host, each with its MAC address.
 pub(crate) fn ask(probe: &AddressProbe) -> Result<Vec<(IpAddr, Mac)>, Problem> {
     let arrived_at = since_boot();
     let key = |address: &IpAddr| (probe.bridge.clone(), probe.vlan, *address);
@@ -216,7 +217,7 @@ fn ask_network(probe: &AddressProbe) -> Result<BTreeSet<(IpAddr, Mac)>, Problem>
             }
         }
     }
-    // The kernel takes tens of milliseconds to close a capture, so the answer does not wait.
+    // Close the captures in the background, since the kernel takes tens of milliseconds for each.
     drop(thread::Builder::new().spawn(move || drop(captures)));
     Ok(answers)
 }

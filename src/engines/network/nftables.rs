@@ -16,8 +16,8 @@ use crate::context::CallContext;
 use crate::problem::IoContext;
 use crate::program;
 
-// These constants are from linux/netfilter/nf_tables.h. A message's type begins with 10, the number
-// of nftables among the parts of netfilter.
+// These constants are from linux/netfilter/nf_tables.h. The high byte of a message's type is 10,
+// the netfilter subsystem id of nftables.
 const NFT_MSG_GETCHAIN: u16 = 0x0a04;
 const NFT_MSG_GETSETELEM: u16 = 0x0a0d;
 const NFTA_CHAIN_TABLE: u16 = 1;
@@ -71,7 +71,7 @@ impl Chain {
     }
 }
 
-/// Runs commands of `nft`. They are kept in memory, so that no repair waits for a busy disk.
+/// Runs an `nft` script. The script stays in memory, so that no repair waits for a busy disk.
 pub(super) fn run(script: &str) -> Result<(), Problem> {
     if script.is_empty() {
         return Ok(());

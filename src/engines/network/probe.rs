@@ -1,5 +1,5 @@
-//! Probe ports: a veth in a network's bridge like a guest's, whose other end is in a network
-//! namespace of the fence agent. They go when the agent ends.
+//! Probe ports. Each is a veth in a network's bridge, like a guest's port, whose other end is in
+//! the fence agent's network namespace. The ports disappear when the agent exits.
 
 use std::fs;
 use std::os::fd::{AsRawFd, OwnedFd};
@@ -15,15 +15,16 @@ use super::wake::inside;
 use super::{batch, ip, ports};
 use crate::problem::{IoContext, failed, missing};
 
-/// Enough for the largest notice.
+/// The capture length, which is enough for the largest fencing notice.
 const FRAME_BYTES: i32 = 1_024;
-/// Enough for the answers of about a hundred servers at once.
+/// The size of the capture's buffer, which is enough for the answers of about a hundred servers at
+/// once.
 const BUFFER_BYTES: i32 = 128 << 10;
 
 /// The namespace of all probe ports of one agent.
 pub(crate) struct Probes(OwnedFd);
 
-/// What a host has on the bridge of a network.
+/// The host's own addresses on a network's bridge.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct OwnAddresses {
     pub(crate) has_address: bool,
@@ -72,12 +73,14 @@ impl Interfaces {
 impl Probes {
     pub(crate) fn new() -> Result<Self, Problem> {
         let probes = Self(new_namespace()?.into());
-        // The kernel must neither ask for routers there nor take an address from them.
+        // Disable IPv6 in the namespace, so that the kernel neither solicits routers nor configures
+        // an address.
         let silence = || Ok(fs::write("/proc/sys/net/ipv6/conf/default/disable_ipv6", "1").ok());
         inside(&probes.0, silence).map(|_| probes)
     }
 
-    /// Makes a port, and returns its interface index with the frames that pass `filter`.
+    /// Creates a probe port. Returns its interface index, and a capture of the frames that pass
+    /// `filter`.
     pub(crate) fn add(
         &self,
         network: &ProbedNetwork,

@@ -35,17 +35,17 @@ const REPAIR_INTERVAL: Duration = Duration::from_secs(30);
 /// The maximum number of ports of the host's own that are kept out of forwards.
 const MAX_TAKEN_PORTS: usize = 256;
 
-/// What this service has given the kernel.
+/// The routing state that this service has applied to the kernel.
 pub(crate) struct Kernel {
     table: String,
     /// The last inputs that were applied completely, and when.
     applied: Option<(KernelInputs, Instant)>,
     script: String,
-    /// What `nft` listed just after that script.
+    /// The output of `nft list` just after the last script was loaded.
     listing: String,
     routes: Routes,
     encryptor: Encryptor,
-    /// The encryption that the kernel was last given in full.
+    /// The encryption state that was last applied completely.
     encryption: Option<HostEncryption>,
 }
 
@@ -107,7 +107,7 @@ impl Kernel {
         let routed = Vec::from_iter(routed.map(|network| network.range));
         let is_needed = !underlay.peers.is_empty() || !routed.is_empty();
         if is_needed {
-            // No tunnel opens its port before the rules guard it.
+            // Load the rules first, so that no tunnel opens its port unguarded.
             let script = rules::script(&self.table, routing, &underlay, &seen.links, &seen.taken_ports)
                 + &rules::of_key_slots(&self.table, &seen.key_slots, &underlay);
             self.load(script, last.is_none(), routing)?;

@@ -23,7 +23,7 @@ fn options_request(from: SocketAddr, to: SocketAddr, transport: &str, id: &str) 
     )
 }
 
-/// The software that a response names. FreeSWITCH does so in `User-Agent`.
+/// The name of the software that sent a response. FreeSWITCH puts it in `User-Agent`.
 fn software_of(response: &[u8]) -> Option<String> {
     let text = String::from_utf8_lossy(response);
     let headers = || text.lines().take_while(|line| !line.is_empty()).filter_map(|line| line.split_once(':'));

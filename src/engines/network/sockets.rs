@@ -8,7 +8,7 @@ use plumbing::proc::{self, Socket};
 
 const BGP_PORT: u16 = 179;
 
-/// The ports on which programs of this machine listen to more than its loopback.
+/// The ports on which this machine's programs listen at an address other than loopback.
 pub fn listening_ports(protocol: Protocol) -> BTreeSet<u16> {
     beyond_loopback(protocol).filter(|socket| socket.is_listening).map(|socket| socket.local.port()).collect()
 }

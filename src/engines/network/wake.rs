@@ -23,7 +23,7 @@ use crate::program;
 /// the queue short while the gateway's MAC address is unknown.
 const BURST: usize = 20;
 const PAUSE: Duration = Duration::from_millis(20);
-/// How long a machine's stand-in waits for the MAC addresses of its neighbours.
+/// How long the namespace that stands in for a VM waits for the MAC addresses of its neighbours.
 const LINGER: Duration = Duration::from_millis(300);
 /// The name that `wake.sh` gives the stand-in's interface.
 pub(crate) const STAND_IN_NIC: &str = "wake";
@@ -33,12 +33,12 @@ const WINDOW: u16 = 1_024;
 /// An IP packet, with its destination.
 pub(crate) type Packet = (Vec<u8>, IpAddr);
 
-/// Sends from the network of a container's process.
+/// Sends packets from the network namespace of a container's process.
 pub(crate) fn from_container(process: &OwnedFd, packets: &[Packet]) -> Result<(), Problem> {
     inside(process, || send(packets))
 }
 
-/// Sends in the name of a machine.
+/// Sends packets through a VM's port, with the VM's addresses as their source.
 pub(crate) fn from_port(port: &str, nic: &NicConfig, mac: Mac, packets: &[Packet]) -> Result<(), Problem> {
 as_guest(port, nic, mac, || {
         let sent = send(packets);
@@ -92,14 +92,14 @@ pub(super) fn inside<T: Send>(
 
 fn send(packets: &[Packet]) -> Result<(), Problem> {
     for (family, is_ipv4) in [(AddressFamily::INET, true), (AddressFamily::INET6, false)] {
-        let own = Vec::from_iter(packets.iter().filter(|(_, peer)| peer.is_ipv4() == is_ipv4));
-        if own.is_empty() {
+        let of_family = Vec::from_iter(packets.iter().filter(|(_, peer)| peer.is_ipv4() == is_ipv4));
+        if of_family.is_empty() {
             continue;
         }
         let flags = SocketFlags::CLOEXEC | SocketFlags::NONBLOCK;
         let socket = net::socket_with(family, SocketType::RAW, flags, Some(ipproto::RAW))
             .failed_to("open a raw socket")?;
-        for burst in own.chunks(BURST) {
+        for burst in of_family.chunks(BURST) {
             for (packet, peer) in burst {
                 // The guest may have no route to one peer, or drop the packet itself.
                 let _repeated_later =

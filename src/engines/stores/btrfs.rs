@@ -87,7 +87,7 @@ impl Btrfs {
         Ok(Some(describe(&copy)?.uuid))
     }
 
-    /// Writes what waits in the page cache, once for all servers of a round.
+    /// Flushes the pool's page cache, once for all servers of a round of copies.
     fn flush_for(&self, round: Timestamp) -> Result<(), Problem> {
         let mut flushed_for = held(&self.flushed_for);
         if *flushed_for != Some(round) {
@@ -226,7 +226,7 @@ impl VolumeStore for Btrfs {
             describe(&volume)
                 .map(|now| (Some(now.uuid), now.changed_in) == (snapshot.parent_uuid, snapshot.changed_in))
         };
-        // The guest's own subvolumes count their changes themselves.
+        // Changes in the guest's own subvolumes do not show in the volume's change counter.
         if !is_same()? || subvolumes::has_children(&volume)? {
             return Ok(false);
         }
@@ -359,7 +359,8 @@ fn delete(path: &Path) -> Result<(), Problem> {
     if run(find_subvolumes(path, &["-maxdepth", "1"]).args(DELETE_ACTION), &context).is_ok() {
         return Ok(());
     }
-    // A subvolume cannot be deleted in one that has reached its limit.
+    // Lift the quotas first, since a subvolume cannot be deleted from a parent that has reached its
+    // limit.
     let mut lift = find_subvolumes(path, &[]);
     lift.args(["-exec", "sh", "-c", LIFT_LIMIT_SCRIPT]).arg(path.join("..")).args(["{}", ";"]);
     run(&mut lift, &context)?;

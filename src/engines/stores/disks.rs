@@ -31,7 +31,7 @@ pub(super) struct Disk {
     pub(super) errors: u64,
 }
 
-/// What the file system says of its disks.
+/// The state of a file system's disks, as the file system reports it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Condition {
     pub(super) disks: Vec<Disk>,
@@ -51,7 +51,8 @@ pub(super) enum Scrubbed {
     Damaged,
 }
 
-/// The data that is needed to mount a mirror of `palisade setup` without one of its disks.
+/// The data that is needed to mount a mirror made by `palisade setup` when one of its disks is
+/// missing.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Mirror {
     uuid: String,
@@ -79,7 +80,7 @@ pub(super) trait Disks: Sync {
         Ok(())
     }
 
-    /// Copies what belongs on `old` to `new`. This goes on in the kernel if the call is cancelled.
+    /// Rebuilds the data of `old` on `new`. The kernel continues even if the call is cancelled.
     fn replace(&self, old: &Disk, new: &str, context: &CallContext) -> Result<(), Problem>;
 
     /// Waits for the end of a replacement that an earlier call has begun.
@@ -125,7 +126,8 @@ pub(super) fn check_blank(path: &str) -> Result<(), Problem> {
     if !Path::new(path).metadata().is_ok_and(|found| found.file_type().is_block_device()) {
         return Err(invalid(format!("{name} is not a disk, such as /dev/sdc; `lsblk` lists them")));
     }
-    // The kernel refuses this while the disk or a part of it is mounted, swap, or in an array.
+    // An exclusive open fails while the disk or one of its partitions is mounted, used as swap, or
+    // in an array.
     match File::options().read(true).custom_flags(OFlags::EXCL.bits().cast_signed()).open(path) {
         Err(error) if error.kind() == std::io::ErrorKind::ResourceBusy => {
             return Err(invalid(format!("{name} is in use; `lsblk` shows by what")));

@@ -156,7 +156,7 @@ impl Inbox {
         if marks.contains(&mark) {
             return Ok(());
         }
-        // Every copy drops a snapshot, so the file is mostly appended to.
+        // Append to the file where possible, since every replication drops a snapshot.
         let written = if torn.is_empty() && (1..2 * MAX_DROPPED_SNAPSHOTS).contains(&marks.len()) {
             let appended = File::options()
                 .append(true)

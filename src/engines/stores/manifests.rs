@@ -17,7 +17,8 @@ use crate::{files, records};
 
 /// The folder in a pool's home.
 pub(super) const FOLDER: &str = "manifests";
-/// A manifest whose data has not come is removed once its host has not repeated it for this long.
+/// A manifest whose data has not arrived is removed once its host has not rewritten it for this
+/// long.
 const MAX_IDLE_TIME: Duration = Duration::from_secs(24 * 3_600);
 const VOLUME_FILE: &str = "volume.json";
 
@@ -43,8 +44,8 @@ pub(crate) fn write(home: &Path, manifest: &Manifest) -> Result<(), Problem> {
     write_with(home, manifest, records::provide)
 }
 
-/// Writes a manifest with a sync. That is for an image in Ceph, which outlives the hosts that would
-/// write its manifests again.
+/// Writes a manifest and syncs it. An image in Ceph needs that, since it outlives the hosts that
+/// would rewrite its manifests.
 pub(crate) fn write_synced(home: &Path, manifest: &Manifest) -> Result<(), Problem> {
     write_with(home, manifest, records::provide_synced)
 }
@@ -54,7 +55,7 @@ fn write_with(
     manifest: &Manifest,
     provide: fn(&Path, &[u8]) -> Result<(), Problem>,
 ) -> Result<(), Problem> {
-    // The pool's disk may not be mounted. Make no pool in the bare mount point.
+    // The pool's disk may not be mounted. Do not create a pool in the bare mount point.
     fs::metadata(home.join("spools")).failed_to(format_args!("find the pool in {}", home.display()))?;
     let file = file_of(home, manifest.id, manifest.point);
     files::make_folder(&folder_of(home, manifest.id))?;

@@ -53,7 +53,8 @@ struct Record {
     is_removed: bool,
 }
 
-/// The pools of a service. One that cannot be opened is tried again whenever it is needed.
+/// The pools of an engine service. Opening a pool that has failed to open is retried whenever the
+/// pool is needed.
 pub struct Pools {
     folder: PathBuf,
     records: Mutex<Vec<Record>>,

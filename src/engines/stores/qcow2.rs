@@ -98,7 +98,7 @@ impl Qcow2 {
         let files = folder.join(FILES_DIR);
         let admit = |bytes| self.check_space(disk, bytes, context);
         let mut earlier = Vec::from_iter(self.snapshots(server)?.into_iter().rev());
-        // Each further round follows the removal of one of the earlier snapshots.
+        // The loop repeats only if one of the earlier snapshots was removed meanwhile.
         loop {
             let guids = Vec::from_iter(earlier.iter().map(|snapshot| snapshot.guid));
             let (since, changes) =
@@ -361,7 +361,7 @@ fn copy_small_files(from: &Path, to: &Path, context: &CallContext) -> Result<(),
     Ok(())
 }
 
-/// The size of a volume's disk, which stands in the bytes 24 to 31 of a qcow2 header.
+/// The virtual size of a volume's disk, from the bytes 24 to 31 of its qcow2 header.
 fn virtual_bytes(volume: &Path) -> std::io::Result<u64> {
     let mut header = [[0; 8]; 4];
     File::open(volume.join(DISK))?

@@ -35,8 +35,8 @@ use crate::records::held;
 use crate::{files, records};
 
 const RECORD_FILE: &str = "image.json";
-/// An image has this size, and twice that of its server's disk on top. It takes only what is
-/// written, but the time of its removal grows with its size.
+/// The base size of an image, to which twice the size of its server's disk is added. An image
+/// occupies only what is written, but a larger one takes longer to remove.
 const BASE_BYTES: u64 = 64 << 30;
 const MAX_DISK_BYTES: u64 = 1 << 46;
 /// How long an unmount waits for a Ceph that has just answered.
@@ -69,13 +69,13 @@ enum Stage {
     /// The image may have to be made.
     New,
     Used,
-    /// The volume was removed, and the image goes with its last snapshot.
+    /// The volume was removed. The image is removed together with its last snapshot.
     Left,
     /// The image holds nothing that is to be kept.
     Removed,
 }
 
-/// Ends the server that runs from an image.
+/// A callback that stops the server which runs from an image.
 pub type EndGuest<'a> = &'a dyn Fn() -> Result<(), Problem>;
 
 /// A pool of Ceph, with the images that this host has.
@@ -198,8 +198,8 @@ impl SharedPool {
         claims.fence_others(epoch, claims.claim(epoch)?)
     }
 
-    /// Makes an image this host's, and connects it. A guest that runs is ended if another host may
-    /// have written meanwhile. Without one, the image grows if it needs to.
+    /// Claims an image for this host, and connects it. A running guest is stopped if another host
+    /// may have written meanwhile. If no guest runs, the image is grown as needed.
     pub fn attach(&self, wanted: &Attachment, guest: Option<EndGuest<'_>>) -> Result<(), Problem> {
         let Attachment { epoch_token: EpochToken { server, epoch }, engine, disk_bytes, is_new, is_restore_test, .. } = *wanted;
         let _lock = self.lock(server)?;
@@ -246,7 +246,8 @@ impl SharedPool {
         self.finish_removal(server).and_then(|()| kept.map(|_| self.connect(server)).transpose())
     }
 
-    /// Removes a server's images without a write, which a full Ceph would hold back for ever.
+    /// Removes a server's images without writing anything, since a full Ceph would block a write
+    /// for ever.
     fn discard(&self, EpochToken { server, epoch }: EpochToken) -> Result<(), Problem> {
         let claims = self.claims(server);
         claims.newest_up_to(&claims.read()?, epoch).and_then(|_| self.disconnect(server, Duration::ZERO))?;
@@ -285,7 +286,7 @@ impl SharedPool {
             EngineKind::Lxc => Arc::new(Btrfs::open(&home, &device.folder)?),
             EngineKind::Qemu => Arc::new(Qcow2::open(&home, &device.folder)?),
         };
-        // The sweep at the service's start meets no image, since none is open by then.
+        // Sweep now: the sweep at the service's start skips images, since none is open yet.
         if let Err(problem) = store.sweep() {
             tracing::warn!("vps" = %server, %problem, "cannot sweep an image");
         }
@@ -386,12 +387,12 @@ impl SharedPool {
         files::remove(&self.folder(server))
     }
 
-    /// The folder from which a machine runs that has arrived live.
+    /// The folder from which a VM runs after a live move to this host.
     pub(crate) fn arrival_folder(&self, server: ServerId) -> PathBuf {
         self.folder(server).join(disk::ARRIVED)
     }
 
-    /// Empties the folder for a machine that arrives live.
+    /// Empties the folder for a VM that arrives by a live move.
     pub(crate) fn begin_arrival(&self, epoch_token: EpochToken) -> Result<PathBuf, Problem> {
         let folder = self.arrival_folder(epoch_token.server);
         files::remove(&folder).and_then(|()| files::make_folder(&folder))?;

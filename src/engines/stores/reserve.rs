@@ -33,7 +33,7 @@ impl Capacity {
         self.free_bytes.saturating_sub(self.reserve_bytes())
     }
 
-    /// Fails unless `what`, which takes this many bytes, leaves the reserve free.
+    /// Fails if using `bytes` for `what` would cut into the reserve.
     pub(crate) fn admit(self, what: &str, bytes: u64) -> Result<(), Problem> {
         if bytes < self.spare_bytes() {
             return Ok(());

@@ -98,14 +98,14 @@ fn headrooms(pool: Capacity, claims: &[Claim], margin: u64) -> Vec<u64> {
     // What is left of the margins stays, even if that takes half of the reserve. Unwritten bytes do
     // not count here: they came from headrooms, and the pool may have counted them already.
     divide(&mut shares, pool.free_bytes - pool.free_bytes.min(reserve) / 2, kept);
-    // Margins are filled up. The server that has used up its own comes last.
+    // Refill the margins. A server that has used up its own margin comes last.
     let mut amount = left(&shares);
     let mut waiting = Vec::from_iter(&mut shares);
     waiting.sort_by_key(|(claim, _)| (Reverse(kept(claim)), claim.quota.used_bytes));
     for (claim, given) in waiting {
         let more = (full_margin(claim) - *given).min(amount);
-        *given = *given + more;
-        amount = amount - more;
+        *given += more;
+        amount -= more;
     }
     // Servers with a disk of a fixed size were promised that size, so they get most of the rest.
     let rest = left(&shares) / 8 * 7;
@@ -114,15 +114,15 @@ fn headrooms(pool: Capacity, claims: &[Claim], margin: u64) -> Vec<u64> {
     shares.into_iter().map(|(_, given)| given).collect()
 }
 
-/// Adds equal parts of `amount` to the shares, to each only up to its `most`. Returns what is left.
+/// Divides `amount` equally among the shares, each up to its limit `most`. Returns the remainder.
 fn divide(shares: &mut [(&Claim, u64)], mut amount: u64, most: impl Fn(&Claim) -> u64) -> u64 {
     let mut waiting = Vec::from_iter(shares);
     waiting.sort_by_key(|(claim, given)| Reverse(most(claim).saturating_sub(*given)));
     // The share that can take least comes first, so that the others get what it leaves.
     for (others, (claim, given)) in waiting.into_iter().enumerate().rev() {
         let more = most(claim).saturating_sub(*given).min(amount / (others as u64 + 1));
-        *given = *given + more;
-        amount = amount - more;
+        *given += more;
+        amount -= more;
     }
     amount
 }

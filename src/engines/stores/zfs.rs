@@ -78,7 +78,7 @@ pub(super) struct Zfs {
     warned: Mutex<BTreeSet<String>>,
 }
 
-/// What a draft begins with.
+/// The source of a draft's initial contents.
 enum Origin {
     Empty,
     /// The draft is a clone of this snapshot of the same server.
@@ -188,7 +188,8 @@ impl Zfs {
         for line in family.lines.iter().filter(|line| line.is_writable()) {
             zfs(&["set", &format!("{ROLE}=draft"), &line.name])?;
             cleanup::unmount(&line.name, &self.folder(server))?;
-            // The limit would also refuse the rollback, and streams that arrive in this dataset.
+            // Lift the quota, which would also block the rollback, and streams that arrive in this
+            // dataset.
             zfs(&["set", "refquota=none", &line.name])?;
             // Another program's later bookmark prevents the rollback. The data is then freed when
             // the dataset is destroyed.
@@ -599,8 +600,9 @@ impl VolumeStore for Zfs {
     fn remove_snapshot(&self, server: ServerId, point: RecoveryPointId) -> Result<(), Problem> {
         self.with_datasets(server, |family| {
             let Some(mark) = family.find_point(point) else { return Ok(()) };
-            // A held snapshot is not renamed, since the program that holds it releases it by its
-            // name. Nor is an image in use, since zfs-fuse would unmount its servers' volumes.
+            // Do not rename a held snapshot, since the program that holds it releases it by name.
+            // Do not rename an image in use either, since zfs-fuse would unmount its servers'
+            // volumes.
             if mark.is_held || self.is_image_in_use(server, point, mark)? {
                 return zfs(&["destroy", "-d", &mark.name]).map(drop);
             }

@@ -31,14 +31,15 @@ pub struct Admission {
     pub request: TransferRequest,
     /// The maximum length of the stream, with the problem to report for a longer one.
     pub limit: Option<(u64, Problem)>,
-    /// A copy in the background must also leave the space that is promised to this host's servers.
+    /// The transfer's priority. A background copy must also leave free the space that is promised
+    /// to this host's servers.
     pub priority: Priority,
 }
 
 /// What the receiver knows of a snapshot that has arrived.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Arrival {
-    /// The length of the stream; 0: the pool had the snapshot already.
+    /// The length of the stream; 0 if the pool already had the snapshot.
     pub bytes: u64,
     /// The snapshot on which the stream was based; `None` if it was a full one.
     pub base: Option<RecoveryPointId>,
@@ -58,8 +59,8 @@ pub async fn receive<F: Future<Output = Result<Priority, Problem>>>(
     receive_snapshot(client, stream, admit, |_| async { Ok(()) }).await.map(drop)
 }
 
-/// Like [`receive`], for a sender in another cluster, which chooses nothing. Success is reported to
-/// it only once `keep` has succeeded.
+/// Receives a snapshot from a sender in another cluster. Unlike with [`receive`], the sender cannot
+/// choose any parameter. Success is reported to it only once `keep` has succeeded.
 pub async fn receive_admitted<K: Future<Output = Result<(), Problem>>>(
     client: &Client,
     stream: impl AsyncRead + AsyncWrite + Unpin,

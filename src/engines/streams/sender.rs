@@ -65,7 +65,7 @@ pub async fn ship<S: AsyncRead + AsyncWrite + AsFd + Unpin, F: Future<Output = R
     }
 }
 
-/// Like [`ship`], but over one connection, so no second stream follows.
+/// Copies a snapshot over one connection. Unlike [`ship`], it does not fall back to a full stream.
 pub async fn send(
     client: &Client,
     stream: impl AsyncRead + AsyncWrite + AsFd + Unpin,

@@ -1,4 +1,4 @@
-//! The engine service's end of a transfer. It blocks, and has no time limit: the host process has
+//! The engine service's end of a transfer. It blocks without a timeout: the host process enforces
 //! one, and closes the connection.
 
 use std::io::{self, Read, Write};

@@ -27,7 +27,7 @@ const MAC_BYTES: usize = 6;
 
 pub(super) struct Answers {
     addresses: Vec<IpNet>,
-    /// Each is a token, a dot, and the thumbprint of the account's key.
+    /// The key authorizations. Each is a token, a dot, and the thumbprint of the account's key.
     all: Vec<String>,
     /// When each SYN was first seen.
     syns: BTreeMap<u64, Duration>,
@@ -44,7 +44,7 @@ impl Answers {
         Self { addresses, all, syns: BTreeMap::new() }
     }
 
-    /// The frame that answers this one, if the host has to.
+    /// Returns the reply to `frame`; `None` if the host need not reply.
     pub(super) fn reply(&mut self, frame: &[u8], has_ethernet: bool, now: Duration) -> Option<Vec<u8>> {
         let packet =
             if has_ethernet { SlicedPacket::from_ethernet(frame) } else { SlicedPacket::from_ip(frame) }

@@ -11,10 +11,10 @@ use log_format::ids::{Epoch, ServerId};
 
 use super::{BPF_NOEXIST, Classifier};
 
-/// A `struct fence`.
+/// The C `struct fence`, as 64-bit words.
 pub(super) type FenceWords = [u64; 7];
 
-/// A fenced port, as the kernel has it.
+/// The kernel's entry for a fenced port.
 pub(crate) struct FencedPort {
     pub(crate) server: ServerId,
     pub(crate) network: u64,
@@ -96,7 +96,8 @@ impl Classifier {
         self.kept.insert(server, [renewed_at, known.max(epoch.get())], 0).map_err(io::Error::other)
     }
 
-    /// Lets the frames from this MAC address renew leases, and claims with this key end them.
+    /// Registers a network's gateway: frames from its MAC address renew leases, and claims made
+    /// with `key` end them.
     pub(crate) fn set_gateway(&mut self, network: u64, key: FenceKey, Mac(mac): Mac) -> io::Result<()> {
         let [low, high] = words(key.0);
         let [a, b, c, d, e, f] = mac;

@@ -1,4 +1,4 @@
-//! What the host's [`Isolation`] closes to one server, and what it admits there.
+//! Works out from the host's [`Isolation`] what one server may reach, and who may reach the server.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;

@@ -1,8 +1,8 @@
-//! Limits a NIC's bandwidth in both directions. A queue can only delay what leaves an interface, so
-//! the filter hands what the guest sends to an `ifb` interface of the NIC's own.
+//! Limits a NIC's bandwidth in both directions. A queue can only delay outgoing packets, so the
+//! filter redirects what the guest sends to a separate `ifb` interface for each NIC.
 //!
-//! Voice has a queue of its own within the limit. It is known by the size of its datagrams too,
-//! since most carriers and many telephone systems set no mark.
+//! Voice has its own queue within the limit. Voice is also recognised by the size of its datagrams,
+//! since most carriers and many telephone systems set no DSCP mark.
 
 use log_format::event::Problem;
 
@@ -20,7 +20,7 @@ const MIN_BURST_BYTES: u32 = 32 << 10;
 const MAX_MBPS: u32 = 400_000;
 /// A queue holds what the limit carries in 30 ms, and at least one unsegmented packet.
 const QUEUE_BYTES_PER_MBPS_AND_MIN: (u32, u32) = (3_750, 72 << 10);
-/// The kbit/s of each Mbit/s that other traffic keeps however much voice there is.
+/// The share of the limit that is reserved for traffic other than voice, in kbit/s per Mbit/s.
 const OTHER_KBPS_PER_MBPS: u32 = 100;
 /// The `tc filter` matches for the traffic that has priority: UDP under 1,024 bytes or with DSCP
 /// EF, and ARP.
@@ -49,7 +49,8 @@ pub(super) fn commands(rules: &PortRules, port: &str) -> Vec<String> {
     ]
 }
 
-/// The lines for `tc` that give a device its two queues. Each may borrow what the other leaves.
+/// The `tc` commands that give a device its two queues. Each queue may borrow the other's unused
+/// bandwidth.
 fn queues(device: &str, mbps: u32) -> Vec<String> {
     let (per_mbps, least) = QUEUE_BYTES_PER_MBPS_AND_MIN;
     let burst = (mbps * BURST_BYTES_PER_MBPS).max(MIN_BURST_BYTES);
@@ -90,7 +91,8 @@ pub(super) fn apply(rules: &PortRules, port: &str, links: &[Link]) -> Result<boo
     program::run(program::command("sh").args(["-e", "-c", &script]), &CallContext::default()).map(|_| true)
 }
 
-/// Removes what is left of a limit that a NIC no longer has, once no rule leads to its queue.
+/// Removes the remains of a NIC's former limit. Call this only when no rule leads to its queue any
+/// more.
 pub(super) fn lift(rules: &PortRules, port: &str, links: &[Link]) -> Result<(), Problem> {
     if rules.mbps.is_some() {
     return Ok(());

@@ -13,7 +13,7 @@ use crate::network::nftables::{self, Chain};
 use crate::network::ports;
 use crate::problem::IoContext;
 
-/// The first version of Linux with the hook `egress`.
+/// The first version of Linux with the netfilter hook `egress`.
 const EGRESS_SINCE: [u32; 2] = [5, 16];
 
 /// The service's table. `tag` distinguishes it from those of other services on the machine.
@@ -55,8 +55,9 @@ impl Kernel {
         let has_shared = self.chains.get(ISOLATION_CHAIN).is_some_and(|chain| chain.has_comment(&stamp));
         let mut script = if has_shared { String::new() } else { shared };
         for (rules, port) in wanted {
-            // A rule names its queue by number, so it is written again if the queue may be new.
-            if bandwidth::apply(rules, &port.name, &self.links)? || !self.has(rules, port) {
+            // A rule refers to its queue by interface index, so reload the rule if the queue may be
+            // new.
+            if bandwidth::apply(rules, &port.name, &self.links)? || !self.is_installed(rules, port) {
                 script.extend([rules.detach(), rules.load(&port.name)]);
             }
         }
@@ -64,10 +65,11 @@ impl Kernel {
         wanted.iter().try_for_each(|(rules, port)| bandwidth::lift(rules, &port.name, &self.links))
     }
 
-    fn has(&self, rules: &PortRules, port: &Link) -> bool {
+    /// Whether the kernel already has these rules on this port.
+    fn is_installed(&self, rules: &PortRules, port: &Link) -> bool {
         let stands =
             |chain: &Chain| chain.rules > 0 && chain.device == port.name && chain.has_comment(&rules.stamp);
-        rules.hooked.iter().all(|name| self.chains.get(name).is_some_and(stands))
+        rules.hooked.iter().all(|name| self.chains.get(name).is_some_and(is_current))
     }
 
     /// Removes the chains, sets and queues of all other NICs whose ports have gone. A port that

@@ -28,8 +28,8 @@ impl<'a> Noticed<'a> {
         self.keys.is_empty()
     }
 
-    /// The packets that the filters of the server with this folder have caught, except those that
-    /// it may send by now.
+    /// The packets that the filters have caught for the server with this folder, except those that
+    /// its current settings allow.
     pub(crate) fn packets(
         &self,
         folder: &Path,
@@ -92,7 +92,7 @@ fn still_counts(packet: Filtered, nic: &FilteredNic, settings: &Settings, access
     }
 }
 
-/// Shortens a report so that many packets of one kind hide no other kind.
+/// Shortens a report so that many packets of one kind do not crowd out the other kinds.
 fn some_of_each_kind(met: &BTreeSet<Filtered>) -> Vec<Filtered> {
     let mut all: Vec<_> = met.iter().copied().collect();
     all.sort_by_cached_key(|packet| {

@@ -22,11 +22,12 @@ use crate::network::sip::private_link::LINK_MAC;
 use crate::network::sip::route::{SOURCES_V4, SOURCES_V6};
 
 const TEMPLATE: &str = include_str!("port.nft");
-/// Keeps a guest from taking an address and a route on which its filter would drop everything.
+/// Drops router advertisements, so that a guest configures no address and route on which its filter
+/// would drop everything.
 const NO_ADVERTISEMENTS: &str = "meta protocol ip6 icmpv6 type nd-router-advert drop";
 /// The maximum number of addresses in closed networks that a NIC may answer, and for how long.
 const CALLERS: (usize, &str) = (1_024, "12h");
-/// The maximum number of flows of UDP from closed networks that a NIC may answer, and for how long.
+/// The maximum number of UDP flows from closed networks that a NIC may answer, and for how long.
 const FLOWS: (usize, &str) = (2_048, "5m");
 /// The maximum number of calls whose INVITEs pass although their URI looks foreign, and for how
 /// long.
@@ -41,7 +42,7 @@ pub(super) const KINDS: [(&str, Filtered); 3] = [
     ("$ROUTER", Filtered::RouterAdvertisement),
     ("$OTHER", Filtered::OtherProtocol),
 ];
-/// The empty chain whose comment says which isolation the shared sets hold.
+/// The empty chain whose comment identifies the [`Isolation`] that the shared sets contain.
 pub(super) const ISOLATION_CHAIN: &str = "isolation";
 /// The sets that all ports share, with their types.
 const SHARED_SETS: [(&str, &str); 7] = [
@@ -58,12 +59,12 @@ const SHARED_SETS: [(&str, &str); 7] = [
 #[derive(Clone)]
 pub(crate) struct Table {
     pub(crate) name: String,
-    /// Whether the kernel has the hook `egress`. Without it no guest answers a closed network, and
-    /// no inbound rule holds.
+    /// Whether the kernel has the hook `egress`. Without it, no guest can answer a closed network,
+    /// and inbound rules are not enforced.
     pub(crate) has_egress: bool,
 }
 
-/// Names the chains and sets of one NIC: twelve hexadecimal digits.
+/// Twelve hexadecimal digits that identify one NIC in the names of its chains and sets.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct NicId(String);
 
@@ -106,7 +107,7 @@ pub(crate) struct PortRules {
     /// The comment of these chains, which identifies this version of the rules.
     pub(super) stamp: String,
     text: String,
-    /// The same rules without those for inbound ports, for a kernel that refuses these.
+    /// A variant without the inbound rules, for a kernel that rejects them.
     fallback: Option<Box<Self>>,
 }
 
@@ -171,7 +172,8 @@ impl PortRules {
         self.id.queue()
     }
 
-    /// The commands that take the NIC's chains off their port. A chain cannot change its port.
+    /// The commands that detach the NIC's chains from their port, since nftables cannot move a
+    /// chain to another port.
     pub(super) fn detach(&self) -> String {
         let chains = ["sent", "received"].map(|part| self.id.name(part));
         format!("add table netdev {}\n", self.table)
@@ -324,7 +326,7 @@ fn fill(template: &str, table: &str, id: &NicId, mut words: Vec<(&'static str, S
     words.iter().fold(bare, |text, (word, value)| text.replace(word, value))
 }
 
-/// The last parts of the names of the template's chains, or of its sets.
+/// The name suffixes of the template's chains or sets, depending on `kind`.
 fn parts(kind: &str) -> impl Iterator<Item = &'static str> {
     let part =
         move |line: &'static str| line.trim().strip_prefix(kind)?.strip_prefix(" $ID_")?.split(' ').next();

@@ -22,10 +22,10 @@ pub(crate) struct Settings {
     allowed: Vec<AllowedAddress>,
     #[serde(default)]
     pub(super) trunks: Trunks,
-    /// Empty unless some destinations are closed to the server.
+    /// The prefixes of the destinations that the server may not call; usually empty.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) tolls: Vec<TollPrefix>,
-    /// A number that ends in one of these passes all the same.
+    /// A number that ends in one of these is allowed despite `tolls`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) emergency_numbers: Vec<String>,
     /// Who may reach which port.
@@ -40,7 +40,8 @@ pub(crate) struct Settings {
     more_addresses: Vec<IpNet>,
 }
 
-/// A [`numbering::Prefix`]. It is stored, since the rules are written again every few seconds.
+/// A [`numbering::Prefix`], stored with the settings because the rules are rebuilt every few
+/// seconds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct TollPrefix {
     pub(super) text: String,
@@ -58,7 +59,8 @@ pub(crate) struct FilteredNic {
     pub(crate) mac: Mac,
     /// The MAC address in the server's definition, which the NIC gets when it is made again.
     next_mac: Mac,
-    /// A NIC keeps its link-local IPv6 address when its MAC address changes.
+    /// The earlier MAC addresses. A NIC keeps its link-local IPv6 address when its MAC address
+    /// changes.
     former_macs: Vec<Mac>,
 }
 
@@ -92,8 +94,8 @@ impl Settings {
         }
     }
 
-    /// The settings with which a running server follows a new definition. A container keeps its old
-    /// addresses until this is applied a second time.
+    /// Returns the settings for a running server whose definition has changed. A container keeps
+    /// its old addresses until this is applied a second time.
     pub(crate) fn following(&self, definition: &RunConfig) -> Self {
         let mut new = Self::of(definition);
         let other_nics = match definition.engine {
@@ -113,8 +115,8 @@ impl Settings {
         new
     }
 
-    /// Lets the primary NIC send with this MAC address too. If `is_given`, the NIC has it by now,
-    /// and may use no other.
+    /// Also allows the primary NIC to send with `mac`. If `is_given`, the NIC already has that
+    /// address, and may use no other.
     pub(crate) fn with_mac(mut self, mac: Mac, is_given: bool) -> Self {
         if let Some(primary) = self.nics.first_mut() {
             primary.next_mac = mac;
@@ -134,7 +136,8 @@ impl Settings {
                 || !self.tolls.is_empty())
     }
 
-    /// Whether a rule closes any port. A server runs also if such rules cannot be loaded.
+    /// Whether an inbound rule closes any port. The server runs even if such rules cannot be
+    /// loaded.
     pub(crate) fn has_port_rules(&self) -> bool {
         !self.nics.is_empty() && self.ports != *InboundPorts::OPEN
     }
@@ -184,7 +187,8 @@ impl Settings {
 impl FilteredNic {
     fn change_mac(&mut self, mac: Mac) {
         if mac != self.mac && !self.former_macs.contains(&self.mac) {
-            // The first one stays, since the link-local address mostly stems from the start.
+            // Keep the first MAC address, since the link-local address usually dates from the
+            // server's start.
             self.former_macs.truncate(MAX_FORMER_MACS - 1);
             self.former_macs.push(self.mac);
         }

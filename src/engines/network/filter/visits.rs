@@ -1,4 +1,4 @@
-//! Reads from the kernel's sets who has reached the ports of a server.
+//! Reads from the kernel's sets which clients have reached the ports of a server.
 
 use std::io;
 use std::net::IpAddr;

@@ -107,7 +107,7 @@ fn by_mac(guard: &Guard) -> String {
     }
 }
 
-/// The rules that pass what is for another server, although it has the address of a host.
+/// The rules that pass packets which are addressed to a host but forwarded to another server.
 fn forwards(family: Family, guard: &Guard) -> String {
     let mut ports = BTreeMap::<_, Vec<PortRange>>::new();
     for (_, outside) in guard.forwards.iter().filter(|(_, outside)| family.has(outside.address)) {
@@ -121,7 +121,8 @@ fn forwards(family: Family, guard: &Guard) -> String {
     ports.into_iter().filter_map(rule).collect()
 }
 
-/// One rule for each opening that `fits`, with the guests of all networks that have it.
+/// One rule for each opening (a [`ReachRule`]) that `fits` accepts. It covers the guests of all
+/// networks that have the opening.
 fn openings(family: Family, guard: &Guard, fits: fn(ReachRule) -> bool) -> String {
     let mut guests = BTreeMap::<ReachRule, Vec<IpNet>>::new();
     for network in &guard.networks {

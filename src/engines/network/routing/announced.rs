@@ -23,7 +23,7 @@ const REPAIR_INTERVAL: Duration = Duration::from_secs(5);
 /// For how long an address is announced.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) enum Validity {
-    /// While its server runs on this bridge.
+    /// As long as the address's server runs on this bridge.
     Open(String),
     /// Until this time of the boot clock.
     Until(Duration),

@@ -17,7 +17,7 @@ use super::wireguard::{self, Answer, KeyPair, Layout, Peer};
 use crate::network::netlink::Link;
 use crate::{program, records};
 
-/// The age at which the newer key gets a successor.
+/// The age of the newer key at which the next key is generated.
 const ROTATION_INTERVAL: Duration = Duration::from_secs(30 * 86_400);
 /// How long a key slot may go unanswered, for example while its peers are set, before a tunnel
 /// leaves it.
@@ -28,7 +28,7 @@ const KERNEL_INTERVAL: Duration = Duration::from_secs(30);
 /// The state that survives a reboot, so that tunnels come back encrypted even without the cluster.
 #[derive(Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 struct Record {
-    /// The newer key is last.
+    /// The host's key pairs, with the newer one last.
     keys: Vec<KeyPair>,
     /// When the newer key was made, in seconds since 1970.
     made_at: u64,
@@ -58,13 +58,13 @@ struct KeySlotState {
 
 impl Encryptor {
     pub(super) fn open(path: PathBuf) -> Self {
-        // A damaged record only costs new keys.
+        // Ignore a damaged record: the host then just generates new keys.
         let record = records::read(&path).ok().flatten().unwrap_or_default();
         Self { path, record, kernel: None, unanswered_since: BTreeMap::new(), problem: None }
     }
 
     /// Returns the layout that the kernel should have now, and the state that the host may report
-    /// once it has.
+    /// once that layout is applied.
     pub(super) fn plan(
         &mut self,
         wanted: Option<&Encryption>,
@@ -102,8 +102,8 @@ impl Encryptor {
         (underlay.local.is_none() && self.record.key_slots.is_empty()).then_some(EncryptionObstacle::Address)
     }
 
-    /// Renews keys and key slots. A new key counts only once it is on the disk. A new choice of key
-    /// slot counts at once, since calls need it.
+    /// Renews keys and key slots. A new key is used only after it is saved to disk. A new choice of
+    /// key slot takes effect at once, since calls depend on it.
     fn advance(
         &mut self,
         wanted: Option<&Encryption>,
@@ -217,7 +217,7 @@ fn choose_key_slot(present: Option<KeySlot>, has_failed: bool, states: &[KeySlot
     if best.is_some_and(|best| has_failed || used.generation < best.generation) {
         return best_key_slot;
     }
-    // Dropping WireGuard's packets on the way must not bring clear text back.
+    // An attacker who drops WireGuard's packets must not be able to force a return to clear text.
     if has_failed && !peer_encrypts { None } else { present }
 }
 

@@ -10,20 +10,20 @@ use std::net::IpAddr;
 use engine_protocol::ForwardedServer;
 use log_format::event::{Forward, PortRange, Protocol};
 
-/// "Destination unreachable" or "time exceeded", whose unused field is free, about a packet that
-/// has its ports right behind a header without options.
-/// The types 3 and 11 differ in one bit.
+/// Matches an ICMP "destination unreachable" or "time exceeded" whose unused field is free, and
+/// whose quoted packet has its ports right behind an IP header without options. The two types, 3
+/// and 11, differ in one bit.
 pub(super) const IS_ERROR: &str = "ip protocol icmp ip frag-off & 0x3fff == 0 @th,0,8 & 0xf7 == 3 \
                                    @th,32,16 0 @th,64,8 0x45 @th,112,16 & 0x1fff == 0";
 const UNUSED: &str = "@th,32,16";
 const QUOTED_PROTOCOL: &str = "@th,136,8";
 
-/// Who has sent an error.
+/// The sender of an ICMP error.
 #[derive(Clone, Copy)]
 pub(super) enum Sender {
     /// A router or a phone: it quotes a packet from the server.
     Outside,
-    /// The server: it quotes a packet to itself.
+    /// The server: it quotes a packet that was sent to it.
     Server,
 }
 
@@ -42,8 +42,8 @@ impl Sender {
         format!("{QUOTED_PROTOCOL} {number} {at_address} {:#x} {at_port} {ports}", bits(address))
     }
 
-    /// The rule, without its verdict, that turns one end of a forward into the other in a
-    /// quotation.
+    /// The rule, without its verdict, that rewrites one end of a forward to the other in the quoted
+    /// packet.
     fn rewrites(self, forward: &Forward, from: (IpAddr, PortRange), to: (IpAddr, PortRange)) -> String {
         let (at_address, at_port) = self.fields();
         let port = if from.1 == to.1 { String::new() } else { format!("{at_port} set {}", to.1.first) };

@@ -1,5 +1,6 @@
-//! Ends the connections that NAT has bound before a forward was added or has moved. One that keeps
-//! sending would keep its address and port for ever. Also lists the tracked connections.
+//! Deletes the connection tracking entries that NAT bound before a forward was added or moved. A
+//! connection that keeps sending would otherwise keep its old address and port for ever. Also lists
+//! the tracked connections.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -19,7 +20,7 @@ const CTA_TUPLE_PROTO: u16 = 2;
 /// The path of attributes to a TCP connection's state, and the value for an established one.
 const TCP_STATE: [u16; 3] = [4, 1, 1];
 const ESTABLISHED: u8 = 3;
-/// The attribute of an address of IPv6 is that of IPv4 plus this.
+/// The offset from an IPv4 address's attribute number to that of an IPv6 address.
 const TO_IPV6: u16 = 2;
 /// The attributes for the address and the port of a tuple's source, and of its destination.
 const SOURCE: (u16, u16) = (1, 2);

@@ -14,11 +14,12 @@ use crate::network::netlink::{self, Link};
 use crate::network::{batch, ip, ports};
 use crate::problem::IoContext;
 
-/// The table of the servers, and the priority of its rule.
+/// The number of the routing table with the routes to servers, and the priority of its policy rule.
 const SERVERS: u32 = 7_101;
 /// The priority of the rules for servers that answer through another host.
 const EXITS: u32 = 7_102;
-/// This plus a host's number is the table whose default route leads to that host.
+/// The base number of the per-host routing tables. Adding a host's number gives the table whose
+/// default route leads to that host.
 const EXIT_TABLES: u32 = 710_000;
 
 /// The routes that this service has written, each with its command.

@@ -28,7 +28,8 @@ pub(super) fn removal(table: &str) -> String {
     FAMILIES.map(|family| format!("add table {family} {table}\ndelete table {family} {table}\n")).concat()
 }
 
-/// The commands that replace the tables in one transaction. `taken` has the host's own ports.
+/// The commands that replace the tables in one transaction. `taken` lists the ports that the host
+/// itself uses.
 pub(super) fn script(
     table: &str,
     routing: &Routing,
@@ -102,7 +103,7 @@ fn name(chain: &str, address: IpAddr) -> String {
     format!("{chain}_{}", address.to_string().replace('.', "_"))
 }
 
-/// The rule that goes to a chain by the value of `test`; none without values.
+/// The rule that selects a chain by the value of `test`; no rule if `chains` is empty.
 fn jumps(test: &str, chains: impl Iterator<Item = (impl Display, String)>) -> String {
     match Vec::from_iter(chains).as_slice() {
         [] => String::new(),
@@ -134,8 +135,8 @@ fn sets(routing: &Routing) -> String {
     text
 }
 
-/// The rules that give a packet which passes `test` another `sport` or `dport`, and go on with
-/// `then`. Changing the port would turn UDP's "no checksum" into a wrong one.
+/// The rules that change the `sport` or `dport` of packets that match `test`, and continue with
+/// `then`. UDP without a checksum needs care, since changing the port would give it a wrong one.
 fn rewrite(forward: &Forward, test: &str, field: &str, port: u16, then: &str) -> String {
     let set = format!("{} {field} set {port}", forward.protocol.name());
     match forward.protocol {
@@ -147,7 +148,8 @@ fn rewrite(forward: &Forward, test: &str, field: &str, port: u16, then: &str) ->
     }
 }
 
-/// The chains that rewrite what comes for the held addresses, and the rule that leads to them.
+/// The chains that rewrite packets for the outside addresses that this host holds, and the rule
+/// that leads to them.
 fn inward(routing: &Routing, taken: &[(Protocol, u16)], then: &str) -> (String, String) {
     let mut text = String::new();
     let mut addresses = BTreeMap::<_, Vec<_>>::new();
@@ -182,7 +184,8 @@ fn inward(routing: &Routing, taken: &[(Protocol, u16)], then: &str) -> (String, 
     (text, jumps("ip daddr", addresses.into_keys().map(|address| (address, name("at", address)))))
 }
 
-/// Rewrites on the devices, ahead of the firewall, which so sees the server's address and port.
+/// The rules that rewrite packets at the devices, before the firewall, so that the firewall sees
+/// the server's address and port.
 fn early(routing: &Routing, links: &[Link], taken: &[(Protocol, u16)]) -> String {
     let is_outer = |link: &&Link| {
         ![NetworkRouting::DEVICE_GROUP, TUNNEL_GROUP].contains(&link.group)
@@ -202,7 +205,7 @@ fn early(routing: &Routing, links: &[Link], taken: &[(Protocol, u16)]) -> String
         return String::new();
     }
     let mark = format!("meta mark set meta mark | {REWRITTEN} accept");
-    // The numbers change the script when a device was made again.
+    // Include the interface indices, so that the script changes when a device is recreated.
     format!(
         "chain rewritten {{\nip frag-off & 0x2000 != 0 {mark}\n$IS_TOO_LONG {mark}\nnotrack\n}}\n\
          {chains}# {numbers:?}\n\
@@ -274,7 +277,8 @@ fn tracked(routing: &Routing, taken: &[(Protocol, u16)]) -> String {
     text
 }
 
-/// NAT for what servers open themselves, on ports that no forward has.
+/// The NAT rules for connections that servers open themselves. They use only ports that no forward
+/// has.
 fn leaving(routing: &Routing) -> String {
     let mut text = String::new();
     for ForwardedServer { address, outside, .. } in routing.held() {

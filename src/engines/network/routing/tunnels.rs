@@ -1,5 +1,5 @@
-//! The VXLAN devices of a host: one in each bridge for the frames of its servers, and one for all
-//! that hosts route to each other.
+//! The VXLAN devices of a host: one in each bridge for the frames of its servers, and one for the
+//! traffic that hosts route to each other.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -19,17 +19,18 @@ use crate::network::{batch, bridges, ip, wake};
 use crate::problem::IoContext;
 use crate::program;
 
-/// The device between the hosts.
+/// The name of the VXLAN device for the traffic that hosts route to each other.
 pub(super) const BETWEEN_HOSTS: &str = "palisade-hosts";
 /// The first byte of every VNI, which distinguishes these tunnels from others on the same port.
 pub(super) const VNI_PREFIX: u32 = 0x70;
 const GROUP: u32 = NetworkRouting::DEVICE_GROUP;
 const ETHERNET_MTU: u32 = 1_500;
-/// Below this, IPv6 does not work. Larger packets then travel in fragments.
+/// The smallest MTU with which IPv6 works. Packets that are too large for the link then travel in
+/// fragments.
 const MIN_MTU: u32 = 1_280;
 /// The bytes that VXLAN adds over IPv4, and over IPv6.
 const OVERHEAD: (u32, u32) = (50, 70);
-/// The entry of a tunnel's table that gets broadcasts, and frames for unknown addresses.
+/// The MAC address of the forwarding entry that gets broadcasts, and frames for unknown addresses.
 pub(super) const FLOODED: &str = "00:00:00:00:00:00";
 pub(super) const DISCARD_PORT: u16 = 9;
 
@@ -38,7 +39,7 @@ pub(super) struct Underlay {
     pub(super) host: HostId,
     /// This host's address in the cluster; `None` behind a provider's NAT.
     pub(super) local: Option<IpAddr>,
-    /// The hosts on other machines. Those on this one share its bridges.
+    /// The hosts on other machines. Hosts on this machine share its bridges, and need no tunnel.
     pub(super) peers: BTreeMap<HostId, IpAddr>,
     /// The MTU that is left for guests.
     pub(super) mtu: u32,
@@ -73,8 +74,8 @@ impl Underlay {
         })
     }
 
-    /// Makes a tunnel unless it exists, and gives it the peers. Its alias says with which addresses
-    /// that was last done. `set_up` has the commands for a device that is down.
+    /// Creates a tunnel unless it exists, and sets its peers. The device's alias records the
+    /// addresses that were last set. `set_up` has the commands for a device that is down.
     fn provide(
         &self,
         name: &str,
@@ -98,7 +99,8 @@ impl Underlay {
             ))?;
             batch("ip", set_up)?;
         } else {
-            // A tunnel of an earlier version carries calls, so it is changed and not made again.
+            // A tunnel of an earlier version may be carrying calls, so change it instead of
+            // recreating it.
             ip(&format!("link set dev {name} type vxlan tos inherit"))?;
         }
         let listed = program::run(
@@ -129,7 +131,8 @@ fn bridges_of<'a>(routing: &Routing, links: &'a [Link]) -> BTreeMap<u16, &'a Lin
     found.filter(|(_, bridge)| bridges::is_marked_as_own(bridge, links)).collect()
 }
 
-/// Gives the bridges their MTU, and the gateway's MAC address. The kernel announces that to guests.
+/// Sets the bridges' MTU, and gives them the gateway's MAC address, which the kernel announces to
+/// guests.
 pub(super) fn shape_bridges(routing: &Routing, underlay: &Underlay, links: &[Link]) -> Result<(), Problem> {
     let mac = NetworkRouting::GATEWAY_MAC;
     let mut lines = Vec::new();
@@ -201,8 +204,9 @@ pub(super) fn set(setting: &str, value: &str) {
     let _missing_without_its_family = fs::write(format!("/proc/sys/net/{setting}"), value);
 }
 
-/// The hosts that have not answered ARP through the tunnel, which no firewall of theirs filters.
-/// A datagram to each makes the kernel ask again for the next call.
+/// Returns the hosts that have not answered ARP through the tunnel; their firewalls do not filter
+/// ARP. Also sends each host a datagram, so that the kernel probes again before this function next
+/// runs.
 pub(crate) fn silent_hosts(routing: &Routing) -> Result<Vec<HostId>, Problem> {
     let peers = Underlay::of(routing, &[])?.peers;
     let Ok(socket) = UdpSocket::bind((tunnel_address(routing.host), 0)) else {
@@ -224,7 +228,8 @@ pub(crate) fn mtu_of(bridge: &str) -> Option<u32> {
     ports::named(&netlink::links().ok()?, bridge).filter(|link| link.group == GROUP).map(|link| link.mtu)
 }
 
-/// The MTU that a container's port should have and has not, as after its network was joined.
+/// The MTU that a container's port should have, if the port's current MTU differs, as after its
+/// network gets a tunnel.
 pub(crate) fn missed_mtu(port: &Link, links: &[Link]) -> Option<u32> {
     let bridge = links.iter().find(|link| Some(link.number) == port.master && link.group == GROUP)?;
     (port.kind == "veth" && port.mtu != bridge.mtu).then_some(bridge.mtu)

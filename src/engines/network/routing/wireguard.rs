@@ -28,10 +28,11 @@ const PADDING: u32 = 16;
 const DEVICE_ADDRESS: &str = "169.254.1.3/32";
 /// The routing table that leads the tunnels' packets into their key slots.
 const KEY_SLOTS: u32 = 7_103;
-/// The routing table that fragments long packets first. It is also the mark of the packets that it
-/// routes.
+/// The routing table that fragments long packets before they are encrypted. The number is also the
+/// mark of the packets that it routes.
 const SPLIT: u32 = 7_104;
-/// This plus a key slot's number is the routing table for its probes.
+/// The base number of the routing tables for probes. Adding a key slot's number gives that key
+/// slot's table.
 const PROBES: u32 = 7_105;
 /// The priority of the first of the rules for these tables.
 const FIRST_RULE: u32 = 7_096;
@@ -54,7 +55,8 @@ pub(super) struct Peer {
     pub(super) refuses_clear: bool,
 }
 
-/// What the kernel should have. Without keys or peers, that is nothing.
+/// The WireGuard configuration that the kernel should have. It is empty if there are no keys or no
+/// peers.
 #[derive(PartialEq, Eq, Default)]
 pub(super) struct Layout {
     pub(super) keys: Vec<KeyPair>,
@@ -123,7 +125,7 @@ impl Layout {
         format!("{:.24}", blake3::hash(all.as_bytes()).to_hex())
     }
 
-    /// The commands of nftables that add to the table of the tunnels.
+    /// The nftables commands that add WireGuard's rules to the tunnels' table.
     pub(super) fn rules(&self, underlay: &Underlay) -> String {
         if self.is_empty() {
             return String::new();
@@ -156,8 +158,8 @@ fn device(key_slot: KeySlot) -> String {
     format!("palisade-wg{}", number(key_slot))
 }
 
-/// A VXLAN device that sends only through one key slot. Its packets meet the firewalls of both
-/// hosts as those of the tunnels would.
+/// The name of a VXLAN device that sends only through one key slot. Its packets pass the firewalls
+/// of both hosts just as the tunnels' packets would.
 fn probe_device(key_slot: KeySlot) -> String {
     format!("palisade-try{}", number(key_slot))
 }
@@ -233,7 +235,8 @@ pub(super) fn follow(layout: &Layout, underlay: &Underlay, links: &[Link]) -> Re
         return if has_devices(links) { remove(links) } else { Ok(()) };
     }
     let devices = Vec::from_iter(layout.keys.iter().map(|pair| (pair, provide_device(layout, pair, links))));
-    // Over IPv6 a probe would remember a route from before those of its key slot.
+    // Write the routes first. Over IPv6, a probe would otherwise keep using a route that it cached
+    // before them.
     let mut outcome = follow_routes(layout, underlay);
     for (pair, provided) in devices {
         let probed = provided.and_then(|is_new| provide_probe(layout, pair, underlay, links, is_new));

@@ -28,11 +28,11 @@ use crate::program;
 /// The source MAC address of all frames from a link. Together with a source's IP address, it passes
 /// a port's inbound rules.
 pub(crate) const LINK_MAC: Mac = Mac([0x02, 0x70, 0x61, 0x6c, 0x00, 0x01]);
-/// A request in the gateway's name has one of eight source ports, which distinguish its answer from
-/// what the guest sends to its real gateway.
+/// The first of eight source ports for requests that are sent from the gateway's address. The port
+/// distinguishes their answers from what the guest sends to its real gateway.
 const FIRST_GATEWAY_PORT: u16 = 1_000;
 const GATEWAY_PORTS: u8 = 8;
-/// Names for the guest as the next hop of the namespace. They appear in no packet.
+/// The placeholder addresses of the guest as the namespace's next hop. They appear in no packet.
 const NEXT_HOP_V4: &str = "192.0.0.127";
 const NEXT_HOP_V6: &str = "fe80::7061";
 /// Makes the namespace accept all frames, since the answers are addressed to the real gateway's MAC
@@ -41,8 +41,8 @@ const TAKE_ALL_FRAMES: &str = "add table netdev ask; \
     add chain netdev ask answers { type filter hook ingress device ask priority 0; }; \
     add rule netdev ask answers meta pkttype set host";
 
-/// Makes a link to the port of the NIC with this MAC address. It lasts while the returned network
-/// namespace is open. With `gateway`, the server can also be asked from that address.
+/// Creates a link to the port of the NIC with this MAC address. The link exists while the returned
+/// network namespace is open. With `gateway`, requests can also be sent from that address.
 pub(crate) fn make(port: &str, mac: Mac, gateway: Option<IpAddr>) -> Result<OwnedFd, Problem> {
     let network = OwnedFd::from(new_namespace()?);
     // The name is new each time, since the kernel removes a former link only after a while.
@@ -61,8 +61,8 @@ pub(crate) fn make(port: &str, mac: Mac, gateway: Option<IpAddr>) -> Result<Owne
     Ok(network)
 }
 
-/// Lets the calling thread's namespace ask a server that is on no bridge, and has its port there.
-/// The namespace stands in for the gateway.
+/// Configures the calling thread's namespace to reach a server whose port is in that namespace and
+/// on no bridge. The namespace acts as the gateway.
 pub(crate) fn open_isolated(port: &str, nic: &NicConfig) -> Result<(), Problem> {
     let mut lines = source_lines(allow_ipv6());
     lines.push(format!("link set dev {port} up"));
@@ -78,7 +78,7 @@ pub(crate) fn leading_to<'a>(links: &'a [Link], port: &Link) -> Option<&'a Link>
     links.iter().filter(|link| link.alias == alias).max_by_key(|link| link.number)
 }
 
-/// The source port of a request in the gateway's name.
+/// The source port of a request that is sent from the gateway's address.
 pub(crate) fn gateway_port(rotation: u8) -> u16 {
     FIRST_GATEWAY_PORT + u16::from(rotation % GATEWAY_PORTS)
 }
@@ -113,7 +113,8 @@ fn configure_namespace(link: &str, mac: Mac, gateway: Option<IpAddr>) -> Result<
     program::run(program::command("nft").arg(TAKE_ALL_FRAMES), &CallContext::default()).map(drop)
 }
 
-/// Lets sockets of this namespace bind to the sources of IPv6. Returns whether the kernel has IPv6.
+/// Lets sockets of this namespace bind to the IPv6 source addresses. Returns whether the kernel has
+/// IPv6.
 fn allow_ipv6() -> bool {
     let settings = [("conf/all/disable_ipv6", "0"), ("ip_nonlocal_bind", "1")];
     settings.iter().all(|(name, value)| fs::write(format!("/proc/sys/net/ipv6/{name}"), value).is_ok())
@@ -139,7 +140,7 @@ fn redirections(link: &str, port: &str, gateway: Option<IpAddr>) -> Vec<String> 
     match gateway {
         Some(IpAddr::V4(gateway)) => {
             requests.push(format!("{V4} src {gateway}/32"));
-            // No options in the header, and no later fragment.
+            // Match only packets without IP options, and no fragment but the first.
             let plain = "match u8 5 0x0f at 0 match u16 0 0x1fff at 6";
             for (protocol, offset) in [("17 0xff", 22), ("6 0xff", 22), ("1 0xff match u8 3 0xff at 20", 48)]
             {

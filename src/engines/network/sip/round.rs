@@ -21,7 +21,8 @@ const RETRANSMISSIONS: [Duration; 2] = [Duration::from_millis(500), Duration::fr
 const TCP_AFTER: Duration = Duration::from_millis(1_500);
 /// How long a server has for its answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
-/// A server that has not answered from outside in this time is asked from nearby too.
+/// A server that has not answered on the route [`Target::outside`] in this time is also checked on
+/// the route [`Target::nearby`].
 const NEARBY_AFTER: Duration = Duration::from_millis(200);
 /// How long the answer from outside may take after an answer or a refusal from nearby.
 const OUTSIDE_GRACE: Duration = Duration::from_millis(700);
@@ -48,12 +49,12 @@ pub(crate) struct Target {
 /// A route, with the ports at its two ends.
 pub(crate) struct Leg {
     pub(crate) route: SipRoute,
-    /// 0 leaves the choice to the kernel.
+    /// The source port; 0 lets the kernel choose.
     pub(crate) from_port: u16,
     pub(crate) to_port: u16,
 }
 
-/// A reply, with the software that it has named.
+/// A check's result, with the name of the software that replied.
 #[derive(Clone)]
 pub(crate) struct Answer {
     pub(crate) reply: HealthCheckResult,
@@ -69,7 +70,7 @@ impl From<HealthCheckResult> for Answer {
 /// The requests to one server.
 struct ServerCheck<'a> {
     target: &'a Target,
-    /// The result that stands if nothing else arrives.
+    /// The result so far, which becomes final if nothing else arrives.
     answer: &'a mut Answer,
     began: Instant,
     id: String,
@@ -112,7 +113,7 @@ struct Exchange<'a> {
 enum Tcp {
     Untried,
     Connecting(OwnedFd),
-    /// The request is sent, and this much of the response has come.
+    /// The request is sent. The buffer holds the part of the response that has arrived.
     Reading(OwnedFd, Vec<u8>),
     Closed,
 }
@@ -218,7 +219,7 @@ impl<'a> ServerCheck<'a> {
         }
     }
 
-    /// Tries both transports now, since little time is left.
+    /// Tries both UDP and TCP on the outside route at once, since little time is left.
     fn hurry_outside(&mut self) {
         if let Some(exchange) = &mut self.outside {
             exchange.send_again();
@@ -278,7 +279,7 @@ impl<'a> Exchange<'a> {
         Some(Answer { reply, software: self.software.take() })
     }
 
-    /// Sends the request, and gives the socket back if that has worked.
+    /// Sends the request, and returns the socket if that succeeded.
     fn send(&self, socket: OwnedFd, transport: &str) -> Option<OwnedFd> {
         let from = net::getsockname(&socket).ok()?.try_into().ok()?;
         let request = options_request(from, self.leg.to(), transport, &self.id);
@@ -294,7 +295,8 @@ impl<'a> Exchange<'a> {
         self.udp.iter().map(|socket| PollFd::new(socket, PollFlags::IN)).chain(tcp)
     }
 
-    /// Reads what has come and sends what is due. Returns the reply once it is settled.
+    /// Reads what has arrived, and sends any request that is due. Returns the result once it is
+    /// final.
     fn advance(&mut self, is_ready: bool) -> io::Result<Option<HealthCheckResult>> {
         if is_ready && (self.is_answered_over_udp() || self.is_answered_over_tcp()) {
             return Ok(Some(HealthCheckResult::Answered));

@@ -23,7 +23,7 @@ struct Question {
     sent_at: Duration,
 }
 
-/// The open requests: at most one for each server in the agent's orders.
+/// The pending requests: at most one for each server that the fence agent must check.
 #[derive(Default)]
 pub(crate) struct Questions(BTreeMap<ServerId, Question>);
 
@@ -35,7 +35,7 @@ impl Questions {
             Entry::Vacant(entry) => entry.insert(Question::open(target.address, now)?),
             Entry::Occupied(entry) => {
                 // Without this flag the kernel would confirm the server's MAC address by ARP,
-                // outside the budget.
+                // outside the host's rate limit for ARP.
                 flags.set(SendFlags::CONFIRM, subnet.contains(&entry.get().socket.local_addr()?.ip()));
                 entry.into_mut()
             }

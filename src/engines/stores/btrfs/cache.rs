@@ -1,5 +1,6 @@
-//! Keeps the files of a stream out of the page cache, which the running servers need. What was sent
-//! is freed. What was received goes to the disk while the rest arrives, not all at the end.
+//! Keeps the files of a stream out of the page cache, which the running servers need. Sent data is
+//! evicted from the cache. Received data is written to the disk while the rest arrives, instead of
+//! all at the end.
 //!
 //! This is only advice to the kernel: the snapshot is what makes received data durable.
 
@@ -34,8 +35,8 @@ pub(super) struct Advisor {
     batches: SyncSender<Batch>,
 }
 
-/// Runs `transfer` beside a thread that advises the kernel of the chunks that `transfer` notes.
-/// Their paths are relative to `prefix` in this folder.
+/// Runs `transfer` while another thread calls `fadvise` for the chunks that `transfer` reports.
+/// Their paths are relative to `prefix` in `folder`.
 pub(super) fn with_advisor<T>(folder: &File, prefix: &str, transfer: impl FnOnce(&mut Advisor) -> T) -> T {
     let (batches, waiting) = mpsc::sync_channel::<Batch>(MAX_BATCHES);
     thread::scope(|scope| {

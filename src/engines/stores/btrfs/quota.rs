@@ -31,7 +31,8 @@ const SLACK_BYTES: u64 = 16 << 20;
 
 pub(super) struct Quotas {
     home: PathBuf,
-    /// A file that exists if the service has switched quotas on, and so must remove unused groups.
+    /// A file that exists if the service itself has enabled quotas, and therefore must remove
+    /// unused groups.
     marker: PathBuf,
     sysfs: OnceLock<Sysfs>,
     /// The subvolumes of each volume that has a quota. Held while a limit is changed.
@@ -87,7 +88,7 @@ impl Quotas {
             return Ok(Vec::new());
         }
         let mut volumes = held(&self.volumes);
-        let sysfs = self.counted()?;
+        let sysfs = self.require_valid_counts()?;
         volumes
             .retain(|_, volume| subvolumes::describe(&volume.folder).is_ok_and(|now| now.id == volume.top_id));
         let mut quotas = Vec::new();
@@ -100,11 +101,11 @@ impl Quotas {
         Ok(quotas)
     }
 
-    /// The bytes that count against a volume's limit, and those of them that no snapshot shares;
-    /// `None` while btrfs counts.
+    /// The bytes that count against a volume's limit, and how many of them no snapshot shares;
+    /// `None` while btrfs is still counting.
     pub(super) fn use_of(&self, folder: PathBuf) -> Option<(u64, u64)> {
         let _one_switches_quotas_on = held(&self.volumes);
-        let sysfs = self.counted().ok()?;
+        let sysfs = self.require_valid_counts().ok()?;
         if self.is_rescanning() != Ok(false) {
         return None;
         }
@@ -168,9 +169,8 @@ impl Quotas {
         btrfs_calls::is_rescanning(&subvolumes::open(&self.home)?).map_err(files::failed("read the quotas"))
     }
 
-    /// Fails unless the counts of the groups are valid. If they are not, it starts the work that
-    /// makes them valid.
-    fn counted(&self) -> Result<&Sysfs, Problem> {
+    /// Fails unless the counts of the quota groups are valid. If they are not, it starts a recount.
+    fn require_valid_counts(&self) -> Result<&Sysfs, Problem> {
         let sysfs = self.sysfs()?;
         if !sysfs.has_quotas() {
             File::create(&self.marker).failed_to("note that the pool has quotas")?;

@@ -1,4 +1,4 @@
-//! Drives `btrfs` for the disks of one file system.
+//! Maintains the disks of one file system with the `btrfs` program.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -38,7 +38,7 @@ fn labelled_number(text: &str, label: &str) -> Option<u64> {
     values.filter_map(|value| value.trim().parse().ok()).next()
 }
 
-/// The number of a disk in its file system, and that of the last commit that it has.
+/// Reads from a disk's superblock its device id, and the generation of its last commit.
 fn superblock(disk: &str) -> Option<(u64, u64)> {
     let text = ask("btrfs", &["inspect-internal", "dump-super"], Path::new(disk)).ok()?;
     labelled_number(&text, "dev_item.devid").zip(labelled_number(&text, "generation"))
@@ -86,8 +86,8 @@ impl BtrfsDisks {
         }
     }
 
-    /// Runs `btrfs`, and calls `watch` each second. No signal ends the program while the kernel
-    /// works for it.
+    /// Runs `btrfs`, and calls `watch` every second. No signal can end the program while it waits
+    /// for the kernel.
     fn work(&self, words: &[&str], watch: impl Fn()) -> Result<String, Problem> {
         let mut next = Instant::now() + STATUS_INTERVAL;
         run_watched(command("btrfs").args(words).arg(&self.folder), &CallContext::default(), || {
@@ -126,7 +126,8 @@ impl Disks for BtrfsDisks {
     }
 
     fn scrub(&self, is_throttled: bool, context: &CallContext) -> Result<Scrubbed, Problem> {
-        // A scrub reads what is committed, and outlives a service that was killed.
+        // Sync first, since a scrub reads only committed data. A scrub keeps running if its service
+        // is killed.
         File::open(&self.folder).and_then(|file| Ok(rustix::fs::syncfs(file)?)).failed_to("sync the pool")?;
         let _mostly_none_runs = self.ask(&["scrub", "cancel"]);
         let layout = self.layout()?;
@@ -211,7 +212,7 @@ impl Mirror {
         let words = ["--cache-file", "/dev/null", "--output", "device", "--match-token"];
         let found = ask("blkid", &words, Path::new(&token)).unwrap_or_default();
         let found = Vec::from_iter(found.lines().filter_map(|disk| Some((disk, superblock(disk)?))));
-        // A disk that has missed writes would turn every server back in time.
+        // Skip disks that have missed writes: mounting one would roll back every server's data.
         let current = Vec::from_iter(found.iter().filter(|(_, (_, commit))| self.generation <= *commit));
         let numbers = BTreeSet::from_iter(current.iter().map(|(_, (number, _))| number));
         if numbers.len() + 1 != self.disks {

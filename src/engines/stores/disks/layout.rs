@@ -1,12 +1,13 @@
-//! Judges a btrfs by what `btrfs device usage`, `device stats` and `filesystem df` print.
+//! Assesses a btrfs file system from the output of `btrfs device usage`, `device stats` and
+//! `filesystem df`.
 
 use super::{Condition, Disk};
 
 /// The profiles that survive the loss of a disk.
 const REDUNDANT: [&str; 6] = ["raid1", "raid1c3", "raid1c4", "raid10", "raid5", "raid6"];
-/// A chunk of data has a tenth of the file system, and at most this size.
+/// The maximum size of a data chunk. Below this limit, a chunk is a tenth of the file system.
 const MAX_CHUNK_BYTES: u64 = 1 << 30;
-/// Above this share of its chunks, metadata is about to need another one.
+/// When metadata fills more than this percentage of its chunks, it will soon need another chunk.
 const METADATA_PERCENT: u64 = 70;
 
 /// The chunks of one kind and profile.
@@ -31,7 +32,8 @@ pub(super) struct Layout {
 }
 
 impl Layout {
-    /// All sizes are in bytes. A file system of `palisade setup` with two disks is a mirror.
+    /// Parses the three outputs, whose sizes are in bytes. A file system with two disks that
+    /// `palisade setup` has made is a mirror.
     pub(super) fn parse([usage, stats, df]: [&str; 3], is_of_setup: bool) -> Self {
         let mut devices = Vec::from_iter(usage.split("\n\n").filter_map(device));
         let count = |name: &Option<String>, ending: &str| -> u64 {
@@ -44,7 +46,7 @@ impl Layout {
         let wrong = Vec::from_iter(devices.iter().map(|device| count(&device.disk.name, "corruption_errs")));
         for (index, Device { disk, .. }) in devices.iter_mut().enumerate() {
             // Checksum errors count only if a disk has far more than the others. A guest can cause
-            // some with direct writes, but then in each copy.
+            // some with direct writes, but those appear on every disk.
             let others = wrong.iter().enumerate().filter(|entry| entry.0 != index).map(|entry| *entry.1).max();
             let checksum_errors = wrong.get(index).filter(|wrong| others.is_some_and(|most| most < **wrong / 2));
             disk.errors =

@@ -1,4 +1,4 @@
-//! Drives `zpool` for the disks of one zpool.
+//! Maintains the disks of one zpool with the `zpool` program.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ const ABSENT: [&str; 4] = ["UNAVAIL", "FAULTED", "REMOVED", "OFFLINE"];
 
 pub(in crate::stores) struct ZfsDisks {
     zpool: String,
-    /// The total of which progress is reported as a share.
+    /// The bytes in use. Progress is reported as a share of them.
     used_bytes: u64,
 }
 
@@ -48,7 +48,7 @@ impl Disks for ZfsDisks {
         Ok(Condition { disks: disks_in(&self.zpool(&["status"], &[])?), ..Condition::default() })
     }
 
-    /// It needs no throttling, since ZFS itself gives other I/O priority.
+    /// Scrubs without throttling, since ZFS itself gives other I/O priority.
     fn scrub(&self, _is_throttled: bool, context: &CallContext) -> Result<Scrubbed, Problem> {
         self.await_scan(context)?;
         let before = self.condition()?.errors();

@@ -21,7 +21,7 @@ const MAGIC_NUMBERS: [(StoreKind, u64, &[u8]); 2] =
     [(StoreKind::Btrfs, 0x1_0040, b"_BHRfS_M"), (StoreKind::Qcow2, 0x438, b"\x53\xef")];
 const RIGHT_FORMS: &str = "name a pool's folder such as /srv/vps, its file such as /mnt/old/pool.img, or its dataset such as tank/vps";
 
-/// What a path leads to.
+/// The pool that was found at a path.
 struct FoundPool {
     kind: StoreKind,
     backing: PoolSite,

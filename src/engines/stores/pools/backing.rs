@@ -272,8 +272,8 @@ pub(super) fn check_dataset_name(dataset: &str) -> Result<(), Problem> {
     Ok(())
 }
 
-/// Why no pool may be in this file or folder: it is taken, or a user other than root can fill,
-/// replace or redirect it.
+/// Why a pool must not be in this file or folder: the location is in use, or a user other than root
+/// can fill, replace or redirect it.
 pub(super) fn flaw_of(text: &str, taken: &[String]) -> Option<&'static str> {
     let path = Path::new(text);
     if MAX_LOCATION_BYTES < text.len() || text.contains(char::is_control) || !path.is_absolute() {

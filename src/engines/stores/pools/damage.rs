@@ -16,7 +16,7 @@ use crate::problem::IoContext;
 use crate::records::reopen_regular_file;
 use crate::stores::VolumeStore;
 
-/// The maximum number of files that are named of one server, and of one pool.
+/// The maximum number of damaged files that are reported for one server, and for one pool.
 const MAX_FILES: (usize, usize) = (5, 50);
 /// Deeper folders are not searched.
 const MAX_DEPTH: usize = 64;
@@ -107,7 +107,7 @@ impl Search<'_> {
     fn file(&mut self, found: &OwnedFd) -> io::Result<()> {
         let file = reopen_regular_file(found)?;
         let mut at = 0;
-        // The page cache may still have what the disk has lost.
+        // Drop the cached pages first, since they may still hold what the disk has lost.
         let _only_advice = rustix::fs::fadvise(&file, 0, None, Advice::DontNeed);
         while self.context.check().is_ok() {
             at = match rustix::fs::seek(&file, SeekFrom::Data(at)) {

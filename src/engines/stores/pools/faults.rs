@@ -29,7 +29,7 @@ impl Pools {
         let is_file_lost = matches!(record.backing, PoolSite::Loop(_))
             && fs::metadata(backing.records.join(LOOP_FILE))
                 .is_err_and(|error| error.kind() == ErrorKind::NotFound);
-        // This mounts or imports a pool that is back. One that is read-only may not open.
+        // Opening mounts or imports a pool that has reappeared. A read-only pool may fail to open.
         let unopened = self.store(&record).err().map(|_| PoolFault::Gone);
         let fault = match record.kind {
             StoreKind::Rbd => {

@@ -14,7 +14,7 @@ use crate::program::{command, run};
 use crate::records::held;
 use crate::stores::zfs;
 
-/// The maximum number of files of a pool of ZFS, which gets another one each time that it grows.
+/// The maximum number of loop files of a ZFS pool, which gets another file each time it grows.
 const MAX_FILES: usize = 64;
 
 impl Pools {
@@ -117,7 +117,7 @@ fn length_of(file: &Path) -> Result<u64, Problem> {
     fs::metadata(file).map(|found| found.len()).failed_to(format_args!("measure {}", file.display()))
 }
 
-/// Gives a sparse file this length on the disk, before a file system relies on it.
+/// Sets a sparse file's length and syncs it, so that a file system can rely on the new length.
 fn set_length(path: &Path, bytes: u64) -> Result<(), Problem> {
     let steps = || {
         let file = File::options().write(true).create(true).truncate(false).open(path)?;

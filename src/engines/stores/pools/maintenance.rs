@@ -27,7 +27,7 @@ const REPAIR_INTERVAL: Duration = Duration::from_secs(86_400);
 /// The pause after work that has failed, or has not helped.
 const RETRY_DELAY: Duration = Duration::from_secs(3_600);
 
-/// What is remembered of one pool.
+/// The saved maintenance history of one pool.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 struct History {
@@ -41,7 +41,7 @@ struct History {
     /// in between.
     has_lacked_disk: bool,
     damage: Option<Vec<DamagedFile>>,
-    /// Whether a failing disk has kept the last scrub from showing if anything is damaged.
+    /// Whether the last scrub was inconclusive because of a failing disk.
     is_unproven: bool,
     /// Why the last automatic scrub has failed.
     failure: Option<String>,
@@ -61,9 +61,9 @@ pub enum MaintenanceWork {
 
 pub(super) struct Maintenance {
     path: PathBuf,
-    /// Keyed by the pool's name. It mirrors the file on disk.
+    /// The history of each pool, by the pool's name. This is a copy of the file on disk.
     histories: Mutex<BTreeMap<String, History>>,
-    /// A host works on one pool at a time.
+    /// The lock that limits maintenance to one pool at a time.
     work: Locks<()>,
     /// The last automatic work, with the context through which a request cancels it.
     maintenance_work: Mutex<Option<(MaintenanceWork, CallContext)>>,
@@ -165,7 +165,7 @@ impl Pools {
     fn read_condition(&self, PoolWithDisks { record, disks, .. }: &PoolWithDisks) -> Result<(Condition, History), Problem> {
         let condition = disks.condition()?;
         let known = self.remember(record, |_| {});
-        // While a disk misses writes, the others' last commit is noted again and again.
+        // While a disk misses writes, keep recording the last commit of the other disks.
         let is_current = known.mirror.as_ref().is_some_and(|mirror| mirror.has(condition.disks.len()));
         let mirror = if is_current && condition.worst().is_none() {
             known.mirror
@@ -210,7 +210,8 @@ impl Pools {
     /// it has tried.
     pub fn do_maintenance(&self, name: &str, maintenance_work: MaintenanceWork) -> bool {
         let Some(_work) = self.maintenance.work.try_acquire(()) else {
-            // A scrub takes hours, for which metadata cannot wait.
+            // Cancel a running scrub for a balance: a scrub takes hours, and metadata space cannot
+            // wait that long.
             if let (MaintenanceWork::Balance, Some((MaintenanceWork::Scrub, scrub))) = (maintenance_work, &*held(&self.maintenance.maintenance_work)) {
                 scrub.cancel();
             }
@@ -265,8 +266,8 @@ impl Pools {
         // A block on a disk that takes no writes cannot be repaired, though it has a good copy.
         let is_unproven = damage.as_ref().is_some_and(Vec::is_empty) && disks.condition()?.worst().is_some();
         let damage = if is_unproven { None } else { damage };
-        // A disk that has been away has stale blocks, whose errors are no sign of a failing disk.
-        // Other errors stay counted until a person has asked for a scrub that finds none.
+        // A disk that was missing has stale blocks, whose errors are no sign of a failing disk.
+        // Other errors stay counted until a scrub that a user has requested finds none.
         if (has_lacked_disk && found < Scrubbed::Damaged) || (!is_throttled && found == Scrubbed::Clean) {
             disks.reset_errors()?;
         }
@@ -286,7 +287,7 @@ impl Pools {
         Ok(found)
     }
 
-    /// Scrubs and balances a pool. It fails unless all is whole afterwards.
+    /// Scrubs and balances a pool. Fails unless the pool is intact afterwards.
     pub fn scrub(&self, name: &str, context: &CallContext) -> Result<(), Problem> {
         let pool = self.requested_pool(name)?;
         self.end_maintenance();
@@ -355,7 +356,7 @@ impl Pools {
         if condition.has_missing_disk() { Ok(()) } else { self.balance(&pool, context) }
     }
 
-    /// Mounts the mirror below a pool that is not there, if it lacks one disk.
+    /// Mounts the mirror under a missing pool in degraded mode, if the mirror lacks one disk.
     pub(crate) fn mount_degraded(&self, name: &str) {
         let Ok(record) = self.record_of(name) else { return };
         let location = self.backing(&record).location();

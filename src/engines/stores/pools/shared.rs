@@ -20,7 +20,8 @@ pub(crate) fn parts_of(name: &str) -> Option<(&str, ServerId)> {
 }
 
 impl Pools {
-    /// Makes a shared pool, or gives the one of this name other monitors or another key.
+    /// Creates a shared pool, or updates the Ceph monitors and the key of the existing pool with
+    /// this name.
     pub fn make_shared(&self, name: &str, access: &CephPool, key: &Password) -> Result<(), Problem> {
         let _changing = held(&self.changing);
         let (same_name, others): (Vec<_>, Vec<_>) =
@@ -74,7 +75,8 @@ impl Pools {
         names.filter_map(|(name, _)| self.shared(&name).ok().map(|pool| (name, pool))).collect()
     }
 
-    /// The name of the pool that has a server's data, for a pool as the cluster names it.
+    /// Translates the cluster's name of a pool into the name of the local pool that has a server's
+    /// data.
     pub(crate) fn name_for(&self, pool: &str, server: ServerId) -> String {
         if self.is_shared(pool) { image_pool(pool, server) } else { pool.to_owned() }
     }

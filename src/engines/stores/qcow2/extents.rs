@@ -2,7 +2,8 @@
 
 use std::ops::Range;
 
-/// A range of a disk, and what is there. The extents of a list are sorted and do not overlap.
+/// A byte range of a disk, with a value that describes its contents. The extents of a list are
+/// sorted and do not overlap.
 pub type Extent<T> = (Range<u64>, T);
 
 /// The maximum number of extents of a list. A disk of 512 GiB has fewer, however it is written.
@@ -22,7 +23,8 @@ pub(super) fn from<T>(extents: &[Extent<T>], offset: u64) -> &[Extent<T>] {
     extents.split_at(extents.partition_point(|(range, _)| range.end <= offset)).1
 }
 
-/// Makes one list of two, up to `length`. `choose` gets what each of them has in a range.
+/// Merges two lists of extents, up to `length`. For each range, `choose` gets the values of both
+/// lists.
 pub(super) fn combine<A: Copy, B: Copy, T: PartialEq>(
     one: &[Extent<A>],
     other: &[Extent<B>],

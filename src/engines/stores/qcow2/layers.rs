@@ -92,7 +92,8 @@ impl Disk {
         Ok(Self { length: layer.found.len(), extents, layers: vec![layer] })
     }
 
-    /// The inode of a layer. Two disks of a pool are equal where they have the same one.
+    /// The inode of a layer. Two disks of a pool have equal data in the ranges where they use the
+    /// same inode.
     fn inode(&self, layer: Option<usize>) -> Option<u64> {
         Some(self.layers.get(layer?)?.found.ino())
     }
@@ -149,8 +150,8 @@ impl Disk {
         target.set_len(self.length)
     }
 
-    /// Completes the disk that [`begin`] has started in `files`: this one with these changes. A
-    /// change is true if the newest layer has its data, and false if it is zeros.
+    /// Completes the disk that [`begin`] has started in `files`, as `self` plus the given changes.
+    /// A change is true if the newest layer has its data, and false if it is zeros.
     pub(super) fn extend(
         mut self,
         files: &Path,
@@ -180,8 +181,9 @@ impl Disk {
         records::write_bytes(&folder.join(MAP), &map).map_err(io::Error::other)
     }
 
-    /// The layers that a later disk links to. One that is more than half outdated is given up, if
-    /// the pool has space for its rest. So a snapshot holds at most twice its data.
+    /// The layers that a later disk links to. A layer that is more than half outdated is left out,
+    /// if the pool has space to copy its remaining data. So a snapshot takes at most twice the size
+    /// of its data.
     fn layers_to_keep(&self, mut room: u64) -> Vec<usize> {
         let used = |layer| extents::bytes(self.extents.iter().filter(|(_, extent)| *extent == layer));
         let sizes =
@@ -197,7 +199,7 @@ impl Disk {
     }
 }
 
-/// Gives a file that never changes another name. A file system without hard links gets a copy.
+/// Hard-links a file that never changes, or copies it on a file system without hard links.
 pub(super) fn link_or_copy(from: &Path, to: &Path, context: &CallContext) -> io::Result<()> {
     fs::hard_link(from, to).or_else(|_| {
         let copy = File::create_new(to)?;

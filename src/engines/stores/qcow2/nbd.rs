@@ -20,8 +20,8 @@ const SOCKET: &str = "nbd.sock";
 const CHUNK_BYTES: u64 = 2 << 20;
 /// How long `qemu-nbd` may take to listen.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
-/// The flags of a client of the fixed new style that wants no padding, and the option that chooses
-/// the export without a name.
+/// The client's part of the NBD handshake: the flags for "fixed newstyle" without padding, and the
+/// option that selects the unnamed export.
 const GREETING: &[u8] = b"\0\0\0\x03IHAVEOPT\0\0\0\x01\0\0\0\0";
 const REQUEST_MAGIC: u32 = 0x2560_9513;
 const WRITE: u32 = 1;

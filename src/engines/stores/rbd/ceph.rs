@@ -20,11 +20,12 @@ const CONFIG_FILE: &str = "ceph.conf";
 const KEYRING_FILE: &str = "keyring";
 /// The first byte of a key of the type aes256k.
 const NEW_KEY_TYPE: u8 = 2;
-/// Ten years. Ceph's default of an hour would let a host that was frozen for longer write again.
+/// How long Ceph refuses a fenced client: ten years. Ceph's default of an hour would let a host
+/// that was frozen for longer write again.
 pub(super) const FENCE_SECONDS: &str = "315360000";
-/// With its defaults, Ceph needs about 25 s to go on without a dead disk.
+/// The timeout of a call. With its defaults, Ceph needs about 25 s to recover from a dead disk.
 const TIMEOUT: Duration = Duration::from_secs(40);
-/// A removal visits each object that the image could have.
+/// The timeout of an image's removal, which visits each object that the image could have.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(3_600);
 
 #[derive(Clone, Serialize, Deserialize)]

@@ -15,7 +15,8 @@ use crate::{files, records};
 
 /// The folder with a file for each fenced client of this host that has ended.
 const ENDED_FOLDER: &str = "ended-clients";
-/// The kernel may send a dead client's last packets again for some minutes.
+/// How long a fence stays after its client has ended. The kernel may retransmit a dead client's
+/// last packets for some minutes.
 const LIFT_AFTER: Duration = Duration::from_secs(3_600);
 /// The maximum number of fenced clients that are named for the log.
 const MAX_NAMED: usize = 32;
@@ -156,7 +157,8 @@ impl Claims<'_> {
         let before = self.ceph.watchers(image)?;
         let opened = open()?;
         let after = self.ceph.watchers(image)?;
-        // A later owner claims before it opens, so its client is never taken for this one.
+        // A later owner claims before it opens the image, so its client cannot be mistaken for
+        // ours.
         self.check(epoch)?;
         if after.is_subset(&before) {
             return Err(failed(format!("Ceph shows no new client of {image}, so none could be fenced")));
@@ -167,8 +169,8 @@ impl Claims<'_> {
         self.check(epoch).map(|_| opened)
     }
 
-    /// Forgets this host's clients of an image, which have all ended. One that was killed is
-    /// fenced, since its lock would hold up the next one.
+    /// Forgets this host's clients of an image, which have all ended. A client that was killed is
+    /// fenced, since its lock would block the next client.
     pub(super) fn forget_own(&self, image: &str) -> Result<(), Problem> {
         for (host, entry) in self.read()?.0.iter().filter(|(host, _)| *host == self.ceph.host) {
             if let Entry::Client(candidate, client) = entry
@@ -182,7 +184,8 @@ impl Claims<'_> {
         Ok(())
     }
 
-    /// Notes that this host has no client any more, so that the fences of its former ones can go.
+    /// Records that this host has no client any more, so that the fences of its former clients can
+    /// be lifted.
     pub(super) fn release(&self) -> Result<(), Problem> {
         let folder = self.ceph.folder.join(ENDED_FOLDER);
         for (host, entry) in self.read()?.0.iter().filter(|(host, _)| *host == self.ceph.host) {

@@ -22,8 +22,9 @@ const KERNEL_DEVICES: &str = "/sys/bus/rbd/devices";
 const TRIAL_BYTES: u64 = 4 << 20;
 /// How long the daemon gets to give the image's lock back.
 const QUIT_TIMEOUT: Duration = Duration::from_secs(10);
-/// With `notreelog`, the sync of one file keeps what any file has written to the image. MariaDB
-/// sometimes skips the sync of a table, and would lose rows: see docs/internals/fencing.md.
+/// With `notreelog`, syncing one file makes the writes of all files in the image durable. MariaDB
+/// sometimes skips the sync of a table, and would otherwise lose rows: see
+/// docs/internals/fencing.md.
 const MOUNT_OPTIONS: &str = "noatime,notreelog,discard=async,_netdev";
 /// Where a btrfs has its magic number, which `mkfs` writes last.
 const MAGIC: (u64, [u8; 8]) = (0x1_0040, *b"_BHRfS_M");
@@ -67,7 +68,7 @@ pub(super) fn try_image(ceph: &Ceph) -> Result<(), Problem> {
 pub(super) struct Device<'a> {
     pub(super) ceph: &'a Ceph,
     pub(super) image: String,
-    /// The server's folder in that of the pool.
+    /// The server's subfolder in the pool's folder.
     pub(super) folder: PathBuf,
 }
 
@@ -143,7 +144,8 @@ impl Device<'_> {
         run(daemon.args(["--export", &export.to_string()])).map(|()| file).map_err(explain_missing_driver)
     }
 
-    /// Mounts what [`Self::map`] has returned. Only a new image without a file system gets one.
+    /// Mounts what [`Self::map`] has returned. Creates a file system only if the image is new and
+    /// has none.
     pub(super) fn mount(&self, source: &Path, is_new: bool) -> Result<(), Problem> {
         let mut magic = [0; 8];
         let mount_point = self.mount_point();
@@ -164,7 +166,7 @@ impl Device<'_> {
         run(command("btrfs").args(["filesystem", "resize", "max"]).arg(mount_point))
     }
 
-    /// Writes what waits in the page cache.
+    /// Flushes the image's data from the page cache.
     pub(super) fn flush(&self) -> Result<(), Problem> {
         let flush = |_| File::open(self.mount_point()).and_then(|folder| Ok(rustix::fs::syncfs(folder)?));
         self.mounted().map_or(Ok(()), flush).failed_to("write the volume to Ceph")

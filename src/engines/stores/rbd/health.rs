@@ -14,7 +14,7 @@ use crate::stores::Capacity;
 
 /// A write that waits for this long counts as a stall.
 const STALL: Duration = Duration::from_secs(10);
-/// A Ceph that takes longer for a write is asked whether it is full.
+/// If a write takes longer than this, the host checks whether Ceph is full.
 const QUICK_PROBE: Duration = Duration::from_secs(2);
 const CAPACITY_INTERVAL: Duration = Duration::from_secs(60);
 /// The probe rotates through this many objects, which lie on different disks.
@@ -26,7 +26,7 @@ const HEARTBEATS: [(&str, &str); 4] = [
     ("osd_mon_report_interval", "1"),
     ("mon_osd_adjust_heartbeat_grace", "false"),
 ];
-/// No client has this address.
+/// A client address that no real client has.
 const NO_CLIENT: &str = "127.0.0.1:1/1";
 
 #[derive(Default)]
@@ -51,7 +51,8 @@ impl SharedPool {
         self.probe_within(STALL)
     }
 
-    /// Notices a full Ceph before the next check does, since a sync would wait for it without end.
+    /// Checks now whether Ceph is full, ahead of the next periodic check, since a sync on a full
+    /// Ceph would block for ever.
     pub(crate) fn notice_if_full(&self) {
         let is_known = held(&self.health).refusal == Some(ProblemCode::NoSpace);
         if !is_known && self.probe_within(QUICK_PROBE).is_err() && self.is_full() {
@@ -102,7 +103,8 @@ impl SharedPool {
         is_stuck
     }
 
-    /// This pool's row in a table of Ceph, which has its name in this column.
+    /// This pool's row in a table that a Ceph command prints. `column` is the column with the
+    /// pool's name.
     fn row(&self, words: &[&str], table: &str, column: &str) -> Option<Value> {
         let said = self.ceph.call_within(STALL / 2, "ceph", &[words, &["--format=json"]].concat()).ok()?;
         let all: Value = serde_json::from_str(&said).ok()?;

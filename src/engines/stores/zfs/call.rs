@@ -22,8 +22,8 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(600);
 /// How soon a call notices that it was cancelled, or that its zpool was suspended.
 const CANCEL_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
-/// The threads of calls that were given up, with their zpools. A zpool gets no new call while it
-/// has such a thread, which bounds the list.
+/// The threads of abandoned calls, with their zpools. A zpool gets no new call while it has such a
+/// thread, which bounds the list.
 static OVERDUE: Mutex<Vec<(String, JoinHandle<()>)>> = Mutex::new(Vec::new());
 
 /// Runs `zfs`. The last argument is a dataset or a snapshot.

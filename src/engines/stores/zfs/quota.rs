@@ -10,7 +10,8 @@ use super::family::{ROLE, Role};
 use super::{Zfs, numeric_properties};
 use crate::stores::shares::Quota;
 
-/// How far ahead of a writing guest a limit is set if ZFS refuses one at its use.
+/// How far above a writing guest's current usage the limit is set, if ZFS refuses a limit equal to
+/// that usage.
 const LEAD_BYTES: u64 = 64 << 20;
 
 impl Zfs {

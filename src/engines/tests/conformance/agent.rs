@@ -107,7 +107,7 @@ fn trimmed_data_leaves_the_next_snapshot(host: &Host) {
     run(host, "yes voicemail | head -n 400000 >/disk/recording");
     assert!(lines_in_a_copy(2) > 390_000);
     run(host, "rm /disk/recording; sync; fstrim /disk");
-    // What shares a cluster with other data stays.
+    // Data that shares a qcow2 cluster with other data stays in the copy.
     assert!(lines_in_a_copy(3) < 100_000);
 }
 

@@ -1,4 +1,4 @@
-//! Snapshots of virtual machines, and their copies, cost what has changed.
+//! The cost of a VM's snapshots, and of their copies, depends only on what has changed.
 
 use std::process::Command;
 

@@ -27,7 +27,7 @@ fn files_and_services_count_as_changes_and_logs_do_not() {
         "rm /srv/a/two",
         "pid=$(cat /srv/pid); kill $pid; until grep -q zombie /proc/$pid/status; do sleep 0.01; done",
     ] {
-        // What was written in the tick before a watch counts too.
+        // A write in the clock tick before the watch began also counts as a change.
         wait_until("nothing changes", || {
             !is_changed_by(&host, "cat /srv/a/*; echo line >>/var/log/messages")
         });

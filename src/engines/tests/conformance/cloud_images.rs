@@ -173,7 +173,7 @@ fn only_a_clone_is_another_machine_also_from_a_snapshot_without_an_identity() {
     let started = |number| {
         host.start(number);
         let line = fs::read_to_string(format!("/proc/{}/cmdline", host.process(number, "qemu.pid"))).unwrap();
-        // Its empty boot sector keeps a processor busy.
+        // Stop the machine, since its empty boot sector keeps a processor busy.
         host.stop(number, 0);
         let value = |flag| line.split('\0').skip_while(|word| *word != flag).nth(1).unwrap().to_owned();
         let id = value("-uuid").replace('-', "");

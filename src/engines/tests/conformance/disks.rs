@@ -17,7 +17,7 @@ use crate::liveness::{causes, liveness_once};
 
 const SMALL: &str = "small";
 const DATA_BYTES: u64 = 12 << 20;
-/// Has the BIOS write one sector to cylinder 30, and halts.
+/// Boot code that writes one sector to cylinder 30 through the BIOS, and halts.
 const WRITER: &[u8] = &[
     0x31, 0xc0, 0x8e, 0xc0, 0xbb, 0x00, 0x7c, // es:bx = this sector
     0xb8, 0x01, 0x03, 0xb9, 0x01, 30, 0xba, 0x80, 0x00, 0xcd, 0x13, // int 13h
@@ -29,14 +29,14 @@ const REBOOTER: &[u8] = &[
     0xb0, 0xfe, 0xe6, 0x64, // the keyboard controller's reset
     0xf4, 0xeb, 0xfd,
 ];
-/// Has the BIOS wait for two seconds, and powers the machine off through ACPI.
+/// Boot code that waits for two seconds through the BIOS, and powers the machine off through ACPI.
 const POWER_OFF: &[u8] = &[
     0xb4, 0x86, 0xb9, 0x20, 0x00, 0x31, 0xd2, 0xcd, 0x15, // int 15h
     0xba, 0x04, 0x06, 0xb8, 0x00, 0x20, 0xef, // out 604h
     0xf4, 0xeb, 0xfd,
 ];
 
-/// Sends each byte from the serial console back as the next one of the alphabet.
+/// Boot code that answers each byte on the serial console with the next letter of the alphabet.
 const ECHO: &[u8] = &[
     0xba, 0xfd, 0x03, 0xec, 0xa8, 0x01, 0x74, 0xf8, // wait for a byte
     0xba, 0xf8, 0x03, 0xec, 0xfe, 0xc0, 0xee, 0xeb, 0xef, // in, inc, out
@@ -147,7 +147,7 @@ fn a_machine_that_keeps_rebooting_is_killed_or_powers_off_has_endings() {
     assert_eq!(looping.last_output.last().unwrap(), "!");
 
     host.start_engine_service(&[]);
-    // The former service may have ended before it saved its last ending.
+    // The previous service may have exited before it saved how the last run ended.
     let found = liveness_once(&host, 1, |machine| machine.run_millis.is_some());
     output_of(Command::new("sh").args(["-c", "kill -9 $0", &host.process(1, "qemu.pid")]));
     let ended = liveness_once(&host, 1, |machine| causes(machine).last() == Some(&ExitCause::Unknown));

@@ -78,7 +78,7 @@ fn extended(next: u8, offset: u8, body: &[u8]) -> Vec<u8> {
     [&[next, 0, 0, offset, 0, 0, 0, 0][..], body].concat()
 }
 
-/// The same frame from another MAC address.
+/// Returns `frame` with another source MAC address.
 fn from(source: Mac, frame: &[u8]) -> Frame {
     [&source.0[..], &frame[6..]].concat()
 }

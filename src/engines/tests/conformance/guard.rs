@@ -158,7 +158,7 @@ fn a_guest_reaches_hosts_and_private_networks_only_where_they_are_opened() {
     assert_eq!(lab.host.run("nft list tables"), "");
 }
 
-/// Connections that have ended do not count, nor those to other machines than hosts.
+/// Closed connections do not count, nor do connections to machines other than hosts.
 fn services_in_use_are_found(lab: &Lab) {
     let at_hosts = ["10.9.0.254:3306", "198.51.100.2:3306", "[2001:db8::2]:3306"];
     let _listeners =

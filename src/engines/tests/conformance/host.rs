@@ -23,7 +23,7 @@ use crate::layout::Layout;
 
 pub(crate) const PROGRAM: &str = env!("CARGO_BIN_EXE_engines-under-test");
 pub(crate) const WORKSPACE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
-/// The host's user.
+/// The id of the unprivileged user that the host process runs as.
 pub(crate) const USER: u32 = 65_534;
 pub(crate) const POOL: &str = "main";
 /// Longest wait for a condition that must be reached: far more than a loaded machine needs.
@@ -41,7 +41,7 @@ pub(crate) struct Host {
     pub(crate) client: Client,
     kind: StoreKind,
     service: Option<Child>,
-    /// Keeps the namespaces, and the daemon of ZFS.
+    /// The process that keeps the namespaces and the ZFS daemon alive.
     namespace_holder: Child,
     pub(crate) scratch: Scratch,
 }
@@ -144,7 +144,7 @@ impl Host {
         self.namespace_holder.id().to_string()
     }
 
-    /// A program on this host.
+    /// Builds a command that runs `program` on this host.
     pub(crate) fn command(&self, program: &str) -> Command {
         let mut command = Command::new("nsenter");
         command.args(["--net", "--mount", "--target", &self.namespace_holder.id().to_string(), program]);
@@ -163,7 +163,7 @@ impl Host {
         output_of(command.args(["sh", "-c", &format!("cd \"$0\" && {script}")]).arg(self.client.directory()))
     }
 
-    /// Does something in this host's network, without the rights of root.
+    /// Runs `work` in this host's network namespace, without root privileges.
     pub(crate) fn as_user<T: Send>(&self, work: impl FnOnce() -> T + Send) -> T {
         let network = fs::File::open(format!("/proc/{}/ns/net", self.namespace_holder.id())).unwrap();
         let inside = || {
@@ -188,7 +188,7 @@ impl Host {
         self.execute(request).unwrap()
     }
 
-    /// The request must fail with this code and these words.
+    /// Asserts that the request fails with this code, and with a message that contains `words`.
     #[track_caller]
     pub(crate) fn refuses(&self, request: EngineRequest, code: ProblemCode, words: &str) {
         let problem = self.execute(request.clone()).unwrap_err();
@@ -234,7 +234,7 @@ impl Host {
         usage
     }
 
-    /// Server 2 has the address 10.9.0.2.
+    /// The definition of a test server. For example, server 2 has the address 10.9.0.2.
     pub(crate) fn definition(&self, number: u8) -> RunConfig {
         let engine = self.kind.engine();
         RunConfig {

@@ -1,4 +1,4 @@
-//! Makes images with the programs that users have, and looks at what a pool keeps of them.
+//! Builds images with common tools, and inspects what a pool keeps of them.
 
 use std::process::Command;
 

@@ -12,7 +12,7 @@ const IMAGE: u8 = 200;
 const FACTS: &str =
     "stat -c '%n %u:%g %a %h %s %Y' numbers twin holes; readlink link; stat -c %F pipe; cksum holes";
 const ATTRIBUTES: &str = "getfattr -d -m - -e hex numbers";
-/// Adds to [`SMALL_ROOT`]. The ACL lets the user 72 read.
+/// A script that adds special files to [`SMALL_ROOT`]. Its ACL lets the user 72 read.
 const RICH_ROOT: &str = "cd root; ln numbers twin; ln -s /etc/passwd link; mkfifo pipe; chown 70:71 numbers
     echo data >holes; truncate -s 1M holes; chmod 4755 numbers; setcap cap_net_raw+p numbers
     setfattr -n user.a=b -v 0x0a00 numbers

@@ -92,7 +92,8 @@ impl<'a> Visitor<'a> {
         wait_until(&format!("{} reaches UDP {port}", self.address), || self.delivers(port, data));
     }
 
-    /// The server has served this address, or its filter has refused it.
+    /// Whether this address is recorded as a visitor that the server has served, or that its filter
+    /// has refused.
     fn is_noted(self, port: u16, is_udp: bool, is_refused: bool) -> bool {
         let wanted = (self.address, port, is_udp, is_refused);
         let visits = visits(self.host).unwrap().visits;

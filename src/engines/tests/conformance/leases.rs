@@ -50,7 +50,7 @@ fn send(host: &Host, grant: LeaseGrant) {
     assert_eq!(host.ok(EngineRequest::LeaseFrom(grant)), EngineResponse::Leased { unplugs: true });
 }
 
-/// Returns the end of the leases.
+/// Renews the leases of these servers, and returns when they end.
 #[track_caller]
 pub(crate) fn renew(host: &Host, length: Duration, servers: &[u8]) -> Duration {
     let grant = grant(length, servers);
@@ -341,8 +341,8 @@ fn only_a_machine_that_shuts_down_stops_its_servers_and_then_starts_none() {
     assert_eq!(host.read(2, "last"), "stopped\n");
 }
 
-/// Orders for a host whose own bridge stands in for the router. It claims server 1 in the epoch
-/// after this one.
+/// Sends the fence agent its orders, on a host whose own bridge stands in for the router. With
+/// `claim`, the host claims server 1 in the following epoch.
 fn watch(host: &Host, claim: Option<u64>) -> Findings {
     let name = "lan".to_owned();
     let address = ADDRESS.parse().unwrap();

@@ -34,9 +34,9 @@ const LIFT: &str = "mkdir -p /tmp/own; cd /tmp/own; for kind in pids memory blki
 struct Seen {
     processes: String,
     memory_mib: u64,
-    /// `None` if the kernel does not count swap.
+    /// The swap limit; `None` if the kernel does not count swap.
     swap_mib: Option<u64>,
-    /// How many of reading and writing are limited to 5 MB a second.
+    /// How many of the two directions, reading and writing, are limited to 5 MB a second.
     throttles: usize,
 }
 

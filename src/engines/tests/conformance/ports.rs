@@ -1,4 +1,4 @@
-//! A port has its filter, its VLAN and its limit through all that happens to its server.
+//! A port keeps its filter, its VLAN and its bandwidth limit through its server's whole life cycle.
 
 use std::fs;
 use std::net::UdpSocket;
@@ -42,7 +42,7 @@ pub(crate) fn filtered(host: &Host, number: u8) -> Vec<Filtered> {
     filtered_under(host, &Isolation::default(), number)
 }
 
-/// Does something in a container's network.
+/// Runs `work` in a container's network namespace.
 pub(crate) fn in_guest<T: Send>(host: &Host, number: u8, work: impl FnOnce() -> T + Send) -> T {
     let network = fs::File::open(format!("/proc/{}/ns/net", host.init(number))).unwrap();
     let inside = || {

@@ -67,7 +67,7 @@ fn a_check_names_what_would_keep_a_server_from_starting_and_changes_nothing() {
     lacks("no recovery point", &|needs| needs.point = Some(point(2)));
     let for_machine = check(&host, |needs| needs.definition.engine = EngineKind::Qemu);
     host.refuses(for_machine, ProblemCode::Invalid, "the other engine");
-    // A volume in the way is named last, when nothing else is lacking.
+    // A conflicting volume is reported last, once nothing else is missing.
     let without_memory =
         check(&host, |needs| (needs.definition.memory_bytes, needs.is_memory_checked) = (32 << 40, false));
     host.refuses(without_memory, ProblemCode::Invalid, engine_protocol::VOLUME_IN_THE_WAY);

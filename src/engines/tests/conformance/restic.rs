@@ -81,7 +81,7 @@ fn tidy(to: &RepositoryAccess, expired: &[u8], may_create: bool) -> EngineReques
     )
 }
 
-/// The manifests of the backups that are left after a tidying.
+/// The manifests of the backups that are left after the expired ones are removed.
 fn tidied(host: &Host, to: &RepositoryAccess, expired: &[u8]) -> Vec<Manifest> {
     let EngineResponse::Backups(left) = host.ok(tidy(to, expired, true)) else { panic!("another answer") };
     left.into_iter().map(|backup| backup.manifest).collect()

@@ -67,7 +67,8 @@ fn pass(from: &UdpSocket, to: &str, receiver: &UdpSocket, length: usize) -> Stri
     source.unwrap().1.to_string()
 }
 
-/// Each end closes a port, and the other learns that by ICMP. Linux checks sum and quotation.
+/// Each end closes a port, and the other end learns that by ICMP. Linux verifies the error's
+/// checksum and the quoted packet.
 fn pass_errors(outside: &Host, phone: &UdpSocket, pbx: &UdpSocket) {
     let is_refused = |socket: &UdpSocket| {
         let result = socket.send(b"?").and_then(|_| socket.recv(&mut [0; 4_096]));

@@ -204,7 +204,7 @@ fn a_server_stops_when_its_lease_runs_out_and_starts_only_with_a_new_one() {
     host.ok(lease(HOUR, 1, 60));
     assert_eq!(leased(), before);
 
-    // After a new boot the ends of all leases mean nothing.
+    // A reboot invalidates the end times of all leases.
     host.ok(lease(HOUR, 3, 0));
     host.kill_service();
     let ends = host.client.directory().join("lease-ends.json");
@@ -240,7 +240,7 @@ fn a_long_copy_holds_up_no_stop_and_ends_with_its_client() {
     wait_until("a stop goes on without its client", || host.running().is_empty());
 }
 
-/// On ZFS, where a program takes the snapshot and can be held up.
+/// Uses ZFS, where an external program takes the snapshot and so can be delayed.
 #[test]
 fn a_frozen_container_thaws_when_the_service_is_killed() {
     require_root!();
@@ -340,7 +340,7 @@ fn an_idle_service_ends_unless_a_leased_server_runs() {
     wait_until_it_counts(&free, 1);
     assert!(!leased.has_service_ended());
 
-    // What a shutdown of the machine does.
+    // Imitate a shutdown of the machine.
     output_of(
         leased.command(PROGRAM).arg("--stop-servers").arg("--directory").arg(leased.client.directory()),
     );

@@ -34,7 +34,8 @@ impl Host {
         Ok(Session(socket))
     }
 
-    /// The session must be refused, before it is accepted, with this code and these words.
+    /// Asserts that the session is refused at once with this code, and with a message that contains
+    /// `words`.
     #[track_caller]
     pub(crate) fn refuses_session(&self, request: SessionRequest, code: ProblemCode, words: &str) {
         let Err(problem) = self.open(request.clone()) else { panic!("{request:?} was accepted") };
@@ -120,13 +121,14 @@ impl Outcome {
         self.data
     }
 
-    /// Like [`Self::bytes`], but as text.
+    /// The data, as text, of a session that must have ended with the exit code 0.
     #[track_caller]
     pub(crate) fn text(self) -> String {
         String::from_utf8(self.bytes()).unwrap()
     }
 
-    /// The session must have failed with this code and these words.
+    /// Asserts that the session has failed with this code, and with a message that contains
+    /// `words`.
     #[track_caller]
     pub(crate) fn assert_failed(self, code: ProblemCode, words: &str) {
         let problem = self.end.unwrap_err();

@@ -1,4 +1,4 @@
-//! A service takes the pool of one that is gone.
+//! An engine service adopts the pool of a service that no longer exists.
 
 use std::fs;
 use std::path::Path;

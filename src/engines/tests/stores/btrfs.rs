@@ -65,7 +65,8 @@ fn streams_that_clone_stay_incremental_in_both_directions() {
         let b = Host::serving("b", StoreKind::Btrfs).await;
         a.create(MIB);
         sh(&format!("cd {}; mkdir log; fallocate -l 8M log/journal", a.volume().display()));
-        // The second and third go forth, and the fourth back to a base that was never received.
+        // The first three snapshots go from `a` to `b`. The fourth goes back, onto a base that `a`
+        // has never received.
         for (number, from, to) in [(1, &a, &b), (2, &a, &b), (3, &a, &b), (4, &b, &a)] {
             if number == 4 {
                 b.restore(SERVER, 3);

@@ -1,4 +1,4 @@
-//! Disks go, come back, rot and are replaced.
+//! Disks disappear, return, get corrupted and are replaced.
 
 use std::path::Path;
 

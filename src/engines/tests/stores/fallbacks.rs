@@ -12,7 +12,7 @@ use crate::machine::{isolated, noise, sh};
 
 for_every_store_and_ceph!(a_full_stream_follows_one_that_a_store_fails_at);
 
-/// Stands before `btrfs` and `zfs`, and fails once if its arguments match the pattern in `fault`.
+/// A wrapper for `btrfs` and `zfs` that fails once if its arguments match the pattern in `fault`.
 /// Estimates pass, so a stream has begun by then.
 const FAULTY: &str = r#"#!/bin/sh
 fault=${0%/*}/fault

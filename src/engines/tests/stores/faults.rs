@@ -13,7 +13,7 @@ use tokio::net::TcpStream;
 use crate::host::{Host, MIB, SERVER, connection, point, ship, shipment};
 use crate::machine::{isolated, noise, sh};
 
-/// How often each fault happens to each store.
+/// The environment variable that sets how often each fault is injected for each store.
 const ROUNDS: &str = "PALISADE_TRANSFER_ROUNDS";
 /// What changes between two snapshots; no stream is shorter.
 const CHANGE_BYTES: usize = 3 * MIB / 2;
@@ -31,7 +31,7 @@ enum Fault {
     Stall,
     KillSource,
     KillTarget,
-    /// When the whole stream has passed.
+    /// Cuts the connection after the whole stream has passed.
     CutAtEnd,
     KillTargetAtEnd,
 }
@@ -235,7 +235,7 @@ async fn snapshots_are_dropped_while_they_travel(kind: StoreKind) {
     a.create(MIB);
     a.snapshot(1);
     a.ship(&b, &shipment(1, None)).await.unwrap();
-    // More than all buffers on the way hold, so the source is still reading.
+    // Write more than all buffers on the way can hold, so that the source is still reading.
     let data = a.change(0, &noise(2, 16 * MIB), 2);
     a.snapshot(3);
     let clients = || [a.client.clone(), b.client.clone()];

@@ -238,7 +238,8 @@ pub(crate) async fn ship(
     (near, far): (TcpStream, TcpStream),
     shipment: &TransferRequest,
 ) -> Result<Transfer, Problem> {
-    /// The host process runs both sides as tasks.
+    /// Checks at compile time that a future is `Send`, since the host process runs both sides as
+    /// tasks.
     fn sendable<F: Send>(future: F) -> F {
         future
     }

@@ -1,5 +1,5 @@
-//! Gives each test namespaces of its own. With them go its processes, mounts, loop devices and
-//! files.
+//! Gives each test its own namespaces. Its processes, mounts, loop devices and files disappear with
+//! them.
 
 use std::process::Command;
 

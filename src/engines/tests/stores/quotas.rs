@@ -1,4 +1,4 @@
-//! The quota of a volume stays behind when its snapshots travel.
+//! A volume's quota is not copied when its snapshots are transferred.
 
 use std::fs;
 

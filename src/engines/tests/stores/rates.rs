@@ -1,4 +1,4 @@
-//! What a slow transfer is blamed on.
+//! Which bottleneck is reported for a slow transfer.
 
 use std::fs::File;
 use std::os::fd::AsFd;

@@ -11,7 +11,8 @@ use log_format::time::Timestamp;
 use crate::host::{Host, MIB, SERVER, point, shipment};
 use crate::machine::{isolated, sh};
 
-/// Nested, read-only, without copy on write, a snapshot of another, and with hostile names.
+/// A script that creates subvolumes: nested, read-only, without copy on write, a snapshot of
+/// another, and some with hostile names.
 const SUBVOLUMES: &str = r#"new() { btrfs -q subvolume create "$@"; }
     mkdir -p var/lib; new var/lib/db; chattr +C var/lib/db; new spool; mkdir spool/in; new spool/in/a; new spool/in/b
     head -c 2M /dev/urandom > var/lib/db/table; head -c 2M /dev/urandom > spool/call.wav; echo one > spool/in/a/mail

@@ -13,13 +13,13 @@ use super::{list, raw_mac};
 use crate::network::filter::access::Access;
 use crate::network::filter::settings::FilteredNic;
 
-/// The maximum number of addresses of a NIC and a family that get rules here. The others pass all
-/// checks.
+/// The maximum number of addresses per NIC and IP family that get fast-path rules. Packets of
+/// further addresses go through the full checks.
 const MAX_ADDRESSES: usize = 4;
 /// The maximum number of prefixes, and of ports, that are compared one by one instead of being
 /// looked up.
 const MAX_COMPARISONS: usize = 6;
-/// Ports below 1,024 are left to the full checks, since those of DHCP are among them.
+/// Ports below 1,024 are left to the full checks, since they include the DHCP ports.
 const LOW_PORTS: u16 = 0x3ff;
 /// Tests that the next header of IPv6 is from 1 to 7 or from 16 to 23. That holds for TCP and UDP,
 /// and for neither ICMPv6 nor an extension header.
@@ -64,7 +64,7 @@ impl Family {
         Some(format!("{not_open}{header} {field} {private}"))
     }
 
-    /// The coarse prefixes that cover the private networks; `None` if it takes too many. Most new
+    /// The coarse prefixes that cover the private networks; `None` if too many are needed. Most new
     /// networks fall into one of them, and so change no rule.
     fn covers(self, access: &Access<'_>) -> Option<BTreeSet<IpNet>> {
         let cover = |network: &IpNet| {
@@ -107,7 +107,7 @@ pub(super) fn sent(nic: &FilteredNic, access: &Access<'_>) -> Vec<String> {
     rules
 }
 
-/// Tests of a packet's destination, each of which shows that it is in no closed network.
+/// Matches on a packet's destination. Each one proves that the destination is in no closed network.
 fn open_targets(family: Family, own_network: IpNet, access: &Access<'_>) -> Vec<String> {
     if family.closed("daddr", access).is_none() {
         return vec![String::new()];

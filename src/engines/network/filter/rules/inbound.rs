@@ -27,44 +27,46 @@ pub(in crate::network::filter) const BEGUN_DAYS: u32 = 3_650;
 /// The element of the set `notes` which says that a visitor was not recorded because a set was
 /// full.
 pub(in crate::network::filter) const PARTIAL: u32 = 1;
-/// The rate at which one port may add visitors. In a week it then fills less than a third of their
-/// set.
+/// The rate at which one port may add visitors. At this rate, a port fills less than a third of the
+/// visitors' set in a week.
 const PACE: &str = "2/hour burst 128 packets";
 /// The maximum number of ports whose rate is tracked, and for how long.
 const PACED_PORTS: (usize, &str) = (256, "1d");
-/// The maximum number of flows of UDP that others have begun, and how long the guest has for an
-/// answer.
+/// The maximum number of tracked inbound UDP flows, and how long the guest has to answer one.
 const ASKED: (usize, &str) = (1_536, "10s");
 /// How long answers pass unchecked after a flow that the guest began did not fit into its set.
 const CROWDED: (usize, &str) = (1, "30s");
-/// No call uses these ports of UDP. NFS, IAX2, mDNS and LLMNR have requests that begin like RTP,
-/// and their ports are odd, while those of RTP are even.
+/// The UDP ports that no call uses. NFS, IAX2, mDNS and LLMNR have requests that begin like RTP,
+/// but their ports are odd, while RTP ports are even.
 const NO_CALL_PORTS: &str = "{ 0-1023, 2049, 4569, 5353, 5355 }";
 
-/// The first rules for what a guest sends: a datagram unlike RTP, one from a port below 8,192, and
-/// a SYN-ACK. Other RTP fails the first comparison of each, which takes no function call.
+/// The first rules for outgoing packets. They match a datagram that does not look like RTP, a
+/// datagram from a port below 8,192, and a SYN-ACK. Other RTP fails the first comparison of each
+/// rule, which costs no function call in the kernel.
 const NOTES: &str = "@th,64,8 != 0x80 @th,64,8 & 0xc0 != 0x80 meta l4proto udp jump $ID_outgoing
 @th,0,32 & 0xe0000000 == 0 @th,64,8 & 0xc0 == 0x80 meta l4proto udp jump $ID_outgoing
 @th,96,32 & 0x0e170000 == 0x120000 meta l4proto tcp jump $ID_accepted";
-/// Like [`NOTES`], for a datagram that only begins like RTP, as a DNS query may.
+/// Completes [`NOTES`]: matches an outgoing datagram that only begins like RTP, as a DNS query may.
 const LATE_NOTES: &str = "udp dport < 1024 @th,64,8 & 0xc0 == 0x80 jump $ID_outgoing";
 /// With inbound rules, a datagram from the guest counts as an answer if a request has just arrived
 /// on its flow.
 const IF_ASKED: &str = "ip daddr . udp dport . udp sport @$ID_asked4 goto $ID_visit
 ip6 daddr . udp dport . udp sport @$ID_asked6 goto $ID_visit";
-/// Without inbound rules nothing sees the request, so a datagram from the port of a service counts
-/// as an answer. Linux gives clients the ports from 32,768, among which WireGuard has its own.
+/// Without inbound rules no rule sees the request, so a datagram from a service's port counts as an
+/// answer. Linux gives clients the ports from 32,768 up; WireGuard's port in that range counts as a
+/// service.
 const IF_FROM_SERVICE: &str = "udp sport { 0-32767, 51820 } udp dport >= 1024 jump $ID_unless_call
 udp sport < 32768 udp dport >= 32768 return";
-/// The rules that pass RTP to a port from 8,192, in IPv4 and IPv6, again without a function call.
+/// The rules that pass RTP to ports from 8,192 up, in IPv4 and IPv6, without a function call in the
+/// kernel.
 const RTP: [&str; 2] = [
     "@nh,72,8 17 @nh,0,8 0x45 @th,64,32 & 0xc0000000 == 0x80000000 @th,0,32 & 0xe000 != 0 accept",
     "@nh,48,8 17 @nh,0,32 & 0xf0000000 == 0x60000000 @th,64,32 & 0xc0000000 == 0x80000000 \
      @th,0,32 & 0xe000 != 0 accept",
 ];
 
-/// What the record of visitors, and inbound rules, add to the filter of a port. The default adds
-/// nothing.
+/// The additions to a port's filter for recording visitors and for inbound rules. The default is
+/// empty.
 #[derive(Default)]
 pub(super) struct Additions {
     /// The additional sets and chains.
@@ -98,7 +100,7 @@ impl Additions {
     }
 }
 
-/// The sets and chains that judge what a guest receives.
+/// The sets and chains that filter the packets that a guest receives.
 fn inbound_chains(ports: &InboundPorts, phones: &[IpAddr]) -> String {
     let mut rules = Vec::from_iter(ports.rules.iter().flat_map(lines_of));
     if ports.closes_others {
@@ -108,7 +110,7 @@ fn inbound_chains(ports: &InboundPorts, phones: &[IpAddr]) -> String {
     TEMPLATE.replace("$PORT_RULES", &rules.join("\n")).replace("$PHONES", &admitting("", &phones).join("\n"))
 }
 
-/// The rules that give the datagrams of a call this verdict.
+/// The rules that apply `verdict` to the datagrams of a call.
 fn for_calls(verdict: &str) -> String {
     format!("{}\n{}", media_rules(verdict), sip_rule(verdict))
 }

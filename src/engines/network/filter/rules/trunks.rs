@@ -16,19 +16,20 @@ pub(super) const TOLL_FRAUD_RULES: &str = include_str!("../toll_fraud.nft");
 /// The beginnings of an INVITE to a number, and the bit of the datagram at which the number starts.
 const INVITES: [&str; 2] = ["INVITE sip:", "INVITE tel:"];
 const NUMBER_AT: usize = 152;
-/// What replaces the first bytes of an INVITE that is refused. The rest of the line is the reason.
-/// A 403 would reach the phone like a wrong password, and a 503 makes a proxy give up its carrier.
+/// The status line that overwrites the first bytes of a refused INVITE. The rest of the request
+/// line becomes the reason phrase. A 403 would look like a wrong password to the phone, and a 503
+/// makes a proxy give up on its carrier.
 const REFUSAL: &[u8; 12] = b"SIP/2.0 480 ";
 /// How many bytes of a URI form its key in the set `dialogs`.
 const DIALOG_BYTES: usize = 16;
 /// The maximum number of bytes that the kernel compares at once.
 const COMPARED_BYTES: usize = 16;
-/// What follows the number in a URI.
+/// The characters that can end the number in a URI.
 const NUMBER_ENDS: [&str; 3] = ["@", ";", " "];
 /// The lengths of the numbers that are refused. The host ends calls to longer ones.
 const NUMBER_LENGTHS: std::ops::RangeInclusive<usize> = numbering::MIN_DIGITS..=36;
 
-/// The methods of initial requests. Over TCP, other protocols have the last four too.
+/// The methods of initial requests. Over TCP, other protocols also use the last four.
 const METHODS: [&str; 6] = ["INVITE ", "SUBSCRIB", "OPTIONS ", "NOTIFY ", "MESSAGE ", "PUBLISH "];
 const METHODS_OVER_TCP: usize = 2;
 /// The ports on which TLS is not SIP: web, mail, directories, DNS and databases.
@@ -50,7 +51,7 @@ pub(super) fn declarations() -> String {
     TEMPLATE.replace("$FIRST_BYTES", &rules.join("\n"))
 }
 
-/// The declarations for a server to which some destinations are closed.
+/// The declarations for a server that may not call some destinations.
 pub(super) fn toll_declarations(settings: &Settings, nic: &FilteredNic) -> String {
     let rule = |TollPrefix { text, digits, is_toll }: &TollPrefix| {
         let digits =
@@ -72,7 +73,7 @@ pub(super) fn toll_declarations(settings: &Settings, nic: &FilteredNic) -> Strin
         .replace("$INVITES", &invites.join("\n"))
 }
 
-/// The tests for a text that begins at this bit of a datagram.
+/// The matches that test for `text` at the bit offset `start` of a datagram.
 fn begins(start: usize, text: &str) -> String {
     let starts = (start..).step_by(8 * COMPARED_BYTES);
     let test =
@@ -80,7 +81,8 @@ fn begins(start: usize, text: &str) -> String {
     Vec::from_iter(starts.zip(text.as_bytes().chunks(COMPARED_BYTES)).map(test)).join(" ")
 }
 
-/// The rules that find a number's end, and refuse it unless an emergency number stands there.
+/// The rules that find a number's end, and refuse the call unless the number ends in an emergency
+/// number.
 fn endings(emergency_numbers: &[String]) -> Vec<String> {
     let any_of = |texts: Vec<&str>| {
         Vec::from_iter(texts.iter().map(|text| format!("0x{}", HEXLOWER.encode(text.as_bytes())))).join(", ")
