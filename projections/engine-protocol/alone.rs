@@ -1,4 +1,5 @@
-//! What a host lets its engine service start while the cluster cannot decide.
+//! Starting servers on one host while the cluster has no quorum. The host keeps a list of them at
+//! its engine service, and an administrator gives the order.
 
 use log_format::event::Problem;
 use log_format::ids::{HostId, RecoveryPointId, ServerId};
@@ -6,16 +7,16 @@ use serde::{Deserialize, Serialize};
 
 use crate::{EpochToken, RunConfig};
 
-/// Who else could run a server.
+/// Whether another host or site could run a server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Tenure", deny_unknown_fields)]
 pub enum Exclusivity {
-    /// It is this host's, and no other host or site has its data.
+    /// The server belongs to this host, and no other host or site has its data.
     Sole,
-    /// It is this host's, and another one may have taken it over.
+    /// The server belongs to this host, and another host may have taken it over.
     #[serde(rename = "Copied")]
     Replicated,
-    /// It is the named host's, and this one has that recovery point.
+    /// The server belongs to the named host, and this host has the named recovery point.
     Standby(HostId, RecoveryPointId),
 }
 
@@ -23,12 +24,10 @@ pub enum Exclusivity {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Startable {
-    /// The server and its epoch.
     #[serde(rename = "fence")]
     pub epoch_token: EpochToken,
     /// Its settings, with its pool on this host.
     pub definition: RunConfig,
-    /// Who else could run it.
     #[serde(rename = "tenure")]
     pub exclusivity: Exclusivity,
 }
@@ -44,16 +43,16 @@ pub enum AloneRequest {
         changed: Vec<Startable>,
         /// All servers of the list, if any has left it.
         all: Option<Vec<ServerId>>,
-        /// The other hosts that answer.
+        /// The other hosts that are reachable.
         heard: Vec<HostId>,
-        /// The servers that were started from a recovery point, and of which the log knows that.
+        /// The servers whose start from a recovery point the log has recorded.
         settled: Vec<ServerId>,
     },
     /// Starts this host's servers, and plugs them in. Answered by [`crate::EngineResponse::Alone`].
     Run {
-        /// Whether it also starts those of which it has a recovery point.
+        /// Whether to start the servers of which this host has only a recovery point, too.
         with_copies: bool,
-        /// Whether it only says what it would do.
+        /// Whether this is a dry run.
         is_trial: bool,
     },
     /// Changes nothing. Answered by [`crate::EngineResponse::Borrowed`].
@@ -63,11 +62,9 @@ pub enum AloneRequest {
 /// What [`AloneRequest::Run`] does with a server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AloneResult {
-    /// The server's name.
     pub name: String,
-    /// Who else could run it.
     #[serde(rename = "tenure")]
     pub exclusivity: Exclusivity,
-    /// Why it does not run here.
+    /// Why the server does not run here.
     pub problem: Option<Problem>,
 }

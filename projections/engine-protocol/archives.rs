@@ -18,9 +18,8 @@ pub enum ArchiveRequest {
     /// data may be still to come. A manifest is removed with its data.
     Describe(Vec<(String, Manifest)>),
     /// Makes an existing pool one of this service, without a change to its data. Answered by
-    /// [`crate::EngineResponse::Survey`].
+    /// [`crate::EngineResponse::Capabilities`].
     AdoptPool {
-        /// The name that the pool gets.
         name: String,
         /// The pool's folder, loop file or ZFS dataset.
         path: String,
@@ -43,14 +42,14 @@ pub enum ArchiveSession {
     Export(String, Box<Manifest>),
     /// Receives an archive, and makes it this server's volume in this pool once it is whole.
     Import(String, EpochToken),
-    /// The same, but it fails as soon as the server turns out to need a disk of more bytes.
+    /// Like `Import`, but fails as soon as the server needs a disk of more than this many bytes.
     ImportWithin(String, EpochToken, u64),
     /// Receives the root of a machine as a tar archive, and makes it this server's volume in this
-    /// pool, with a disk of at most so many bytes. It sends an [`Arrival`] as JSON.
+    /// pool, with a disk of at most so many bytes. It sends an [`ImportResult`] as JSON.
     MoveIn(String, EpochToken, Option<u64>),
     /// Sends the [`crate::Listing`] of a container's files.
     List(ServerId),
-    /// Receives a later pass for a stopped container, and sends an [`Arrival`] as JSON.
+    /// Receives a later pass for a stopped container, and sends an [`ImportResult`] as JSON.
     Pass {
         #[serde(rename = "vps")]
         server: ServerId,
@@ -63,7 +62,7 @@ pub enum ArchiveSession {
 }
 
 impl ArchiveSession {
-    /// The virtual server that is read or made.
+    /// The server that is read or made.
     pub const fn server(&self) -> ServerId {
         match self {
             Self::Export(_, manifest) => manifest.id,
@@ -82,14 +81,14 @@ pub struct ImportResult {
     pub changes: Vec<String>,
     /// The machine's first IPv4 address.
     pub address: Option<IpAddr>,
-    /// The MAC address of that card.
+    /// The MAC address of the NIC that has `address`.
     pub mac: Option<Mac>,
     /// The machine's memory, in bytes.
     pub memory_bytes: Option<u64>,
 }
 
 impl ImportResult {
-    /// What a server that has moved in has in place of a template's name.
+    /// The origin of an imported machine, in place of a template's name.
     pub const ORIGIN: &str = "(moved in)";
 }
 
@@ -98,7 +97,7 @@ impl ImportResult {
 pub struct ServerSource(pub ServerId);
 
 impl ServerSource {
-    /// How such a source begins.
+    /// The prefix of such a source.
     pub const PREFIX: &str = "server:";
     /// What the log puts before the path of an image that is an export.
     pub const EXPORT_PREFIX: &str = "export:";

@@ -1,27 +1,25 @@
-//! What the kernel has counted of the RTP streams of servers, and what has held the servers up.
+//! The kernel's statistics of the servers' RTP streams, and the resource pressure on those servers.
 
 use std::net::SocketAddr;
 
 use log_format::ids::ServerId;
 use serde::{Deserialize, Serialize};
 
-/// The clock rates for which jitter is kept. The kernel knows no SDP, so it keeps it for each.
+/// The clock rates for which jitter is computed. The kernel knows no SDP, so it computes all four.
 pub const CLOCK_RATES: [u32; 4] = [8_000, 16_000, 32_000, 48_000];
 /// The bytes of an RTCP packet that are kept: a sender report with its first block.
 pub const REPORT_BYTES: usize = 52;
 
-/// The packets of one source on one way.
+/// Identifies an RTP stream: one source in one direction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct StreamId {
-    /// The sender.
     pub source: SocketAddr,
-    /// The receiver.
     pub destination: SocketAddr,
     /// The sender's synchronization source.
     pub ssrc: u32,
 }
 
-/// The arrival times of a stream, if it has one certain clock rate.
+/// The timing of a stream's packets, assuming one particular clock rate.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "(u32, u32, u64)", into = "(u32, u32, u64)")]
 pub struct Timing {
@@ -58,9 +56,8 @@ pub struct StreamCounts {
     pub is_in_silence: bool,
     /// The packets, with duplicates.
     pub packets: u32,
-    /// The packets that the sequence numbers ask for.
+    /// The number of packets that the sequence numbers imply.
     pub expected: u32,
-    /// The packets that came again.
     pub duplicates: u32,
     /// The gaps in the sequence.
     pub bursts: u32,
@@ -74,13 +71,13 @@ pub struct StreamCounts {
 /// The last RTCP report of a source.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReportHead {
-    /// When it has passed.
+    /// When the report passed the server's port.
     pub at: u64,
     /// Its first [`REPORT_BYTES`], as 32-bit words.
     pub words: [u32; REPORT_BYTES / 4],
 }
 
-/// What has held a server up so far. What cannot be read is 0.
+/// The cumulative delays and drops of a server. A counter that cannot be read is 0.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ResourcePressure {
     /// Microseconds at its limit of processors.
@@ -91,7 +88,7 @@ pub struct ResourcePressure {
     pub memory_pressure: u64,
     /// Microseconds that a hypervisor has taken from the host.
     pub steal: u64,
-    /// UDP packets for which its sockets had no room.
+    /// UDP packets that were dropped because a socket's buffer was full.
     pub buffer_drops: u64,
 }
 

@@ -38,10 +38,10 @@ pub fn read_ceph_files(
         }
     };
     let all = values("ceph_config", config, "mon_host")?;
-    let own =
+    let monitor_entry =
         [client, "client", "global", ""].into_iter().find_map(|name| all.iter().rfind(|entry| entry.0 == name));
     let advice = "the file has no mon_host; give what `ceph config generate-minimal-conf` prints";
-    let (_, monitors) = own.cloned().ok_or_else(|| ("ceph_config", advice.to_owned()))?;
+    let (_, monitors) = monitor_entry.cloned().ok_or_else(|| ("ceph_config", advice.to_owned()))?;
     let user = client.strip_prefix("client.").unwrap_or(client).to_owned();
     let pool = CephPool { monitors, pool: pool.to_owned(), user };
     let key = Password(key.clone());
@@ -66,7 +66,7 @@ pub fn check_ceph_pool(CephPool { monitors, pool, user }: &CephPool, key: &Passw
     if is_key { Ok(()) } else { Err(("ceph_keyring", advice.to_owned())) }
 }
 
-/// The values of an option, each after its section.
+/// Returns the values of an option as pairs of section and value.
 fn values(member: &'static str, text: &str, option: &str) -> Result<Vec<(String, String)>, CephConfigError> {
     if MAX_FILE_BYTES < text.len() {
         return Err((member, "the file has more than 32 KiB; leave out what clients do not need".to_owned()));

@@ -1,5 +1,10 @@
-//! Fencing by the phones' network: what a host orders its fence agent to do, and what that finds.
-//! [`agent`] has the agent's rules. See docs/internals/fencing.md.
+//! Fencing over the network that the phones use: a host's [`Orders`] to its fence agent, and the
+//! agent's [`Findings`].
+//!
+//! A server is on the network only while its lease is renewed, by a majority of hosts or by frames
+//! from its gateway. A standby that wants to take it over broadcasts *claims*, which end that
+//! lease. The *holder* or *source* is the host that has run the server so far. [`agent`] has the
+//! agent's rules. See docs/internals/fencing.md.
 
 pub mod agent;
 pub mod budget;
@@ -15,14 +20,14 @@ use serde::{Deserialize, Serialize};
 /// How long a frame from the gateway, or a majority, keeps a server on the network. The classifier
 /// `palisade_lease.c` has the same figure.
 pub const GATEWAY_LEASE: Duration = Duration::from_secs(4);
-/// A server is mute once it has got requests for so long, without a longer pause than
-/// [`REQUESTS_PAUSE`], and none of its programs has sent anything. The classifier has both figures.
+/// A server is *mute* once it has received requests for this long, with no pause longer than
+/// [`REQUESTS_PAUSE`], and none of its programs has sent anything. The classifier has both values.
 pub const MUTE_AFTER: Duration = Duration::from_secs(20);
 /// SIP repeats a request at least every 4 s.
 pub const REQUESTS_PAUSE: Duration = Duration::from_secs(6);
 /// The most networks that a host probes. Each takes one of a bridge's 1,024 ports.
 pub const MAX_PROBED_NETWORKS: usize = 512;
-/// The most servers of other hosts that a host asks for, or claims, at once.
+/// The maximum number of other hosts' servers that a host probes or claims at once.
 pub const MAX_WATCHED_SERVERS: usize = 3_000;
 
 /// The key with which the hosts of a cluster sign their frames. Its `Debug` output hides it.
@@ -35,7 +40,7 @@ impl std::fmt::Debug for FenceKey {
     }
 }
 
-/// A server of a grant whose lease its gateway renews, too.
+/// A server in a lease grant whose lease is also renewed by its gateway.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct FencedServer {
@@ -43,31 +48,30 @@ pub struct FencedServer {
     pub server: ServerId,
     /// Only a claim with a higher epoch ends the lease.
     pub epoch: Epoch,
-    /// The name of the network whose gateway that is.
+    /// The name of the gateway's network.
     pub network: String,
     /// The server's address there.
     pub address: IpAddr,
-    /// When the host asked for the majority that has confirmed this, by the boot clock.
+    /// When the host requested the majority that confirmed this lease, by the boot clock.
     pub confirmed_at: Duration,
 }
 
-/// All that a host wants of its fence agent. The agent goes on with it until it gets new orders.
+/// The complete configuration of a fence agent. It stays in force until new orders arrive.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Orders {
     pub host: HostId,
-    /// The cluster's key.
     pub key: FenceKey,
     /// The networks that get a probe port.
     pub networks: Vec<ProbedNetwork>,
-    /// The servers of other hosts that it asks for, or claims.
+    /// The servers of other hosts to probe or claim.
     pub watched: Vec<WatchedServer>,
-    /// The telephone systems of other hosts for which it stands by.
+    /// The telephone systems of other hosts for which this host is the standby.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sip_targets: Vec<SipTarget>,
 }
 
-/// Where a standby asks a server by SIP.
+/// Where a standby sends its SIP health checks for a server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SipTarget {
@@ -91,7 +95,7 @@ pub struct ProbedNetwork {
     pub gateway: IpAddr,
     /// An address that a guest has or could get, with the network's prefix.
     pub guest: ipnet::IpNet,
-    /// The other hosts that should be heard there now.
+    /// The other hosts whose beacons should arrive on this network.
     pub peers: Vec<HostId>,
     /// Whether no other host could take a server over there. No frame leaves the host then.
     #[serde(default, skip_serializing_if = "Not::not")]
@@ -104,13 +108,13 @@ pub struct ProbedNetwork {
 /// What an agent does about a server of another host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum WatchMode {
-    /// It finds out whether the server answers.
+    /// Find out whether the server answers.
     Ask,
-    /// It claims the server for as long as that does not answer.
+    /// Claim the server for as long as it does not answer.
     ClaimIfSilent,
-    /// It claims the server.
+    /// Claim the server unconditionally.
     Claim,
-    /// It tells the server's former host that a successor has taken over.
+    /// Notify the server's former host that a successor has taken over.
     Replace,
 }
 
@@ -123,13 +127,12 @@ pub struct WatchedServer {
     pub holder: HostId,
     /// The last epoch in which the server is that host's. A claim has the next one.
     pub epoch: Epoch,
-    /// The name of the network on which it is asked for.
+    /// The name of the network on which the server is probed.
     pub network: String,
     /// Its address there.
     pub address: IpAddr,
-    /// The MAC address of that card.
+    /// The MAC address of the NIC that has `address`.
     pub mac: Mac,
-    /// What is to be done.
     #[serde(rename = "duty")]
     pub mode: WatchMode,
 }
@@ -141,18 +144,18 @@ pub struct WatchStatus {
     pub server: ServerId,
     /// The epoch of its order.
     pub epoch: Epoch,
-    /// Whether it answers; `None`: that is not known yet, or the gateway does not answer either.
+    /// Whether the server answers; `None`: not known yet, or the gateway does not answer either.
     pub answers: Option<bool>,
-    /// Whether it has been claimed for so long that it is off the network.
+    /// Whether the server has been claimed for long enough to be off the network.
     pub is_fenced: bool,
 }
 
 /// What an agent has found.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Findings {
-    /// The networks of which it knows enough, by name.
+    /// The state of each network that has been probed for long enough, by name.
     pub paths: Vec<(String, GuestPath)>,
-    /// The servers that it asks for, or claims for a takeover.
+    /// The servers that the agent probes, or claims for a takeover.
     #[serde(rename = "sightings")]
     pub watch_statuses: Vec<WatchStatus>,
     /// The networks of `paths` whose gateway answers no probe, although nothing says that the
@@ -171,7 +174,7 @@ pub struct LeaseGate {
     pub renewed_at: Duration,
     /// When the last claim arrived.
     pub claimed_at: Duration,
-    /// Since when it gets requests, and its programs send nothing.
+    /// Since when the server has received requests without its programs sending anything.
     pub asked_since: Duration,
     /// When it last got a request.
     pub asked_at: Duration,
@@ -183,8 +186,8 @@ impl LeaseGate {
         self.claimed_at < self.renewed_at && now < self.renewed_at + GATEWAY_LEASE
     }
 
-    /// Whether the server serves nobody although it is asked. Once its lease has ended it gets no
-    /// requests, so it stays as it was then.
+    /// Whether the server receives requests and answers none. After its lease has ended it receives
+    /// no requests, so the result no longer changes.
     pub fn is_mute(&self) -> bool {
         !self.asked_since.is_zero()
             && self.asked_since + MUTE_AFTER <= self.asked_at

@@ -1,4 +1,4 @@
-//! What keeps a guest from the hosts, and from private networks under its host's address.
+//! The rules that keep guests from the hosts, and from private networks behind their host's NAT.
 
 use std::net::IpAddr;
 
@@ -7,7 +7,7 @@ use log_format::event::{Mac, ReachRule, OutsideAddress, PortRange};
 use log_format::ids::ServerId;
 use serde::{Deserialize, Serialize};
 
-/// The guests of the whole cluster, and what is open to them. The service keeps the last one.
+/// The guests of the whole cluster, and what they may reach. The service stores the latest value.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Guard {
@@ -25,21 +25,20 @@ pub struct Guard {
     pub networks: Vec<GuardedNetwork>,
     /// The addresses of all servers.
     pub servers: Vec<(IpAddr, ServerId)>,
-    /// The MAC addresses of their cards, from which guests derive further addresses of IPv6.
+    /// The MAC addresses of their NICs, from which guests derive further addresses of IPv6.
     pub macs: Vec<Mac>,
-    /// The own address of each server with forwards, and these.
+    /// The internal address of each server that has forwards, with those forwards.
     pub forwards: Vec<(IpAddr, OutsideAddress)>,
 }
 
-/// A network of guests.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct GuardedNetwork {
     pub range: IpNet,
     /// Whether the range has no other machines than guests and their gateway.
     pub has_only_guests: bool,
-    /// Whether its guests get the address of their host.
+    /// Whether the guests' traffic is translated to the address of their host.
     pub has_nat: bool,
-    /// What is open to them.
+    /// What the guests may reach.
     pub reaches: Vec<ReachRule>,
 }

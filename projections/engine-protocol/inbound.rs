@@ -6,7 +6,7 @@ use log_format::event::PortRange;
 use log_format::ids::ServerId;
 use serde::{Deserialize, Serialize};
 
-/// The ports on which SIP is taken to be without any setting. FreePBX has the second range.
+/// The ports that count as SIP without any setting. FreePBX uses the second range.
 pub const USUAL_SIP_PORTS: [PortRange; 2] =
     [PortRange { first: 5_060, last: 5_099 }, PortRange { first: 5_160, last: 5_161 }];
 
@@ -24,8 +24,8 @@ pub fn with_usual_sip_ports(more: impl IntoIterator<Item = PortRange>) -> Vec<Po
     all
 }
 
-/// What changes without the definition of a server. Its rules are in that definition, so that they
-/// stand before its first packet.
+/// The inputs of inbound rules that change independently of a server's definition. The rules
+/// themselves are in the definition, so that they are installed before the server's first packet.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Inbound {
@@ -36,7 +36,8 @@ pub struct Inbound {
 }
 
 impl Inbound {
-    /// The most addresses of phones at all servers together, so that a request has room for them.
+    /// The maximum number of phone addresses across all servers, which bounds the size of a
+    /// request.
     pub const MAX_PHONES: usize = 16_384;
 }
 
@@ -59,7 +60,7 @@ pub struct PortVisit {
     pub port: u16,
     /// Whether it is a port of UDP, and not of TCP.
     pub is_udp: bool,
-    /// The visitor. The sender of a refused packet, and of any datagram, can be forged.
+    /// The source address. That of a refused packet, and of any datagram, can be forged.
     pub from: IpAddr,
     /// Whether the filter has dropped the packet. Otherwise the server has answered it.
     pub is_refused: bool,

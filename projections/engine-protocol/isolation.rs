@@ -1,4 +1,4 @@
-//! What the guests of a host must not reach, and what their filters have met.
+//! What the guests of a host must not reach, and what their filters have caught.
 
 use std::net::IpAddr;
 
@@ -37,7 +37,7 @@ pub struct Isolation {
     pub inbound: Inbound,
 }
 
-/// What one server may reach of that which [`Isolation`] closes.
+/// The exceptions from [`Isolation`] for one server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Reach {

@@ -1,4 +1,4 @@
-//! The leases that a host grants to its virtual servers.
+//! The leases that a host grants to its servers.
 
 use log_format::ids::ServerId;
 use serde::{Deserialize, Serialize};
@@ -21,8 +21,8 @@ pub struct LeaseGrant {
     pub released: Vec<ServerId>,
     /// The servers whose leases end now. One that has no lease gets an ended one.
     pub revoked: Vec<ServerId>,
-    /// The renewed servers whose leases their gateways renew, too. The end above does not apply to
-    /// their ports.
+    /// The renewed servers whose leases are also renewed by their gateways. `until_millis` does not
+    /// apply to their ports.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub fenced: Vec<FencedServer>,
 }

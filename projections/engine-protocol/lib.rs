@@ -1,4 +1,6 @@
-//! The requests that a host makes of its engine service, and their responses.
+//! The protocol between a host and its engine service, the privileged process that runs servers and
+//! keeps their data. The main types are [`EngineRequest`] and [`EngineResponse`]. Requests that
+//! change a server carry an [`EpochToken`], so that a late one is refused.
 //!
 //! Every request is idempotent: one that is already fulfilled succeeds, and an interrupted one
 //! starts again. The service validates all values, and refuses unknown JSON fields. A new field is
@@ -73,16 +75,15 @@ pub use self::wake::{DeadConnection, HiddenResets};
 
 /// The version of this protocol. A host of 0.3.0 asks for it before it starts a server.
 pub const VERSION: u32 = 2;
-/// What [`EngineRequest::Check`] fails with if all is well, but an old volume is in the way.
+/// The error of [`EngineRequest::CheckRequirements`] if the only obstacle is an old volume.
 pub const VOLUME_IN_THE_WAY: &str = "an earlier volume of the server is in the way";
 
-/// A virtual server and its epoch, which rises whenever the server changes hosts. The service
+/// A server and its epoch, which rises whenever the server changes hosts. The service
 /// stores the highest epoch that it has seen, and refuses requests with a lower one. After
 /// [`EngineRequest::Wipe`] it also refuses the same epoch, except for another wipe.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Fence", deny_unknown_fields)]
 pub struct EpochToken {
-    /// The virtual server that the request is about.
     #[serde(rename = "vps")]
     pub server: ServerId,
     /// The server's epoch, as the sender of the request knows it.
@@ -99,9 +100,8 @@ pub enum Contents {
     Image(String),
     /// A snapshot in the same pool. The volume stays whole when the snapshot is dropped.
     Point {
-        /// The snapshot's virtual server: the same one at a takeover, another one for a clone.
+        /// The snapshot's server: the same one at a takeover, another one for a clone.
         of: ServerId,
-        /// The id of the snapshot to copy.
         point: RecoveryPointId,
     },
     /// An image that was added to the cluster. A pool that lacks it answers with `Missing`.
@@ -118,11 +118,11 @@ impl std::fmt::Debug for Password {
     }
 }
 
-/// An address of a virtual server, with its network card.
+/// An address of a server, with its NIC.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NicConfig {
-    /// The host's bridge that the card is attached to; `None` if the card is isolated.
+    /// The host's bridge that the NIC is attached to; `None` if the NIC is isolated.
     pub bridge: Option<String>,
     /// Whether the bridge is the administrator's, so that a start fails while it is missing.
     /// Otherwise a missing bridge is made with the gateway's address, unless the host reaches the
@@ -134,16 +134,15 @@ pub struct NicConfig {
     /// The network's gateway. The gateway of the first IPv4 and first IPv6 address is a default
     /// route.
     pub gateway: IpAddr,
-    /// The card's MAC address.
     pub mac: Mac,
-    /// The number in the card's name. All addresses of a card have the same bridge and MAC address.
+    /// The number in the NIC's name. All addresses of a NIC have the same bridge and MAC address.
     #[serde(default, skip_serializing_if = "is_default")]
     pub number: u8,
     /// Whether packets that leave this address's network get the host's address as their source
     /// (NAT).
     #[serde(default, skip_serializing_if = "is_default")]
     pub has_nat: bool,
-    /// The VLAN of the card's port on its bridge. The guest sends and receives without a tag.
+    /// The VLAN of the NIC's port on its bridge. The guest sends and receives without a tag.
     #[serde(default, skip_serializing_if = "is_default")]
     pub vlan: Option<u16>,
 }
@@ -155,7 +154,7 @@ impl NicConfig {
             && !matches!(self.gateway, IpAddr::V6(address) if address.is_unicast_link_local())
     }
 
-    /// The card's name inside a container.
+    /// The NIC's name inside a container.
     pub fn nic_name(&self) -> String {
         Nic::name_of(self.number)
     }
@@ -165,13 +164,12 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
-/// The settings that an engine needs to run a virtual server from its volume.
+/// The settings that an engine needs to run a server from its volume.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RunConfig {
     /// The host name inside the server. On the host, the server is named only by its id.
     pub name: String,
-    /// The engine that runs the server.
     pub engine: EngineKind,
     /// The name of the pool that holds the server's volume.
     pub pool: String,
@@ -179,10 +177,10 @@ pub struct RunConfig {
     pub memory_bytes: u64,
     /// Whether `qemu` may emulate the processor.
     pub may_emulate: bool,
-    /// The server's primary address, if it has a network card.
+    /// The server's primary address, if it has a NIC.
     #[serde(rename = "card")]
     pub nic: Option<NicConfig>,
-    /// The server's other addresses, in the order of their cards.
+    /// The server's other addresses, in the order of their NICs.
     #[serde(default, skip_serializing_if = "is_default")]
     pub more_addresses: Vec<NicConfig>,
     /// The server's options, such as its CPU limit.
@@ -195,7 +193,7 @@ pub struct RunConfig {
     /// answer it.
     #[serde(default)]
     pub expects_sip: bool,
-    /// What [`EngineRequest::TestBoot`] asks; `None`: SIP on its usual port.
+    /// The health check of [`EngineRequest::TestBoot`]; `None`: SIP on its usual port.
     #[serde(rename = "test_check", default, skip_serializing_if = "is_default")]
     pub test_health_check: Option<HealthCheckSetting>,
     /// The call that [`EngineRequest::TestBoot`] makes once the server has passed its check.
@@ -212,7 +210,7 @@ impl RunConfig {
         self.nic.iter().chain(&self.more_addresses)
     }
 
-    /// The first address of each card.
+    /// The first address of each NIC.
     pub fn nics(&self) -> impl Iterator<Item = &NicConfig> {
         let mut last = None;
         self.addresses().filter(move |config| last.replace(config.number) != Some(config.number))
@@ -224,22 +222,23 @@ impl RunConfig {
         first(true).into_iter().chain(first(false))
     }
 
-    /// Detaches all network cards from their bridges, so that the server has no network.
+    /// Detaches all NICs from their bridges, so that the server has no network.
     pub fn isolate(&mut self) {
-        self.nic.iter_mut().chain(&mut self.more_addresses).for_each(|config| config.bridge = None);
+        for config in self.nic.iter_mut().chain(&mut self.more_addresses) {
+            config.bridge = None;
+        }
     }
 }
 
-/// What a target host must have before a virtual server is stopped in order to move there.
+/// What a target host must have before a server is stopped in order to move there.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct TargetRequirements {
-    /// The virtual server that is to run on the host.
     #[serde(rename = "vps")]
     pub server: ServerId,
     /// The server's settings. The engine, the pool and the bridges that they name must be usable.
     pub definition: RunConfig,
-    /// The pool must hold this snapshot, and have room for a volume made from it.
+    /// The pool must hold this snapshot, and have space for a volume made from it.
     pub point: Option<RecoveryPointId>,
     /// Whether the server's memory must be available.
     pub is_memory_checked: bool,
@@ -251,7 +250,7 @@ pub struct TargetRequirements {
 pub enum EngineRequest {
     /// Asks for the protocol version. Answered by [`EngineResponse::Version`].
     Version,
-    /// Asks for the host's engines, stores and pools. Answered by [`EngineResponse::Survey`].
+    /// Asks for the host's engines, stores and pools. Answered by [`EngineResponse::Capabilities`].
     #[serde(rename = "Survey")]
     Capabilities,
     /// Lists the running servers. Answered by [`EngineResponse::Running`].
@@ -260,19 +259,21 @@ pub enum EngineRequest {
     /// [`EngineResponse::Liveness`], without a wait for a guest or a disk.
     #[serde(rename = "Vitals")]
     Liveness,
-    /// Checks these servers side by side. Answered by [`EngineResponse::Replies`] within 4 s.
+    /// Checks these servers side by side. Answered by [`EngineResponse::HealthCheckResults`] within
+    /// 4 s.
     #[serde(rename = "Ask")]
     CheckHealth(Vec<HealthCheck>),
     /// Sends one bare ACK for each connection through the running server's own port, so that the
     /// peer notices that the connection is dead. Takes about a millisecond for each.
     Wake(ServerId, RunConfig, Vec<DeadConnection>),
-    /// Ends the foreign and premium calls of a running server. Takes up to half a minute with a hook.
+    /// Ends the foreign and premium calls of a running server. Takes up to half a minute with a
+    /// hook.
     #[serde(rename = "Tolls")]
     TollFraud(ServerId, RunConfig, Box<TollOrders>),
     /// Registers at a running server's address, and calls its echo. Answered by
     /// [`EngineResponse::Called`] within half a minute.
     TestCall(ServerId, NicConfig, TestCallOrder),
-    /// Hides that a server stops or boots from its peers on TCP, or ends that.
+    /// Starts or ends hiding from its TCP peers that a server stops or boots.
     HideResets(HiddenResets),
     /// Asks for the size and free space of each pool. Answered by [`EngineResponse::Space`].
     Space,
@@ -291,31 +292,25 @@ pub enum EngineRequest {
     /// Lists a server's snapshots in a pool. Answered by [`EngineResponse::Points`]. A pool that
     /// cannot be used is an error, never an empty list.
     Points {
-        /// The virtual server whose snapshots are listed.
         #[serde(rename = "vps")]
         server: ServerId,
-        /// The name of the pool that holds the snapshots.
         pool: String,
     },
     /// Measures a snapshot's size, which may take long. Answered by [`EngineResponse::Bytes`].
     Measure {
-        /// The virtual server that the snapshot belongs to.
         #[serde(rename = "vps")]
         server: ServerId,
-        /// The name of the pool that holds the snapshot.
         pool: String,
-        /// The snapshot to measure.
         point: RecoveryPointId,
     },
     /// Measures a server's volume as a quota counts it: a container's data, or a machine's whole
     /// disk with the files beside it. Answered by [`EngineResponse::Bytes`].
     MeasureVolume(ServerId),
-    /// Fails with the reason if this host could not start a virtual server. It changes nothing.
+    /// Fails with the reason if this host could not start a server. It changes nothing.
     #[serde(rename = "Check")]
     CheckRequirements(TargetRequirements),
-    /// Makes a pool, and answers with the new [`EngineResponse::Survey`].
+    /// Makes a pool, and answers with the new [`EngineResponse::Capabilities`].
     MakePool {
-        /// The name of the new pool.
         name: String,
         /// The pool's kind of store: btrfs, ZFS or qcow2.
         kind: StoreKind,
@@ -323,7 +318,7 @@ pub enum EngineRequest {
         site: PoolSite,
     },
     /// Grows, repairs or removes the pool with this name, and answers with the new
-    /// [`EngineResponse::Survey`]. A pool that holds a volume or a snapshot is not removed.
+    /// [`EngineResponse::Capabilities`]. A pool that holds a volume or a snapshot is not removed.
     ChangePool(String, PoolChange),
     /// Asks for the host's memory, pools and MAC addresses, with those of these gateways. Answered
     /// by [`EngineResponse::Capacity`].
@@ -334,17 +329,15 @@ pub enum EngineRequest {
     Visits(ServerId),
     /// Keeps guests from hosts and private networks. Answered by [`EngineResponse::Filtered`].
     Guard(Guard),
-    /// Asks which open connections to hosts this guard would not let begin again. Answered by
-    /// [`EngineResponse::ServicesInUse`].
+    /// Lists the open connections to hosts that this guard would refuse if they were new. Answered
+    /// by [`EngineResponse::ServicesInUse`].
     ServicesInUse(Guard),
     /// Sets the host's tunnels, routes, forwards and hooks. Answered by [`EngineResponse::Routed`].
     Route(Routing),
-    /// Creates the volume of a virtual server. Fails if a volume of an earlier epoch still exists.
+    /// Creates the volume of a server. Fails if a volume of an earlier epoch still exists.
     MakeVolume {
-        /// The virtual server and its epoch.
         #[serde(rename = "fence")]
         epoch_token: EpochToken,
-        /// The name of the pool in which the volume is created.
         pool: String,
         /// The template, image or snapshot that the volume is filled from.
         contents: Contents,
@@ -355,45 +348,43 @@ pub enum EngineRequest {
         setup: GuestSetup,
     },
     /// Replaces the volume of a stopped server by a copy of one of its snapshots in the same pool.
-    /// A volume that was made in the fence's epoch stays, so that a late repetition of this request
+    /// A volume that was made in the token's epoch stays, so that a late repetition of this request
     /// cannot discard what the server has written since.
     ReplaceVolume {
-        /// The virtual server, in an epoch that is later than that of its volume.
+        /// The server, in an epoch that is later than that of its volume.
         #[serde(rename = "fence")]
         epoch_token: EpochToken,
         /// The pool of volume and snapshot.
         pool: String,
-        /// The snapshot.
         point: RecoveryPointId,
     },
     /// Unpacks an image into a pool, which keeps it as the snapshot [`ImageId::snapshot`] until
     /// [`EngineRequest::DropSnapshot`]. Answered by [`EngineResponse::Bytes`] or
     /// [`EngineResponse::BytesOfExport`].
     AddImage {
-        /// The image's identity.
         image: ImageId,
         pool: String,
         /// A path on this host, with `:TAG` if needed, `docker://…`, or a [`ServerSource`].
         source: String,
     },
-    /// Starts a virtual server with these settings. A server that already runs is reattached to its
+    /// Starts a server with these settings. A server that already runs is reattached to its
     /// bridge and resumed if necessary. Then its addresses are announced on the network. Answered
     /// by [`EngineResponse::Started`].
     Start(EpochToken, RunConfig),
     /// Gives a running container its changed addresses and options, and announces it. A running
     /// machine gets its changed filter and rate limits. Answered by [`EngineResponse::Started`].
     Reconfigure(EpochToken, RunConfig),
-    /// Starts a virtual server without a network, and checks whether it stays up and answers SIP.
-    /// Then kills it. Answered by [`EngineResponse::Tried`].
+    /// Starts a server without a network, and checks whether it stays up and answers SIP.
+    /// Then kills it. Answered by [`EngineResponse::TestBooted`].
     #[serde(rename = "Try")]
     TestBoot(EpochToken, RunConfig),
-    /// Stops a virtual server, and kills it after the given grace period in seconds. Answered by
+    /// Stops a server, and kills it after the given grace period in seconds. Answered by
     /// [`EngineResponse::Stopped`].
     Stop(EpochToken, u32),
     /// Changes the MAC address of a running container and announces it. Answered by
     /// [`EngineResponse::Started`].
     SetMac(EpochToken, Mac),
-    /// Removes a virtual server's definition and volume, including leftovers of interrupted
+    /// Removes a server's definition and volume, including leftovers of interrupted
     /// requests. Kills the server if it runs. Its snapshots are kept.
     Wipe(EpochToken),
     /// Takes a read-only snapshot; a running server is frozen for that moment.
@@ -403,12 +394,9 @@ pub enum EngineRequest {
     IsUnchanged(EpochToken, RecoveryPointId, Timestamp),
     /// Removes a snapshot from a pool, including a partly received copy of it.
     DropSnapshot {
-        /// The virtual server that the snapshot belongs to.
         #[serde(rename = "vps")]
         server: ServerId,
-        /// The name of the pool that holds the snapshot.
         pool: String,
-        /// The snapshot to remove.
         point: RecoveryPointId,
     },
     /// Renews, releases and ends leases. The kernel unplugs a server when its lease ends, and the
@@ -432,13 +420,13 @@ pub enum EngineRequest {
     Watch(fencing::Orders),
     /// Prepares or starts servers without the cluster.
     Alone(AloneRequest),
-    /// Asks who has these addresses. Answered by [`EngineResponse::Neighbours`] in a tenth of a
-    /// second.
+    /// Probes which machines have these addresses. Answered by [`EngineResponse::Neighbours`] in a
+    /// tenth of a second.
     Probe(AddressProbe),
 }
 
 impl EngineRequest {
-    /// The virtual server whose snapshots this request reads or adds to, if any.
+    /// The server whose snapshots this request reads or adds to, if any.
     pub const fn snapshot_owner(&self) -> Option<ServerId> {
         if let Self::CheckRequirements(TargetRequirements { server, .. })
         | Self::Snapshot(EpochToken { server, .. }, _)
@@ -452,12 +440,12 @@ impl EngineRequest {
     }
 }
 
-/// The state of a running virtual server, as its engine reports it.
+/// The state of a running server, as its engine reports it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Running {
     #[serde(rename = "vps")]
     pub server: ServerId,
-    /// The MAC address that the server's primary card has now.
+    /// The MAC address that the server's primary NIC has now.
     pub mac: Option<Mac>,
     /// Whether the server has lost a bridge, is paused, or has rebooted into its former settings.
     /// [`EngineRequest::Start`] repairs that, or fails with the reason.
@@ -468,7 +456,6 @@ pub struct Running {
 /// The size of a pool.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Space {
-    /// The name of the pool.
     pub pool: String,
     /// The pool's total size, in bytes.
     pub total_bytes: u64,
@@ -476,12 +463,12 @@ pub struct Space {
     pub free_bytes: u64,
 }
 
-/// A process of a virtual server.
+/// A process of a server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Process {
     /// The process's PID inside the server.
     pub id: u32,
-    /// The process's name. This text comes from the virtual server, so it is untrusted.
+    /// The process's name. This text comes from the server, so it is untrusted.
     pub name: String,
     /// The process's CPU use, in thousandths of one processor.
     pub cpu_permille: u32,
@@ -489,7 +476,7 @@ pub struct Process {
     pub memory_bytes: u64,
 }
 
-/// The disk space, memory and CPU that a virtual server uses.
+/// The disk space, memory and CPU that a server uses.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Usage {
     /// The size to which the server's volume can grow, in bytes.
@@ -516,25 +503,21 @@ pub enum EngineResponse {
     /// The host's engines, stores, templates and pools.
     #[serde(rename = "Survey")]
     Capabilities(HostCapabilities),
-    /// The virtual servers that run.
     Running(Vec<Running>),
     /// The state of servers and pools.
     #[serde(rename = "Vitals")]
     Liveness(Liveness),
-    /// The reply to each question, in their order.
+    /// The result of each health check, in the order of the request.
     #[serde(rename = "Replies")]
     HealthCheckResults(Vec<(ServerId, HealthCheckResult)>),
-    /// The size of each pool.
     Space(Vec<Space>),
-    /// The disk space, memory and CPU that a virtual server uses.
     Usage(Usage),
     /// The counters of each server that was asked for.
     Counters(Vec<(ServerId, Counters)>),
     /// The audio of each server whose ports count it, or why the kernel cannot count.
     Audio(Result<Vec<audio::ServerAudio>, log_format::event::Problem>),
-    /// The busiest processes of the machine.
     BusiestProcesses(BusiestProcesses),
-    /// What the host can give to virtual servers.
+    /// What the host can give to servers.
     Capacity(Capacity),
     /// The running servers whose filters have met something in the last hour.
     Filtered(Vec<FilterReport>),
@@ -548,18 +531,18 @@ pub enum EngineResponse {
     Points(Vec<RecoveryPointId>),
     /// The size of a snapshot, in bytes.
     Bytes(u64),
-    /// The same for an added image, or a new volume, whose image file is the export of a server.
+    /// The size in bytes of an added image or a new volume whose image file is a server's export.
     BytesOfExport(u64),
     /// The server is running, in this state.
     Started(Running),
     /// The server has stayed up in [`EngineRequest::TestBoot`].
     #[serde(rename = "Tried")]
     TestBooted {
-        /// Whether the server has passed its check, if only from nearby.
+        /// Whether the server has passed its check, if only as [`HealthCheckResult::Nearby`].
         answers_sip: bool,
     },
-    /// The server has stayed up in [`EngineRequest::TestBoot`], and passed its check on the phones'
-    /// way.
+    /// The server has stayed up in [`EngineRequest::TestBoot`], and passed its check on the route
+    /// that phones take.
     Reached,
     /// What a test call has found, without its MOS. It stands for `Reached` in a test boot that has
     /// made one.
@@ -582,10 +565,10 @@ pub enum EngineResponse {
     StoredServers(Vec<StoredServer>),
     /// The backups in a repository, the oldest first.
     Backups(Vec<StoredBackup>),
-    /// The same, and what else was found.
+    /// The backups in a repository, and what else was found there.
     Tidied(Vec<StoredBackup>, RepositoryFindings),
-    /// Whether a live move has brought a machine that has run here, with the milliseconds for which
-    /// it stood still. If not, that move never starts it here.
+    /// The milliseconds of downtime, if a live move has brought a machine that has run here. After
+    /// `None`, that move never starts the machine here.
     Arrived(Option<u32>),
     /// Whether a volume is known to have the data of a snapshot.
     Unchanged(bool),
@@ -595,7 +578,7 @@ pub enum EngineResponse {
     Advice(Vec<log_format::event::MissingPrerequisite>),
     /// What the fence agent has found.
     Findings(fencing::Findings),
-    /// The servers of other hosts that a person has started here, as they were known then.
+    /// The servers of other hosts that an administrator has started here, as they were known then.
     Borrowed(Vec<Startable>),
     /// The servers that start without the cluster.
     Alone(Vec<AloneResult>),
@@ -603,13 +586,13 @@ pub enum EngineResponse {
     Neighbours(Vec<(IpAddr, Mac)>),
 }
 
-/// Whether the engine service does some work as fast as it can.
+/// The priority of some work in the engine service.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Priority {
-    /// A server or its phones wait for it.
+    /// A server or its phones wait for the work.
     #[default]
     Usual,
-    /// It makes or proves a spare copy, so it comes after the servers.
+    /// The work makes or tests a replica or a backup, so it yields to the running servers.
     Background,
 }
 
@@ -617,13 +600,12 @@ pub enum Priority {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct TransferRequest {
-    /// The job that requested the transfer.
+    /// The task that requested the transfer.
     #[serde(rename = "job")]
     pub task: TaskId,
-    /// The snapshot's virtual server, and that server's epoch.
+    /// The snapshot's server, and that server's epoch.
     #[serde(rename = "fence")]
     pub epoch_token: EpochToken,
-    /// The snapshot to copy.
     pub point: RecoveryPointId,
     /// The name of the source pool, which holds the snapshot.
     pub from_pool: String,

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// The file by which a pass tells its own old machine from another one. Every pass brings it.
+/// The file by which a pass recognises its source machine. Every pass sends it.
 pub const MACHINE_ID_FILE: &str = "etc/machine-id";
 
 /// The state of a file, a folder, a link or a pipe.
@@ -35,7 +35,7 @@ pub struct Listing {
     pub files: BTreeMap<Vec<u8>, Listed>,
 }
 
-/// What makes a server's files equal to those of its old machine.
+/// One pass of a move: the changes that make a server's files equal to those of its old machine.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Pass {
     /// The paths that are sent, each after its folders.
@@ -79,7 +79,7 @@ impl Listed {
         (path.is_empty() || path.split(|byte| *byte == b'/').all(is_name)).then(|| (path.to_vec(), listed))
     }
 
-    /// A folder's length depends on its file system.
+    /// Compares two entries. A folder's length is ignored, since it depends on the file system.
     fn looks_like(&self, other: &Self) -> bool {
         (self.kind, self.mode, self.owner, self.modified)
             == (other.kind, other.mode, other.owner, other.modified)
@@ -113,8 +113,9 @@ impl Listing {
         Ok(listing)
     }
 
-    /// The pass from this old machine to its copy. Ages are compared, since the two clocks may
-    /// differ. So the copy's list must not have been begun before this one.
+    /// Computes the pass from this old machine to its copy. Ages are compared instead of times,
+    /// since the two clocks may differ. So the copy's list must not have been begun before this
+    /// one.
     pub fn pass_to(&self, copy: &Self) -> Pass {
         let mut pass = Pass::default();
         for (path, listed) in &self.files {
@@ -124,7 +125,7 @@ impl Listing {
                         <= self.began_at.saturating_sub(listed.touched)
             });
             if !is_current && listed.kind == 'f' {
-                pass.files = pass.files + 1;
+                pass.files += 1;
                 pass.bytes = pass.bytes.saturating_add(listed.size);
             }
             if !is_current || path == MACHINE_ID_FILE.as_bytes() {

@@ -13,11 +13,10 @@ use crate::NicConfig;
 pub struct Liveness {
     /// Every server that runs or has endings.
     pub servers: Vec<ServerLiveness>,
-    /// Every pool.
     pub pools: Vec<PoolLiveness>,
 }
 
-/// The present run of a server, and the ends of its runs that were not asked for.
+/// The current run of a server, and its unrequested exits.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerLiveness {
     #[serde(rename = "vps")]
@@ -35,7 +34,7 @@ pub struct ServerLiveness {
     /// What was last measured of the present run.
     #[serde(default)]
     pub gauges: Gauges,
-    /// How its PBX has named itself in the last answer of this run. The guest has written that.
+    /// The name that the PBX gave in its last answer of this run. It is untrusted.
     #[serde(default)]
     pub pbx: Option<String>,
     /// The programs of this run that were killed for lack of memory.
@@ -61,7 +60,7 @@ pub struct Gauges {
     pub disk: Option<LimitUsage>,
     /// A container's processes and threads.
     pub processes: Option<LimitUsage>,
-    /// What its last snapshot has left to mend; `None` also if there is nothing.
+    /// A problem that the last snapshot has left in the guest; `None` also if there is none.
     #[serde(default)]
     pub snapshot: Option<SnapshotTrouble>,
     /// Whether its output shows that systemd has ended its boot in emergency mode.
@@ -86,20 +85,19 @@ pub enum SnapshotTrouble {
 /// Whether a running server is on the network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Connection {
-    /// It is, or it has no network.
+    /// The server is on the network, or has none.
     Connected,
-    /// Its lease has ended, so the kernel passes nothing.
+    /// The server's lease has ended, so the kernel passes nothing.
     LeaseEnded,
-    /// A port is out of its bridge, or the guest has set its card down.
+    /// A port is out of its bridge, or the guest has set its NIC down.
     PortUnplugged,
-    /// A container's card lacks its address.
+    /// A container's NIC lacks its address.
     AddressMissing,
 }
 
 /// How much of a limit is used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LimitUsage {
-    /// What is used.
     pub used: u64,
     pub limit: u64,
 }
@@ -111,7 +109,7 @@ impl LimitUsage {
     }
 }
 
-/// Why a server that has its processes does not run.
+/// Why a server is paused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PauseReason {
     /// A write to a machine's disk has failed.
@@ -120,14 +118,13 @@ pub enum PauseReason {
     Other,
 }
 
-/// An end of a run that was not asked for.
+/// An exit of a server that was not requested.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunExit {
     /// The time since the run ended.
     pub ago_millis: u64,
     /// How long the run lasted.
     pub ran_millis: u64,
-    /// Why it ended.
     pub cause: ExitCause,
 }
 
@@ -161,14 +158,13 @@ impl fmt::Display for ExitCause {
 /// The state of a pool.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PoolLiveness {
-    /// The name of the pool.
     pub pool: String,
-    /// What the last look at the pool found wrong.
+    /// The fault that the last poll of the pool found.
     pub fault: Option<PoolFault>,
     /// Whether one of its disks is missing or has had errors; `None` if that is not known.
     #[serde(default)]
     pub has_failing_disk: Option<bool>,
-    /// What is wrong with its disks. They are known if the member above is. 0.2.0 names none.
+    /// The problems of the pool's disks. They are known if `has_failing_disk` is. 0.2.0 names none.
     #[serde(default)]
     pub flaws: Vec<PoolFlaw>,
 }
@@ -194,7 +190,7 @@ pub enum PoolFlaw {
     FailingDisk(Option<String>),
     /// A part of a mirror has one good copy only.
     Unmirrored,
-    /// Metadata runs out of room, although the pool has free space.
+    /// Metadata runs out of space, although the pool has free space.
     LacksMetadata,
     /// The last scrub has met blocks without a good copy, which these files use.
     Damaged(Vec<DamagedFile>),
@@ -205,7 +201,6 @@ pub enum PoolFlaw {
 /// A file that cannot be read.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DamagedFile {
-    /// The virtual server that it belongs to.
     #[serde(rename = "vps")]
     pub server: ServerId,
     /// Its path there, which the guest has chosen.
@@ -233,7 +228,6 @@ pub enum PoolFault {
 pub struct HealthCheck {
     #[serde(rename = "vps")]
     pub server: ServerId,
-    /// How it is checked.
     #[serde(rename = "ask")]
     pub probe: HealthProbe,
 }
@@ -244,21 +238,20 @@ pub struct HealthCheck {
 pub enum HealthProbe {
     /// An OPTIONS request, over UDP and then TCP. Any SIP response counts.
     Sip {
-        /// The address to ask, which for a machine must be on its first card; `None` for a
+        /// The address to ask, which for a machine must be on its first NIC; `None` for a
         /// container's loopback address.
         #[serde(rename = "card")]
         nic: Option<NicConfig>,
-        /// The port to ask.
         port: u16,
     },
     /// A line for `/bin/sh -c` in a container, which must exit with 0.
     Command(String),
-    /// Whether the gateway of this card answers a container's ARP or neighbour discovery.
+    /// Whether the gateway of this NIC answers a container's ARP or neighbour discovery.
     Gateway(NicConfig),
 }
 
 impl HealthProbe {
-    /// The question of a check; `None` if it names none.
+    /// The probe for a health check setting; `None` if the setting names none.
     pub fn of(check: HealthCheckSetting, nic: Option<NicConfig>) -> Option<Self> {
         match check {
             HealthCheckSetting::Sip(port) => Some(Self::Sip { nic, port }),
@@ -270,18 +263,18 @@ impl HealthProbe {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum HealthCheckResult {
-    /// The server has answered. SIP has taken the phones' way: through its port, from outside its
-    /// subnet.
+    /// The server has answered. SIP has taken the route of a phone: through the server's port, from
+    /// outside its subnet.
     Answered,
     /// The server has not answered in time, or its command has failed.
     Silent,
-    /// The server could not be asked: it does not run, or this host cannot put the question.
+    /// The server could not be checked: it does not run, or this host cannot send the probe.
     Unknown,
     /// The PBX has answered SIP only from nearby: a container from its own address, a machine from
-    /// that of its gateway. It may drop strangers, or no phone may reach it.
+    /// that of its gateway. It may drop unknown sources, or no phone may reach it.
     Nearby,
-    /// Like [`Self::Nearby`], for a container that asks for its gateway in vain. A network whose
-    /// phones are all in its subnet may have none.
+    /// Like [`Self::Nearby`], for a container whose gateway does not answer. A network whose phones
+    /// are all in its subnet may have no gateway.
     WithoutGateway,
 }
 
@@ -297,12 +290,12 @@ impl crate::EngineResponse {
 }
 
 impl HealthCheckResult {
-    /// Whether the server has answered on any way.
+    /// Whether the server has answered on any route.
     pub const fn is_alive(self) -> bool {
         matches!(self, Self::Answered) || self.is_only_nearby()
     }
 
-    /// Whether the server has answered, but not on the phones' way.
+    /// Whether the server has answered, but not on the route that phones take.
     pub const fn is_only_nearby(self) -> bool {
         matches!(self, Self::Nearby | Self::WithoutGateway)
     }

@@ -19,7 +19,6 @@ use serde::{Deserialize, Serialize};
 pub struct Manifest {
     /// The version of this form: [`Manifest::FORMAT`].
     pub format: u32,
-    /// The server's name.
     pub name: String,
     /// The server's id in the cluster that made the copy.
     #[serde(with = "text")]
@@ -37,7 +36,7 @@ pub struct Manifest {
     pub label: Option<String>,
     /// Whether the server answered SIP when the snapshot was taken.
     pub answers_sip: bool,
-    /// The partition that owns the server.
+    /// The customer that owns the server.
     #[serde(rename = "partition")]
     pub customer: String,
     /// Whether the server is a container or a virtual machine.
@@ -51,7 +50,6 @@ pub struct Manifest {
     pub may_emulate: bool,
     /// The seconds that the server gets to shut down.
     pub grace_seconds: u32,
-    /// The server's network cards.
     #[serde(rename = "cards")]
     pub nics: Vec<ManifestNic>,
     /// When backup jobs leave the server out.
@@ -61,38 +59,36 @@ pub struct Manifest {
     pub rules: OwnRules,
     /// The options that differ from their default.
     pub options: Vec<ServerOption>,
-    /// The server's forwards. They are no option here, since 0.2.0 refuses one that it does not know.
+    /// The server's forwards. They are no option here, since 0.2.0 refuses one that it does not
+    /// know.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outside: Option<OutsideAddress>,
-    /// The options about the numbers that it may call, apart for the same reason.
+    /// The options about the numbers that the server may call. They are separate for 0.2.0, too.
     #[serde(rename = "tolls", default, skip_serializing_if = "Vec::is_empty")]
     pub toll_options: Vec<ServerOption>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub certificate_names: Vec<String>,
-    /// The rules for its inbound ports, apart since 0.3.0 knows no such option.
+    /// The rules for inbound ports. They are separate, since 0.3.0 knows no such option.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ports: Option<InboundPorts>,
-    /// The prefixes of its trunks, apart for the same reason.
+    /// The prefixes of the server's trunks. They are separate, since 0.3.0 knows no such option.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub trunk_prefixes: Vec<String>,
 }
 
-/// A network card in a [`Manifest`].
+/// A NIC in a [`Manifest`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ManifestNic {
-    /// The N in the card's name `ethN`.
+    /// The N in the NIC's name `ethN`.
     pub number: u8,
-    /// The card's MAC address.
     #[serde(with = "text")]
     pub mac: Mac,
-    /// The card's addresses.
     pub addresses: Vec<ManifestAddress>,
 }
 
 /// An address in a [`Manifest`], with what is needed to make its network again.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ManifestAddress {
-    /// The network's name.
     pub network: String,
     /// The address, with the prefix of its network.
     pub address: IpNet,
@@ -105,10 +101,10 @@ impl Manifest {
     pub const FORMAT: u32 = 1;
     /// The name of the file in an archive, where it is the first entry, and in a repository.
     pub const FILE: &str = "manifest.json";
-    /// The most bytes of its JSON. The largest server needs three quarters of that.
+    /// The maximum size of the JSON. The largest possible server needs three quarters of it.
     pub const MAX_BYTES: usize = 64 << 10;
 
-    /// The settings that it describes, unchecked.
+    /// The server's settings, not yet validated.
     pub fn spec(&self) -> ServerSpec {
         let address =
             |manifest_address: &ManifestAddress| NicAddress { network: manifest_address.network.clone(), address: manifest_address.address.addr() };
@@ -131,13 +127,17 @@ impl Manifest {
             options: self.options.clone(),
         };
         let forwards = self.outside.clone().map(|outside| Forwards { outside, host: None });
-        let own = Reachability { forwards, names: self.certificate_names.clone() };
+        let reachability = Reachability { forwards, names: self.certificate_names.clone() };
         spec.drop_reachability();
-        spec.options.extend((!own.is_empty()).then_some(ServerOption::Reachability(own)));
+        if !reachability.is_empty() {
+            spec.options.push(ServerOption::Reachability(reachability));
+        }
         spec.options.extend(self.toll_options.iter().cloned());
         spec.options.extend(self.ports.clone().map(ServerOption::Ports));
         let prefixes = ServerOption::TrunkPrefixes(TrunkPrefixes(self.trunk_prefixes.clone()));
-        spec.options.extend((!prefixes.is_default()).then_some(prefixes));
+        if !prefixes.is_default() {
+            spec.options.push(prefixes);
+        }
         spec
     }
 }

@@ -18,16 +18,16 @@ pub struct Counters {
     /// The volume at that count, as [`crate::EngineRequest::MeasureVolume`] gives it.
     #[serde(default)]
     pub volume_bytes: Option<u64>,
-    /// What its network cards have received.
+    /// What its NICs have received.
     pub received_bytes: Option<u64>,
-    /// What its network cards have sent.
+    /// What its NICs have sent.
     pub sent_bytes: Option<u64>,
 }
 
 /// The five busiest processes of the whole machine.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BusiestProcesses {
-    /// Each with the host's PID, and with the server that it belongs to.
+    /// Each process, with its PID on the host and the server that it belongs to.
     pub processes: Vec<(Process, Option<ServerId>)>,
     /// The age of the list in milliseconds, if a new one has missed its deadline.
     pub stale_millis: Option<u64>,

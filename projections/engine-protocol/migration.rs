@@ -10,7 +10,7 @@ use crate::{EpochToken, RunConfig};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub enum MigrationRequest {
-    /// Fails with the reason if this machine could not go on in the pool with this name. It changes
+    /// Fails with the reason if this machine could not continue in the named pool. It changes
     /// nothing.
     Check(String, Box<Hardware>),
     /// Waits for the end of a [`MigrationSession::Receive`] of this epoch or the one before, and
@@ -24,8 +24,8 @@ pub enum MigrationRequest {
 pub enum MigrationSession {
     /// Sends the [`Hardware`] of a running machine, as JSON in one frame.
     Describe(ServerId),
-    /// Sends a running machine. Once it has let the target go on, the machine stays paused here
-    /// until a start in a later epoch.
+    /// Sends a running machine. Once the target may resume it, the machine stays paused here until
+    /// a start in a later epoch.
     Send(EpochToken),
     /// Receives a machine, and gives it the filter and the limits of these settings.
     Receive(EpochToken, Box<RunConfig>),
@@ -40,7 +40,7 @@ impl MigrationSession {
     }
 }
 
-/// What a running machine consists of. Its target has to build the same.
+/// The virtual hardware of a running machine, which the target must reproduce.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hardware {
     /// The settings of the machine's start. Later changes have not reached its devices.
@@ -55,23 +55,22 @@ pub struct Hardware {
     pub vendor: String,
     /// The features of the processor that the guest may use.
     pub features: Vec<String>,
-    /// The width of the processor's physical addresses. Version 0.1.0 does not tell it.
+    /// The width of the processor's physical addresses. Version 0.1.0 does not report it.
     #[serde(default)]
     pub address_bits: Option<u8>,
-    /// What its settings leave open.
+    /// The devices that `definition` does not determine.
     #[serde(default)]
     pub devices: Devices,
     /// The size of the disk, as the guest sees it.
     pub disk_bytes: u64,
-    /// The room that disk and files take in a pool.
+    /// The space that disk and files take in a pool.
     pub data_bytes: u64,
 }
 
-/// What a machine got at its start. The default is what version 0.1.0 gave it.
+/// The devices that a machine got at its start. The default is what version 0.1.0 gave it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Devices {
-    /// Its processor.
     pub cpu_model: CpuModel,
     /// Whether it has a pointer with absolute positions.
     pub has_tablet: bool,

@@ -1,10 +1,10 @@
-//! Asking a switched network who has an address.
+//! Probing a switched network for the machines that have certain addresses.
 
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
-/// The addresses to ask for, and where.
+/// The addresses to probe, and their network.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AddressProbe {
@@ -17,6 +17,6 @@ pub struct AddressProbe {
 }
 
 impl AddressProbe {
-    /// The most addresses in one probe. Each costs two frames that the whole network gets.
+    /// The maximum number of addresses in one probe. Each costs two broadcast frames.
     pub const MAX_ADDRESSES: usize = 32;
 }

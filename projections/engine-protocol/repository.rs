@@ -7,10 +7,10 @@ use serde::{Deserialize, Serialize};
 use crate::session::GuestPath;
 use crate::{EpochToken, Manifest, Password, is_default};
 
-/// How an error begins whose cause is a lost or changed file of a repository.
+/// The prefix of an error that a lost or changed file of a repository has caused.
 pub const DAMAGE_PREFIX: &str = "damage in the repository";
 
-/// The secrets of a repository. The log has their JSON sealed.
+/// The secrets of a repository. The log stores their JSON encrypted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RepositorySecrets {
@@ -26,7 +26,6 @@ pub struct RepositorySecrets {
 pub struct RepositoryAccess {
     /// The repository as restic names it: a folder, or `s3:…`, `sftp:…` or `rest:…`.
     pub location: String,
-    /// Its password and keys.
     pub secrets: RepositorySecrets,
 }
 
@@ -35,14 +34,13 @@ pub struct RepositoryAccess {
 #[serde(deny_unknown_fields)]
 pub enum RepositoryRequest {
     /// Removes these backups and the data that only they need, and lists the others. Answered by
-    /// [`crate::EngineResponse::Tidied`], or by [`crate::EngineResponse::Backups`] if the list is all
-    /// that there is to tell. No other request of the cluster uses the repository meanwhile.
+    /// [`crate::EngineResponse::Tidied`], or by [`crate::EngineResponse::Backups`] if there are no
+    /// findings. No other request of the cluster uses the repository meanwhile.
     Tidy {
         /// The backups to remove; those that are gone already are no error.
         expired: Vec<RecoveryPointId>,
         /// Whether the repository is made if there is none.
         may_create: bool,
-        /// What else is done, and what is left out.
         #[serde(rename = "care", default, skip_serializing_if = "is_default")]
         maintenance: RepositoryMaintenance,
     },
@@ -53,7 +51,6 @@ pub enum RepositoryRequest {
         pool: String,
         /// The snapshot, which belongs to the manifest's server. Its id is not the backup's.
         snapshot: RecoveryPointId,
-        /// The description of the backup.
         manifest: Box<Manifest>,
         /// The rate limit in Mbit/s, if any.
         limit_mbps: Option<u32>,
@@ -61,12 +58,10 @@ pub enum RepositoryRequest {
     /// Makes a server's volume from a backup, as [`crate::EngineRequest::MakeVolume`] does from a
     /// snapshot.
     Restore {
-        /// The new server and its epoch.
         #[serde(rename = "fence")]
         epoch_token: EpochToken,
         /// The pool of the new volume.
         pool: String,
-        /// The backup.
         point: RecoveryPointId,
         /// As [`crate::GuestSetup::has_new_owner`].
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -79,7 +74,6 @@ pub enum RepositoryRequest {
         server: ServerId,
         /// The pool of that volume.
         pool: String,
-        /// The backup.
         point: RecoveryPointId,
     },
     /// Replaces a stopped server's volume by a backup, as [`crate::EngineRequest::ReplaceVolume`]
@@ -90,7 +84,6 @@ pub enum RepositoryRequest {
         epoch_token: EpochToken,
         /// The pool of the volume.
         pool: String,
-        /// The backup.
         point: RecoveryPointId,
     },
 }
@@ -101,7 +94,7 @@ pub enum RepositoryRequest {
 pub struct RepositoryMaintenance {
     /// Whether nothing but locks may be removed, which also rules a repair out.
     pub keeps_all: bool,
-    /// Whether it is checked.
+    /// Whether the repository's integrity is checked.
     pub is_checked: bool,
     /// The data that the check reads. Without a share, it trusts this host's cache of the index.
     pub share: Option<DataShare>,
@@ -110,15 +103,15 @@ pub struct RepositoryMaintenance {
 /// What the tidying of a repository has found beside its backups.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct RepositoryFindings {
-    /// Whether its server has refused a removal.
+    /// Whether the storage server has refused a removal.
     pub refuses_removal: bool,
     /// The result of its check.
     pub integrity: Option<Integrity>,
-    /// Why the removal or the check has not come to its end.
+    /// Why the removal or the check did not finish.
     pub problem: Option<Problem>,
 }
 
-/// A session with a repository. Its pool lends the room for what has to be fetched first.
+/// A session with a repository. The named pool provides space for data that must be fetched first.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub enum RepositorySession {
@@ -128,12 +121,12 @@ pub enum RepositorySession {
     Export(String, Box<Manifest>),
     /// Receives the state of the cluster, and stores it once it is whole.
     StoreState,
-    /// The same, without the removal of older states.
+    /// Like `StoreState`, but keeps the older states.
     AppendState,
 }
 
 impl RepositorySession {
-    /// The virtual server whose backup is read.
+    /// The server whose backup is read.
     pub const fn server(&self) -> Option<ServerId> {
         match self {
             Self::Download(_, file, _) => Some(file.server),

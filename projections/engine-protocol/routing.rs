@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 /// The source ports that NAT takes at an address with forwards. No forward has one of them.
 pub const NAT_PORTS: PortRange = PortRange { first: 61_000, last: u16::MAX };
-/// The most characters in the name of a hook.
+/// The maximum length of a hook's name.
 const MAX_HOOK_NAME: usize = 64;
 
 /// Whether a text can name a file in the folder of hooks.
@@ -31,12 +31,12 @@ pub const fn tunnel_address(host: HostId) -> Ipv4Addr {
     Ipv4Addr::new(169, 254, 112 + high, low)
 }
 
-/// All that a host needs so that packets find the servers. The service keeps the last one.
+/// Everything that a host needs to route packets to servers. The service stores the latest value.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Routing {
     pub host: HostId,
-    /// Its name, for hooks.
+    /// This host's name, for hooks.
     pub host_name: String,
     /// The hosts that run servers, each with its address in the cluster. This one is among them.
     pub peers: Vec<(HostId, IpAddr)>,
@@ -46,11 +46,11 @@ pub struct Routing {
     pub masqueraded: Vec<IpNet>,
     /// The servers with forwards that this host runs, or whose outside address it holds.
     pub forwarded: Vec<ForwardedServer>,
-    /// The addresses that should lead to this host, the most urgent first.
+    /// The addresses that should be routed to this host, the most urgent first.
     pub claims: Vec<Claim>,
     /// The hooks that networks name.
     pub hooks: Vec<String>,
-    /// How many other hosts have hooks that fail. All of them share the provider's limit.
+    /// How many other hosts have hooks that fail. All hosts share the provider's rate limit.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub failing_hosts: u32,
     /// `None`: no tunnel of this host is to be encrypted.
@@ -73,9 +73,9 @@ pub struct Encryption {
 #[serde(deny_unknown_fields)]
 pub struct EncryptedPeer {
     pub host: HostId,
-    /// Its keys; none while it cannot encrypt.
+    /// The peer's keys; empty while it cannot encrypt.
     pub keys: Vec<TunnelKey>,
-    /// The lane by which it sends to this host; `None`: it sends in clear text.
+    /// The key slot by which the peer sends to this host; `None`: it sends in clear text.
     #[serde(rename = "lane")]
     pub key_slot: Option<KeySlot>,
     /// Whether both hosts have reported that they encrypt.
@@ -116,13 +116,12 @@ pub struct TunnelledNetwork {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ForwardedServer {
-    /// Its own address.
+    /// The server's internal address.
     pub address: IpAddr,
-    /// Its outside address and its forwards.
     pub outside: OutsideAddress,
     /// The host to which the outside address leads.
     pub holder: HostId,
-    /// Whether that is an address of the host itself.
+    /// Whether the outside address belongs to the host itself.
     pub is_at_host: bool,
 }
 
@@ -139,7 +138,7 @@ pub struct Claim {
     pub bridge: Option<String>,
     /// The hook that has yet to succeed.
     pub hook: Option<String>,
-    /// Tells this stay of the address from earlier ones.
+    /// Distinguishes this assignment of the address to this host from earlier ones.
     #[serde(rename = "turn")]
     pub generation: u64,
 }
@@ -147,9 +146,7 @@ pub struct Claim {
 /// How a hook's last run for a claim has ended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HookResult {
-    /// The claim's address.
     pub address: IpAddr,
-    /// The claim's turn.
     #[serde(rename = "turn")]
     pub generation: u64,
     /// Why the hook has failed.
@@ -172,9 +169,9 @@ pub struct RoutingReport {
     pub silent: Vec<HostId>,
     /// The ports that are not forwarded, since a program of the host listens on them.
     pub taken_ports: Vec<(Protocol, u16)>,
-    /// The keys and lanes that the kernel has; `None`: that is not known.
+    /// The keys and key slots that the kernel has; `None`: unknown.
     #[serde(default)]
     pub encryption: Option<HostEncryption>,
-    /// Why the kernel does not have all of it.
+    /// Why the kernel does not have the whole [`Routing`].
     pub problem: Option<String>,
 }

@@ -1,7 +1,7 @@
-//! The sentences that the log stores as text alone, and that the API gives a code.
+//! The sentences that the log stores as text alone, and to which the API assigns a code.
 //!
-//! The writer fills a template and the API recognises it, so the two cannot differ. Logs keep what
-//! older versions have written: a template that is reworded no longer finds those.
+//! The writer fills a template and the API recognises the same template, so the two cannot differ.
+//! Logs keep what older versions have written, so a reworded template misses those sentences.
 
 use std::fmt::Display;
 

@@ -17,7 +17,7 @@ use crate::{ArchiveSession, MigrationSession, Password, RepositoryAccess, Reposi
 
 /// The bytes of a frame before its body.
 pub const HEAD_BYTES: usize = 5;
-/// The most bytes in the body of a frame.
+/// The maximum size of a frame's body.
 pub const MAX_BODY: usize = 256 << 10;
 
 /// The address inside a container to which its telephone system sends HEP datagrams.
@@ -27,9 +27,7 @@ pub const SIP_REPORT_ADDRESS: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::LOCALHO
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct TerminalSize {
-    /// The width.
     pub columns: u16,
-    /// The height.
     pub rows: u16,
 }
 
@@ -71,14 +69,14 @@ pub struct GuestPath {
 pub struct Replaced {
     /// The paths of the first [`Self::MAX_PATHS`].
     pub paths: Vec<String>,
-    /// The number of all.
+    /// The total number of replaced files.
     pub count: usize,
 }
 
 impl Replaced {
-    /// The most paths that are named.
+    /// The maximum number of paths that are named.
     pub const MAX_PATHS: usize = 20;
-    /// The most characters of each.
+    /// The maximum length of each path, in characters.
     pub const MAX_CHARACTERS: usize = 300;
 }
 
@@ -94,9 +92,8 @@ pub enum CertificateSession {
     /// Has a hook set a TXT record, sends [`Frame::End`], and has the hook remove the record once
     /// the session is cut.
     Dns {
-        /// The hook's name.
         hook: String,
-        /// The name that is proven.
+        /// The domain name of the challenge.
         name: String,
         /// The record's text.
         value: String,
@@ -120,7 +117,7 @@ pub enum SessionRequest {
     Download(GuestPath, Option<(String, RecoveryPointId)>),
     /// Receives a file or a folder. Nothing changes in the container before [`Frame::End`].
     Upload(GuestPath),
-    /// The same. For a container, the service then sends [`Replaced`] as JSON in one frame.
+    /// Like `Upload`. For a container, the service then sends [`Replaced`] as JSON in one frame.
     ListedUpload(GuestPath),
     /// Sends the image in this pool, in the form that [`Self::ImportImage`] reads.
     ExportImage(ImageId, String),
@@ -138,7 +135,7 @@ pub enum SessionRequest {
     SetPassword(ServerId, Password),
     /// Moves a running machine to another host.
     Migration(MigrationSession),
-    /// Does what an order for a certificate needs root for.
+    /// Does the part of a certificate order that needs root.
     Certificate(CertificateSession),
     /// Watches a running container until [`Frame::End`]. The session then ends with the code 0 if
     /// its files and its services are as they were, and otherwise with 1.
@@ -146,7 +143,7 @@ pub enum SessionRequest {
 }
 
 impl SessionRequest {
-    /// The virtual server that the session enters.
+    /// The server that the session enters.
     pub const fn server(&self) -> Option<ServerId> {
         match self {
             Self::Exec(server, _)
@@ -169,7 +166,7 @@ impl SessionRequest {
 /// server's id, and then the datagram.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SipReport<'a> {
-    /// The virtual server that has sent the datagram.
+    /// The server that has sent the datagram.
     pub server: ServerId,
     /// The unchecked datagram. An empty one says that the service listens for this server's
     /// reports; it is sent when listening begins, and then once a minute.

@@ -15,13 +15,13 @@ pub struct Attachment {
     pub epoch_token: EpochToken,
     /// The pool's name on this host.
     pub pool: String,
-    /// The server's engine.
     pub engine: EngineKind,
     /// The size of the server's disk; 0: it has no fixed one.
     pub disk_bytes: u64,
     /// Whether the server is new in the pool, so that a missing image is made.
     pub is_new: bool,
-    /// Whether it is a drill's copy. Its QEMU has no network, so its disk stays a file.
+    /// Whether this is the copy for a restore test. Its QEMU has no network, so its disk stays a
+    /// file.
     #[serde(rename = "is_drill")]
     pub is_restore_test: bool,
 }
@@ -33,7 +33,6 @@ pub struct OrphanedImage {
     /// An image that was claimed in a later epoch is left alone.
     #[serde(rename = "fence")]
     pub epoch_token: EpochToken,
-    /// The shared pool.
     pub pool: String,
     /// `None`: the log names nothing in the image, which is removed whole.
     pub engine: Option<EngineKind>,
@@ -45,19 +44,20 @@ pub struct OrphanedImage {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub enum SharedRequest {
-    /// Makes a pool of Ceph usable under this name, with this key. Answered by the new survey.
+    /// Makes a pool of Ceph usable under this name, with this key. Answered by the new
+    /// capabilities.
     MakePool(String, CephPool, Password),
     /// Claims a server's images in this pool, and has Ceph refuse the clients of other hosts.
     /// Answered by [`crate::EngineResponse::Fenced`].
     Fence(EpochToken, String),
-    /// The same, and then connects the image. A start does that too.
+    /// Like `Fence`, and then connects the image. A start does that too.
     Attach(Attachment),
     /// Like a wipe, but the data stays in this pool.
     Detach(EpochToken, String),
     /// Checks the key and Ceph's settings. Answered by [`crate::EngineResponse::Advice`].
     Examine(String),
-    /// Takes an image from a removed host, and removes its volume. Fails with `Missing` if a snapshot
-    /// was asked for, and there was no volume.
+    /// Takes an image from a removed host, and removes its volume. Fails with `Missing` if a
+    /// snapshot was asked for, and there was no volume.
     Inherit(OrphanedImage),
 }
 

@@ -1,4 +1,4 @@
-//! The order for a test call.
+//! The parameters of a test call.
 
 use serde::{Deserialize, Serialize};
 

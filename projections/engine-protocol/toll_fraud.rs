@@ -1,4 +1,4 @@
-//! What a host asks for while a server may call only at home.
+//! What a host asks of its engine service while a server is restricted to domestic calls.
 
 use std::net::SocketAddr;
 
@@ -12,7 +12,6 @@ pub struct EndingRequest {
     pub own: SocketAddr,
     /// The carrier's end.
     pub peer: SocketAddr,
-    /// The message.
     pub text: String,
 }
 
@@ -20,40 +19,41 @@ pub struct EndingRequest {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct HookedCall {
-    /// That of the carrier's leg.
+    /// The Call-ID of the carrier's leg.
     pub call_id: String,
     /// What was dialled at the carrier.
     pub number: String,
-    /// So many of its last digits do not matter for its destination.
+    /// The number of trailing digits that do not affect the destination.
     pub rest: usize,
 }
 
-/// Each list has up to [`Self::MAX`] members.
+/// The calls of one server to end or to exempt. Each list has up to [`Self::MAX`] members.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct TollOrders {
-    /// The URIs of other calls in progress, without their scheme. INVITEs to them pass for a minute.
+    /// The URIs of other calls in progress, without their scheme. INVITEs to them pass for a
+    /// minute.
     pub spared: Vec<String>,
-    /// They leave through the server's port, whatever its guest does.
+    /// Requests that leave through the server's port, whatever its guest does.
     pub for_carriers: Vec<EndingRequest>,
-    /// A container gets them as if from its carrier.
+    /// Requests that a container receives as if from its carrier.
     pub for_server: Vec<EndingRequest>,
     /// The calls for a container's hook.
     pub for_hook: Vec<HookedCall>,
-    /// Whether that hook is told that all numbers may be called again.
+    /// Whether the hook is notified that all numbers may be called again.
     pub is_lifted: bool,
 }
 
 impl TollOrders {
-    /// The most members of each list.
+    /// The maximum length of each list.
     pub const MAX: usize = 256;
 
-    /// Adds later orders, as far as there is room.
+    /// Adds later orders, up to [`Self::MAX`] in each list.
     pub fn add(&mut self, later: Self) {
-        fn join<T: PartialEq>(own: &mut Vec<T>, mut more: Vec<T>) {
-            more.retain(|new| !own.contains(new));
-            own.extend(more);
-            own.truncate(TollOrders::MAX);
+        fn join<T: PartialEq>(list: &mut Vec<T>, mut more: Vec<T>) {
+            more.retain(|new| !list.contains(new));
+            list.extend(more);
+            list.truncate(TollOrders::MAX);
         }
         join(&mut self.spared, later.spared);
         join(&mut self.for_carriers, later.for_carriers);

@@ -1,4 +1,4 @@
-//! How a server's peers on TCP are told of its restart, and not before it serves again.
+//! How a server's TCP peers learn of its restart, and only once it serves again.
 
 use std::net::SocketAddr;
 
@@ -13,14 +13,12 @@ pub struct DeadConnection {
     pub own: SocketAddr,
     /// The other end.
     pub peer: SocketAddr,
-    /// The sequence number.
     pub sequence: u32,
-    /// The acknowledgement number.
     pub acknowledged: u32,
 }
 
 impl DeadConnection {
-    /// The most connections of one request.
+    /// The maximum number of connections in one request.
     pub const MAX: usize = 2_048;
 }
 
@@ -29,17 +27,17 @@ impl DeadConnection {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct HiddenResets {
-    /// The MAC addresses of the server's cards.
+    /// The MAC addresses of the server's NICs.
     pub macs: Vec<Mac>,
-    /// The ports whose connections it closes unnoticed too.
+    /// The ports on which the closing of connections is hidden too.
     pub closing_ports: Vec<u16>,
-    /// For how long at most. This replaces an earlier request, so 0 ends that.
+    /// The maximum duration. It replaces that of an earlier request, so 0 ends the hiding.
     pub seconds: u32,
 }
 
 impl HiddenResets {
-    /// The most MAC addresses, and the most ports.
+    /// The maximum number of MAC addresses, and of ports.
     pub const MAX: usize = 16;
-    /// The longest time.
+    /// The upper limit for `seconds`.
     pub const MAX_SECONDS: u32 = 600;
 }

@@ -1,10 +1,14 @@
 //! The rules of the fence agent. It does no IO: the engine service's agent and the simulator carry
-//! out its [`Act`]s. Its times are those of the boot clock.
+//! out its [`AgentAction`]s. Its times are those of the boot clock.
 //!
 //! ```text
 //! source:  asks the gateway ──> renews open leases; opens ended ones that nobody else wants
 //! target:  asks for the server ──> silent ──> claims it for 7 s ──> it is off the network
 //! ```
+//!
+//! The main type is [`Agent`]. A *probe* is an ARP request or a neighbour solicitation, and all
+//! probes share one budget. A *notice* is a signed broadcast between agents. A *beacon* shows that
+//! a host is on the network, and a *doubt* that its gateway does not answer.
 
 mod sip_checks;
 mod source_side;
@@ -26,13 +30,13 @@ use self::standby_side::{AnsweredBy, StandbySide};
 use super::budget::{AGENT_SHARE, ArpBudget};
 use super::{Findings, LeaseGate, Orders, SipTarget, WatchedServer};
 
-/// How often a gateway is asked that has stopped answering, while servers need it.
+/// How often a gateway that has stopped answering is probed while servers depend on it.
 const URGENT_INTERVAL: Duration = Duration::from_millis(200);
-/// How often it is asked while a failover, or the return of a lease, depends on every answer.
+/// How often a gateway is probed while a failover or a lease's reopening depends on every answer.
 const CLOSE_INTERVAL: Duration = Duration::from_millis(400);
-/// Of the agent's budget, so many questions for servers go before those for gateways.
+/// This many probes of the agent's ARP budget go to servers before any goes to a gateway.
 const SERVERS_FIRST: usize = 2;
-/// The most of it that servers get, so that a gateway never waits long.
+/// The maximum share of the budget for servers, so that a gateway's probe never waits long.
 const SERVERS_AT_MOST: usize = 4;
 /// When the budget is short, a gateway that servers depend on is asked so many times as often as
 /// another.
@@ -41,26 +45,26 @@ const NEEDED_WEIGHT: u32 = 8;
 /// The purpose of a frame between two agents.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum NoticeKind {
-    /// The named host is on this network. It takes the way of a claim, and so tests that way.
+    /// The named host is on this network. A beacon takes the same path as a claim, and so tests it.
     Beacon,
-    /// Does the named host run these servers? They are still its own in these epochs.
+    /// Asks whether the named host runs these servers, which are still its own in these epochs.
     Ask,
-    /// It does, and reaches the gateway.
+    /// Answers `Ask`: the host runs these servers, and reaches the gateway.
     Here,
     /// Another host takes these servers over in these epochs.
     Claim,
-    /// Another host has taken them over.
+    /// Another host has taken these servers over.
     Replaced,
 }
 
-/// What an agent sends and hears on a probe port.
+/// A frame that an agent sends or receives on a probe port.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Frame {
     /// An ARP request or a neighbour solicitation, for one MAC address or for all.
     WhoHas(IpAddr, Option<Mac>),
-    /// The same for a server's MAC address, with a mark. Its port drops this while it is mute.
+    /// A marked `WhoHas` for a server's MAC address. The server's port drops it while it is mute.
     WhoServes(IpAddr, Mac),
-    /// The answer to either.
+    /// The answer to `WhoHas` or `WhoServes`.
     Has(IpAddr, Mac),
     /// An IP packet that the bridge forwards back to the port, through the host's firewall.
     Loop,
@@ -68,7 +72,7 @@ pub enum Frame {
     NoticeKind(NoticeKind, HostId, Vec<(ServerId, Epoch)>),
     /// A signed broadcast of a host whose gateway does not answer.
     Doubt(HostId),
-    /// Its signed answer.
+    /// The signed answer to a `Doubt`.
     Reply {
         /// The hosts whose doubts have arrived.
         doubters: Vec<HostId>,
@@ -77,7 +81,7 @@ pub enum Frame {
     },
 }
 
-/// What an agent asks of its shell.
+/// An action that the agent's caller must carry out.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AgentAction {
     /// Send a frame on the network with this name.
@@ -102,7 +106,7 @@ pub struct LocalServer {
     pub gate: LeaseGate,
 }
 
-/// The parts of the agent that ask for servers. They take turns.
+/// The parts of the agent that probe servers. They share the budget in round-robin order.
 #[derive(Debug, Clone, Copy, Default)]
 enum AgentPart {
     #[default]
@@ -131,7 +135,7 @@ pub struct Agent {
     source_side: SourceSide,
     standby_side: StandbySide,
     sip_checks: SipChecks,
-    /// All questions, and those for servers among them.
+    /// The budget for all probes, and the smaller one for the probes of servers.
     budget: ArpBudget,
     server_budget: ArpBudget,
     agent_part: AgentPart,
@@ -152,9 +156,11 @@ impl Agent {
         self.sip_checks.order(&orders.sip_targets);
     }
 
-    /// Does what is due, and returns when to call it again at the latest.
+    /// Does what is due, and returns the latest time for the next call.
     pub fn tick(&mut self, held: &[LocalServer], now: Duration, acts: &mut Vec<AgentAction>) -> Duration {
-        self.probes.values_mut().for_each(|probe| probe.tick(self.host, now, acts));
+        for probe in self.probes.values_mut() {
+            probe.tick(self.host, now, acts);
+        }
         let gateway_of = |name: &str| self.probes.get(name).map(|probe| probe.gateway).unwrap_or_default();
         self.source_side.tick(held, gateway_of, now, acts);
         let is_claiming = self.standby_side.tick(gateway_of, now, acts);
@@ -190,12 +196,12 @@ impl Agent {
         }
     }
 
-    /// Asks the gateways that are due, those first that have waited longest.
+    /// Probes the gateways that are due, starting with those that have waited longest.
     fn ask_gateways(&mut self, held: &[LocalServer], now: Duration, acts: &mut Vec<AgentAction>) {
-        let kept = held.iter().filter(|rules| !self.source_side.is_replaced(rules));
-        let with_servers = BTreeSet::from_iter(kept.clone().map(|rules| rules.network.as_str()));
+        let kept = held.iter().filter(|local| !self.source_side.is_replaced(local));
+        let with_servers = BTreeSet::from_iter(kept.clone().map(|local| local.network.as_str()));
         let mut followed_closely = self.standby_side.urgent_networks(now);
-        followed_closely.extend(kept.filter(|rules| !rules.gate.is_open(now)).map(|rules| rules.network.as_str()));
+        followed_closely.extend(kept.filter(|local| !local.gate.is_open(now)).map(|local| local.network.as_str()));
         let mut due = Vec::new();
         for probe in self.probes.values_mut().filter(|probe| !probe.network.is_unshared) {
             let has_servers = with_servers.contains(probe.network.name.as_str());
@@ -222,10 +228,10 @@ impl Agent {
         }
     }
 
-    /// A frame has arrived on the network with this name. A notice has a valid signature.
+    /// Handles a frame from the named network. The caller has verified a notice's signature.
     pub fn hear(&mut self, name: &str, frame: &Frame, held: &[LocalServer], now: Duration, acts: &mut Vec<AgentAction>) {
         let Some(probe) = self.probes.get_mut(name) else { return };
-        let own = held.iter().filter(|rules| rules.network == name);
+        let local_servers = held.iter().filter(|local| local.network == name);
         match frame {
             Frame::WhoHas(..) | Frame::WhoServes(..) => {}
             // The bridge floods the host's own broadcasts to the probe port, too.
@@ -240,14 +246,16 @@ impl Agent {
             Frame::Loop => probe.hear_loop(now),
             Frame::Has(address, mac) if *address == probe.network.gateway => {
                 let Some(asked_at) = probe.hear_gateway(*mac, now) else { return };
-                // The lease counts from the question, so a late answer gives no extra time.
-                let open = own.filter(|rules| rules.gate.is_open(now));
-                acts.extend(open.map(|rules| AgentAction::Renew(rules.server, asked_at)));
+                // The lease counts from the probe, so a late answer gives no extra time.
+                let open = local_servers.filter(|local| local.gate.is_open(now));
+                acts.extend(open.map(|local| AgentAction::Renew(local.server, asked_at)));
             }
             // A router with proxy ARP answers for any address.
             Frame::Has(_, mac) if probe.gateway.has_mac(*mac) => {}
             Frame::Has(address, mac) => {
-                own.filter(|rules| rules.address == *address).for_each(|rules| self.source_side.note_rival(rules, now));
+                for local in local_servers.filter(|local| local.address == *address) {
+                    self.source_side.note_rival(local, now);
+                }
                 let is_meant = |watched: &WatchedServer| watched.address == *address && watched.mac == *mac;
                 self.standby_side.answered(is_meant, AnsweredBy::Server, now);
             }
@@ -258,14 +266,14 @@ impl Agent {
             }
             Frame::NoticeKind(notice @ (NoticeKind::Ask | NoticeKind::Claim | NoticeKind::Replaced), host, servers) => {
                 let named =
-                    |rules: &'_ LocalServer| servers.iter().find(|(server, _)| *server == rules.server).map(|named| named.1);
+                    |local: &'_ LocalServer| servers.iter().find(|(server, _)| *server == local.server).map(|named| named.1);
                 let is_reached = probe.gateway.is_reached(now);
-                let is_here = |rules: &&LocalServer| {
-                    named(rules).filter(|_| *host == self.host).is_some_and(|epoch| {
-                        self.source_side.is_here(rules, *notice, epoch, is_reached, now, acts)
+                let is_here = |local: &&LocalServer| {
+                    *host == self.host && named(local).is_some_and(|epoch| {
+                        self.source_side.is_here(local, *notice, epoch, is_reached, now, acts)
                     })
                 };
-                let here = Vec::from_iter(own.filter(is_here).map(|rules| (rules.server, rules.gate.epoch)));
+                let here = Vec::from_iter(local_servers.filter(is_here).map(|local| (local.server, local.gate.epoch)));
                 if !here.is_empty() {
                     acts.push(AgentAction::Send(name.to_owned(), Frame::NoticeKind(NoticeKind::Here, self.host, here)));
                 }
@@ -273,7 +281,7 @@ impl Agent {
         }
     }
 
-    /// A server has answered an [`Act::AskSip`].
+    /// Records that a server has answered an [`AgentAction::AskSip`].
     pub fn hear_sip(&mut self, server: ServerId, now: Duration) {
         if let Some(target) = self.sip_checks.answered(server, now) {
             let is_meant = |watched: &WatchedServer| watched.server == server && watched.holder == target.holder;
@@ -281,19 +289,19 @@ impl Agent {
         }
     }
 
-    /// The networks whose gateway misses its probes. The shell looks for traffic there.
+    /// The networks whose gateway misses probes. The caller looks for other traffic there.
     pub fn networks_in_doubt(&self, now: Duration) -> impl Iterator<Item = &str> {
         self.probes.iter().filter(move |(_, probe)| probe.is_in_doubt(now)).map(|(name, _)| name.as_str())
     }
 
-    /// A packet has come through the gateway of the network with this name.
+    /// Records that a packet has come through the gateway of the named network.
     pub fn hear_traffic(&mut self, name: &str, now: Duration) {
         if let Some(probe) = self.probes.get_mut(name) {
             probe.hear_traffic(now);
         }
     }
 
-    /// What the agent knows now. Its shell adds what it knows of the host.
+    /// The agent's current findings. The caller adds what it knows about the host.
     pub fn findings(&self, now: Duration) -> Findings {
         let mut findings = Findings { watch_statuses: self.standby_side.watch_statuses(now), ..Findings::default() };
         for (name, probe) in &self.probes {

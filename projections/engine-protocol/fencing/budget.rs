@@ -7,7 +7,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-/// The frames a second with which the fence agent asks for gateways and servers.
+/// The frames per second with which the fence agent probes gateways and servers.
 pub const AGENT_SHARE: usize = 6;
 /// The frames a second with which the engine service announces and probes addresses.
 pub const SERVICE_SHARE: usize = 4;
@@ -18,12 +18,11 @@ const WINDOW: Duration = Duration::from_secs(1);
 pub struct ArpBudget(VecDeque<Duration>);
 
 impl ArpBudget {
-    /// A budget of which nothing is spent.
     pub const fn new() -> Self {
         Self(VecDeque::new())
     }
 
-    /// Whether one more frame now would keep to so many in any second.
+    /// Whether one more frame now would stay within `limit` frames in any second.
     pub fn has_room(&self, limit: usize, now: Duration) -> bool {
         self.next_free_at(limit, now) <= now
     }

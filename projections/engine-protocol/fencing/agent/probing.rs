@@ -9,9 +9,9 @@ use log_format::ids::HostId;
 use super::{AgentAction, Frame, NoticeKind};
 use crate::fencing::ProbedNetwork;
 
-/// How often the gateway is asked, and the other hosts get a beacon.
+/// How often the gateway is probed, and a beacon is sent to the other hosts.
 pub(super) const PROBE_INTERVAL: Duration = Duration::from_secs(1);
-/// For so long an answer of the gateway is fresh.
+/// How long an answer of the gateway counts as fresh.
 const FRESH_FOR: Duration = Duration::from_millis(1_500);
 /// How long the gateway may take to answer.
 const ANSWER_WITHIN: Duration = Duration::from_millis(500);
@@ -19,14 +19,15 @@ const ANSWER_WITHIN: Duration = Duration::from_millis(500);
 const DOUBT_AFTER: Duration = Duration::from_secs(2);
 /// After so long without an answer, the gateway is silent, or the bridge drops IP packets.
 const LOST_AFTER: Duration = Duration::from_secs(10);
-/// It also takes so many probes without an answer.
+/// The number of unanswered probes that is required in addition to [`LOST_AFTER`].
 const LOST_AFTER_PROBES: u32 = 3;
 /// How long a host that reaches the other hosts may get nothing from its gateway. Phones register
 /// every two minutes.
 const TRAFFIC_PAUSE: Duration = Duration::from_secs(150);
 /// How long a new port may pass nothing: spanning tree takes 30 s by default.
 const PORT_SETTLES: Duration = Duration::from_secs(35);
-/// After so long without a beacon, a host is not heard. The log knows of a dead host before that.
+/// A host counts as unreachable after this long without a beacon. The log learns of a dead host
+/// sooner.
 const UNHEARD_AFTER: Duration = Duration::from_secs(20);
 /// An agent that has not worked for so long was frozen, and has observed nothing meanwhile.
 const FROZEN_AFTER: Duration = Duration::from_secs(2);
@@ -37,9 +38,9 @@ pub(super) struct Gateway {
     pub(super) asked_at: Option<Duration>,
     /// When it last answered, and with which MAC address.
     answer: Option<(Duration, Mac)>,
-    /// When the first question since that answer was asked, and how many there are.
+    /// The time of the first probe since that answer, and the number of such probes.
     open_questions: Option<(Duration, u32)>,
-    /// Since when it has answered every question.
+    /// Since when the gateway has answered every probe.
     pub(super) steady_since: Option<Duration>,
 }
 
@@ -48,7 +49,7 @@ impl Gateway {
         self.answer.is_some_and(|(at, _)| now < at + FRESH_FOR)
     }
 
-    /// With many networks the budget delays the questions, which says nothing against a gateway.
+    /// With many networks the budget delays the probes, which must not count against a gateway.
     pub(super) fn is_reached(&self, now: Duration) -> bool {
         let is_overdue = self.open_questions.is_some_and(|(since, _)| since + ANSWER_WITHIN <= now);
         self.is_fresh(now) || (self.answer.is_some() && !is_overdue)
@@ -58,7 +59,7 @@ impl Gateway {
         self.answer.is_some_and(|(_, other_mac)| other_mac == mac)
     }
 
-    /// Whether it has missed a question, and too few to be called silent.
+    /// Whether the gateway has missed a probe, but too few to count as silent.
     pub(super) fn is_undecided(&self) -> bool {
         self.open_questions.is_some_and(|(_, count)| count < LOST_AFTER_PROBES)
     }
@@ -76,7 +77,8 @@ struct ConnectivitySigns {
     traffic_at: Option<Duration>,
     /// When another host last sent a beacon.
     beacon_at: Option<Duration>,
-    /// When another host last answered this one's doubt, and when one did that reaches the gateway.
+    /// When another host last replied to this host's `Doubt`, and when one that reaches the gateway
+    /// did.
     reply_at: Option<Duration>,
     reached_by_peer_at: Option<Duration>,
 }
@@ -123,13 +125,13 @@ impl Probe {
         }
     }
 
-    /// Whether what was found holds for these orders too.
+    /// Whether the findings so far remain valid under these orders.
     pub(super) fn fits(&self, network: &ProbedNetwork) -> bool {
-        let own = &self.network;
-        own.bridge == network.bridge
-            && own.vlan == network.vlan
-            && own.gateway == network.gateway
-            && own.is_unshared == network.is_unshared
+        let current = &self.network;
+        current.bridge == network.bridge
+            && current.vlan == network.vlan
+            && current.gateway == network.gateway
+            && current.is_unshared == network.is_unshared
     }
 
     pub(super) fn order(&mut self, network: &ProbedNetwork, now: Duration) {
@@ -140,7 +142,7 @@ impl Probe {
         self.network.clone_from(network);
     }
 
-    /// Sends what is due, except the questions for the gateway, which need the budget.
+    /// Sends what is due, except the gateway's probes, which need the budget.
     pub(super) fn tick(&mut self, host: HostId, now: Duration, acts: &mut Vec<AgentAction>) {
         if std::mem::replace(&mut self.last_tick, now) + FROZEN_AFTER <= now {
             self.awake_since = now;
@@ -151,7 +153,7 @@ impl Probe {
             let frames = self.broadcasts(host, now).into_iter().chain([Frame::Loop]);
             acts.extend(frames.map(|frame| AgentAction::Send(self.network.name.clone(), frame)));
         }
-        // A host that has lost the network itself hears nobody, and that is not their fault.
+        // A host that has lost the network receives no beacons, which says nothing about its peers.
         if !self.gateway.is_reached(now) && self.recent_answer(now).is_none() {
             for peer in self.peers.values_mut().filter(|peer| !is_recent(peer.heard_at, now)) {
                 *peer = Peer { expected_since: now, heard_at: None };
@@ -182,16 +184,20 @@ impl Probe {
     pub(super) fn ask_gateway(&mut self, now: Duration) -> AgentAction {
         let gateway = &mut self.gateway;
         let (since, missed) = gateway.open_questions.unwrap_or((now, 0));
-        gateway.steady_since.take_if(|_| 0 < missed);
+        if 0 < missed {
+ gateway.steady_since = None;
+}
         gateway.open_questions = Some((since, missed.saturating_add(1)));
         gateway.asked_at = Some(now);
-        // A gateway that answers is asked alone, which spares the guests a broadcast. After a miss
-        // both ways take turns: its MAC address may have changed, or a switch may drop broadcasts.
-        let known = gateway.answer.filter(|_| missed.is_multiple_of(2)).map(|(_, mac)| mac);
+        // A gateway that answers is probed by unicast, which spares the guests a broadcast. After a
+        // miss, unicast and broadcast alternate: its MAC address may have changed, or a switch may
+        // drop broadcasts.
+        let is_unicast = missed.is_multiple_of(2);
+        let known = if is_unicast { gateway.answer.map(|(_, mac)| mac) } else { None };
         AgentAction::Send(self.network.name.clone(), Frame::WhoHas(self.network.gateway, known))
     }
 
-    /// Returns when the question was asked; `None`: no question is open.
+    /// Records the gateway's answer, and returns when its probe was sent; `None`: no probe is open.
     pub(super) fn hear_gateway(&mut self, mac: Mac, now: Duration) -> Option<Duration> {
         self.gateway.open_questions.take()?;
         self.gateway.answer = Some((now, mac));
@@ -230,7 +236,7 @@ impl Probe {
         self.gateway.answer.filter(|(at, _)| now < *at + LOST_AFTER).map(|(_, mac)| mac)
     }
 
-    /// Since when the gateway has been asked in vain, once that is long enough to call it silent.
+    /// Since when the gateway has not answered, once that is long enough to count as silent.
     fn silent_since(&self, now: Duration) -> Option<Duration> {
         let (since, count) = self.gateway.open_questions?;
         let has_waited = since.max(self.awake_since) + LOST_AFTER <= now + PROBE_INTERVAL;
@@ -245,8 +251,8 @@ impl Probe {
         }
         let Some(silent_since) = self.silent_since(now) else { return self.network.is_unshared };
         let ConnectivitySigns { traffic_at, beacon_at, reply_at, reached_by_peer_at } = self.signs;
-        // A host without servers can expect no traffic, so another host's word is enough for it.
-        let proven_at = traffic_at.max(reached_by_peer_at.filter(|_| self.network.is_unused));
+        // A host without servers expects no traffic, so a peer that reaches the gateway is enough.
+        let proven_at = if self.network.is_unused { traffic_at.max(reached_by_peer_at) } else { traffic_at };
         let is_only_quiet = now < silent_since.max(proven_at.unwrap_or_default()) + TRAFFIC_PAUSE;
         let hears_all =
             is_recent(beacon_at, now) && self.peers.values().all(|peer| is_recent(peer.heard_at, now));
@@ -255,7 +261,7 @@ impl Probe {
             || (self.gateway.answer.is_none() && hears_all)
     }
 
-    /// `None`: it is too early to say.
+    /// The state of this network; `None`: it has not been probed for long enough.
     pub(super) fn path(&self, now: Duration) -> Option<GuestPath> {
         let gateway = self.recent_answer(now);
         let passes_since = self.passes_since.unwrap_or(self.began + PORT_SETTLES - LOST_AFTER);
@@ -275,7 +281,7 @@ impl Probe {
         (is_known && now < self.last_tick + FROZEN_AFTER).then(|| GuestPath {
             gateway,
             filter: (is_filtered && is_connected).then_some(BridgeFilter::Other),
-            peers: self.peers.iter().filter(|_| gateway.is_some()).filter_map(is_heard).collect(),
+            peers: if gateway.is_some() { self.peers.iter().filter_map(is_heard).collect() } else { Vec::new() },
             ..GuestPath::default()
         })
     }

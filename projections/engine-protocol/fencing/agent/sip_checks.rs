@@ -1,7 +1,8 @@
-//! The standby's questions by SIP, which tell a hung server from one that drops strangers.
+//! The standby's SIP health checks, which distinguish a hung server from one that drops unknown
+//! sources.
 //!
-//! They are rare, since a PBX may ban an address that asks often, and a sensor may take it for a
-//! scanner.
+//! The checks are rare, since a PBX may ban an address that sends many, and a sensor may take it
+//! for a scanner. A *round* is one OPTIONS request with its repetitions.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,28 +12,28 @@ use log_format::ids::ServerId;
 use super::AgentAction;
 use crate::fencing::SipTarget;
 
-/// How often a question is repeated, and for how long while the server is not in doubt.
+/// How often a request is repeated, and for how long while the server is not in doubt.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(2);
 const ROUND_LASTS: Duration = Duration::from_secs(5);
 /// The time between the beginnings of two rounds, for all servers together.
 const ROUND_INTERVAL: Duration = Duration::from_secs(1);
-/// Rounds may run so far ahead of that, which a sensor still takes for monitoring.
+/// How far rounds may run ahead of [`ROUND_INTERVAL`]. A sensor still takes that for monitoring.
 const BURST: Duration = Duration::from_secs(10);
 /// The pause between two rounds for a server that answers.
 const QUIET_PAUSE: Duration = Duration::from_secs(300);
 /// The first pauses for a server that is new, does not answer, or is in doubt. The second round
-/// follows at once, since sensors know monitoring by its coming back.
+/// follows at once, since sensors recognise monitoring by its repetition.
 const FIRST_PAUSES: [Duration; 4] =
     [Duration::ZERO, Duration::from_secs(10), Duration::from_secs(30), Duration::from_secs(90)];
 
 /// What a standby knows of a server apart from SIP.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ServerStatus {
-    /// Its host is heard.
+    /// The server's host is reachable.
     Healthy,
-    /// Only its kernel answers.
+    /// Only the server's kernel answers.
     InDoubt,
-    /// Its agent answers for it, or nothing does. A question would add nothing.
+    /// The agent of its host answers for the server, or nothing does. A check would add nothing.
     Undisturbed,
 }
 
@@ -65,7 +66,7 @@ impl SipCheck {
         }
         let Some((ended_at, number)) = self.ended else { return true };
         let is_hurried = number == 0 || !self.has_answered || self.is_pursued();
-        let pause = FIRST_PAUSES.get(number).filter(|_| is_hurried).unwrap_or(&QUIET_PAUSE);
+        let pause = if is_hurried { FIRST_PAUSES.get(number).unwrap_or(&QUIET_PAUSE) } else { &QUIET_PAUSE };
         ended_at + *pause <= now
     }
 
@@ -80,7 +81,7 @@ impl SipCheck {
     }
 }
 
-/// It has one entry for each order.
+/// The state of the checks, with one entry for each [`SipTarget`].
 #[derive(Debug, Clone, Default)]
 pub(super) struct SipChecks {
     checks: BTreeMap<ServerId, SipCheck>,

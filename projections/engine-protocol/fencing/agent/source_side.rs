@@ -1,4 +1,5 @@
-//! The source's side: when a lease that has ended opens again, and what a standby is told.
+//! The side of the host that runs a server: when an ended lease reopens, and how a standby's
+//! notices are answered.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -8,24 +9,24 @@ use log_format::ids::{Epoch, ServerId};
 
 use super::{AgentAction, Frame, Gateway, LocalServer, NoticeKind};
 
-/// A lease opens again after so long in which the gateway has answered every question, no claim
-/// has come, and no other machine has answered for the server's address.
+/// A lease reopens after this long in which the gateway has answered every probe, no claim has
+/// arrived, and no other machine has answered for the server's address.
 const LISTENING_LASTS: Duration = Duration::from_secs(2);
-/// How often the network is asked for that address, and how long an answer is awaited.
+/// How often the server's address is probed for a duplicate, and how long an answer is awaited.
 const ASK_INTERVAL: Duration = Duration::from_millis(400);
-/// It is asked so many times, since a frame can be lost.
+/// The number of those probes. One is not enough, since a frame can be lost.
 const QUESTIONS: u8 = 2;
-/// For so long a server that is off the network counts as here, since it is about to open. After
-/// that it must not hold its failover up.
+/// For this long a server that is off the network is reported as `Here`, since its lease is about
+/// to reopen. After that it must not delay its failover.
 const OPENS_WITHIN: Duration = Duration::from_secs(10);
 /// The shortest time between two answers about one server.
 const ANSWER_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The time in which nothing has spoken against opening a lease.
+/// An unbroken period in which nothing has prevented reopening a lease.
 #[derive(Debug, Clone, Copy)]
 struct Listening {
     since: Duration,
-    /// The questions for the server's address in that time.
+    /// The number of probes for the server's address in that period.
     questions: u8,
 }
 
@@ -34,7 +35,7 @@ struct Server {
     listening: Option<Listening>,
     /// When the network was last asked for its address.
     asked_at: Option<Duration>,
-    /// Since when standbys have been told that it is here, although it is off the network.
+    /// Since when the server has been reported as `Here` although it is off the network.
     promised_since: Option<Duration>,
     answered_at: Option<Duration>,
     /// The epoch of its successor.
@@ -43,7 +44,7 @@ struct Server {
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct SourceSide {
-    /// It has one entry for each server that is held.
+    /// One entry for each local server.
     servers: BTreeMap<ServerId, Server>,
     last_tick: Duration,
 }
@@ -60,50 +61,53 @@ impl SourceSide {
         now: Duration,
         acts: &mut Vec<AgentAction>,
     ) {
-        // A pause of the agent is no time in which it has listened.
+        // Time in which the agent was paused does not count as listening.
         let was_paused = std::mem::replace(&mut self.last_tick, now) + 2 * ASK_INTERVAL < now;
         let before = std::mem::take(&mut self.servers);
         let mut has_opened = false;
-        for rules in held {
-            let mut server = before.get(&rules.server).copied().unwrap_or_default();
-            let gateway = gateway_of(&rules.network);
-            let is_open = rules.gate.is_open(now);
-            let may_open = !is_open && gateway.is_reached(now) && server.replaced_in <= rules.gate.epoch;
-            let quiet_since = gateway.steady_since.filter(|_| may_open).map(|at| at.max(rules.gate.claimed_at));
+        for local in held {
+            let mut server = before.get(&local.server).copied().unwrap_or_default();
+            let gateway = gateway_of(&local.network);
+            let is_open = local.gate.is_open(now);
+            let may_open = !is_open && gateway.is_reached(now) && server.replaced_in <= local.gate.epoch;
+            let quiet_since = if may_open { gateway.steady_since.map(|at| at.max(local.gate.claimed_at)) } else { None };
             server.listening = quiet_since.map(|quiet_since| {
                 let unbroken = server.listening.filter(|known| !was_paused && quiet_since <= known.since);
                 unbroken.unwrap_or(Listening { since: now, questions: 0 })
             });
-            server.promised_since.take_if(|_| is_open);
+            if is_open {
+ server.promised_since = None;
+}
             if server.has_listened(now) && gateway.is_fresh(now) {
-                acts.push(AgentAction::Renew(rules.server, now));
+                acts.push(AgentAction::Renew(local.server, now));
                 has_opened = true;
             }
-            self.servers.insert(rules.server, server);
+            self.servers.insert(local.server, server);
         }
-        // The budget lets many servers open only one after the other. Those that wait are still here.
+        // The budget lets many servers open only one after the other. Those that wait are still
+        // here.
         for server in self.servers.values_mut().filter(|server| has_opened && server.listening.is_some()) {
             server.promised_since = None;
         }
     }
 
-    /// The next question for the address of a server that is about to open.
+    /// Returns the next probe for the address of a server whose lease is about to reopen.
     pub(super) fn ask(&mut self, held: &[LocalServer], now: Duration) -> Option<AgentAction> {
-        let rank = |rules: &LocalServer| {
-            let server = self.servers.get(&rules.server)?;
+        let rank = |local: &LocalServer| {
+            let server = self.servers.get(&local.server)?;
             let questions = server.listening?.questions;
-            let is_claimed = now < rules.gate.claimed_at + ASK_INTERVAL;
+            let is_claimed = now < local.gate.claimed_at + ASK_INTERVAL;
             let is_due = questions < QUESTIONS && !is_claimed && server.has_waited_for_answer(now);
             is_due.then_some((Reverse(questions), server.asked_at))
         };
-        let (_, own) = held.iter().filter_map(|rules| Some((rank(rules)?, rules))).min_by_key(|(rank, _)| *rank)?;
-        let server = self.servers.get_mut(&own.server)?;
+        let (_, next) = held.iter().filter_map(|local| Some((rank(local)?, local))).min_by_key(|(rank, _)| *rank)?;
+        let server = self.servers.get_mut(&next.server)?;
         server.listening.as_mut()?.questions += 1;
         server.asked_at = Some(now);
-        Some(AgentAction::Send(own.network.clone(), Frame::WhoHas(own.address, None)))
+        Some(AgentAction::Send(next.network.clone(), Frame::WhoHas(next.address, None)))
     }
 
-    /// Another machine has answered for a server's address.
+    /// Records that another machine has answered for a server's address.
     pub(super) fn note_rival(&mut self, held: &LocalServer, now: Duration) {
         if let Some(listening) = self.servers.get_mut(&held.server).and_then(|server| server.listening.as_mut())
         {
@@ -123,7 +127,8 @@ impl SourceSide {
         if notice == NoticeKind::Replaced {
             server.replaced_in = server.replaced_in.max(epoch);
         } else if notice == NoticeKind::Ask && held.gate.epoch < epoch {
-            // The claims of a takeover that was cancelled are of no use to somebody who has recorded them.
+            // Confirming the epoch keeps recorded claims of a cancelled takeover from being
+            // replayed.
             acts.push(AgentAction::Confirm(held.server, epoch));
         }
         let is_due = server.answered_at.is_none_or(|at| at + ANSWER_INTERVAL <= now);

@@ -1,4 +1,14 @@
 //! The standby's side: whether a server of another host answers, and when claims have fenced it.
+//!
+//! With [`WatchMode::ClaimIfSilent`], a watched server goes through these states:
+//!
+//! ```text
+//!            no answer for 2 s,            unbroken claims for 7 s,
+//!            and 3 missed probes           and silence for 10.3 s
+//! answering ────────────────────> claimed ─────────────────────────> fenced
+//!     ^                              │                                 │
+//!     └───────── an answer ──────────┴─────────────────────────────────┘
+//! ```
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -10,23 +20,24 @@ use crate::fencing::{WatchMode, WatchStatus, SipTarget, WatchedServer};
 
 /// The time between two claims. One frame of a call renews a lease, so claims must be dense.
 pub const CLAIM_INTERVAL: Duration = Duration::from_millis(10);
-/// A source that hears the gateway often enough to keep its lease for so long hears a claim, too.
+/// How long claims must last. A source that receives enough from its gateway to keep a lease for
+/// this long also receives a claim.
 pub const CLAIMS_LAST: Duration = Duration::from_secs(7);
-/// No shorter silence leads to a failover: 10 s without any link, and the time to be heard again.
+/// The shortest silence that leads to a failover: 10 s without any link, plus the time to answer.
 pub const SILENCE_LASTS: Duration = Duration::from_millis(10_300);
 /// After so long without an answer, a server is silent.
 const SILENT_AFTER: Duration = Duration::from_secs(2);
-/// A longer pause between two claims begins their count again.
+/// A longer pause between two claims restarts the count of [`CLAIMS_LAST`].
 const LONGEST_PAUSE: Duration = Duration::from_millis(600);
-/// How often a server's host is asked. Claims come as seldom once they have fenced the server.
+/// How often a server's host is asked. Claims slow to this rate once they have fenced the server.
 const ASK_INTERVAL: Duration = Duration::from_millis(200);
-/// After so long without its agent's answer, the server itself is asked.
+/// After this long without an answer from its host's agent, the server itself is probed.
 const AGENT_ANSWERS_WITHIN: Duration = Duration::from_millis(500);
-/// How often it is asked then, as far as the budget allows, and how long an answer is awaited.
+/// How often the server is probed, if the budget allows, and how long an answer is awaited.
 const ARP_INTERVAL: Duration = Duration::from_millis(400);
-/// How often it is asked once it has been silent for long, and what is long.
+/// The probe interval for a long-silent server, and the silence after which it applies.
 const SELDOM: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(30));
-/// Silence takes so many questions without an answer.
+/// The number of unanswered probes after which a server can count as silent.
 const MISSES: usize = 3;
 
 /// Who has answered for a server.
@@ -48,7 +59,7 @@ struct Holder {
 }
 
 impl Holder {
-    /// The budget cannot ask for each server of a dead host in time, so a few stand for all.
+    /// The budget cannot probe each server of a dead host in time, so a few stand for all.
     const fn is_silent(self) -> bool {
         !self.is_alive && !self.has_answered_lately && MISSES <= self.misses
     }
@@ -61,14 +72,14 @@ impl Holder {
 #[derive(Debug, Clone)]
 struct Server {
     order: WatchedServer,
-    /// Since when it has been asked in vain, while the gateway answered.
+    /// Since when the server has not answered, while the gateway has.
     unanswered_since: Duration,
     /// When it last answered, and how.
     answer: Option<(Duration, AnsweredBy)>,
-    /// From when on it is asked itself.
+    /// From when on the server itself is probed.
     arp_from: Duration,
     asked_at: Option<Duration>,
-    /// Whether that question waits for its answer, and how many have got none.
+    /// Whether the last probe awaits its answer, and how many probes were missed.
     is_awaited: bool,
     misses: usize,
     /// Whether the standby reached the gateway at the last tick, and what it knew of the host.
@@ -123,7 +134,7 @@ impl Server {
         })
     }
 
-    /// The claim that it needs now.
+    /// Returns the claim that is due for this server, and tracks how long the claims have lasted.
     fn claim(&mut self, now: Duration) -> Option<NoticeKind> {
         let notice = match self.order.mode {
             WatchMode::Ask => None,
@@ -145,7 +156,7 @@ impl Server {
     }
 }
 
-/// It has one entry for each order.
+/// The watched servers, with one entry for each [`WatchedServer`].
 #[derive(Debug, Clone, Default)]
 pub(super) struct StandbySide {
     servers: BTreeMap<(ServerId, HostId), Server>,
@@ -163,7 +174,7 @@ impl StandbySide {
             let server = match known {
                 // The claims of an earlier takeover say nothing about this one.
                 Some(known) => Server {
-                    claims: known.claims.filter(|_| known.order.epoch == order.epoch),
+                    claims: if known.order.epoch == order.epoch { known.claims } else { None },
                     order: order.clone(),
                     ..known
                 },
@@ -208,15 +219,16 @@ impl StandbySide {
         }
         for server in self.servers.values_mut() {
             server.holder = holders.get(&server.order.holder).copied().unwrap_or_default();
-            // Its silence begins with its first question, which may have to wait for the budget.
+            // A server's silence begins with its first probe, which may have to wait for the
+            // budget.
             if server.holder.is_alive && server.misses == 0 && !server.is_awaited {
                 server.unanswered_since = now;
             }
         }
     }
 
-    /// The next question for a server. A kernel's answer does not count for one whose PBX has
-    /// fallen silent, unless its port knows that it serves others.
+    /// Returns the next probe for a server. If its PBX has fallen silent, the kernel's answer
+    /// counts only if its port sees that it serves others.
     pub(super) fn ask(&mut self, has_fallen_silent: impl Fn(ServerId) -> bool, now: Duration) -> Option<AgentAction> {
         let rank = |server: &&mut Server| {
             let is_undecided = (1..MISSES).contains(&server.misses);
@@ -237,7 +249,7 @@ impl StandbySide {
         Some(AgentAction::Send(server.order.network.clone(), frame))
     }
 
-    /// Returns whether dense claims are under way.
+    /// Sends the notices that are due, and returns whether dense claims are under way.
     pub(super) fn tick(
         &mut self,
         gateway_of: impl Fn(&str) -> Gateway,
@@ -272,7 +284,7 @@ impl StandbySide {
         is_dense
     }
 
-    /// The servers with such an order have answered.
+    /// Records an answer for the servers that match `is_meant`.
     pub(super) fn answered(&mut self, is_meant: impl Fn(&WatchedServer) -> bool, voice: AnsweredBy, now: Duration) {
         // The successor answers for the address of a server that was replaced.
         let asked = self.servers.values_mut().filter(|server| server.order.mode != WatchMode::Replace);
@@ -282,7 +294,9 @@ impl StandbySide {
             if voice == AnsweredBy::Agent {
                 server.arp_from = now + AGENT_ANSWERS_WITHIN;
             }
-            server.claims.take_if(|_| server.order.mode == WatchMode::ClaimIfSilent);
+            if server.order.mode == WatchMode::ClaimIfSilent {
+ server.claims = None;
+}
         }
     }
 
@@ -290,7 +304,8 @@ impl StandbySide {
         let is_ticking = now <= self.last_tick + LONGEST_PAUSE;
         let watch_status = |server: &Server| {
             let is_silent = is_ticking && server.is_silent(now);
-            // An answer holds until the server's next turn, however many others are asked meanwhile.
+            // An answer holds until the server's next probe, however many others are probed
+            // meanwhile.
             let holds = is_ticking && server.is_reached && server.has_answered_itself() && !is_silent;
             let has_answered = holds || server.has_answered_lately(now);
             WatchStatus {
