@@ -11,7 +11,6 @@ pub struct Bug {
     pub name: &'static str,
     /// The seed that last found it.
     pub seed: Option<u64>,
-    /// Its description.
     pub what: &'static str,
 }
 
@@ -25,18 +24,17 @@ impl Bug {
         })
     }
 
-    /// Whether a scenario is to find it, and not a seed.
+    /// Whether a scenario must find the defect, instead of a seed.
     pub fn is_of_tasks(self) -> bool {
         self.what.starts_with("jobs:")
     }
 
-    /// The rule of the sequence judge that is to find it; 0: none.
+    /// The rule of the sequence judge that must find the defect; 0: none.
     pub fn rule(self) -> u8 {
         let number = self.what.strip_prefix("sequences: rule ").and_then(|rest| rest.get(..1));
         number.and_then(|number| number.parse().ok()).unwrap_or(0)
     }
 
-    /// The defect with this name.
     pub fn named(name: &str) -> Option<Self> {
         Self::all().find(|bug| bug.name == name)
     }

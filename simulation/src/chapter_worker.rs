@@ -19,14 +19,11 @@ use crate::repair_sources::Others;
 /// Size of a response from another host, small enough to split files.
 const PART_BYTES: usize = 4 << 10;
 
-/// An order for the thread.
 #[derive(Debug, Clone)]
 pub(crate) enum ChapterOrder {
-    /// Seal a chapter.
     Seal(Box<SealOrder>),
     /// Count the attacks in a chapter.
     Count(CountOrder),
-    /// Erase attack data.
     Erase(EraseOrder),
     /// Fetch what a snapshot stands for from another host.
     Fetch(FetchOrder),
@@ -56,9 +53,8 @@ impl RepairSource for Other {
 /// Progress of the current work.
 #[expect(clippy::large_enum_variant, reason = "it is returned, and never stored")]
 pub(crate) enum Progress {
-    /// There is more to do.
     Working,
-    /// It is done, with an input for the node if there is one.
+    /// The work is done, with an input for the node if there is one.
     Done(Option<Input>),
 }
 
@@ -100,7 +96,6 @@ impl ChapterWorker {
         self.context.as_ref().map(|context| &context.history)
     }
 
-    /// Queues an order.
     pub(crate) fn order(&mut self, order: ChapterOrder) {
         self.queue.push_back(order);
     }
@@ -125,7 +120,7 @@ impl ChapterWorker {
         matches!(self.in_flight, Some(ChapterOrder::Chore(_)))
     }
 
-    /// Whether a host has already failed to provide them.
+    /// Whether this host has already failed to provide the chapters.
     pub(crate) fn was_refused_by(&self, host: HostId) -> bool {
         self.refused.contains(&host)
     }
@@ -146,7 +141,7 @@ impl ChapterWorker {
         is_free && self.in_flight.is_some()
     }
 
-    /// The current step is complete, or has failed and will be repeated later.
+    /// Completes the current step. A step that fails is repeated later.
     pub(crate) fn finish(&mut self, repair_sources: &mut Others) -> Result<Progress, ChapterError> {
         let (Some(context), Some(order)) = (&self.context, &self.in_flight) else {
             return Ok(Progress::Done(None));

@@ -1,10 +1,10 @@
-//! Replaces the writer's thread (`consensus::rt::writer`). It combines jobs into batches of the
+//! Replaces the writer's thread (`consensus::rt::writer`). It combines requests into batches of the
 //! production write-ahead log in the same way, on a disk in memory, one step at a time.
 //!
 //! ```text
-//!  submit ──> queue ──take──> in flight ──finish──> durable: notify the driver, release messages
-//!                                 │
-//!                                 └──crash──> written whole, in part or not at all
+//! submit ──> queue ──take──> in flight ──finish──> durable: notify the driver, release messages
+//!                               │
+//!                               └──crash──> written whole, in part or not at all
 //! ```
 
 use std::collections::VecDeque;
@@ -38,7 +38,7 @@ const MOST_REPAIRS: usize = 8;
 /// Size of a file header, and alignment of batches.
 const BLOCK: usize = 4_096;
 
-/// Output of the writer when a job is durable.
+/// Output of the writer when a request is durable.
 #[derive(Default)]
 pub(crate) struct Released {
     /// Messages, in order.
@@ -96,7 +96,7 @@ impl WriteFault {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Rot {
     kind: RotKind,
-    /// Selects the place.
+    /// Selects the position of the damage.
     place: u64,
 }
 
@@ -158,7 +158,8 @@ impl Rot {
 /// Removes entries as requested by the host, like the writer's thread after each write.
 fn retire(
     wal: &mut Wal<MemoryDisk>,
-    (below, erased): (LogIndex, LogIndex),
+    below: LogIndex,
+    erased: LogIndex,
     retired_below: LogIndex,
 ) -> Result<LogIndex, WriterError> {
     wal.leave_behind(erased).map_err(|source| WriterError::Retire { below: erased, source })?;
@@ -179,7 +180,7 @@ fn flip(disk: &MemoryDisk, path: &Path, bytes: &[u8], block: usize, prng: &mut P
     disk.flip_bit(path, *sector as u64 * 8 + prng.below(log_format::disk::SECTOR as u64 * 8))
 }
 
-/// When the writer reports a job.
+/// When the writer acknowledges a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum AckMode {
     /// When it is durable.
@@ -296,12 +297,11 @@ impl Drive {
         self.disk.syncs() == 0
     }
 
-    /// Queues a job.
     pub(crate) fn submit(&mut self, request: PersistRequest) {
         self.queue.push_back(request);
     }
 
-    /// Whether a job is queued and the writer is free.
+    /// Whether a request is queued and the writer is free.
     pub(crate) fn wants_to_write(&self) -> bool {
         self.in_flight.is_none() && !self.queue.is_empty()
     }
@@ -311,7 +311,7 @@ impl Drive {
         self.in_flight.is_none() && self.queue.is_empty()
     }
 
-    /// Starts writing all queued jobs.
+    /// Starts writing all queued requests.
     pub(crate) fn take(&mut self) -> Released {
         let mut gathered = Gathered::default();
         let mut early = Vec::new();
@@ -351,7 +351,7 @@ impl Drive {
         }
         self.is_write_fault_under_way |= write_fault.is_some();
         gathered.write(wal, self.hard_state)?;
-        self.retired_below = retire(wal, self.retire, self.retired_below)?;
+        self.retired_below = retire(wal, self.retire.0, self.retire.1, self.retired_below)?;
         let (number, then) = gathered.into_released();
         self.durable = self.durable.max(number);
         self.note_held();
@@ -359,8 +359,7 @@ impl Drive {
         Ok(Released { messages: messages.collect() })
     }
 
-    /// Lets the next write fail.
-    pub(crate) fn write_fault(&mut self, write_fault: WriteFault) {
+    pub(crate) fn fail_next_write(&mut self, write_fault: WriteFault) {
         self.write_fault = Some(write_fault);
     }
 
@@ -371,7 +370,7 @@ impl Drive {
         self.disk.clear_faults();
     }
 
-    /// How the current write, or the small work of an idle writer, will fail.
+    /// How the current write, or the housekeeping of an idle writer, will fail.
     pub(crate) fn active_write_fault(&self) -> Option<WriteFault> {
         let nothing = Gathered::default();
         let wal = self.wal.as_ref()?;
@@ -408,7 +407,7 @@ impl Drive {
         false
     }
 
-    /// The small work of an idle writer.
+    /// Does the housekeeping of an idle writer.
     pub(crate) fn idle(&mut self) -> Result<(), WriterError> {
         let Some(wal) = &mut self.wal else { return Ok(()) };
         if wal.durable_hard_state() != self.hard_state {
@@ -447,7 +446,7 @@ impl Drive {
         self.held
     }
 
-    /// The last durable job that was reported to the driver.
+    /// The last durable request that was reported to the driver.
     pub(crate) fn durable(&self) -> u64 {
         self.durable
     }

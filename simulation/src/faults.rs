@@ -16,16 +16,16 @@ use crate::spoil::Spoil;
 
 /// The product's limit for uncommitted bytes.
 const USUAL_UNCOMMITTED: usize = 64 << 20;
-/// Raft needs a little more than one message. Large reports that are not committed reach it within
-/// seconds.
+/// A tight limit for uncommitted bytes. Raft needs a little more than one message. Large reports
+/// that are not committed reach it within seconds.
 const TIGHT_UNCOMMITTED: usize = 260 << 10;
 /// The product's memory for durable entries.
 const USUAL_TAIL: usize = 16 << 20;
-/// Room for a few entries, so that others are read from the disk.
+/// Memory for only a few entries, so that others are read from the disk.
 const SHORT_TAIL: usize = 2 << 10;
 /// Small log files, so that a run uses several.
 const SMALL_LOG_FILE: u64 = 128 << 10;
-/// Room for several small chapters, so that data to be erased is in the current file.
+/// Space for several small chapters, so that data to be erased is in the current file.
 const LARGE_LOG_FILE: u64 = 1 << 20;
 /// For runs without large entries: a backlog after a slow sync, or of a returning follower, takes
 /// several batches.
@@ -138,7 +138,7 @@ impl Class {
 pub(crate) enum Fault {
     /// A process ends and restarts after some time.
     Crash { host: HostId, end: End, down: Duration },
-    /// A process ends between two outputs of its next turn and restarts after some time.
+    /// A process ends between two outputs of its next iteration and restarts after some time.
     CrashInTurn { host: HostId, after: usize, down: Duration },
     /// A process ends during its next write.
     Doom { host: HostId, doom: WriteFault, down: Duration },
@@ -193,14 +193,19 @@ pub(crate) struct Faults {
     pub(crate) chapter_entries: u64,
     /// Number of entries that the log keeps besides the chapters.
     pub(crate) keep_entries: u64,
-    /// Maximum number of deltas in a report of strikes.
+    /// Maximum number of deltas in a report of failed authentications.
     pub(crate) deltas: u64,
 }
 
 impl Faults {
     pub(crate) fn draw(mut prng: Prng, without: BTreeSet<Class>) -> Self {
         let classes = Class::PERMANENT.into_iter().chain(Class::SUDDEN);
-        let drawn: Vec<Class> = classes.filter(|_| prng.chance(500)).collect();
+        let mut drawn: Vec<Class> = Vec::new();
+        for class in classes {
+            if prng.chance_per_mille(500) {
+                drawn.push(class);
+            }
+        }
         let is_on = |class| drawn.contains(&class) && !without.contains(&class);
         let swarm = |class, yes: u64, no: u64| if is_on(class) { yes } else { no };
         let strength = 1 + prng.below(4);
@@ -294,8 +299,8 @@ impl Faults {
 
     /// The time that the next sync takes.
     pub(crate) fn sync_time(&mut self) -> Duration {
-        let slow = self.prng.chance(100);
-        let stalls = self.prng.chance(10);
+        let slow = self.prng.chance_per_mille(100);
+        let stalls = self.prng.chance_per_mille(10);
         let most = match (slow, stalls && self.is_on(Class::Stall)) {
             _ if self.has_ended => QUICK_SYNC,
             (_, true) => MOST_STALL,
@@ -331,7 +336,7 @@ impl Faults {
 
 fn fault(class: Class, host: HostId, other: HostId, hosts: &[HostId], prng: &mut Prng) -> Fault {
     let down = Duration::from_millis(20) + prng.up_to(MOST_DOWN);
-    let end = if prng.chance(500) { End::PowerCut } else { End::Killed };
+    let end = if prng.chance_per_mille(500) { End::PowerCut } else { End::Killed };
     match class {
         Class::CrashInTurn => {
             let after = usize::try_from(prng.below(8)).unwrap_or(0);
@@ -339,25 +344,25 @@ fn fault(class: Class, host: HostId, other: HostId, hosts: &[HostId], prng: &mut
         }
         Class::CrashInWrite => {
             let changes = prng.below(CHANGES_OF_A_WRITE);
-            let is_large = prng.chance(500);
+            let is_large = prng.chance_per_mille(500);
             Fault::Doom { host, doom: WriteFault::Cut { changes, end, is_large }, down }
         }
         Class::DiskError => Fault::Doom { host, doom: WriteFault::Error { fault: disk_fault(prng), end }, down },
         Class::Rot => Fault::Rot { host, rot: Rot::draw(prng), down },
-        Class::Split if prng.chance(400) => Fault::Heal,
+        Class::Split if prng.chance_per_mille(400) => Fault::Heal,
         Class::Split => Fault::Split { cut: split(prng, host, other, hosts) },
         Class::Clog => Fault::Clog { from: host, to: other, time: prng.up_to(MOST_DOWN) },
         Class::Reset => Fault::Reset { one: host, other },
         Class::Pause => Fault::Pause { host, time: prng.up_to(MOST_PAUSE) },
         Class::SetClock => Fault::SetClock { host, offset: skew(prng).offset },
         Class::Transfer => Fault::Transfer { at: other, to: host },
-        Class::Members if prng.chance(500) => Fault::Join,
+        Class::Members if prng.chance_per_mille(500) => Fault::Join,
         Class::Members => Fault::Remove { host },
         Class::Wipe => Fault::Wipe { host },
         Class::LiveRot => Fault::Spoil { host, spoil: Spoil::rot(prng), down: None },
         Class::RotWhileDown => Fault::Spoil { host, spoil: Spoil::rot(prng), down: Some(down) },
         Class::Unreadable => {
-            let down = prng.chance(500).then_some(down);
+            let down = prng.chance_per_mille(500).then_some(down);
             Fault::Spoil { host, spoil: Spoil::unreadable(prng), down }
         }
         Class::SilentLeader => Fault::SilentLeader { time: prng.between(MOST_STALL / 3, MOST_STALL) },
@@ -394,7 +399,7 @@ fn disk_fault(prng: &mut Prng) -> DiskFault {
         (Operation::SyncDir, ErrorKind::Other),
     ];
     let (operation, kind) = prng.pick(&failing).copied().unwrap_or((Operation::SyncData, ErrorKind::Other));
-    let after = u32::from(prng.chance(300));
+    let after = u32::from(prng.chance_per_mille(300));
     DiskFault { operation, after, kind }
 }
 
@@ -416,7 +421,7 @@ fn split(prng: &mut Prng, host: HostId, other: HostId, hosts: &[HostId]) -> Vec<
                     0 => *from == host || *to == host,
                     1 => *from == host && *to == other,
                     2 => *to == host,
-                    _ => prng.chance(400),
+                    _ => prng.chance_per_mille(400),
                 }
         })
         .collect()

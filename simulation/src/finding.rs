@@ -30,7 +30,11 @@ pub(crate) fn find_bugs(only: Option<Bug>, seeds: &Range<u64>, threads: usize) -
             println!("{:<29} {seed:>6}  {checker:<13} {}{advice}", bug.name, bug.what);
         }
     };
-    thread::scope(|scope| (0..threads).for_each(|_| drop(scope.spawn(look))));
+    thread::scope(|scope| {
+        for _ in 0..threads {
+            scope.spawn(look);
+        }
+    });
     let found = found.into_inner();
     println!("{found} of {} planted bugs found", all.len());
     if found == all.len() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
@@ -50,7 +54,7 @@ fn fails_only_with(bug: Bug, failure: impl Fn() -> Option<Checker>) -> Option<Ch
     bugs::switch(Some(bug));
     let checker = failure();
     bugs::switch(None);
-    checker.filter(|_| failure().is_none())
+    if checker.is_some() && failure().is_none() { checker } else { None }
 }
 
 fn try_seed(bug: Bug, seed: u64) -> Option<Checker> {

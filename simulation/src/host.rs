@@ -1,5 +1,5 @@
 //! A host: its process, if it runs, its disk and its clocks. Replaces the driver's thread
-//! (`palisade::runtime`) with an inbox, turns and ticks.
+//! (`palisade::runtime`) with an inbox, iterations and ticks.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -31,7 +31,7 @@ use crate::spool::SpoolThread;
 use crate::chapter_worker::ChapterWorker;
 
 const CLUSTER: ClusterId = ClusterId::new(*b"simulated hosts!");
-/// No data directory is ever recreated.
+/// The incarnation of every host, since no data directory is ever recreated.
 const INCARNATION: Incarnation = Incarnation::new(1);
 /// The driver's tick for raft.
 pub(crate) const TICK: Duration = Duration::from_millis(100);
@@ -53,10 +53,8 @@ pub(crate) struct ProcessId(u32);
 /// Why a host did not start.
 #[derive(Debug, Error)]
 pub(crate) enum BootError {
-    /// Its log did not open.
     #[error("open the log")]
     Log(#[from] RecoverError),
-    /// Its chapters cannot be read.
     #[error("read the chapters")]
     Chapters(#[from] ChapterError),
     /// Its chapters are damaged, and no other host could provide them.
@@ -65,10 +63,8 @@ pub(crate) enum BootError {
     /// It has no key for signing seals.
     #[error("make a key")]
     Key,
-    /// Its spool did not open.
     #[error("open the spool")]
     Spool(#[from] SpoolError),
-    /// Consensus did not start.
     #[error("start consensus")]
     Core(#[from] CoreError),
     /// Its log opened but does not end cleanly.
@@ -119,7 +115,7 @@ pub(crate) struct Host {
     /// Downtime after its next write has failed.
     pub(crate) down_after_write: Duration,
     pub(crate) health: Health,
-    /// Sectors were damaged since the last start without such a finding, so its process may end.
+    /// Sectors were damaged since the last clean start, so the process may end.
     pub(crate) is_spoiled: bool,
     /// Sectors of its spool were damaged, so it may lose records, and must report that.
     pub(crate) is_spool_spoiled: bool,
@@ -136,7 +132,7 @@ pub(crate) enum Health {
     /// Durable data has changed. The host may refuse to start, but must not start without what it
     /// guaranteed.
     Rotten,
-    /// It refused to start, or has lost all data.
+    /// The host has refused to start, or has lost all data.
     Lost,
 }
 
@@ -158,9 +154,9 @@ struct Process {
     peers: BTreeSet<HostId>,
 }
 
-/// The process ends after this many outputs of its next turn, and is down for some time.
+/// The number of outputs of its next iteration after which a process ends, and its downtime.
 pub(crate) type Ending = (usize, Duration);
-/// The outputs of a turn, and the number after which the process ends.
+/// The outputs of an iteration, and the number after which the process ends.
 pub(crate) type IterationOutput = (Vec<Output>, Option<Ending>);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -246,8 +242,10 @@ impl Host {
         let first = first_checked(self.drive.place(), restored.hard_state.commit);
         let repaired = repair(self.drive.place(), &reader, first, others);
         repaired.map_err(|error| BootError::Repair(format!("{error:#}")))?;
-        let sizes = (self.drive.identity(), self.setup.spool_bytes, self.process_id.0 + 1);
-        let spooled = self.spool.open(self.drive.place(), sizes, prng.fork())?;
+        let identity = self.drive.identity();
+        let (disk, data) = self.drive.place();
+        let start = self.process_id.0 + 1;
+        let spooled = self.spool.open(disk, data, identity, self.setup.spool_bytes, start, prng.fork())?;
         self.process_id = ProcessId(self.process_id.0 + 1);
         self.erases_since = None;
         self.first_checked = first;
@@ -339,7 +337,7 @@ impl Host {
         self.drive.end(end, prng);
     }
 
-    /// The process ends in the next turn after this many outputs.
+    /// Makes the process end in the next iteration, after this many outputs.
     pub(crate) fn end_after(&mut self, outputs: usize, down: Duration) {
         if let Some(process) = &mut self.process {
             process.ending = Some((outputs, down));
@@ -381,14 +379,14 @@ impl Host {
         }
     }
 
-    /// Whether a turn must be planned now: there is an input, and no turn is planned yet.
+    /// Whether an iteration must be planned now: there is an input, and none is planned yet.
     pub(crate) fn plan_iteration(&mut self) -> bool {
         let Some(process) = &mut self.process else { return false };
         std::mem::replace(&mut process.iteration, IterationState::Due) == IterationState::Idle
     }
 
-    /// Handles all inputs in one turn. Returns the outputs, and the number after which the process
-    /// ends.
+    /// Handles all inputs in one iteration. Returns the outputs, and the number after which the
+    /// process ends.
     pub(crate) fn iteration(&mut self, at: Duration) -> IterationOutput {
         let now = self.clock.read(at);
         let durable = self.drive.durable();
@@ -416,14 +414,14 @@ impl Host {
         }
     }
 
-    /// The log has decided against the block.
+    /// Lifts a provisional block that the log has decided against.
     pub(crate) fn lift(&mut self, source: IpAddr) {
         if let Some(process) = &mut self.process {
             process.provisional.remove(&source);
         }
     }
 
-    /// The log has decided, so the block is no longer provisional.
+    /// Applies a decision of the log, after which the block is no longer provisional.
     pub(crate) fn enforce(&mut self, change: &FirewallChange) {
         if let Some(process) = &mut self.process {
             process.kernel.apply(change);
@@ -431,9 +429,11 @@ impl Host {
         }
     }
 
-    /// The kernel gets a whole plan.
+    /// Replaces the kernel's rules by a whole plan.
     pub(crate) fn converge(&mut self, plan: &FirewallPlan) {
-        self.process.iter_mut().for_each(|process| process.kernel.clone_from(plan));
+        if let Some(process) = &mut self.process {
+            process.kernel.clone_from(plan);
+        }
     }
 
     /// The transport accepts these hosts from now on.

@@ -23,7 +23,7 @@ struct Tally {
     failed: u64,
     steps: usize,
     findings: BTreeMap<Check, u64>,
-    /// How many seeds have needed each excuse, in all and for each check.
+    /// How many seeds have needed each exemption, in total and for each check.
     exemptions: BTreeMap<Exemption, (u64, BTreeMap<Check, u64>)>,
     /// The shortened sequences that were printed, without their names and numbers.
     shown: BTreeSet<(Check, String)>,
@@ -41,10 +41,16 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
             }
         }
     };
-    thread::scope(|scope| (0..arguments.threads()).for_each(|_| drop(scope.spawn(work))));
+    thread::scope(|scope| {
+        for _ in 0..arguments.threads() {
+            scope.spawn(work);
+        }
+    });
     let Tally { done, failed, steps, findings, exemptions, .. } =
         tally.into_inner().unwrap_or_else(PoisonError::into_inner);
-    findings.iter().for_each(|(check, seeds)| println!("rule {}, {check:?}: {seeds} seeds", check.rule()));
+    for (check, seeds) in findings.iter() {
+        println!("rule {}, {check:?}: {seeds} seeds", check.rule());
+    }
     for (exemption, text) in Exemption::ALL {
         let (seeds, checks) = exemptions.get(exemption).cloned().unwrap_or_default();
         println!("excused in {seeds:>4} seeds: {text} {checks:?}");
@@ -73,27 +79,33 @@ fn run_seed(seed: u64, arguments: &Arguments, tally: &Mutex<Tally>) -> bool {
                 .lines
                 .iter()
                 .filter(|line| arguments.trace || arguments.whole || !line.starts_with(' '));
-            lines.for_each(|line| println!("    {line}"));
+            for line in lines {
+                println!("    {line}");
+            }
             let comment = format!("Rule {}, {check:?}: {detail}", check.rule());
             let stored = Stored { comment, steps, actions: short.actions };
             store(&stored, format!("{seed}-{check:?}.steps").as_ref(), arguments);
         }
     }
     if arguments.trace && verdict.findings.is_empty() {
-        verdict.lines.iter().for_each(|line| println!("{line}"));
+        for line in verdict.lines.iter() {
+            println!("{line}");
+        }
     }
     if arguments.seed.is_some() {
         let stored = Stored { comment: String::new(), steps: steps.clone(), actions: verdict.actions };
         store(&stored, format!("{seed}.steps").as_ref(), arguments);
     }
     let mut tally = lock();
-    tally.done = tally.done + 1;
-    tally.steps = tally.steps + steps.len();
+    tally.done += 1;
+    tally.steps += steps.len();
     tally.failed += u64::from(!verdict.findings.is_empty());
     for (exemption, checks) in verdict.exemptions {
         let (seeds, by_check) = tally.exemptions.entry(exemption).or_default();
         *seeds += 1;
-        checks.into_iter().for_each(|check| *by_check.entry(check).or_default() += 1);
+        for check in checks {
+            *by_check.entry(check).or_default() += 1;
+        }
     }
     verdict.findings.is_empty()
 }
@@ -114,7 +126,11 @@ pub(crate) fn replay(arguments: &Arguments) -> ExitCode {
 fn replay_file(path: &Path, arguments: &Arguments) -> Result<(), String> {
     let stored: Stored = fs::read_to_string(path).map_err(|error| error.to_string())?.parse()?;
     let verdict = judge(&stored.steps);
-    verdict.lines.iter().filter(|_| arguments.trace).for_each(|line| println!("{line}"));
+    if arguments.trace {
+ for line in &verdict.lines {
+        println!("{line}");
+    }
+}
     if let Some((check, detail)) = verdict.findings.first_key_value() {
         return Err(format!("breaks rule {}, {check:?}: {detail}", check.rule()));
     }

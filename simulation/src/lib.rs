@@ -8,7 +8,7 @@
 //!                        v
 //!  queue of events ──> World ──> Host = Node + Drive (log on a disk in memory) + clocks
 //!        ^               │                │
-//!        └── new events ─┘                └──> Checks: after every turn, and at the end
+//!        └── new events ─┘                └──> Checks: after each iteration, and at the end
 //! ```
 //!
 //! There are no threads, sockets and real time. Each run has two phases. In the *safety* phase,
@@ -19,11 +19,12 @@
 //! failed once: `seeds/regression.txt`. Defects that can be built in to prove that they are found:
 //! `bugs.txt`, `make bugs`.
 //!
-//! Every sixteenth seed has a second run, with virtual servers. [`run_servers`] and [`matrix`] try
+//! Every sixteenth seed has a second run, with servers. [`run_servers`] and [`matrix`] try
 //! those without consensus, and so many times faster. [`sequences`] judges long orders of commands.
 //!
 //! Not simulated: a full disk (spool and reserve), a wiped host that returns under its old id, a
-//! commit on fewer disks than a majority, a snapshot that is applied in several turns, and files
+//! commit on fewer disks than a majority, a snapshot that is applied in several iterations, and
+//! files
 //! that the log refers to (countries, feeds). Tests with real processes cover the first two (`make
 //! diskfull`, `tests/it/cluster`). If a damaged disk prevents sealing or erasing, the process
 //! restarts here; in production, an administrator does that. Chapters have a thousandth of their

@@ -177,7 +177,11 @@ fn run_seeds(seeds: impl Iterator<Item = u64> + Send, arguments: &Arguments) -> 
             is_over.fetch_or(!holds && !arguments.keep_going, Ordering::Relaxed);
         }
     };
-    thread::scope(|scope| (0..threads).for_each(|_| drop(scope.spawn(work))));
+    thread::scope(|scope| {
+        for _ in 0..threads {
+            scope.spawn(work);
+        }
+    });
     let Tally { done, failed, sum } = tally.into_inner().unwrap_or_else(PoisonError::into_inner);
     let seconds = started.elapsed().as_secs_f64();
     let an_hour = 3_600.0 * done as f64 / seconds;
@@ -251,7 +255,9 @@ fn print_report(report: &Report) {
 fn print_failure(failure: &Failure, arguments: &Arguments) {
     let Failure { seed, trace_hash, violation, faults, tail } = failure;
     if !arguments.trace {
-        tail.iter().for_each(|line| println!("{line}"));
+        for line in tail.iter() {
+            println!("{line}");
+        }
     }
     println!("seed {seed} fails; commit {}; trace {trace_hash:016x}; {violation}", commit());
     if !arguments.nodes {

@@ -15,11 +15,11 @@ use crate::prng::Prng;
 /// Quality of the network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct LinkQuality {
-    /// Lost messages, of a thousand.
+    /// Lost messages, per mille.
     pub(crate) drop: u64,
-    /// Repeated messages, of a thousand.
+    /// Repeated messages, per mille.
     pub(crate) duplicate: u64,
-    /// Messages that take up to [`LinkQuality::longest`], of a thousand.
+    /// Messages that take up to [`LinkQuality::longest`], per mille.
     pub(crate) slow: u64,
     /// The longest delay.
     pub(crate) longest: Duration,
@@ -50,9 +50,9 @@ const SHORTEST: Duration = Duration::from_micros(50);
 /// What happens to a message.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum SendOutcome {
-    /// It is lost, and the sender's transport knows that.
+    /// The message is lost, and the sender's transport knows that.
     Refused,
-    /// It arrives after each of these times; it is lost if there is none.
+    /// A copy arrives after each of these delays. The message is lost if there is none.
     Arrives(Vec<Duration>),
 }
 
@@ -117,24 +117,24 @@ impl Network {
         let is_open = |direction| {
             !self.cut.contains(&direction) && self.clogged.get(&direction).is_none_or(|until| *until <= now)
         };
-        is_open((one, other)) && is_open((other, one)) && !self.prng.chance(self.link_quality.drop)
+        is_open((one, other)) && is_open((other, one)) && !self.prng.chance_per_mille(self.link_quality.drop)
     }
 
     pub(crate) fn send(&mut self, now: Duration, from: HostId, to: HostId) -> SendOutcome {
         let is_silent = self.silent.get(&from).is_some_and(|until| now < *until);
         if is_silent || self.cut.contains(&(from, to)) {
             // A dead connection is noticed after some time. Until then, messages are lost silently.
-            return if self.prng.chance(500) { SendOutcome::Refused } else { SendOutcome::Arrives(Vec::new()) };
+            return if self.prng.chance_per_mille(500) { SendOutcome::Refused } else { SendOutcome::Arrives(Vec::new()) };
         }
-        if self.prng.chance(self.link_quality.drop) {
+        if self.prng.chance_per_mille(self.link_quality.drop) {
             return SendOutcome::Arrives(Vec::new());
         }
-        let copies = if self.prng.chance(self.link_quality.duplicate) { 2 } else { 1 };
+        let copies = if self.prng.chance_per_mille(self.link_quality.duplicate) { 2 } else { 1 };
         SendOutcome::Arrives((0..copies).map(|_| self.delay(now, (from, to))).collect())
     }
 
     fn delay(&mut self, now: Duration, direction: (HostId, HostId)) -> Duration {
-        let most = if self.prng.chance(self.link_quality.slow) { self.link_quality.longest } else { LATENCY };
+        let most = if self.prng.chance_per_mille(self.link_quality.slow) { self.link_quality.longest } else { LATENCY };
         let clogged = self.clogged.get(&direction).map_or(Duration::ZERO, |until| until.saturating_sub(now));
         let delay = clogged + SHORTEST + self.prng.up_to(most);
         match self.link_quality.order {

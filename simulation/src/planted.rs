@@ -3,10 +3,9 @@
 /// A defect, or none.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub enum Planted {
-    /// No defect.
     #[default]
     Nothing,
-    /// The writer reports a job, and releases its messages, before the job is on the disk.
+    /// The writer acknowledges a request, and releases its messages, before it is on the disk.
     AckBeforeSync,
     /// A user repeats a request under a new command id.
     NewIdOnRetry,
@@ -15,7 +14,6 @@ pub enum Planted {
 }
 
 impl Planted {
-    /// Every defect.
     pub const ALL: [Self; 3] = [Self::AckBeforeSync, Self::NewIdOnRetry, Self::ReuseObservationNumbers];
 
     /// Its name on the command line.

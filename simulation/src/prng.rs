@@ -30,7 +30,7 @@ impl Prng {
     }
 
     /// Returns true with a probability of `permille` in a thousand.
-    pub(crate) fn chance(&mut self, permille: u64) -> bool {
+    pub(crate) fn chance_per_mille(&mut self, permille: u64) -> bool {
         self.below(1_000) < permille
     }
 

@@ -1,4 +1,4 @@
-//! Hosts with virtual servers: for each an engine service in memory, and a shell around the
+//! Hosts with servers: for each an engine service in memory, and a shell around the
 //! product's reconciler. They follow either real nodes (`world/servers.rs`) or a plain log
 //! (`plain.rs`), which is fast enough for the matrix of kills (`matrix.rs`) and the scenarios
 //! (`scenarios.rs`). The sequence judge (`sequences.rs`) has two clusters of them.
@@ -40,7 +40,7 @@ use crate::prng::Prng;
 
 /// Time between two steps of all hosts.
 pub(crate) const STEP: Duration = Duration::from_millis(500);
-/// Time without faults within which all jobs end and all leftovers go.
+/// Time without faults within which all tasks end and all leftovers go.
 pub(crate) const SETTLED_WITHIN: Duration = Duration::from_secs(300);
 /// Shorter than the product's, so that leases run out often.
 const LEASE_SECONDS: u32 = 8;
@@ -58,16 +58,16 @@ pub enum EngineDefect {
     DroppedComesBack,
 }
 
-/// Counters of the work on virtual servers.
+/// Counters of the work on servers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Work {
-    /// Jobs that were done.
+    /// Tasks that were completed.
     pub done: u64,
-    /// Jobs that were undone.
+    /// Tasks that were undone.
     pub undone: u64,
-    /// Moves among the former.
+    /// Completed moves.
     pub moves: u64,
-    /// Takeovers among them.
+    /// Completed takeovers.
     pub takeovers: u64,
     /// Takeovers that did without their source.
     pub lapses: u64,
@@ -79,7 +79,7 @@ pub struct Work {
     pub exempted: ExemptionCounts,
 }
 
-/// How many runs have needed each exemption from the checks of virtual servers.
+/// How many runs have needed each exemption from the checks of servers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct ExemptionCounts {
     /// A server ran twice after a forced takeover.
@@ -116,11 +116,11 @@ impl Work {
 /// What a host asks of the cluster.
 #[derive(Debug, Clone)]
 pub(crate) enum Request {
-    /// A report or a person's wish.
+    /// A host's report or a user's command.
     Submit(Box<ComputeCommand>),
-    /// A majority is to confirm its state; answered by [`Site::confirmed`] with this time.
+    /// Asks a majority to confirm the host's state; answered by [`Site::confirmed`] with this time.
     Confirm(Duration),
-    /// Its process has stopped in order, and is to end now; after a shutdown with its machine.
+    /// The process has stopped in order and is to end now; after a shutdown, with its machine.
     End(LeaseAbsence),
 }
 
@@ -142,10 +142,10 @@ pub(crate) struct Site {
     phones: phones::Phones,
     shells: BTreeMap<HostId, Shell>,
     checks: Checks,
-    /// People ask for things, orders fail, and servers and engine services end at random.
+    /// Whether users submit commands, requests fail, and servers and engine services end at random.
     has_faults: bool,
-    /// People ask for little once a server has a recovery point, and take none over, so failovers
-    /// get their turn.
+    /// Whether users mostly stay idle once a server has a recovery point, and order no takeovers,
+    /// so that failovers can happen.
     is_unattended: bool,
     requests: Vec<(HostId, Request)>,
     /// The lease in the configuration of each host that does not have [`LEASE_SECONDS`].
@@ -169,7 +169,7 @@ struct Outside {
     steps: BTreeMap<(HostId, TaskId), Option<Result<Output, Problem>>>,
     /// The sites that booting hosts ask, each with the servers that it runs once it has answered.
     questions: BTreeMap<(HostId, String), Option<Vec<ServerId>>>,
-    /// The hosts that have heard of their removal.
+    /// The hosts that have learnt of their removal.
     removed: BTreeSet<HostId>,
 }
 
@@ -198,9 +198,9 @@ impl Site {
     pub(crate) fn enable_faults(&mut self) {
         self.has_faults = true;
         self.checks.spares_unwatched = true;
-        self.is_unattended = self.prng.chance(400);
+        self.is_unattended = self.prng.chance_per_mille(400);
         for engine in self.engines.values_mut() {
-            engine.lacks_classifier = self.prng.chance(100) && !self.phones.has_agents;
+            engine.lacks_classifier = self.prng.chance_per_mille(100) && !self.phones.has_agents;
         }
     }
 
@@ -252,44 +252,53 @@ impl Site {
     fn inject_faults(&mut self, context: &StepContext<'_>) {
         for (host, state) in &context.states {
             let is_protected = state.servers().any(|server| server.is_on && state.replicas(server).next().is_some());
-            if self.is_unattended && !is_protected && self.prng.chance(200) {
+            if self.is_unattended && !is_protected && self.prng.chance_per_mille(200) {
                 let command = users::protect(&mut self.prng, state, *host);
                 self.requests.extend(command.map(|command| (*host, Request::Submit(Box::new(command)))));
             }
-            if self.is_unattended && self.prng.chance(800) {
+            if self.is_unattended && self.prng.chance_per_mille(800) {
                 continue;
             }
-            if self.prng.chance(150) {
+            if self.prng.chance_per_mille(150) {
                 let hosts: Vec<_> = self.engines.keys().copied().collect();
                 let is_away =
                     |other| !context.states.contains_key(&other) || context.cut.contains(&(*host, other));
-                let rescue = users::rescue(&mut self.prng, state, is_away).filter(|_| !self.is_unattended);
+                // The rescue is drawn in either case, so that both modes use the same random
+                // numbers.
+                let rescue = users::rescue(&mut self.prng, state, is_away);
+                let rescue = if self.is_unattended { None } else { rescue };
                 let command = rescue.or_else(|| users::command(&mut self.prng, state, &hosts));
                 self.requests.extend(command.map(|command| (*host, Request::Submit(Box::new(command)))));
             }
-            if self.prng.chance(5) {
+            if self.prng.chance_per_mille(5) {
                 let down = self.prng.up_to(Duration::from_secs(60));
                 self.kill_service(*host, context.now + down);
             }
-            if self.prng.chance(4) {
+            if self.prng.chance_per_mille(4) {
                 let long = LeaseAbsence::Stopped(LONG_LEASE_SECONDS);
-                let absence = if self.prng.chance(300) { LeaseAbsence::ShutDown } else { long };
+                let absence = if self.prng.chance_per_mille(300) { LeaseAbsence::ShutDown } else { long };
                 self.stop_in_order(*host, absence, context.now);
             }
-            if let Some(server) =
-                state.servers().find(|_| self.prng.chance(20)).filter(|server| !self.calls.remove(&server.id))
-            {
-                self.calls.insert(server.id);
+            for server in state.servers() {
+                if self.prng.chance_per_mille(20) {
+                    // The chosen server ends its call, or begins one.
+                    if !self.calls.remove(&server.id) {
+                        self.calls.insert(server.id);
+                    }
+                    break;
+                }
             }
             // The start that follows a crash races with the stop of a move or a takeover.
             let is_critical = state.open_tasks().any(|task| task.changes_host() && task.at.host == *host);
-            if self.prng.chance(if is_critical { 150 } else { 10 }) {
-                self.engines.entry(*host).and_modify(|engine| _ = engine.guests.pop_first());
+            if self.prng.chance_per_mille(if is_critical { 150 } else { 10 })
+                && let Some(engine) = self.engines.get_mut(host)
+            {
+                engine.guests.pop_first();
             }
         }
     }
 
-    /// The host's process ends. Its servers run on, and some of its orders are still carried out.
+    /// Ends the host's process. Its servers run on, and some of its requests are still carried out.
     pub(crate) fn kill_process(&mut self, host: HostId) {
         // A machine that is shutting down starts no further process before its next boot.
         if self.engines.get(&host).is_some_and(|engine| engine.is_shutting_down) {
@@ -301,10 +310,9 @@ impl Site {
             engine.late_grant = before.grant.take();
         }
         // The next process may have another configuration.
-        if let Some(seconds) = self
-            .prng
-            .pick(&[0, LEASE_SECONDS, LEASE_SECONDS, 30])
-            .filter(|_| self.has_faults && self.prng.chance(200))
+        if let Some(seconds) = self.prng.pick(&[0, LEASE_SECONDS, LEASE_SECONDS, 30])
+            && self.has_faults
+            && self.prng.chance_per_mille(200)
         {
             self.lease_seconds.insert(host, *seconds);
         }
@@ -313,7 +321,7 @@ impl Site {
         }
     }
 
-    /// The engine service ends with all its orders, until then. Its servers run on.
+    /// Ends the engine service with all its requests, until that time. Its servers run on.
     fn kill_service(&mut self, host: HostId, until: Duration) {
         self.checks.work.kills += 1;
         self.engines.entry(host).and_modify(|engine| engine.kill(until));

@@ -37,7 +37,7 @@ pub(crate) enum Kind {
 pub(crate) struct Spoil {
     pub(crate) folder: Folder,
     pub(crate) kind: Kind,
-    /// Selects the place.
+    /// Selects the position of the damage.
     place: u64,
 }
 
@@ -45,13 +45,13 @@ pub(crate) struct Spoil {
 type Found = (PathBuf, Vec<u8>);
 
 impl Spoil {
-    /// Changed bytes.
+    /// Draws damage that changes bytes.
     pub(crate) fn rot(prng: &mut Prng) -> Self {
-        let kind = if prng.chance(600) { Kind::Flip } else { Kind::Lose };
+        let kind = if prng.chance_per_mille(600) { Kind::Flip } else { Kind::Lose };
         Self::of(kind, prng)
     }
 
-    /// Bytes that are unreadable for some time.
+    /// Draws damage that makes bytes unreadable for some time.
     pub(crate) fn unreadable(prng: &mut Prng) -> Self {
         Self::of(Kind::Unreadable, prng)
     }
@@ -75,7 +75,7 @@ impl Spoil {
         let mut prng = Prng::new(self.place);
         let files = files(disk, &self.directory(data));
         // Recently written data is most likely to be read again.
-        let recent = prng.chance(500).then(|| files.last()).flatten();
+        let recent = if prng.chance_per_mille(500) { files.last() } else { None };
         let Some((path, bytes)) = recent.or_else(|| prng.pick(&files)) else { return false };
         let is_newest = files.last().is_some_and(|(newest, _)| newest == path);
         let end = match (self.kind, self.folder) {

@@ -30,7 +30,7 @@ pub(crate) struct Finished {
     pub(crate) told: Vec<Spooled>,
     /// Records that are on the disk now.
     pub(crate) durable: Vec<SpoolRecord>,
-    /// Records without room.
+    /// Records for which the spool had no space.
     pub(crate) refused: Vec<SpoolRecord>,
     /// The error that ends the process.
     pub(crate) result: Result<(), SpoolError>,
@@ -48,8 +48,11 @@ impl SpoolThread {
     /// Opens the spool in a data directory after its log was opened. Returns the last number in it.
     pub(crate) fn open(
         &mut self,
-        (disk, data): (&MemoryDisk, &Path),
-        (identity, bound_bytes, start): (WalIdentity, u64, u32),
+        disk: &MemoryDisk,
+        data: &Path,
+        identity: WalIdentity,
+        bound_bytes: u64,
+        start: u32,
         mut prng: Prng,
     ) -> Result<Option<OriginSequence>, SpoolError> {
         let stamps = move || FileStamp { nonce: prng.next(), created_at: Timestamp::ZERO };
@@ -62,7 +65,6 @@ impl SpoolThread {
         Ok(found.last)
     }
 
-    /// Queues an order.
     pub(crate) fn order(&mut self, order: SpoolOrder) {
         self.queue.push_back(order);
     }
@@ -97,7 +99,7 @@ impl SpoolThread {
         });
         let records: Vec<SpoolRecord> = records.collect();
         let result = keeper.carry_out(orders, &mut |answer| told.push(answer));
-        // After an error there is no report. If there was room for only some records, these are
+        // After an error there is no report. If there was space for only some records, these are
         // written.
         if result.is_ok() {
             (durable, refused) = records.into_iter().partition(|record| record.sequence <= keeper.last());
@@ -107,7 +109,7 @@ impl SpoolThread {
 
     /// Prepares spare files. Errors there do not affect the spool.
     pub(crate) fn prepare_spare(&mut self) {
-        if let Some(keeper) = self.keeper.as_mut().filter(|_| self.in_flight.is_none()) {
+        if self.in_flight.is_none() && let Some(keeper) = self.keeper.as_mut() {
             for _ in 0..SPARE_STEPS {
                 let _ = keeper.prepare_spare();
             }

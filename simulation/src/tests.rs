@@ -11,7 +11,7 @@ static ALLOCATOR: MiMalloc = MiMalloc;
 /// How many of the seeds that once failed every test run repeats. `--regressions` runs all.
 const REGRESSIONS_IN_CI: usize = 4;
 /// Number of seeds within which a planted defect must be found.
-const PATIENCE: u64 = 60;
+const MAX_SEEDS_TO_FIND: u64 = 60;
 
 fn hold(seed: u64) -> Report {
     match run(seed, Planted::Nothing, None) {
@@ -56,7 +56,7 @@ fn the_same_seed_gives_the_same_trace() {
 
 /// The check that finds a planted defect.
 fn found(planted: Planted) -> Checker {
-    let failure = (1..=PATIENCE).find_map(|seed| run(seed, planted, None).err());
+    let failure = (1..=MAX_SEEDS_TO_FIND).find_map(|seed| run(seed, planted, None).err());
     failure.unwrap_or_else(|| panic!("{planted:?} was not found in {PATIENCE} seeds")).violation.checker
 }
 

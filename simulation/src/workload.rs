@@ -1,6 +1,6 @@
 //! The users of the cluster. Administrators block, release and allow addresses. If the outcome of a
 //! request is unknown, they repeat it under the same command id. Sensors on every host report
-//! attacks and strikes.
+//! attacks and failed authentications.
 //!
 //! Each request and each observation has its own number in the log, independent of all ids of the
 //! product. So the checks can see what took effect twice or never.
@@ -26,7 +26,7 @@ use crate::prng::Prng;
 
 /// Addresses that attack and that users list.
 const ATTACKERS: u8 = 12;
-/// Number of reports, of a thousand, that have the maximum size, in runs with large ones. This is
+/// The share of reports, per mille, that have the maximum size, in runs with large ones. This is
 /// enough to reach the leader's limit, and leaves most of the run for other events.
 const LARGE_REPORTS: u64 = 250;
 /// Maximum number of deltas in other reports.
@@ -58,12 +58,12 @@ impl ObservationNumber {
         Self::of_text(&attack.user_agent.visible())
     }
 
-    /// The number in such a text.
+    /// The number in a text that begins with [`CANARY`].
     pub(crate) fn of_text(text: &str) -> Option<Self> {
         u64::from_str_radix(text.strip_prefix(CANARY)?, 16).ok().map(Self)
     }
 
-    /// The number in a report of strikes.
+    /// The number in a report of failed authentications.
     pub(crate) fn of_auth_failures(counted: &AuthFailuresCounted) -> Option<Self> {
         counted.deltas.first().map(|delta| Self(u64::from(delta.unproven)))
     }
@@ -88,7 +88,7 @@ pub(crate) struct Workload {
     submission_gap: Duration,
     /// Maximum time between two observations of a host.
     sense_gap: Duration,
-    /// Maximum number of deltas in a report of strikes.
+    /// Maximum number of deltas in a report of failed authentications.
     deltas: u64,
     submissions: u64,
     /// Requests to change settings.
@@ -198,13 +198,13 @@ impl Workload {
 
     /// Several different addresses, usually few. Sometimes one of them cannot be blocked.
     fn batch(&mut self) -> Vec<BlockItem> {
-        let most = if self.prng.chance(100) { MAX_BATCH as u64 } else { 6 };
+        let most = if self.prng.chance_per_mille(100) { MAX_BATCH as u64 } else { 6 };
         let count = 1 + self.prng.below(most);
         let first = self.prng.below(RANGE);
         let in_range = |place: u64| IpAddr::from([203, 0, 113, u8::try_from(place).unwrap_or(u8::MAX)]);
         let mut sources: Vec<IpAddr> = (first..first + count).map(in_range).collect();
         let place = usize::try_from(self.prng.below(count)).unwrap_or(0);
-        if self.prng.chance(500)
+        if self.prng.chance_per_mille(500)
             && let Some(one) = sources.get_mut(place)
         {
             *one = self.source();
@@ -242,7 +242,7 @@ impl Workload {
         }
     }
 
-    /// The request is being repeated.
+    /// Notes that a postponed request is being repeated.
     pub(crate) fn taken_up(&mut self) {
         self.to_ask_again = self.to_ask_again.saturating_sub(1);
     }
@@ -262,7 +262,7 @@ impl Workload {
     pub(crate) fn observe(&mut self, host: HostId, at: Timestamp) -> (ObservationNumber, Observation) {
         self.observations += 1;
         let number = ObservationNumber(self.observations);
-        let fact = if self.prng.chance(400) { self.auth_failures(number) } else { self.attack(number, host) };
+        let fact = if self.prng.chance_per_mille(400) { self.auth_failures(number) } else { self.attack(number, host) };
         (number, Observation { observed_at: at, fact })
     }
 
@@ -288,8 +288,9 @@ impl Workload {
         })
     }
 
-    /// The first delta has the observation's number, under a rule whose strikes are not summed.
-    /// Most of the others do too, and make the report large. The last three are real strikes.
+    /// The first delta has the observation's number, under a rule whose counts are not summed. Most
+    /// of the others do too, and make the report large. The last three are real failed
+    /// authentications.
     fn auth_failures(&mut self, number: ObservationNumber) -> AttackEvent {
         let marker = AuthFailureDelta {
             source: self.source(),
@@ -303,7 +304,7 @@ impl Workload {
             proven: u32::try_from(self.prng.below(8)).unwrap_or(0),
             unproven: u32::try_from(self.prng.below(4)).unwrap_or(0),
         });
-        let most = if self.prng.chance(LARGE_REPORTS) { self.deltas } else { SMALL_REPORT };
+        let most = if self.prng.chance_per_mille(LARGE_REPORTS) { self.deltas } else { SMALL_REPORT };
         let markers = 1 + self.prng.below(most.saturating_sub(3));
         let deltas = (0..markers).map(|_| marker).chain(counted).collect();
         AttackEvent::AuthFailuresCounted(AuthFailuresCounted { deltas })

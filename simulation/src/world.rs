@@ -1,4 +1,8 @@
 //! The world: a queue of events in virtual time, and their effects.
+//!
+//! `World` owns the hosts, the network, the users and the checks, and handles one `Event` at a
+//! time. An event names the process that it is for, so that it has no effect after that process has
+//! ended.
 
 mod chapters;
 mod damage;
@@ -38,9 +42,9 @@ use self::servers::SimulatedServers;
 
 /// Maximum time before the driver handles its inputs.
 const ITERATION_WITHIN: Duration = Duration::from_micros(500);
-/// Maximum time before the writer starts with queued jobs.
+/// Maximum time before the writer starts with queued requests.
 const WRITER_WITHIN: Duration = Duration::from_micros(200);
-/// Time after which an idle writer does small work.
+/// Time after which an idle writer does its housekeeping.
 const WRITER_IDLE: Duration = Duration::from_millis(50);
 
 /// Time between two steps in preparing a spare file.
@@ -66,7 +70,6 @@ pub struct Report {
     pub seed: u64,
     /// Equal for equal runs.
     pub trace_hash: u64,
-    /// Counters of the run.
     pub counters: Counters,
 }
 
@@ -105,7 +108,7 @@ pub struct Counters {
     pub spoiled: u64,
     /// Processes that ended because their data was unreadable.
     pub halts: u64,
-    /// The work on virtual servers.
+    /// The work on servers.
     pub servers: Work,
     /// Virtual time.
     pub time: Duration,
@@ -176,7 +179,7 @@ enum Event {
     /// A host's clock ticks.
     Tick(HostId, ProcessId),
     Arrives { from: HostId, to: HostId, message: PeerMessage },
-    /// A writer starts with its queued jobs.
+    /// A writer starts with its queued requests.
     WriterTakes(HostId, ProcessId),
     /// A write is complete.
     WriterFinishes(HostId, ProcessId),
@@ -184,11 +187,10 @@ enum Event {
     WriterIdles(HostId, ProcessId),
     /// A spool's thread starts with its queued orders.
     SpoolTakes(HostId, ProcessId),
-    /// Its work is complete.
+    /// The work of a spool's thread is complete.
     SpoolFinishes(HostId, ProcessId),
     /// Work on a host's chapters is complete.
     ChapterWorkerFinishes(HostId, ProcessId),
-    /// A fault occurs.
     Fault,
     Restart(HostId),
     /// A paused process continues.
@@ -203,7 +205,7 @@ enum Event {
     Sense(HostId),
     /// The administrator takes care of the members.
     AdminAction(AdminAction),
-    /// The hosts work on their virtual servers.
+    /// The hosts work on their servers.
     Servers,
 }
 
@@ -246,8 +248,11 @@ impl World {
         let Options { seed, planted, ref without } = *options;
         let mut prng = Prng::new(seed);
         let has_servers = load == Load::Servers;
-        let without = without.iter().copied().chain(servers::WITHOUT.into_iter().filter(|_| has_servers));
-        let faults = Faults::draw(prng.fork(), without.collect());
+        let mut without = without.clone();
+        if has_servers {
+            without.extend(servers::WITHOUT);
+        }
+        let faults = Faults::draw(prng.fork(), without);
         let network = Network::new(prng.fork(), faults.link_quality);
         let founders = faults.founders();
         let workload = Workload::new(prng.fork(), planted, founders, faults.deltas);
@@ -460,7 +465,7 @@ impl World {
             Fault::Doom { host, doom: write_fault, down } => {
                 if let Some(host) = self.hosts.get_mut(&host) {
                     host.down_after_write = down;
-                    host.drive.write_fault(write_fault);
+                    host.drive.fail_next_write(write_fault);
                 }
             }
             Fault::Rot { host, rot, down } => self.rot(host, rot, down),
@@ -468,7 +473,9 @@ impl World {
             Fault::Reset { one, other } => self.reset(one, other),
             Fault::Split { cut } => {
                 self.network.heal();
-                cut.into_iter().for_each(|(from, to)| self.network.cut(from, to));
+                for (from, to) in cut {
+                    self.network.cut(from, to);
+                }
             }
             Fault::Heal => self.network.heal(),
             Fault::Pause { host, time } => {
@@ -528,7 +535,9 @@ impl World {
         let process_id = host.process_id();
         let applied = host.applied();
         self.trace.line(self.now, format_args!("host {id}: starts, applied {applied}"));
-        self.site().into_iter().for_each(|site| site.boot(id));
+        if let Some(site) = self.site() {
+            site.boot(id);
+        }
         self.schedule(TICK, Event::Tick(id, process_id));
         self.carry_out_all(id, outputs)
     }
@@ -537,12 +546,16 @@ impl World {
     fn heal(&mut self) {
         self.trace.line(self.now, format_args!("everything works from now on"));
         self.faults.end();
-        self.site().into_iter().for_each(Site::calm);
+        if let Some(site) = self.site() {
+            site.calm();
+        }
         self.is_calm = true;
         self.network.heal();
         self.network.unclog();
         self.network.set_link_quality(LinkQuality::FAIR);
-        self.hosts.values_mut().for_each(Host::heal);
+        for host in self.hosts.values_mut() {
+            host.heal();
+        }
         self.replace_disks();
         let is_over = |event: &Event| {
             matches!(

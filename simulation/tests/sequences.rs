@@ -86,7 +86,7 @@ fn hung_servers_fail_over_and_those_that_serve_stay() {
         ("drop_probes", "drops the probes", false),
     ] {
         let mut all = (1..20).map(|seed| judge(&[set_up.clone(), in_order(&[kind], seed)].concat()));
-        let verdict = all.find(|other_verdict| has(other_verdict, fault)).expect(fault);
+        let verdict = all.find(|verdict| has(verdict, fault)).expect(fault);
         let lines = verdict.lines.join("\n");
         assert_eq!(verdict.findings, [].into(), "{lines}");
         assert_eq!(has(&verdict, "takeover of") || has(&verdict, "move of"), fails_over, "{lines}");
@@ -107,7 +107,7 @@ fn a_target_that_returns_gets_only_the_changes() {
 #[test]
 fn newer_data_outlasts_a_takeover_from_a_healthy_host_and_an_old_disk() {
     for (kind, sign) in [("take_over_healthy", "takeover of"), ("old_disk", "gets an earlier disk")] {
-        let verdict = judge(&in_order(&["create", "set_defaults", "copy_now", kind, "run_jobs"], 2));
+        let verdict = judge(&in_order(&["create", "set_defaults", "copy_now", kind, "run_schedules"], 2));
         let lines = verdict.lines.join("\n");
         assert!(verdict.findings.is_empty() && lines.contains(sign), "{lines}");
     }

@@ -58,7 +58,7 @@ impl Leadership {
         if status.role != Role::Leader || status.term <= committed.term || !self.seen.insert(status.term) {
             return Ok(());
         }
-        // Entries that are not on its disk yet are its own.
+        // Entries that are not on the leader's disk yet are from its own term.
         let term = host.drive.reader().and_then(|reader| reader.term(committed.index));
         ensure(committed.index <= status.last, Checker::Leadership, || {
             format!("host {id} leads term {} without entry {committed}", status.term)

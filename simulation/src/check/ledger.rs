@@ -23,7 +23,6 @@ use crate::workload::{ObservationNumber, WishNumber};
 /// still visible. Hashing the state after every fourth entry took a third of a run's time.
 const COMPARED_EVERY: u64 = 16;
 
-/// The reference log.
 #[derive(Default)]
 pub(super) struct Ledger {
     entries: Vec<LogEntry>,
@@ -64,7 +63,6 @@ impl Ledger {
         LogIndex::new(self.entries.len() as u64)
     }
 
-    /// The position of the last entry.
     pub(super) fn last_position(&self) -> LogPosition {
         let term = self.entries.last().map_or(Term::default(), |entry| entry.term);
         LogPosition { term, index: self.last() }
@@ -156,7 +154,9 @@ impl Ledger {
         if let ChapterEvent::Cut(cut) = event {
             let mut folded = std::mem::take(&mut self.chapter_end);
             let entries = self.envelopes_after(folded.applied()).take_while(|(index, _)| *index <= cut.last);
-            entries.for_each(|(index, envelope)| folded.fold(index, &envelope));
+            for (index, envelope) in entries {
+                folded.fold(index, &envelope);
+            }
             let frames = folded.hashed_frames().map_err(|error| Violation::new(Checker::State, error))?;
             self.saved.insert(cut.chapter, log_format::state::hash(&frames));
             self.chapter_end = folded;

@@ -17,8 +17,8 @@ const MOST: usize = 128;
 
 /// The effect of an operation on the state.
 pub(super) trait Effect {
-    /// Whether it never changes the state. An allowed read can be placed first. Without this rule,
-    /// overlapping reads would be tried in every order.
+    /// Whether the operation never changes the state. An allowed read can be placed first. Without
+    /// this rule, overlapping reads would be tried in every order.
     fn is_read(&self) -> bool;
 }
 
@@ -106,7 +106,7 @@ impl Changes {
     }
 
     pub(super) fn note_read(&mut self, called: Duration, answered: Duration, version: u64) {
-        // Reserves room for all changes. Without one of them, later reads would be inexplicable.
+        // Reserves space for all changes. Without one of them, later reads would be inexplicable.
         if self.operations.len() < MOST - MOST_CHANGES {
             self.operations.push(Operation { called, answered, kind: Use::Read { version } });
         }

@@ -1,4 +1,4 @@
-//! Conditions that must hold, checked after every turn and at the end of a run.
+//! Conditions that must hold, checked after every iteration of a host and at the end of a run.
 //!
 //! - [`Checker::Log`]: committed entries never change; each was on the disk of the host that
 //!   applied it
@@ -18,12 +18,13 @@
 //! - [`Checker::Batches`]: several blocks requested at once are all in one entry, or none is in the
 //!   log
 //! - [`Checker::Observations`]: the observations of a host are in the log, in order, unless the
-//!   host crashed before they were spooled; the spool drops only strikes, and reports it
+//!   host crashed before they were spooled; the spool drops only failed authentications, and
+//!   reports it
 //! - [`Checker::Chapters`]: every disk verifies; all hosts have sealed the same chapters
 //! - [`Checker::Erasure`]: erased data is on no disk
 //! - [`Checker::Members`]: no host id is used twice; a new voter has entries of the log; a leader
 //!   has the votes of a majority; at rest the largest odd number of hosts has a vote
-//! - [`Checker::Servers`]: no virtual server runs twice; names and addresses have one owner; a job
+//! - [`Checker::Servers`]: no server runs twice; names and addresses have one owner; a task
 //!   ends done or undone; a move loses no write; every point of the log is there, and goes only for
 //!   a newer one; a slot is claimed once
 //! - [`Checker::Running`]: no host halts or fails to start
@@ -93,7 +94,6 @@ pub enum Checker {
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("{checker:?}: {detail}")]
 pub struct Violation {
-    /// The check that found it.
     pub checker: Checker,
     pub detail: String,
 }
@@ -130,7 +130,7 @@ struct Watched {
     process_id: ProcessId,
     applied: LogIndex,
     protection: Protection,
-    /// It has read entries whose attacks were already erased.
+    /// Whether the process has read entries whose attacks were already erased.
     lacks_erased: bool,
 }
 
@@ -141,17 +141,16 @@ impl Checks {
         Self { ledger: Ledger::new(members), ..Self::default() }
     }
 
-    /// The members of consensus, by the most advanced host.
+    /// The members of consensus, according to the most advanced host.
     pub(crate) fn consensus_members(&self) -> &ConfState {
         self.ledger.members()
     }
 
-    /// Whether a host was removed, by the most advanced host.
+    /// Whether a host was removed, according to the most advanced host.
     pub(crate) fn is_removed(&self, host: HostId) -> bool {
         self.ledger.is_removed(host)
     }
 
-    /// Notes a request.
     pub(crate) fn asked(&mut self, submission: &Submission) {
         self.batches.note(submission);
     }
@@ -172,7 +171,7 @@ impl Checks {
         self.observations.made(host, process_id, number);
     }
 
-    /// Notes that a host's spool has written a record, or has no room for it.
+    /// Notes that a host's spool has written a record, or was too full for it.
     pub(crate) fn spooled(
         &mut self,
         host: HostId,
@@ -200,7 +199,7 @@ impl Checks {
         }
     }
 
-    /// Checks a host after a turn.
+    /// Checks a host after an iteration of its event loop.
     pub(crate) fn after_iteration(&mut self, id: HostId, host: &Host) -> Result<(), Violation> {
         let Some(node) = host.node() else { return Ok(()) };
         let status = node.consensus();
@@ -243,11 +242,11 @@ impl Checks {
             if is_whole { from } else { from.max(host.awaited_upto().min(self.ledger.last()).next()) };
         let mut read = durable(id, host, first, applied)?.into_iter();
         for index in (from.get()..=applied.get()).map(LogIndex::new) {
-            let own = (first <= index).then(|| read.next()).flatten();
+            let stored = if first <= index { read.next() } else { None };
             let mut envelope =
-                own.map(|entry| self.ledger.take(id, entry, &mut self.observations)).transpose()?.flatten();
+                stored.map(|entry| self.ledger.take(id, entry, &mut self.observations)).transpose()?.flatten();
             let is_erased = |recorded: &Recorded| matches!(recorded.event, Event::Erased(_));
-            if index < first || envelope.iter().flat_map(|other_envelope| &other_envelope.events).any(is_erased) {
+            if index < first || envelope.iter().flat_map(|envelope| &envelope.events).any(is_erased) {
                 envelope = self.ledger.envelope_at(index);
                 self.watch(id, host.process_id()).lacks_erased |= first <= index;
             }
@@ -262,7 +261,8 @@ impl Checks {
 
     fn compare_state(&mut self, id: HostId, node: &Node) -> Result<(), Violation> {
         let applied = node.applied();
-        // Until it applies the erasure itself, it knows less than hosts that saw the erased data.
+        // Until the host applies the erasure itself, it knows less than hosts that saw the erased
+        // data.
         let lacks = self.watched.get(&id).is_some_and(|watched| watched.lacks_erased);
         if lacks && applied < self.ledger.erased_at() {
             return Ok(());
@@ -278,7 +278,7 @@ impl Checks {
         self.missing_of(hosts).is_empty()
     }
 
-    /// Observations of a removed host do not count.
+    /// The observations that are missing from the log. Those of a removed host do not count.
     fn missing_of(&self, hosts: &BTreeMap<HostId, Host>) -> Vec<ObservationNumber> {
         let is_owed = |id: HostId| !self.is_removed(id);
         self.observations.missing(hosts, &is_owed)

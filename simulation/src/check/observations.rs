@@ -23,7 +23,7 @@ pub(super) struct Observations {
     last: BTreeMap<HostId, ObservationNumber>,
     /// Records on a host's disk, which must reach the log even if the process crashes.
     spooled: BTreeMap<ObservationNumber, Spooled>,
-    /// Records that a full spool refused. The process keeps them in memory if there is room.
+    /// Records that a full spool refused. The process keeps them in memory if it has space.
     refused: BTreeMap<ObservationNumber, Spooled>,
     /// Records that hosts reported as lost.
     lost: Vec<(HostId, OriginSequence, OriginSequence)>,
@@ -41,7 +41,7 @@ struct Spooled {
 /// Whether the spool accepted a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Room {
-    /// It is on the disk.
+    /// The record is on the disk.
     There,
     /// The spool was full.
     None,
@@ -83,7 +83,7 @@ impl Observations {
         })
     }
 
-    /// Notes that a record is on a host's disk, or that there was no room for it.
+    /// Notes that a record is on a host's disk, or that the spool was full.
     pub(super) fn spooled(
         &mut self,
         host: HostId,
@@ -109,7 +109,8 @@ impl Observations {
     }
 
     /// Observations that are missing in the log, although their process still lives or they are on
-    /// a readable disk. A full spool may drop strikes, or accept nothing, if the host reports it.
+    /// a readable disk. A full spool may drop failed authentications, or accept nothing, if the
+    /// host reports it.
     pub(super) fn missing(
         &self,
         hosts: &BTreeMap<HostId, Host>,
@@ -137,7 +138,7 @@ impl Observations {
         seen.chain(spooled.map(|(number, _)| *number)).collect()
     }
 
-    /// A full spool drops strikes, and a damaged one anything.
+    /// A full spool may drop failed authentications, and a damaged one may drop anything.
     fn may_lose(&self, spooled: &Spooled) -> bool {
         spooled.priority == Priority::Observation || self.spoiled.contains(&spooled.host)
     }

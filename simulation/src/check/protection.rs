@@ -15,7 +15,7 @@ use projections::plan::firewall::{self, FirewallPlan};
 use super::{Checker, Violation, ensure};
 use crate::host::Host;
 
-/// The users of the simulation list only single addresses.
+/// The reference model. It needs only single addresses, since simulated users list no networks.
 #[derive(Default)]
 pub(super) struct Protection {
     /// The end of each allowance; `None` if it is permanent.
@@ -23,8 +23,7 @@ pub(super) struct Protection {
     /// Whether a user denied each address, and the end; `None` if it is permanent.
     denied: BTreeMap<IpAddr, (bool, Option<Timestamp>)>,
     blocks: BTreeMap<IpAddr, Vec<(Sanction, Timestamp)>>,
-    /// The hosts' own addresses.
-    own: BTreeMap<HostId, BTreeSet<IpAddr>>,
+    host_addresses: BTreeMap<HostId, BTreeSet<IpAddr>>,
 }
 
 impl Protection {
@@ -33,11 +32,11 @@ impl Protection {
             match &recorded.event {
                 Event::Denylist(event) => self.fold_denylist(event),
                 Event::Host(HostEvent::Enrolled(host)) => {
-                    self.own.insert(host.host, host.addresses.iter().copied().collect());
+                    self.host_addresses.insert(host.host, host.addresses.iter().copied().collect());
                 }
-                Event::Host(HostEvent::Removed(removed)) => drop(self.own.remove(&removed.host)),
+                Event::Host(HostEvent::Removed(removed)) => drop(self.host_addresses.remove(&removed.host)),
                 Event::Host(HostEvent::Renumbered(host)) => {
-                    self.own.insert(host.host, host.addresses.iter().copied().collect());
+                    self.host_addresses.insert(host.host, host.addresses.iter().copied().collect());
                 }
                 Event::Host(_) | Event::Attack(_) | Event::Settings(_) => {}
                 Event::Membership(_)
@@ -88,7 +87,7 @@ impl Protection {
     }
 
     fn is_untouchable(&self, address: &IpAddr) -> bool {
-        address.is_loopback() || self.own.values().any(|addresses| addresses.contains(address))
+        address.is_loopback() || self.host_addresses.values().any(|addresses| addresses.contains(address))
     }
 
     /// The strongest blocks, and of equal ones the longest; and whether each is soft.
@@ -122,7 +121,7 @@ impl Protection {
         same(host, "denies", &plan.denied, &denied.collect())?;
         let allowed = self.allowed.keys().filter(|address| self.is_allowed(address, now));
         same(host, "allows", &plan.allowed, &allowed.map(|address| IpNet::from(*address)).collect())?;
-        let never = self.own.values().flatten().map(|address| IpNet::from(*address)).collect();
+        let never = self.host_addresses.values().flatten().map(|address| IpNet::from(*address)).collect();
         same(host, "never blocks", &plan.never_block, &never)
     }
 
@@ -138,9 +137,9 @@ impl Protection {
             |(address, until): (&IpAddr, &Timestamp)| desired.soft_blocked.get(address) == Some(until);
         let firmly = |(address, until): (&IpAddr, &Timestamp)| desired.blocked.get(address) == Some(until);
         let has_ended = |address: &IpAddr| {
-            let own = IpNet::from(*address);
+            let network = IpNet::from(*address);
             let ended = |held: &BTreeSet<IpNet>, wanted: &BTreeSet<IpNet>| {
-                held.contains(&own) && !wanted.contains(&own)
+                held.contains(&network) && !wanted.contains(&network)
             };
             ended(&kernel.allowed, &desired.allowed) || ended(&kernel.denied, &desired.denied)
         };
@@ -159,7 +158,7 @@ fn lasts(until: Option<Timestamp>, now: Timestamp) -> bool {
     until.is_none_or(|until| now < until)
 }
 
-/// The kernel ends blocks by itself.
+/// Removes the expired blocks from a plan, as the kernel does by itself.
 fn live(mut plan: FirewallPlan, now: Timestamp) -> FirewallPlan {
     plan.blocked.retain(|_, until| now < *until);
     plan.soft_blocked.retain(|_, until| now < *until);

@@ -16,7 +16,7 @@ use super::Work;
 use super::engine::{Ceph, Engine, Key, SHARED, Store};
 use crate::check::{Checker, Violation, ensure};
 
-/// All that holds data.
+/// Everything that holds servers' data.
 #[derive(Clone, Copy)]
 pub(super) struct Machines<'a> {
     pub(super) engines: &'a BTreeMap<HostId, Engine>,
@@ -33,16 +33,17 @@ impl<'a> Machines<'a> {
 pub(super) struct Checks {
     pub(super) model: Model,
     pub(super) work: Work,
-    /// Excuses a server that runs twice because its host is cut off, and the engine service,
-    /// which would have to stop it, is dead.
+    /// Whether a server may run twice while its host is cut off and the engine service, which would
+    /// have to stop it, is dead.
     pub(super) spares_unwatched: bool,
     /// Servers that were taken from these hosts by force, and may still run there.
     forced: BTreeSet<(ServerId, HostId)>,
     slots: BTreeSet<(String, Timestamp)>,
-    /// The time from which each schedule was last told to go on.
+    /// The time to which each schedule was last reset.
     resets: BTreeMap<String, Timestamp>,
     ended: BTreeSet<TaskId>,
-    /// The volumes of moves that have turned back, each with the writes that its snapshot must have.
+    /// The volumes of moves that have turned back, each with the writes that its snapshot must
+    /// have.
     to_keep: BTreeMap<Leftover, u64>,
 }
 
@@ -67,7 +68,8 @@ impl Checks {
             .collect();
         let may_prune = entry.command == HOUSEKEEPING
             && events.iter().any(|event| matches!(event, ComputeEvent::LeftoversNoted(_)));
-        let before: Vec<RecoveryPoint> = self.model.compute().points().filter(|_| may_prune).cloned().collect();
+        let before: Vec<RecoveryPoint> =
+            if may_prune { self.model.compute().points().cloned().collect() } else { Vec::new() };
         self.model.evolve(index, entry);
         for event in &events {
             if let ComputeEvent::RunClaimed(claimed) = event {
@@ -94,11 +96,11 @@ impl Checks {
             } else if let ComputeEvent::LeftoverRemoved(removed) = event {
                 self.check_kept(&removed.leftover, machines)?;
             } else if let ComputeEvent::TaskStarted(started) = event {
-                let forced = started
-                    .subject
-                    .as_ref()
-                    .filter(|_| matches!(started.work, Kind::Takeover { is_forced: true, .. }));
-                self.forced.extend(forced.map(|subject| (subject.id, started.at.host)));
+                if matches!(started.work, Kind::Takeover { is_forced: true, .. })
+                    && let Some(subject) = &started.subject
+                {
+                    self.forced.insert((subject.id, started.at.host));
+                }
             } else if let ComputeEvent::TaskEnded(ended) = event {
                 holds(self.ended.insert(ended.task), || format!("a job ends twice: {ended:?}"))?;
                 self.check_end(ended.task, &ended.ending, machines)?;
@@ -117,7 +119,7 @@ impl Checks {
         check_data(state, machines)
     }
 
-    /// Checks that a job which ends has its full effect if it completed, and none otherwise.
+    /// Checks that a task which ends has its full effect if it completed, and none otherwise.
     fn check_end(
         &mut self,
         id: TaskId,
@@ -181,7 +183,9 @@ impl Checks {
             left.server == id && left.place == *former && matches!(left.remains, LeftoverKind::Diverged(..))
         });
         let is_kept = left.is_some() && task.is_some_and(|task| task.cause.is_some());
-        self.to_keep.extend(left.cloned().zip(made).filter(|_| is_kept));
+        if is_kept {
+            self.to_keep.extend(left.cloned().zip(made));
+        }
         // A machine that has moved live writes at its target before the log knows.
         let has_gone_on = task.is_some_and(Task::is_live) && made < brought;
         holds((made == brought || has_gone_on || is_kept) && !runs_on, || {
@@ -257,8 +261,8 @@ impl Checks {
     }
 }
 
-/// Whether a job is a rollback that has ended in the middle of its replacement: a takeover has
-/// cancelled it, or the volume could not be made again. A person then has to roll back once more.
+/// Whether a task is a rollback that has ended in the middle of its replacement: a takeover has
+/// cancelled it, or the volume could not be made again. A user then has to roll back once more.
 fn is_interrupted(task: &Task) -> bool {
     let is_open = |step: &Step| task.result_of(*step).is_none();
     let next = task.steps().iter().copied().find(is_open);
@@ -267,8 +271,8 @@ fn is_interrupted(task: &Task) -> bool {
 
 /// Whether a server may lack its volume because of a rollback.
 fn awaits_rollback(state: &Compute, server: &Server) -> bool {
-    let mut own = state.tasks().filter(|task| task.server() == Some(server.id) && task.at == server.place);
-    own.any(|task| task.is_replacing_volume() || is_interrupted(task))
+    let mut server_tasks = state.tasks().filter(|task| task.server() == Some(server.id) && task.at == server.place);
+    server_tasks.any(|task| task.is_replacing_volume() || is_interrupted(task))
 }
 
 fn is_as_wanted(state: &Compute, server: &Server, machines: Machines<'_>, now: Duration) -> bool {

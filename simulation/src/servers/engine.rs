@@ -40,7 +40,7 @@ pub(super) struct Engine {
     defect: Option<EngineDefect>,
     /// The service is down until then.
     back_at: Option<Duration>,
-    /// Counts the ends of the service.
+    /// The number of times that the service has ended.
     pub(super) process_id: u32,
     /// Requests for whose answer no process waits.
     pub(super) late: Vec<Flight>,
@@ -56,7 +56,7 @@ pub(super) struct Engine {
     /// What may start without the cluster, and what a person has started from a recovery point.
     pub(super) startable: Vec<Startable>,
     pub(super) borrowed: Vec<Startable>,
-    /// Whether it has booted and not heard of its host yet, and since when it waits.
+    /// Whether the machine has booted without contact to its host process, and since when it waits.
     pub(super) awaits_host: Option<Option<Duration>>,
     /// The newest grant since the boot.
     sequence: u64,
@@ -77,7 +77,7 @@ pub(super) struct Engine {
     pub(super) guests: BTreeMap<ServerId, Option<Mac>>,
     /// The settings with which each server was last started or reconfigured.
     pub(super) definitions: BTreeMap<ServerId, RunConfig>,
-    /// Whether its owner writes into the volumes, so that the servers count no writes themselves.
+    /// Whether the simulation's owner writes into the volumes, so that the servers count no writes.
     pub(super) is_written_to: bool,
     /// The archives that have arrived, each with its pool and its contents.
     pub(super) archives: BTreeMap<ServerId, (String, u64)>,
@@ -109,7 +109,7 @@ impl Engine {
 
     pub(super) fn kill(&mut self, until: Duration) {
         self.back_at = self.back_at.max(Some(until));
-        self.process_id = self.process_id + 1;
+        self.process_id += 1;
         self.late.clear();
         self.late_grant = None;
     }
@@ -117,21 +117,25 @@ impl Engine {
     pub(super) fn lose_power(&mut self) {
         self.kill(Duration::MAX);
         self.handed_over.clear();
-        self.images.values_mut().for_each(|image| image.mounted_in = None);
+        for image in self.images.values_mut() {
+            image.mounted_in = None;
+        }
         self.guests.clear();
         self.sequence = 0;
         self.is_shutting_down = false;
         self.gates = BTreeMap::new();
         self.agent = Agent::default();
         self.awaits_host = Some(None);
-        self.leases.values_mut().for_each(|(end, _)| *end = Duration::ZERO);
+        for (end, _) in self.leases.values_mut() {
+            *end = Duration::ZERO;
+        }
     }
 
     pub(super) fn boot(&mut self) {
         self.back_at = self.back_at.filter(|until| *until != Duration::MAX);
     }
 
-    /// Servers write. One without a lease uses all of its grace period.
+    /// Lets time pass, in which servers write. One without a lease uses all of its grace period.
     pub(super) fn pass(&mut self, ceph: &mut Ceph, now: Duration) {
         self.back_at = self.back_at.filter(|until| now < *until);
         if self.is_up() && self.defect != Some(EngineDefect::NoWatchdog) {
@@ -139,8 +143,10 @@ impl Engine {
                 |(end, grace): &(Duration, Option<Duration>)| grace.is_some_and(|grace| *end + grace <= now);
             self.guests.retain(|server, _| !self.leases.get(server).is_some_and(is_due));
         }
-        for server in Vec::from_iter(self.guests.keys().copied().filter(|_| !self.is_written_to)) {
-            self.write(ceph, server, |writes| writes + 1);
+        if !self.is_written_to {
+            for server in Vec::from_iter(self.guests.keys().copied()) {
+                self.write(ceph, server, |writes| writes + 1);
+            }
         }
         if self.is_up() {
             self.drop_dead_images(ceph);
@@ -218,13 +224,11 @@ impl Engine {
             stores: vec![(kind, None)],
             virtualization: Virtualization::CpuFlagMissing,
             templates: vec![Template { name: TEMPLATE.to_owned(), engine, about: String::new(), missing_prerequisite: None }],
-            pools: self
-                .pools
-                .iter()
-                .map(pool)
-                .chain(self.has_machines.then_some(disks))
-                .filter(|_| !self.is_unmounted)
-                .collect(),
+            pools: if self.is_unmounted {
+                Vec::new()
+            } else {
+                self.pools.iter().map(pool).chain(self.has_machines.then_some(disks)).collect()
+            },
         })
     }
 
@@ -246,7 +250,7 @@ impl Engine {
         Ok(())
     }
 
-    /// The part of a request that stays when it is cut off.
+    /// Does the part of a request whose effect stays if the request is cut off.
     pub(super) fn begin(&mut self, ceph: &mut Ceph, order: &EngineRequest) -> Result<(), Problem> {
         match order {
             EngineRequest::MakeVolume { epoch_token, pool, setup, .. } => {
@@ -425,7 +429,7 @@ impl Engine {
                 return started(server, mac);
             }
             EngineRequest::Reconfigure(EpochToken { server, .. }, new) => {
-                // A machine keeps its cards until its next start.
+                // A machine keeps its NICs until its next start.
                 self.definitions.entry(*server).and_modify(|config| match config.engine {
                     EngineKind::Lxc => *config = new.clone(),
                     EngineKind::Qemu => config.options.clone_from(&new.options),

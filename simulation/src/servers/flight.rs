@@ -57,7 +57,7 @@ impl Site {
     }
 
     fn delay(&mut self) -> Duration {
-        let is_slow = self.has_faults && self.prng.chance(400);
+        let is_slow = self.has_faults && self.prng.chance_per_mille(400);
         STEP + if is_slow { self.prng.up_to(SLOWEST) } else { Duration::ZERO }
     }
 
@@ -77,7 +77,7 @@ impl Site {
                 | Action::CheckService(_)
                 | Action::AwaitArrival(_)
         );
-        if !is_in_process && !needs_process && self.prng.chance(500) {
+        if !is_in_process && !needs_process && self.prng.chance_per_mille(500) {
             flight.due += self.prng.between(Duration::ZERO, LATEST);
             self.engines.entry(host).and_modify(|engine| engine.late.push(flight));
         }
@@ -110,13 +110,13 @@ impl Site {
                 (flight.has_begun && !self.calls.contains(server)).then(|| planned.report_step(Ok(Output::Done)))
             }
             _ if !is_served => Some(planned.report(Err(problem(ProblemCode::EnginesUnreachable)))),
-            _ if self.has_faults && self.prng.chance(10) => {
+            _ if self.has_faults && self.prng.chance_per_mille(10) => {
                 Some(planned.report(Err(problem(ProblemCode::EngineFailed))))
             }
             // Starts fail often enough for moves to turn back in every seed.
             _ if self.has_faults
                 && matches!(planned.name, ActionKey::Step(_, Step::Start, _))
-                && self.prng.chance(150) =>
+                && self.prng.chance_per_mille(150) =>
             {
                 Some(planned.report(Err(problem(ProblemCode::EngineFailed))))
             }
@@ -272,7 +272,7 @@ impl Site {
             return None;
         }
         let target = self.engines.get_mut(&host)?;
-        if let Some(writes) = flight.handed_over.filter(|_| is_connected) {
+        if is_connected && let Some(writes) = flight.handed_over {
             let _fenced = target.take_in(&mut self.ceph, *epoch_token, definition, writes);
         }
         let answer = target.finish(
@@ -298,7 +298,10 @@ impl Site {
     ) -> Option<bool> {
         let to = sent.to_host;
         let is_open = self.engines.get(&to)?.is_up() && !context.cut.contains(&(host, to));
-        let Some(state) = context.states.get(&to).filter(|_| is_open) else { return Some(false) };
+        if !is_open {
+            return Some(false);
+        }
+        let Some(state) = context.states.get(&to) else { return Some(false) };
         if flight.has_begun || to == host {
             return Some(true);
         }
@@ -343,7 +346,9 @@ impl Site {
         }
         target.refuse_dropped(&key)?;
         if !flight.has_begun {
-            target.spools.extend((!target.snapshots.contains_key(&key)).then_some(key));
+            if !target.snapshots.contains_key(&key) {
+                target.spools.insert(key);
+            }
             return Ok(None);
         }
         target.spools.remove(&key);

@@ -1,5 +1,5 @@
-//! The fault matrix: before, during and after every step of every kind of job, either host gets
-//! each fault for a short and for a long time, or the job is cancelled.
+//! The fault matrix: before, during and after every step of every kind of task, either host gets
+//! each fault for a short and for a long time, or the task is cancelled.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -45,7 +45,7 @@ enum Kind {
     TakeoverAfterLease,
     /// The source has no power.
     ForcedTakeover,
-    /// The same, and no person acts.
+    /// The source has no power, and no user acts.
     Failover,
     RestartWhenIdle,
     RestoreTest,
@@ -83,7 +83,7 @@ const KINDS: [Kind; 21] = [
     Kind::Replace,
 ];
 
-/// The jobs that are also hit with their server in a shared pool.
+/// The kinds of tasks that also run with their server in a shared pool.
 const SHARED_KINDS: [Kind; 7] = [
     Kind::Clone,
     Kind::Delete,
@@ -100,13 +100,13 @@ enum Interference {
     Disruption(HostId, Disruption, Duration),
 }
 
-/// Runs one in so many cases. Returns for each kind of job how its cases ended.
+/// Runs one in `one_in` cases. Returns for each kind of task how its cases ended.
 pub fn matrix(one_in: u64) -> Result<BTreeMap<String, Work>, Violation> {
     let ready = prepare()?;
     run(KINDS.map(|kind| (kind, &ready, "")), one_in)
 }
 
-/// The same for the jobs with a shared pool.
+/// Like [`matrix`], for the tasks with a shared pool.
 pub fn shared_matrix(one_in: u64) -> Result<BTreeMap<String, Work>, Violation> {
     let mut beside = prepare()?;
     [HOME, STANDBY, VAULT].into_iter().try_for_each(|host| submit(&mut beside, users::shared_pool(host)))?;
@@ -117,7 +117,7 @@ pub fn shared_matrix(one_in: u64) -> Result<BTreeMap<String, Work>, Violation> {
     run(shared.into_iter().chain([(Kind::ChangePool, &beside, "")]), one_in)
 }
 
-/// Each kind comes with the cluster in which it begins, and with what stands before its name.
+/// Runs the cases of these kinds. Each comes with its initial cluster and a prefix for its name.
 fn run<'a>(
     kinds: impl IntoIterator<Item = (Kind, &'a PlainCluster, &'a str)>,
     one_in: u64,
@@ -289,7 +289,9 @@ fn other_pool(plain: &PlainCluster) -> PoolRef {
 
 /// Gives all hosts a pool of qcow2, and the first a virtual machine.
 fn machine(plain: &mut PlainCluster) -> Result<ServerId, Violation> {
-    plain.site.engines.values_mut().for_each(|engine| engine.has_machines = true);
+    for engine in plain.site.engines.values_mut() {
+        engine.has_machines = true;
+    }
     let has_pool =
         |plain: &PlainCluster, host| plain.state().host(host).is_some_and(|known| 1 < known.capabilities.pools.len());
     until(plain, |plain| [HOME, STANDBY, VAULT].iter().all(|host| has_pool(plain, *host)).then_some(()))?;
@@ -323,7 +325,7 @@ fn replica_without_base(plain: &mut PlainCluster, server: ServerId) -> Result<Re
     oldest.map(|point| point.id).ok_or_else(|| absent("the recovery point"))
 }
 
-/// Runs the simulation up to a moment of a job's step. Returns the host that carries the step out;
+/// Runs the simulation up to a moment of a task's step. Returns the host that carries the step out;
 /// `None`: the leader has ended the step before that moment, or has left it out.
 fn reach(plain: &mut PlainCluster, id: TaskId, step: Step, moment: Moment) -> Result<Option<HostId>, Violation> {
     let name = ActionKey::Step(id, step, 0);
@@ -345,7 +347,7 @@ fn interferences(task: &Task, doer: HostId) -> Vec<Interference> {
 
 fn suffer(plain: &mut PlainCluster, id: TaskId, interference: Interference) -> Result<Work, Violation> {
     match interference {
-        // Some jobs cannot be undone.
+        // Some tasks cannot be undone.
         Interference::Cancel => drop(plain.ask(VAULT, ComputeCommand::Cancel(id))?),
         Interference::Disruption(host, disruption, absence) => plain.inject(host, disruption, absence),
     }

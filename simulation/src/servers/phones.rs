@@ -13,7 +13,7 @@ use super::Site;
 use super::engine::Engine;
 
 const ROUTER: Mac = Mac([2, 0, 0, 0, 0, 0xfe]);
-/// The most frames in one step. Each question has one answer, so they end long before.
+/// The maximum number of frames in one step. Each probe has one answer, so it is never reached.
 const MAX_FRAMES: usize = 4_096;
 
 /// What is wrong between a host and the phones.
@@ -21,11 +21,11 @@ const MAX_FRAMES: usize = 4_096;
 pub(super) enum PathFault {
     /// No frame passes.
     Unplugged,
-    /// It reaches the router and no other host, which breaks the assumption of fencing.
+    /// The host reaches the router and no other host, which breaks the assumption of fencing.
     Split,
     /// Its firewall drops the IP packets of guests.
     Filtered,
-    /// The switch drops the questions of its fence agent, and nothing else.
+    /// The switch drops the probes of the host's fence agent, and nothing else.
     ProbesDropped,
 }
 
@@ -36,7 +36,7 @@ pub(super) enum Freeze {
     All,
     /// Every process but the fence agent, which needs neither disk nor memory.
     Servers,
-    /// The fence agent. The servers serve their phones, and have begun to drop strangers.
+    /// The fence agent. The servers serve their phones, and have begun to drop unknown sources.
     Agent,
 }
 
@@ -44,7 +44,7 @@ pub(super) enum Freeze {
 pub(super) struct Phones {
     /// Whether the hosts run fence agents, as those of 0.2.0 do not.
     pub(super) has_agents: bool,
-    /// Whether the servers are telephone systems, which their standbys ask by SIP.
+    /// Whether the servers are telephone systems, which their standbys check by SIP.
     pub(super) speaks_sip: bool,
     pub(super) path_faults: BTreeMap<HostId, PathFault>,
     /// The hosts whose cable is out besides.
@@ -130,7 +130,9 @@ impl Engine {
         if let Frame::NoticeKind(NoticeKind::Claim | NoticeKind::Replaced, _, servers) = frame {
             for (server, epoch) in servers.iter().filter(|(server, _)| self.guests.contains_key(server)) {
                 let claimed = self.gates.get_mut(server).filter(|(_, gate)| gate.epoch < *epoch);
-                claimed.into_iter().for_each(|(_, gate)| gate.claimed_at = now);
+                if let Some((_, gate)) = claimed {
+                    gate.claimed_at = now;
+                }
             }
         }
         let (Frame::WhoHas(address, _) | Frame::WhoServes(address, _)) = frame else { return None };
@@ -150,12 +152,12 @@ impl Site {
         for (host, engine) in self
             .engines
             .iter_mut()
-            .filter(|(host, other_engine)| self.phones.has_working_agent(**host) && other_engine.has_power())
+            .filter(|(host, engine)| self.phones.has_working_agent(**host) && engine.has_power())
         {
             let held = engine.held();
-            let mut own = Vec::new();
-            engine.agent.tick(&held, now, &mut own);
-            acts.extend(own.into_iter().map(|act| (*host, act)));
+            let mut actions = Vec::new();
+            engine.agent.tick(&held, now, &mut actions);
+            acts.extend(actions.into_iter().map(|act| (*host, act)));
         }
         for _ in 0..MAX_FRAMES {
             let Some((host, act)) = acts.pop_front() else { return };
@@ -174,19 +176,23 @@ impl Site {
         }
     }
 
-    /// Traffic renews leases only on the hosts that are frozen or whose probes are dropped. Elsewhere
-    /// it would hide an agent that fails to renew those of idle servers.
+    /// Traffic renews leases only on the hosts that are frozen or whose probes are dropped.
+    /// Elsewhere it would hide an agent that fails to renew those of idle servers.
     fn pass_traffic(&mut self, now: Duration) {
         let phones = &self.phones;
         for (host, engine) in self.engines.iter_mut().filter(|(host, _)| phones.reaches_router(**host, now)) {
             if phones.frozen.contains_key(host) || phones.has(*host, PathFault::ProbesDropped) {
                 engine.take_calls(!phones.has_hung_servers(*host), now);
             } else {
-                engine.gates.values_mut().for_each(|(_, gate)| gate.asked_since = Duration::ZERO);
+                for (_, gate) in engine.gates.values_mut() {
+                    gate.asked_since = Duration::ZERO;
+                }
             }
             if phones.has_working_agent(*host) && engine.has_server_on_network(now) {
                 let in_doubt = Vec::from_iter(engine.agent.networks_in_doubt(now).map(str::to_owned));
-                in_doubt.iter().for_each(|network| engine.agent.hear_traffic(network, now));
+                for network in in_doubt.iter() {
+                    engine.agent.hear_traffic(network, now);
+                }
             }
         }
     }
@@ -202,7 +208,7 @@ impl Site {
         if let Some((_, gate)) = holder.gates.get_mut(&target.server) {
             note_request(gate, is_answered, now);
         }
-        if let Some(standby) = self.engines.get_mut(&from).filter(|_| is_answered) {
+        if is_answered && let Some(standby) = self.engines.get_mut(&from) {
             standby.agent.hear_sip(target.server, now);
         }
     }
@@ -212,10 +218,16 @@ impl Site {
         let mut acts = Vec::new();
         let mut answers = Vec::new();
         match frame {
-            Frame::Loop => answers.extend((!self.phones.has(from, PathFault::Filtered)).then_some(Frame::Loop)),
+            Frame::Loop => {
+                if !self.phones.has(from, PathFault::Filtered) {
+                    answers.push(Frame::Loop);
+                }
+            }
             Frame::WhoHas(..) | Frame::WhoServes(..) if self.phones.has(from, PathFault::ProbesDropped) => {}
             Frame::WhoHas(address, _) if super::users::GATEWAY == *address => {
-                answers.extend(self.phones.reaches_router(from, now).then_some(Frame::Has(*address, ROUTER)));
+                if self.phones.reaches_router(from, now) {
+                    answers.push(Frame::Has(*address, ROUTER));
+                }
             }
             Frame::WhoHas(..)
             | Frame::WhoServes(..)

@@ -25,11 +25,11 @@ pub(super) const START: Timestamp = Timestamp::from_seconds(1_767_225_600);
 const INACTIVE_AFTER: Duration = Duration::from_secs(15);
 /// The length of the phase with faults.
 const ROUGH: Duration = Duration::from_secs(240);
-/// The longest absence of a host: longer than a job waits for a silent host.
+/// The longest absence of a host: longer than a task waits for a silent host.
 const LONGEST_ABSENCE: Duration = Duration::from_secs(80);
-/// The most changes that a host applies once more after a crash.
+/// The maximum number of changes that a host applies again after a crash.
 const MOST_REPLAYED: u64 = 6;
-/// The most copies and moves that the leader starts in one second.
+/// The maximum number of copies and moves that the leader starts in one second.
 pub(super) const MOST_DECISIONS: usize = 8;
 /// How many of the last log entries are printed after a failure.
 const TAIL: usize = 30;
@@ -42,7 +42,7 @@ pub(super) enum Disruption {
     Service,
     /// The host runs, but reaches no other host.
     CutOff,
-    /// The same, and it does not reach the phones' network either.
+    /// Like `CutOff`, and the host does not reach the phones' network either.
     Unplugged,
     /// The host reaches the other two, and not the log's majority.
     CutFromLog,
@@ -59,7 +59,7 @@ pub(super) const DISRUPTIONS: [Disruption; 4] = [Disruption::PowerCut, Disruptio
 
 #[derive(Clone, Default)]
 struct Follower {
-    /// The index in `Plain::states` of the state that this host has applied.
+    /// The index in `PlainCluster::states` of the state that this host has applied.
     applied: usize,
     down_until: Duration,
     cut_until: Duration,
@@ -85,7 +85,7 @@ pub(super) struct PlainCluster {
     /// request was made, its host, and the request.
     in_flight: Vec<(Duration, usize, HostId, Request)>,
     tail: VecDeque<(Duration, HostId, Rc<Vec<Event>>)>,
-    /// What the keeper of the log has seen of the hosts, and since when it leads.
+    /// What the leader has seen of the hosts, and since when it leads.
     leader: (Lapses, Duration),
 }
 
@@ -108,7 +108,9 @@ pub fn run_servers(seed: u64, defect: Option<EngineDefect>, echo: Option<Echo>) 
     plain.site.phones.has_agents = has_agents(seed);
     let result = plain.live();
     if let (Err(_), Some(mut echo)) = (&result, echo) {
-        plain.tail().for_each(|line| echo(&line));
+        for line in plain.tail() {
+            echo(&line);
+        }
     }
     result.map(|()| plain.site.work())
 }
@@ -139,7 +141,7 @@ impl PlainCluster {
     /// Makes the network a switch of the administrator's, which the hosts probe.
     pub(super) fn connect_phones(&mut self) -> Result<(), Violation> {
         self.site.phones.has_agents = true;
-        if let Some(add) = users::network().filter(|_| self.state().networks().next().is_none()) {
+        if let Some(add) = users::network() && self.state().networks().next().is_none() {
             self.ask(HostId::new(1), add)?;
         }
         let seen = self.state().networks().map(|network| (network.clone(), BridgeState::Other)).collect();
@@ -151,14 +153,16 @@ impl PlainCluster {
         if !self.site.phones.has_agents {
             return disruption;
         }
-        if self.prng.chance(150) {
+        if self.prng.chance_per_mille(150) {
             self.site.phones.router_back_at = self.now + self.prng.up_to(LONGEST_ABSENCE) / 4;
         }
-        if disruption == Disruption::Service && self.prng.chance(500) {
+        if disruption == Disruption::Service && self.prng.chance_per_mille(500) {
             self.site.engines.entry(host).and_modify(|engine| engine.agent = Default::default());
         }
         let cuts = [Disruption::CutOff, Disruption::Unplugged, Disruption::Unplugged, Disruption::CutFromLog];
-        self.prng.pick(&cuts).copied().filter(|_| disruption == Disruption::CutOff).unwrap_or(disruption)
+        // The cut is drawn for every disruption, so that the seeds keep their random numbers.
+        let cut = self.prng.pick(&cuts).copied().unwrap_or(disruption);
+        if disruption == Disruption::CutOff { cut } else { disruption }
     }
 
     fn live(&mut self) -> Result<(), Violation> {
@@ -167,17 +171,17 @@ impl PlainCluster {
         while self.now < ROUGH {
             let host = HostId::new(1 + self.prng.below(3));
             let disruption =
-                if self.prng.chance(150) { Some(Disruption::Pause) } else { self.prng.pick(&DISRUPTIONS).copied() };
-            let disruption = disruption.filter(|_| self.prng.chance(faults));
-            if self.prng.chance(10) {
+                if self.prng.chance_per_mille(150) { Some(Disruption::Pause) } else { self.prng.pick(&DISRUPTIONS).copied() };
+            let is_injected = disruption.is_some() && self.prng.chance_per_mille(faults);
+            if self.prng.chance_per_mille(10) {
                 self.elect();
             }
-            if let Some(disruption) = disruption {
+            if is_injected && let Some(disruption) = disruption {
                 let absence = self.prng.between(Duration::ZERO, LONGEST_ABSENCE)
-                    / if self.prng.chance(500) { 1 } else { 10 };
+                    / if self.prng.chance_per_mille(500) { 1 } else { 10 };
                 let disruption = self.vary(host, disruption);
                 self.inject(host, disruption, absence);
-            } else if self.prng.chance(50) {
+            } else if self.prng.chance_per_mille(50) {
                 let until = self.now + self.prng.between(Duration::ZERO, 8 * STEP);
                 self.hosts.entry(host).and_modify(|host| host.lags_until = until);
             }
@@ -195,7 +199,7 @@ impl PlainCluster {
         self.tail.iter().map(|(at, host, events)| format!("{at:?} host {host}: {events:?}"))
     }
 
-    /// Another member of the majority leads from now on. It has heard none of the hosts.
+    /// Makes another member of the majority the leader. It has had no contact with any host yet.
     pub(super) fn elect(&mut self) {
         self.leader = (Lapses::default(), self.now);
     }
@@ -281,7 +285,7 @@ impl PlainCluster {
                 );
                 continue;
             }
-            let is_slow = self.site.has_faults && self.prng.chance(200);
+            let is_slow = self.site.has_faults && self.prng.chance_per_mille(200);
             let delay = if is_slow { self.prng.between(STEP, 6 * STEP) } else { STEP };
             if self.hosts.get(&host).is_some_and(|host| host.cut_until <= now) {
                 self.leader.0.heard(host, now);

@@ -308,7 +308,7 @@ fn a_server_that_does_not_fail_over_is_never_unplugged(fixture: &mut Fixture) ->
     expect(!fixture.take_over(STANDBY)?, "the takeover must be forced")
 }
 
-/// Each step checks that the server is on the network once at most.
+/// This needs no assertion, since each step checks that the server is on the network at most once.
 fn a_cut_at_any_moment_of_a_change_of_the_failover_is_safe(fixture: &mut Fixture) -> Checked {
     let changes =
         [(FailoverMode::Automatic, FailoverMode::Manual), (FailoverMode::Manual, FailoverMode::Automatic)];
@@ -457,7 +457,9 @@ fn a_server_that_phones_reach_stays_whatever_happens_to_palisade(fixture: &mut F
     fixture.arm()?;
     for hosts in [&[HOME][..], &[HOME, STANDBY, VAULT]] {
         for disruption in [Disruption::CutOff, Disruption::Process, Disruption::Service, Disruption::Pause, Disruption::Stop] {
-            hosts.iter().for_each(|host| fixture.inject(*host, disruption, 60));
+            for host in hosts.iter() {
+                fixture.inject(*host, disruption, 60);
+            }
             fixture.expect_to_stay(80)?;
         }
     }
@@ -479,7 +481,9 @@ fn ten_seconds_without_any_link_cause_no_failover_and_a_death_does(fixture: &mut
 
 fn a_server_is_back_after_its_router_without_a_majority(fixture: &mut Fixture) -> Checked {
     fixture.arm()?;
-    [HOME, STANDBY, VAULT].into_iter().for_each(|host| fixture.inject(host, Disruption::CutOff, 60));
+    for host in [HOME, STANDBY, VAULT] {
+        fixture.inject(host, Disruption::CutOff, 60);
+    }
     fixture.plain.site.phones.router_back_at = fixture.plain.now + Duration::from_secs(20);
     fixture.expect_after(19, None)?;
     fixture.expect_after(5, Some(HOME))

@@ -7,6 +7,12 @@
 //!             ^                                                  │
 //!             └────────────── leave steps out while it fails ────┘
 //! ```
+//!
+//! The *source* is a cluster of several hosts, and the *site* is the paired cluster that keeps its
+//! replicas. A [`Step`] is one user's action or one fault. The clusters are *at rest* when no log
+//! has got an entry for a while. A failed [`Check`] is a *finding*, unless an [`Exemption`] covers
+//! it. A *guest* is a server while it runs on one host. Stored sequences and seeds stay valid only
+//! while each step draws the same random numbers in the same order.
 
 mod certificates;
 mod cluster;
@@ -52,9 +58,11 @@ pub enum Check {
     StrayData,
     /// Two servers use one IP or MAC address, or have a certificate for one name.
     AddressTwice,
-    /// A site gives a server another address than its own, or forwards lie at no address of their host.
+    /// A site gives a server another address than its own, or forwards lie at no address of their
+    /// host.
     AddressChanged,
-    /// The name of a certificate passes to a server to which it does not lead, or to another customer.
+    /// The name of a certificate passes to a server to which it does not lead, or to another
+    /// customer.
     NameAstray,
     /// Two servers use one trunk's account.
     TrunkTwice,
@@ -106,9 +114,10 @@ pub enum Check {
     ForecastWrong,
     /// A failover that `readiness` has promised fails, although its target is well.
     PromiseBroken,
-    /// A server is off the network, although its host, its pool and its path to the phones are well.
+    /// A server is off the network, although its host, its pool and its path to the phones are
+    /// well.
     WorseThanPlain,
-    /// Such a server fails over, and loses its last writes.
+    /// A server whose host, pool and path to the phones are well fails over, and loses writes.
     NeedlessFailover,
     /// A host is said to have lost its uplink, although phones reach its servers.
     FalseOutage,
@@ -164,13 +173,13 @@ impl Check {
 pub struct Verdict {
     /// The first violation of each check.
     pub findings: BTreeMap<Check, String>,
-    /// The excuses that were needed, each with the checks that it has covered.
+    /// The exemptions that were needed, each with the checks that it has covered.
     pub exemptions: BTreeMap<Exemption, BTreeSet<Check>>,
     /// The commands and faults of each step, without their times and the texts of refusals.
     pub actions: Vec<Vec<String>>,
     /// The names, as in [`COMMANDS`], of the commands that a cluster has accepted.
     pub accepted: BTreeSet<&'static str>,
-    /// How often a server has had the fate that `readiness` had said.
+    /// How often a server's failover outcome was the one that `readiness` had forecast.
     pub forecasts: usize,
     /// What people have done. The lines that begin with a space say what the clusters have done.
     pub lines: Vec<String>,
@@ -188,14 +197,14 @@ pub fn judge(steps: &[Step]) -> Verdict {
     play(World::new(), steps)
 }
 
-/// The control for shared pools: the same with a Ceph that refuses no client.
+/// The control run for shared pools: [`judge`] with a Ceph that refuses no client.
 pub fn judge_without_fence(steps: &[Step]) -> Verdict {
     let mut world = World::new();
     world.source.site.ceph.has_no_fence = true;
     play(world, steps)
 }
 
-/// The control for rule 9: the same with hosts that run no fence agent, as those of 0.2.0.
+/// The control run for rule 9: [`judge`] with hosts that run no fence agent, as those of 0.2.0.
 pub fn judge_without_agents(steps: &[Step]) -> Verdict {
     let mut world = World::new();
     world.judge.plain.is_released_version = true;
@@ -203,7 +212,9 @@ pub fn judge_without_agents(steps: &[Step]) -> Verdict {
 }
 
 fn play(mut world: World, steps: &[Step]) -> Verdict {
-    steps.iter().for_each(|step| world.play(*step));
+    for step in steps.iter() {
+        world.play(*step);
+    }
     world.judge.verdict
 }
 

@@ -23,13 +23,13 @@ const CONFIRM_WITHIN: Duration = Duration::from_secs(4);
 /// The pause between two requests for a majority by the target of a transfer, and between two
 /// reports of the engine's capabilities.
 const PAUSE: Duration = Duration::from_secs(1);
-/// How long a process that stops in order tries to tell the cluster, as in the product.
+/// How long a process that stops in order tries to notify the cluster, as in the product.
 const LEAVE_WITHIN: Duration = Duration::from_secs(8);
 /// The longest delay of a grant on its way to the engine service.
 const SLOWEST_GRANT: Duration = Duration::from_secs(12);
 /// The longest delay of the second copy of a report about leases.
 const LATEST_REPORT: Duration = Duration::from_secs(60);
-/// The most times that effects cause further effects within one step.
+/// The maximum number of times that effects cause further effects within one step.
 const MAX_ROUNDS: usize = 8;
 
 #[derive(Clone, Default)]
@@ -37,7 +37,7 @@ pub(super) struct Shell {
     /// `None` until the process does its first step.
     reconciler: Option<Reconciler>,
     flights: BTreeMap<ActionKey, Flight>,
-    /// The actions that have landed, until the log knows that.
+    /// The actions that have finished, until the log has recorded that.
     finished: BTreeSet<ActionKey>,
     /// When the reconciler asked for a majority that has not answered yet.
     confirming: Option<Duration>,
@@ -59,7 +59,7 @@ pub(super) struct Shell {
 /// Where a host is in an action.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Moment {
-    /// It knows the action, and its engine does not.
+    /// The host knows the action, and its engine does not.
     Before,
     Middle,
     /// The work is done, and the log does not know it.
@@ -98,7 +98,7 @@ impl Shell {
         self.confirming.is_some()
     }
 
-    /// Whether a majority has confirmed its state since then. If not, it asks.
+    /// Whether a majority has confirmed the host's state since that time. If not, it requests that.
     pub(super) fn has_confirmed(&mut self, since: Duration) -> bool {
         self.receiving.0 |= self.confirmed_at < Some(since);
         Some(since) <= self.confirmed_at
@@ -127,7 +127,10 @@ impl Site {
         let (Some(shell), Some(engine)) = (self.shells.get_mut(&host), self.engines.get_mut(&host)) else {
             return;
         };
-        let Some(reconciler) = shell.reconciler.as_mut().filter(|_| shell.leaving.is_none()) else { return };
+        if shell.leaving.is_some() {
+            return;
+        }
+        let Some(reconciler) = shell.reconciler.as_mut() else { return };
         let absence =
             if absence != LeaseAbsence::ShutDown || engine.shut_down() { absence } else { LeaseAbsence::Stopped(0) };
         reconciler.leave(absence);
@@ -201,7 +204,9 @@ impl Site {
             {
                 self.report(*host, call);
             }
-            report.into_iter().filter(|_| !name.is_batched()).for_each(|report| self.report(*host, report));
+            if !name.is_batched() && let Some(report) = report {
+                self.report(*host, report);
+            }
             false
         });
     }
@@ -221,11 +226,11 @@ impl Site {
         } else {
             Some(Ok(()))
         };
-        if let Some(renewal) = renewal.filter(|_| since <= at.now) {
+        if since <= at.now && let Some(renewal) = renewal {
             shell.capabilities_due = Some(at.now + 2 * PAUSE);
-            renewal
-                .iter()
-                .for_each(|()| self.report(*host, Report::Capabilities { capabilities: capabilities.clone(), lease_seconds: at.lease_seconds }));
+            if renewal.is_ok() {
+ self.report(*host, Report::Capabilities { capabilities: capabilities.clone(), lease_seconds: at.lease_seconds });
+}
         }
     }
 
@@ -254,7 +259,9 @@ impl Site {
             }
         }
         let deleted = engine.borrowed.iter().filter(|startable| at.compute.server(startable.epoch_token.server).is_none());
-        deleted.for_each(|startable| _ = engine.guests.remove(&startable.epoch_token.server));
+        for startable in deleted {
+            engine.guests.remove(&startable.epoch_token.server);
+        }
         let ran =
             Vec::from_iter(engine.borrowed.iter().filter_map(|startable| alone::report(at.compute, *host, startable)));
         for report in watch.reports(at.compute, &orders, &found, at.now).into_iter().chain(ran) {
@@ -265,7 +272,10 @@ impl Site {
     /// The promises of the standbys that a host reaches.
     fn promises(&mut self, host: HostId, seconds: u32, asked: Promised, context: &StepContext<'_>) -> Promised {
         let promise = |(standby, servers)| {
-            let compute = context.states.get(&standby).filter(|_| !context.cut.contains(&(host, standby)))?;
+            if context.cut.contains(&(host, standby)) {
+                return None;
+            }
+            let compute = context.states.get(&standby)?;
             let at = HostContext { compute, lease_seconds: 0, now: context.now };
             let reconciler = self.shells.get_mut(&standby)?.reconciler.as_mut()?;
             Some((standby, reconciler.promise(at, host, seconds, servers)))
@@ -286,7 +296,9 @@ impl Site {
                 shell.flights.insert(planned.name.clone(), self.launch(*host, *planned, at.now));
             }
             Effect::Abort(name) => {
-                shell.flights.remove(&name).into_iter().for_each(|flight| self.abandon(*host, flight))
+                if let Some(flight) = shell.flights.remove(&name) {
+                    self.abandon(*host, flight);
+                }
             }
             Effect::AskSite(site) => drop(self.outside.questions.insert((*host, site), None)),
             Effect::AskStandbys(seconds, asked) => {
@@ -296,7 +308,7 @@ impl Site {
                 shell.confirming = Some(at.now);
                 self.requests.push((*host, Request::Confirm(at.now)));
             }
-            Effect::Lease(request) if !engine.is_up() || (self.has_faults && self.prng.chance(50)) => {
+            Effect::Lease(request) if !engine.is_up() || (self.has_faults && self.prng.chance_per_mille(50)) => {
                 let delay = if engine.is_up() { self.prng.up_to(SLOWEST_GRANT) } else { Duration::ZERO };
                 shell.grant = Some((at.now + delay, request));
             }
@@ -304,7 +316,7 @@ impl Site {
                 reconciler.leases.granted(*at, engine.finish(&mut self.ceph, &request, at.now), effects)
             }
             Effect::Report(report) => {
-                if self.has_faults && self.prng.chance(300) {
+                if self.has_faults && self.prng.chance_per_mille(300) {
                     self.late_reports.push((at.now + self.prng.up_to(LATEST_REPORT), *host, report.clone()));
                 }
                 self.report(*host, report);

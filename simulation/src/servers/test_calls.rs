@@ -1,4 +1,4 @@
-//! The test calls of updates. The id of the job says which of them work.
+//! The test calls of updates. The id of the task decides which of them work.
 
 use log_format::event::{Step, TestCall, TestCallFault, TestCallOccasion};
 use log_format::ids::TaskId;
@@ -10,7 +10,7 @@ pub(super) const fn works_before(task: TaskId) -> bool {
     first.is_multiple_of(2)
 }
 
-/// Every third fails it afterwards.
+/// Every third server fails its call after the command.
 const fn works_after(task: TaskId) -> bool {
     let [_, second, ..] = task.get();
     !second.is_multiple_of(3)

@@ -1,5 +1,5 @@
-//! What people ask for. They choose by the state of the host that they ask, which may be old, and
-//! from so few names and addresses that they collide.
+//! The commands of simulated users. They choose by the state of the host that they use, which may
+//! be stale, and from so few names and addresses that they collide.
 
 use log_format::event::{
     BackupExclusion, BackupTarget, CephPool, ReplicationInterval, Dataset, Destination, FailoverMode, FailoverPolicy, Mac,
@@ -15,7 +15,7 @@ use projections::decide::{
 use super::engine::{POOL, SHARED, TEMPLATE};
 use crate::prng::Prng;
 
-/// More would make a run slower, and collisions rarer.
+/// More servers would make a run slower, and collisions rarer.
 const MOST_SERVERS: usize = 3;
 pub(super) const DATASET: &str = "vault";
 
@@ -72,7 +72,10 @@ pub(super) fn replication(
 }
 
 fn failover_mode(prng: &mut Prng) -> FailoverMode {
-    prng.pick(&FailoverMode::ALL).copied().filter(|_| prng.chance(600)).unwrap_or(FailoverMode::Automatic)
+    match prng.pick(&FailoverMode::ALL).copied() {
+        Some(mode) if prng.chance_per_mille(600) => mode,
+        Some(_) | None => FailoverMode::Automatic,
+    }
 }
 
 pub(super) fn defaults(prng: &mut Prng, state: &Compute) -> DefaultsChange {
@@ -82,8 +85,11 @@ pub(super) fn defaults(prng: &mut Prng, state: &Compute) -> DefaultsChange {
     );
     DefaultsChange {
         copy_every: prng.pick(&cycles).copied(),
-        failover: Some(if prng.chance(800) { FailoverMode::Automatic } else { FailoverMode::Manual }),
-        backup: prng.pick(&datasets).cloned().filter(|_| prng.chance(600)),
+        failover: Some(if prng.chance_per_mille(800) { FailoverMode::Automatic } else { FailoverMode::Manual }),
+        backup: match prng.pick(&datasets) {
+            Some(dataset) if prng.chance_per_mille(600) => Some(dataset.clone()),
+            Some(_) | None => None,
+        },
         restore_test_every: Some(ReplicationInterval::Minutes(1)),
     }
 }
@@ -148,8 +154,8 @@ pub(super) fn rescue(
     let point = lost.find_map(|server| state.replicas(server).rfind(|point| !is_away(point.place.host)))?;
     let server = point.server;
     let to = point.place.host;
-    let is_forced = prng.chance(30);
-    prng.chance(300).then(|| ComputeCommand::Takeover {
+    let is_forced = prng.chance_per_mille(30);
+    prng.chance_per_mille(300).then(|| ComputeCommand::Takeover {
         server,
         to,
         point: None,
@@ -166,14 +172,14 @@ pub(super) fn command(prng: &mut Prng, state: &Compute, hosts: &[HostId]) -> Opt
     if state.networks().next().is_none() {
         return network();
     }
-    if servers.is_empty() || (has_room && prng.chance(50)) {
+    if servers.is_empty() || (has_room && prng.chance_per_mille(50)) {
         return Some(ComputeCommand::Create { server: NewServer { nic: nic(prng), ..new_server(&name(prng)) }, options: Vec::new(), setup: None });
     }
     let enabled = |name: &str, to| {
         Some(ComputeCommand::add_schedule(Schedule { is_enabled: true, ..schedule(name, to) }))
     };
     if plans.len() < 2 {
-        let keep = if prng.chance(500) { 1 } else { 2 };
+        let keep = if prng.chance_per_mille(500) { 1 } else { 2 };
         let schedule =
             Schedule { is_enabled: true, ..schedule(&format!("to-{host}"), Destination::Host(host, keep)) };
         return Some(replication(schedule, true, failover_mode(prng), None));
@@ -183,10 +189,10 @@ pub(super) fn command(prng: &mut Prng, state: &Compute, hosts: &[HostId]) -> Opt
     Some(match prng.below(46) {
         0..=6 => ComputeCommand::Run(plan),
         7..=8 if state.dataset(DATASET).is_none() => {
-            ComputeCommand::AddDataset(Dataset { tests_each_backup: prng.chance(500), ..dataset(host) })
+            ComputeCommand::AddDataset(Dataset { tests_each_backup: prng.chance_per_mille(500), ..dataset(host) })
         }
         7..=8 => enabled("backup", Destination::Dataset(DATASET.to_owned()))?,
-        9 if prng.chance(300) => ComputeCommand::RemoveSchedule(plan),
+        9 if prng.chance_per_mille(300) => ComputeCommand::RemoveSchedule(plan),
         9 => pool(host),
         10 => ComputeCommand::RemovePoint(point?),
         11 => ComputeCommand::RestoreTest(point?),
@@ -233,7 +239,7 @@ fn about(prng: &mut Prng, state: &Compute, server: &Server, host: HostId) -> Opt
             let grace_seconds = prng.pick(&[0, 2, 15]).copied();
             let change = ServerChange {
                 mac: nic(prng).mac,
-                is_live: prng.chance(500),
+                is_live: prng.chance_per_mille(500),
                 grace_seconds,
                 ..ServerChange::default()
             };
@@ -247,24 +253,24 @@ fn about(prng: &mut Prng, state: &Compute, server: &Server, host: HostId) -> Opt
         }
         12 => ComputeCommand::Move { server: server.id, to: None },
         13 => ComputeCommand::RestoreTestOnHost { server: server.id, host: replica?.0 },
-        14 if prng.chance(500) => ComputeCommand::Restart(server.id),
+        14 if prng.chance_per_mille(500) => ComputeCommand::Restart(server.id),
         14 => ComputeCommand::Snapshot { server: server.id, label: name(prng) },
         15..=16 => ComputeCommand::Rollback(prng.pick(state.points_of(server.id))?.id),
         _ => {
             let (to, point) = replica?;
-            let point = prng.chance(300).then_some(point);
+            let point = prng.chance_per_mille(300).then_some(point);
             ComputeCommand::Takeover {
                 server: server.id,
                 to,
                 point,
-                is_forced: prng.chance(200),
+                is_forced: prng.chance_per_mille(200),
                 reason: String::new(),
             }
         }
     })
 }
 
-/// Adds, changes or removes an address. The second network has another bridge, and so needs a card.
+/// Adds, changes or removes an address. The second network has another bridge, and so needs a NIC.
 fn readdress(prng: &mut Prng, state: &Compute, server: &Server) -> Option<ComputeCommand> {
     let name = "wan".to_owned();
     let bridge = "br1".to_owned();
@@ -274,13 +280,13 @@ fn readdress(prng: &mut Prng, state: &Compute, server: &Server) -> Option<Comput
         let network = ServerNetwork { name, range, gateway, bridge, ..state.network("lan")?.clone() };
         return Some(ComputeCommand::add_plain_network(network));
     }
-    let request = if prng.chance(500) {
+    let request = if prng.chance_per_mille(500) {
         NicRequest { network: Some(name), address: None, ..nic(prng) }
     } else {
         nic(prng)
     };
-    let own = prng.pick(&server.profile.addresses().collect::<Vec<_>>()).map(|address| address.address);
-    Some(match (own, prng.below(4)) {
+    let existing = prng.pick(&server.profile.addresses().collect::<Vec<_>>()).map(|address| address.address);
+    Some(match (existing, prng.below(4)) {
         (Some(address), 0) => ComputeCommand::RemoveAddress { server: server.id, address },
         (Some(address), 1) => ComputeCommand::ChangeAddress { server: server.id, address, request },
         _ => ComputeCommand::AddAddress { server: server.id, request },
@@ -295,7 +301,7 @@ fn nic(prng: &mut Prng) -> NicRequest {
     let [address, mac] = prng.bytes().map(|byte| 2 + byte % 4);
     NicRequest {
         network: Some("lan".to_owned()),
-        address: prng.chance(300).then(|| [10, 1, 0, address].into()),
-        mac: prng.chance(700).then_some(Mac([2, 0, 0, 0, 0, mac])),
+        address: prng.chance_per_mille(300).then(|| [10, 1, 0, address].into()),
+        mac: prng.chance_per_mille(700).then_some(Mac([2, 0, 0, 0, 0, mac])),
     }
 }

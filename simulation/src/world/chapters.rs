@@ -118,7 +118,9 @@ impl World {
                     self.now,
                     format_args!("host {id}: work on chapters done: {}", shown(input.as_ref())),
                 );
-                input.into_iter().for_each(|input| self.offer(id, input));
+                if let Some(input) = input {
+                    self.offer(id, input);
+                }
                 self.wake_chapter_worker(id);
             }
             Err(error) => {

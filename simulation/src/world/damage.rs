@@ -43,7 +43,7 @@ pub fn is_panic_caught() -> bool {
     PANIC_IS_CAUGHT.get()
 }
 
-/// A turn of a process with a damaged disk. Returns its message if it aborted.
+/// Runs an iteration of a process with a damaged disk. Returns its message if it aborted.
 pub(super) fn iterate_on_damaged_disk(host: &mut Host, at: Duration) -> Result<IterationOutput, String> {
     PANIC_IS_CAUGHT.set(true);
     let result = catch_unwind(AssertUnwindSafe(|| host.iteration(at)));
@@ -161,9 +161,13 @@ impl World {
         let mut bad = Vec::new();
         for (id, host) in &self.hosts {
             host.drive.place().0.read_again();
-            bad.extend(host.is_spoiled.then_some(*id));
+            if host.is_spoiled {
+                bad.push(*id);
+            }
         }
-        bad.into_iter().for_each(|id| self.crash(id, End::Killed, STARTED_AGAIN));
+        for id in bad {
+            self.crash(id, End::Killed, STARTED_AGAIN);
+        }
     }
 
     /// A process halts. A damaged disk is a valid reason, and the process restarts.
@@ -216,7 +220,8 @@ impl World {
 }
 
 impl Host {
-    /// The host has checked its log and its newest chapters, and runs. The rest is checked afterwards.
+    /// The host has checked its log and its newest chapters, and runs. The rest is checked
+    /// afterwards.
     pub(crate) fn note_booted(&mut self) -> Result<(), Violation> {
         let data = self.drive.place().1;
         let wal = data.join("wal");
@@ -231,20 +236,21 @@ impl Host {
         Ok(())
     }
 
-    /// The host has checked chapters in the background: those that are still damaged are known to it.
+    /// The host has checked chapters in the background: those that are still damaged are known to
+    /// it.
     pub(crate) fn note_mended(&mut self, mended: &Mended, has_checked_all: bool) -> Result<(), Violation> {
         let (data, Some(lacking)) = (self.drive.place().1, &mended.lacking) else { return Ok(()) };
         let is_known =
             |path: &Path| lacking.iter().any(|number| path.starts_with(chapter::directory_of(data, *number)));
         let is_missed =
             |(path, _): &(PathBuf, Defect)| !path.starts_with(data.join("wal")) && !is_known(path);
-        let passed_over = self.rot_left().into_iter().find(is_missed).filter(|_| has_checked_all);
+        let passed_over = if has_checked_all { self.rot_left().into_iter().find(is_missed) } else { None };
         ensure(passed_over.is_none(), Checker::Chapters, || format!("a check passes over {passed_over:?}"))?;
         self.note_health();
         Ok(())
     }
 
-    /// The last entry of the chapters of which it has only seals.
+    /// The last entry of the chapters of which the host has only the seals.
     pub(crate) fn awaited_upto(&self) -> LogIndex {
         let (disk, data) = self.drive.place();
         let is_awaited = |seal: &Seal| chapter::is_awaited(disk, data, seal.chapter).unwrap_or_default();

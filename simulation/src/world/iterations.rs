@@ -1,4 +1,4 @@
-//! The turns of a host and the work of its writer.
+//! The iterations of a host's event loop, and the work of its writer.
 
 use consensus::core::Promise;
 use consensus::rt::writer::WriterError;
@@ -25,7 +25,7 @@ impl World {
         } else {
             host.iteration(self.now)
         };
-        self.look(id)?;
+        self.check_after_iteration(id)?;
         let Some((after, down)) = ending else { return self.carry_out_all(id, outputs) };
         outputs.truncate(after);
         self.carry_out_all(id, outputs)?;
@@ -45,12 +45,12 @@ impl World {
         Ok(())
     }
 
-    /// Checks a host after a turn, before its messages are sent.
-    fn look(&mut self, id: HostId) -> Result<(), Violation> {
+    /// Checks a host after an iteration, before its messages are sent.
+    fn check_after_iteration(&mut self, id: HostId) -> Result<(), Violation> {
         let Some(host) = self.hosts.get(&id) else { return Ok(()) };
         let before = self.checks.entries();
         self.checks.after_iteration(id, host)?;
-        if let Some(node) = host.node().filter(|_| before < self.checks.entries()) {
+        if before < self.checks.entries() && let Some(node) = host.node() {
             let status_line = status_line(&node.consensus(), node.applied());
             self.trace.line(self.now, format_args!("host {id}: {status_line}"));
             self.note_members();
@@ -70,7 +70,9 @@ impl World {
             Output::Housekeeping(housekeeping) => self.order_chapters(id, ChapterOrder::Chore(housekeeping)),
             Output::Erase(order) => self.order_erasure(id, order),
             Output::Plan { plan, upto: _ } => {
-                self.hosts.get_mut(&id).into_iter().for_each(|host| host.converge(&plan))
+                if let Some(host) = self.hosts.get_mut(&id) {
+                    host.converge(&plan);
+                }
             }
             Output::Retire { below, erased } => self.order_retirement(id, below, erased),
             Output::Persist(request) => {
@@ -124,7 +126,7 @@ impl World {
             | Output::Cluster(_)
             | Output::Trust(_)
             | Output::StateHash { .. }
-            | Output::KnownSources { .. }
+            | Output::Progress { .. }
             | Output::Handover(_) => {}
         }
         Ok(())
@@ -233,7 +235,7 @@ impl World {
         }
     }
 
-    /// Sends the messages of durable jobs and wakes the driver.
+    /// Sends the messages of durable requests and wakes the driver.
     fn release(&mut self, id: HostId, released: Released) -> Result<(), Violation> {
         for (to, message) in released.messages {
             self.send(id, to, message)?;

@@ -39,7 +39,7 @@ const JOIN_WITHIN: Duration = Duration::from_secs(10);
 /// The port of joining hosts, which is not used in this world.
 const PORT: u16 = 7_400;
 
-/// A task of the administrator.
+/// An action of the administrator.
 #[derive(Debug)]
 pub(super) enum AdminAction {
     /// Another machine is to join.
@@ -94,7 +94,7 @@ impl World {
         self.administrator.machines += 1;
         let token = JoinTokenId::new(self.prng.bytes());
         let verifier = self.prng.bytes();
-        let role = if self.prng.chance(150) { HostRole::SensorOnly } else { HostRole::VoterCapable };
+        let role = if self.prng.chance_per_mille(150) { HostRole::SensorOnly } else { HostRole::VoterCapable };
         let issue = CommandBody::IssueJoinToken { token, verifier, role, seconds: None };
         let submission = self.workload.administer(self.now, issue);
         self.ask(submission);
@@ -268,7 +268,7 @@ impl World {
             format!("host {at} admits a machine as host {id}, whose id was used before")
         })?;
         let mut host = Host::new(id, self.setup, self.faults.later_skew(), known);
-        if self.prng.chance(100) {
+        if self.prng.chance_per_mille(100) {
             host.wipe();
         }
         self.trace.line(self.now, format_args!("host {id}: joins, {:?}", host.health));
@@ -299,8 +299,11 @@ impl World {
             return Ok(());
         }
         let before = std::mem::replace(&mut self.administrator.voters, voters.clone());
+        if before.is_empty() {
+            return Ok(());
+        }
         let new = self.administrator.voters.iter().filter(|voter| !before.contains(voter));
-        for (id, host) in new.filter(|_| !before.is_empty()).filter_map(|id| Some((id, self.hosts.get(id)?)))
+        for (id, host) in new.filter_map(|id| Some((id, self.hosts.get(id)?)))
         {
             let has_some = host.health == Health::Lost || LogIndex::new(0) < host.drive.held().last.index;
             ensure(has_some, Checker::Members, || {

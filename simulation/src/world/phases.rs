@@ -46,7 +46,7 @@ pub fn run(seed: u64, planted: Planted, echo: Option<Echo>) -> Result<Report, Bo
     run_with(&Options { seed, planted, without: BTreeSet::new() }, echo)
 }
 
-/// Runs only the part of a seed that has virtual servers. [`run`] does so for a share of the seeds.
+/// Runs only the part of a seed that has servers. [`run`] does so for a share of the seeds.
 pub fn run_with_servers(seed: u64, echo: Option<Echo>) -> Result<Report, Box<Failure>> {
     let options = Options { seed, planted: Planted::Nothing, without: BTreeSet::new() };
     let (counters, trace) = run_one(&options, Load::Servers, Trace::new(echo))?;

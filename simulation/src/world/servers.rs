@@ -1,4 +1,4 @@
-//! Virtual servers on the simulated hosts, in a share of the runs.
+//! Servers on the simulated hosts, in a share of the runs.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,13 +15,13 @@ use crate::disk::End;
 use crate::faults::Class;
 use crate::servers::{StepContext, Request, STEP, Site};
 
-/// Every seed that this divides has a second run, with virtual servers.
+/// Every seed that this divides has a second run, with servers.
 pub(super) const SHARE: u64 = 16;
-/// Their phase with faults is longer by this, since jobs wait for leases and for silent hosts.
+/// The phase with faults is this much longer, since tasks wait for leases and for silent hosts.
 pub(super) const LONGER: Duration = Duration::from_secs(100);
 /// The longest absence of a host that has stopped in order.
 const LONGEST_ABSENCE: Duration = Duration::from_secs(60);
-/// These runs keep their hosts, and their clocks do not leap for an erasure.
+/// The faults that these runs leave out: they keep their hosts, and no clock leaps for an erasure.
 pub(super) const WITHOUT: [Class; 7] = [
     Class::Members,
     Class::Wipe,
@@ -55,7 +55,9 @@ impl World {
         for host in Vec::from_iter(due.map(|(host, _)| host.id)) {
             self.submit(host, HOUSEKEEPING, CommandBody::compute(ComputeCommand::Report(Report::Due)));
         }
-        requests.into_iter().for_each(|(host, request)| self.pass_on(host, request));
+        for (host, request) in requests {
+            self.pass_on(host, request);
+        }
         self.schedule(STEP, Event::Servers);
         Ok(())
     }
@@ -74,15 +76,17 @@ impl World {
             Request::End(absence) => {
                 let down = self.prng.up_to(if self.is_calm { STEP } else { LONGEST_ABSENCE });
                 if absence == LeaseAbsence::ShutDown {
-                    self.site().into_iter().for_each(|site| site.cut_power(host));
+                    if let Some(site) = self.site() {
+                        site.cut_power(host);
+                    }
                 }
                 self.crash(host, End::Killed, down);
             }
             Request::Confirm(asked_at) => {
                 let ticket = self.workload.fresh_ticket();
-                self.servers
-                    .iter_mut()
-                    .for_each(|servers| _ = servers.reads.insert(ticket, (host, asked_at)));
+                if let Some(servers) = &mut self.servers {
+                    servers.reads.insert(ticket, (host, asked_at));
+                }
                 self.offer(host, Input::Read { ticket });
             }
         }

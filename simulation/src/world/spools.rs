@@ -66,7 +66,7 @@ impl World {
             }
             self.offer(id, Input::Spooled(told));
         }
-        if let Some(host) = self.hosts.get_mut(&id).filter(|_| loses) {
+        if loses && let Some(host) = self.hosts.get_mut(&id) {
             host.note_loss();
         }
         self.wake_spool(id);

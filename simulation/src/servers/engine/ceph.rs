@@ -23,9 +23,9 @@ pub(in crate::servers) struct Ceph {
     pub(in crate::servers) store: Store,
     /// Each image, with the host that has last mounted it.
     pub(in crate::servers) images: BTreeMap<ServerId, HostId>,
-    /// The hosts whose requests it does not complete.
+    /// The hosts whose requests Ceph does not complete.
     pub(in crate::servers) stalled: BTreeSet<HostId>,
-    /// The flaw of a control: no client is ever refused.
+    /// A planted defect for the control run: no client is ever refused.
     pub(in crate::servers) has_no_fence: bool,
     /// A guest that has written into a volume which had changed behind its back.
     pub(in crate::servers) foreign_write: Option<(ServerId, HostId)>,

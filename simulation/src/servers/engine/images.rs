@@ -7,7 +7,7 @@ use log_format::ids::{Epoch, ServerId};
 use super::ceph::Client;
 use super::{Ceph, Engine, SHARED, Store, problem};
 
-/// It exists while an image is this host's, also across a reboot.
+/// A host's record of an image. It exists while the image is this host's, also across a reboot.
 #[derive(Clone, Copy)]
 pub(in crate::servers) struct Image {
     epoch: Epoch,
@@ -16,6 +16,11 @@ pub(in crate::servers) struct Image {
     pub(super) mounted_in: Option<Epoch>,
 }
 
+/// ```text
+/// New ──connected──> Used ──volume removed──> Left ──last snapshot dropped──> (no record)
+/// ```
+///
+/// An existing image is attached as `Used`, and an orphaned one is inherited as `Left`.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Stage {
     /// The image may have to be made.
@@ -107,10 +112,12 @@ impl Engine {
 
     fn connect(&mut self, ceph: &mut Ceph, server: ServerId) -> Result<(), Problem> {
         ceph.answer(self.host)?;
-        let is_dead = self.is_dead(ceph, server);
+        if self.is_dead(ceph, server) {
+            return Err(problem(ProblemCode::EngineFailed));
+        }
         let image =
-            self.images.get_mut(&server).filter(|other_image| other_image.stage == Stage::New || ceph.images.contains_key(&server));
-        let image = image.filter(|_| !is_dead).ok_or_else(|| problem(ProblemCode::EngineFailed))?;
+            self.images.get_mut(&server).filter(|image| image.stage == Stage::New || ceph.images.contains_key(&server));
+        let image = image.ok_or_else(|| problem(ProblemCode::EngineFailed))?;
         if image.mounted_in.is_none() {
             ceph.claim(self.host, EpochToken { server, epoch: image.epoch })?;
             ceph.images.insert(server, self.host);
@@ -136,10 +143,13 @@ impl Engine {
         }
     }
 
-    /// Ends the guests whose mounts are fenced. Only an answer of Ceph tells a host so.
+    /// Ends the guests whose mounts are fenced. A host learns of that only from an answer of Ceph.
     pub(super) fn drop_dead_images(&mut self, ceph: &Ceph) {
+        if ceph.stalled.contains(&self.host) {
+            return;
+        }
         let dead = self.images.keys().copied().filter(|server| self.is_dead(ceph, *server));
-        for server in Vec::from_iter(dead.filter(|_| !ceph.stalled.contains(&self.host))) {
+        for server in Vec::from_iter(dead) {
             self.disconnect(server);
         }
     }

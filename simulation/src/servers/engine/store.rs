@@ -24,7 +24,7 @@ pub(in crate::servers) struct Store {
     pub(in crate::servers) snapshots: BTreeMap<Key, u64>,
     /// Snapshots of which a part has arrived.
     pub(in crate::servers) spools: BTreeSet<Key>,
-    /// These are neither taken nor received again, except for a rollback.
+    /// Dropped snapshots, which are neither taken nor received again, except for a rollback.
     pub(in crate::servers) dropped: BTreeSet<Key>,
 }
 
@@ -45,7 +45,7 @@ impl Store {
             .ok_or_else(|| problem(ProblemCode::Missing))
     }
 
-    /// What each volume and each snapshot holds, after its server.
+    /// The contents of each volume and each snapshot, with its server.
     pub(in crate::servers) fn holdings(&self) -> impl Iterator<Item = (ServerId, u64)> {
         let volumes = self.volumes.iter().map(|((server, _), volume)| (*server, volume.writes));
         volumes.chain(self.snapshots.iter().map(|((_, server, _), writes)| (*server, *writes)))

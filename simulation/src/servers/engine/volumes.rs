@@ -41,7 +41,7 @@ impl Engine {
     }
 
     pub(super) fn record_found_volume(&mut self, epoch_token: EpochToken) {
-        if let Some(pool) = self.local_volume(epoch_token.server).filter(|_| self.pool_of(epoch_token.server).is_none()) {
+        if let Some(pool) = self.local_volume(epoch_token.server) && self.pool_of(epoch_token.server).is_none() {
             self.record_use(EpochToken { epoch: Epoch::default(), ..epoch_token }, &pool);
         }
     }

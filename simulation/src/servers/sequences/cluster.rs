@@ -28,7 +28,7 @@ use crate::servers::plain::{MOST_DECISIONS, START, inactive_after};
 use crate::servers::shell::Shell;
 use crate::servers::{StepContext, LEASE_SECONDS, Request, Site};
 
-/// Entries after which the cluster goes on from a saved state.
+/// The number of entries after which the cluster continues from a saved state.
 const SAVED_EVERY: u64 = 256;
 /// How long a host that boots works with its old state, unless it asks a majority.
 const CATCHING_UP: Duration = Duration::from_secs(3);
@@ -43,7 +43,7 @@ pub(super) enum Power {
 
 pub(super) struct Machine {
     pub(super) power: Power,
-    /// Whether it reaches only the phones, and Ceph.
+    /// Whether the machine reaches only the phones and Ceph.
     pub(super) is_cut: bool,
     /// Whether the disk of its log hangs. It is then cut off, except that its pings arrive.
     pub(super) is_hung: bool,
@@ -74,7 +74,7 @@ pub(super) struct Cluster {
     pub(super) views: ReadModels,
     pub(super) site: Site,
     pub(super) machines: BTreeMap<HostId, Machine>,
-    /// The events that the judge has yet to look at.
+    /// The events that the judge has not read yet.
     pub(super) news: Vec<Event>,
     now: Duration,
     prng: Prng,
@@ -103,7 +103,9 @@ impl Cluster {
             switched: BTreeMap::new(),
             hooks_done: BTreeSet::new(),
         };
-        (0..hosts).for_each(|_| cluster.join());
+        for _ in 0..hosts {
+            cluster.join();
+        }
         cluster.lead(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }));
         cluster
     }
@@ -190,15 +192,15 @@ impl Cluster {
     }
 
     pub(super) fn set_power(&mut self, host: HostId, power: Power) {
-        let Some(own) = self.machines.get_mut(&host).filter(|machine| ![Power::Gone, power].contains(&machine.power))
+        let Some(machine) = self.machines.get_mut(&host).filter(|machine| ![Power::Gone, power].contains(&machine.power))
         else {
             return;
         };
-        own.power = power;
+        machine.power = power;
         self.site.phones.frozen.remove(&host);
         if power == Power::On {
-            own.booted_at = self.now;
-            own.is_confirmed = false;
+            machine.booted_at = self.now;
+            machine.is_confirmed = false;
             self.site.boot(host);
         } else {
             self.site.cut_power(host);
@@ -287,8 +289,9 @@ impl Cluster {
         let mut context = StepContext { now, states: BTreeMap::new(), cut: [].into() };
         for (host, machine) in self.machines.iter().filter(|(_, machine)| machine.power == Power::On && !machine.is_crashed) {
             context.states.insert(*host, machine.old_state.as_deref().unwrap_or(self.model.compute()));
-            let others = self.machines.keys().filter(|_| machine.in_majority_since.is_none());
-            context.cut.extend(others.flat_map(|other| [(*host, *other), (*other, *host)]));
+            if machine.in_majority_since.is_none() {
+                context.cut.extend(self.machines.keys().flat_map(|other| [(*host, *other), (*other, *host)]));
+            }
         }
         self.in_flight = self.site.work_for_a_step(&context);
     }
@@ -309,7 +312,7 @@ impl Cluster {
         all.collect()
     }
 
-    /// A host that is cut off from the others still reaches its provider.
+    /// Runs the hooks. A host that is cut off from the others still reaches its provider.
     fn run_hooks(&mut self) {
         for (host, Claim { address, generation, .. }) in
             self.announced().into_iter().filter(|(_, claim)| claim.hook.is_some())
@@ -375,8 +378,8 @@ impl Cluster {
         let mut marks = Vec::new();
         let mut pings = Vec::new();
         for (host, machine) in &mut self.machines {
-            if machine.in_majority_since.is_some() {
-                machine.old_state.take_if(|_| machine.booted_at + CATCHING_UP <= now);
+            if machine.in_majority_since.is_some() && machine.booted_at + CATCHING_UP <= now {
+                machine.old_state = None;
             }
             if machine.in_majority_since.is_some() || (machine.is_hung && machine.power == Power::On) {
                 machine.heard_at = now;
@@ -405,7 +408,9 @@ impl Cluster {
             [lapses.due(self.model.compute(), leader), self.stalls.due(self.model.compute(), *since, now)]
                 .concat();
         let reports = due.into_iter().map(|report| CommandBody::compute(ComputeCommand::Report(report)));
-        marks.into_iter().chain(reports).for_each(|body| self.lead(body));
+        for body in marks.into_iter().chain(reports) {
+            self.lead(body);
+        }
         for _ in 0..MOST_DECISIONS {
             let revision = self.state().revision();
             if now.subsec_millis() == 0 && self.state().may_be_due(START.after(now)) {
@@ -442,7 +447,8 @@ impl Cluster {
         result
     }
 
-    /// Writes an event that no command causes any more, but that the log of an upgraded cluster has.
+    /// Writes an event that no command causes any more, but that the log of an upgraded cluster
+    /// has.
     pub(super) fn inherit(&mut self, event: Event) {
         let body = CommandBody::compute(ComputeCommand::Report(Report::Due));
         let command = self.command(self.any_host(), HOUSEKEEPING, body);

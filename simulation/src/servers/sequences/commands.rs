@@ -1,5 +1,5 @@
-//! Every command about servers, and why the judge draws none of some. The compiler asks for the
-//! row of a new command, and a test for a step that draws it.
+//! Every command about servers, and why the judge never draws some of them. The compiler demands a
+//! row for each new command, and a test demands a step that draws it.
 
 use projections::decide::{
     BatchCommand, ComputeCommand as Asked, CustomerCommand, RemoteCommand, RoutingCommand,

@@ -32,7 +32,7 @@ impl World {
 
     pub(super) fn replicate(&mut self, choice: &mut Choice) -> Option<()> {
         let host = choice.host(self, |_| true)?;
-        let keep = if choice.chance(500) { 1 } else { 2 };
+        let keep = if choice.chance_per_mille(500) { 1 } else { 2 };
         let modes =
             [FailoverMode::Automatic, FailoverMode::Automatic, FailoverMode::Manual, FailoverMode::Forced];
         let name = format!("to-h{host}");
@@ -52,7 +52,7 @@ impl World {
     }
 
     pub(super) fn back_up(&mut self, choice: &mut Choice) -> Option<()> {
-        let dataset = choice.among(self.source.state().datasets(), |other_dataset| other_dataset.name.clone())?.name.clone();
+        let dataset = choice.among(self.source.state().datasets(), |dataset| dataset.name.clone())?.name.clone();
         let new = schedule(&format!("into-{dataset}"), Destination::Dataset(dataset), choice);
         let line = format!("backup job add {} --every {}m", new.name, new.cycle_minutes);
         self.ask(Side::Source, &line, ComputeCommand::add_schedule(new)).ok()
@@ -83,7 +83,9 @@ impl World {
     }
 
     pub(super) fn run_schedules(&mut self, choice: &mut Choice) -> Option<()> {
-        let only = self.any_schedule(choice, |_| true).filter(|_| choice.chance(200)).map(|schedule| schedule.name);
+        let schedule = self.any_schedule(choice, |_| true);
+        let runs_only_one = schedule.is_some() && choice.chance_per_mille(200);
+        let only = if runs_only_one { schedule.map(|schedule| schedule.name) } else { None };
         let names = self.source.state().plans().map(|plan| plan.schedule.name.clone());
         for name in Vec::from_iter(names.filter(|name| only.as_ref().is_none_or(|only| only == name))) {
             drop(self.ask(Side::Source, &format!("job run {name}"), ComputeCommand::Run(name)));
@@ -94,7 +96,7 @@ impl World {
     pub(super) fn test_boot(&mut self, choice: &mut Choice) -> Option<()> {
         let point =
             choice.point(self, Side::Source, |point| matches!(point.purpose, SnapshotPurpose::Replica(_)))?;
-        let command = match choice.chance(500) {
+        let command = match choice.chance_per_mille(500) {
             true => ComputeCommand::RestoreTestOnHost { server: point.server, host: point.place.host },
             false => ComputeCommand::RestoreTest(point.id),
         };
@@ -114,7 +116,7 @@ impl World {
     fn dataset(&self, name: &str, choice: &mut Choice) -> Option<Dataset> {
         let retention = Retention { last: 2, daily: 0, weekly: 0, monthly: 0 };
         let usual = users::dataset(choice.host(self, |_| true)?);
-        Some(Dataset { name: name.to_owned(), retention, tests_each_backup: choice.chance(200), ..usual })
+        Some(Dataset { name: name.to_owned(), retention, tests_each_backup: choice.chance_per_mille(200), ..usual })
     }
 
     pub(super) fn add_dataset(&mut self, choice: &mut Choice) -> Option<()> {
@@ -140,8 +142,8 @@ impl World {
     }
 
     pub(super) fn protect_repository(&mut self, _: &mut Choice) -> Option<()> {
-        let (dataset, state) =
-            (self.source.state().dataset(REPOSITORY)?.clone(), self.source.state().repository(REPOSITORY)?);
+        let dataset = self.source.state().dataset(REPOSITORY)?.clone();
+        let state = self.source.state().repository(REPOSITORY)?;
         let repository = state.repository.clone();
         let never_deletes = !state.never_deletes;
         let command = RemoteCommand::DefineRepository { dataset, repository, is_new: false, never_deletes };
@@ -165,7 +167,7 @@ impl World {
         let host = choice.host(self, |_| true)?;
         let grow =
             ComputeCommand::ChangePool { pool: PoolRef { host, pool: POOL.to_owned() }, change: PoolChange::Grow(1 << 30) };
-        let (verb, command) = if choice.chance(500) { ("init", users::pool(host)) } else { ("grow", grow) };
+        let (verb, command) = if choice.chance_per_mille(500) { ("init", users::pool(host)) } else { ("grow", grow) };
         self.ask(Side::Source, &format!("storage {verb} --host h{host}"), command).ok()
     }
 
@@ -181,8 +183,10 @@ impl World {
 
     pub(super) fn take_over_all(&mut self, choice: &mut Choice) -> Option<()> {
         let mut all = self.points_at_site();
-        all.first().filter(|_| self.site.has_leader())?;
-        if choice.chance(750) {
+        if all.is_empty() || !self.site.has_leader() {
+            return None;
+        }
+        if choice.chance_per_mille(750) {
             for host in self.source.members() {
                 self.set_power(Side::Source, host, Power::Off);
             }
@@ -200,8 +204,9 @@ impl World {
 
     pub(super) fn take_over_one(&mut self, choice: &mut Choice) -> Option<()> {
         let (name, id) = choice.among(self.points_at_site(), |(name, _)| name.clone())?;
-        let oldest = self.site.state().points_from_site(id).next().filter(|_| choice.chance(300));
-        self.take_over_at_site(&name, id, oldest.map(|point| point.id))
+        let oldest = self.site.state().points_from_site(id).next().map(|point| point.id);
+        let point = if oldest.is_some() && choice.chance_per_mille(300) { oldest } else { None };
+        self.take_over_at_site(&name, id, point)
     }
 
     pub(super) fn take_over_at_site(&mut self, words: &str, id: ServerId, point: Option<RecoveryPointId>) -> Option<()> {
@@ -221,8 +226,9 @@ impl World {
         let away = state.servers().filter(|server| state.taken_over_by(server.id).is_some());
         let mut away = Vec::from_iter(away.map(|server| (server.profile.name.clone(), server.id)));
         away.sort();
-        let to = choice.host(self, |_| true).filter(|_| choice.chance(300));
-        for (name, id) in away.into_iter().take(if choice.chance(600) { usize::MAX } else { 1 }) {
+        let host = choice.host(self, |_| true);
+        let to = if host.is_some() && choice.chance_per_mille(300) { host } else { None };
+        for (name, id) in away.into_iter().take(if choice.chance_per_mille(600) { usize::MAX } else { 1 }) {
             let line = format!(
                 "site failback offsite {name}{}",
                 to.map(|to| format!(" --to h{to}")).unwrap_or_default()
@@ -241,7 +247,7 @@ impl World {
         let (line, command) = match choice.prng.below(3) {
             0 => return self.end_pairing_at_source().ok(),
             1 => ("site set main --keep-days 0", RemoteCommand::ChangeSource { name: SOURCE.to_owned(), change: keep_none }),
-            _ => ("site remove main", RemoteCommand::RemoveSite { name: SOURCE.to_owned(), with_points: choice.chance(300) }),
+            _ => ("site remove main", RemoteCommand::RemoveSite { name: SOURCE.to_owned(), with_points: choice.chance_per_mille(300) }),
         };
         self.ask(Side::Site, line, ComputeCommand::Remote(command)).ok()?;
         self.note_pairing();

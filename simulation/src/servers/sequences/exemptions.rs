@@ -1,5 +1,5 @@
-//! Every reason for which the judge lets a failed check pass, or leaves one out. A check looks for
-//! its violation first and for an excuse afterwards, so that each count says how often it mattered.
+//! Every reason for which the judge lets a failed check pass, or skips one. A check looks for its
+//! violation first and for an exemption afterwards, so that each count says how often it mattered.
 
 use super::Check;
 use super::world::World;
@@ -13,7 +13,8 @@ macro_rules! exemptions {
         }
 
         impl Exemption {
-            /// Every excuse with its reason, and for a loss the page of the manual that states it.
+            /// Every exemption with its reason, and for a loss the page of the manual that states
+            /// it.
             pub const ALL: &[(Self, &str)] = &[$( (Self::$name, $text), )+];
         }
     };
@@ -63,15 +64,15 @@ exemptions! {
 }
 
 impl World {
-    /// Counts a violation under the first excuse that applies. Without one, it is a finding.
+    /// Counts a violation under the first exemption that applies. Without one, it is a finding.
     pub(super) fn find_unless(&mut self, check: Check, exemptions: &[(bool, Exemption)], detail: String) {
         match exemptions.iter().find(|(applies, _)| *applies) {
-            Some((_, exemption)) => self.exemption(check, *exemption),
+            Some((_, exemption)) => self.note_exemption(check, *exemption),
             None => self.find(check, detail),
         }
     }
 
-    pub(super) fn exemption(&mut self, check: Check, exemption: Exemption) {
+    pub(super) fn note_exemption(&mut self, check: Check, exemption: Exemption) {
         self.judge.verdict.exemptions.entry(exemption).or_default().insert(check);
     }
 }

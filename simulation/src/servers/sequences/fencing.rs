@@ -38,7 +38,7 @@ impl World {
 
     pub(super) fn set_fence(&mut self, choice: &mut Choice) -> Option<()> {
         self.source.state().network("lan").filter(|lan| self.source.state().is_probed(lan))?;
-        let fence = if choice.chance(650) { NetworkFence::Gateway } else { NetworkFence::Majority };
+        let fence = if choice.chance_per_mille(650) { NetworkFence::Gateway } else { NetworkFence::Majority };
         let command = ComputeCommand::Routing(RoutingCommand::SetFence { network: "lan".to_owned(), fence });
         self.ask(Side::Source, &format!("network set lan --fence {}", fence.name()), command).ok()?;
         let since = self.judge.plain.gateway_since.unwrap_or(self.now);
@@ -48,13 +48,15 @@ impl World {
 
     pub(super) fn cut_management(&mut self, _: &mut Choice) -> Option<()> {
         let members = Some(self.source.members()).filter(|all| 1 < all.len())?;
-        members.into_iter().for_each(|host| self.set_cut(host, true));
+        for host in members {
+            self.set_cut(host, true);
+        }
         Some(())
     }
 
     /// Palisade ends on one host or on all, and does not start again by itself.
     pub(super) fn crash(&mut self, choice: &mut Choice) -> Option<()> {
-        let hosts = if choice.chance(300) { self.source.members() } else { vec![self.busy_host(choice)?] };
+        let hosts = if choice.chance_per_mille(300) { self.source.members() } else { vec![self.busy_host(choice)?] };
         for host in hosts {
             self.note_fault(&format!("Palisade crashes on h{host}, and does not start"));
             self.end_palisade(host);
@@ -77,8 +79,8 @@ impl World {
             1 => (Freeze::Servers, "all processes but the fence agent"),
             _ => (Freeze::Agent, "Palisade's processes"),
         };
-        let doomed = self.servers_that_standbys_know(host).filter(|_| freeze != Freeze::Agent);
-        let doomed = Vec::from_iter(doomed);
+        let doomed =
+            if freeze == Freeze::Agent { Vec::new() } else { Vec::from_iter(self.servers_that_standbys_know(host)) };
         self.note_fault(&format!("{what} of h{host} hang"));
         self.end_palisade(host);
         self.source.site.phones.frozen.insert(host, freeze);
@@ -91,7 +93,7 @@ impl World {
     /// The switch drops the ARP of one host's fence agent, or that of all.
     pub(super) fn drop_probes(&mut self, choice: &mut Choice) -> Option<()> {
         self.source.state().network("lan").filter(|lan| self.source.state().is_probed(lan))?;
-        let hosts = if choice.chance(400) { self.source.members() } else { vec![self.busy_host(choice)?] };
+        let hosts = if choice.chance_per_mille(400) { self.source.members() } else { vec![self.busy_host(choice)?] };
         for host in hosts {
             self.note_fault(&format!("the switch drops the probes of h{host}"));
             self.source.site.phones.path_faults.insert(host, PathFault::ProbesDropped);
@@ -114,10 +116,13 @@ impl World {
     fn spoil_path(&mut self, choice: &mut Choice, flaw: PathFault, what: &str) -> Option<()> {
         let lan = self.source.state().network("lan")?;
         let host = if flaw == PathFault::Filtered { choice.host(self, |_| true) } else { self.busy_host(choice) };
-        let host = host.filter(|_| self.source.state().is_probed(lan) && 1 < self.source.members().len())?;
+        let host = host?;
+        if !self.source.state().is_probed(lan) || self.source.members().len() <= 1 {
+            return None;
+        }
         self.note_fault(&format!("h{host} {what}"));
         self.source.site.phones.path_faults.insert(host, flaw);
-        if flaw == PathFault::Unplugged || (flaw == PathFault::Split && choice.chance(700)) {
+        if flaw == PathFault::Unplugged || (flaw == PathFault::Split && choice.chance_per_mille(700)) {
             self.set_cut(host, true);
         }
         Some(())
@@ -144,7 +149,7 @@ impl World {
         Some(())
     }
 
-    /// The links between the hosts stay as they are.
+    /// Repairs the phones' network. The links between the hosts stay as they are.
     pub(super) fn mend_phones(&mut self) {
         if !std::mem::take(&mut self.source.site.phones.path_faults).is_empty() {
             self.note_fault("the phones' network is whole again");
@@ -161,12 +166,16 @@ impl World {
         let host = choice.host(self, |host| self.source.is(host, |machine| machine.power == Power::On))?;
         let others = Vec::from_iter(self.source.members().into_iter().filter(|host_id| *host_id != host));
         (self.source.is(host, |machine| machine.power == Power::On) && !others.is_empty()).then_some(())?;
-        others.into_iter().for_each(|other| self.set_power(Side::Source, other, Power::Off));
-        let with_copies = choice.chance(500);
+        for other in others {
+            self.set_power(Side::Source, other, Power::Off);
+        }
+        let with_copies = choice.chance_per_mille(500);
         let site = &mut self.source.site;
         let started = site.engines.get_mut(&host)?.run_alone(&mut site.ceph, with_copies, self.now);
         self.note_fault(&format!("host run-alone{} on h{host}", if with_copies { " --all" } else { "" }));
-        started.into_iter().for_each(|id| self.exempt_guest((Side::Source, host, id), Exemption::RunAlone));
+        for id in started {
+            self.exempt_guest((Side::Source, host, id), Exemption::RunAlone);
+        }
         Some(())
     }
 }

@@ -11,7 +11,7 @@ use super::steps::Choice;
 use super::world::{Side, World};
 use super::{Check, Exemption};
 
-/// The most hosts that the source ever has, removed ones included.
+/// The maximum number of hosts that the source ever has, removed ones included.
 const MOST_HOSTS: usize = 5;
 
 impl World {
@@ -28,9 +28,9 @@ impl World {
                 Power::Gone => "is gone for good",
             };
             let is_death = side == Side::Source && power != Power::On;
-            let forecast = self.forecast(host).filter(|_| is_death);
+            let forecast = if is_death { self.forecast(host) } else { None };
             if is_death && forecast.is_none() {
-                self.exemption(Check::ForecastWrong, Exemption::NoForecast);
+                self.note_exemption(Check::ForecastWrong, Exemption::NoForecast);
             }
             self.note_fault(&format!("{}h{host} {verb}", side.prefix()));
             self.judge.forecast = forecast;
@@ -57,7 +57,7 @@ impl World {
 
     pub(super) fn power_off(&mut self, choice: &mut Choice) -> Option<()> {
         let (side, host) =
-            if choice.chance(80) { (Side::Site, SITE_HOST) } else { (Side::Source, self.busy_host(choice)?) };
+            if choice.chance_per_mille(80) { (Side::Site, SITE_HOST) } else { (Side::Source, self.busy_host(choice)?) };
         self.set_power(side, host, Power::Off);
         Some(())
     }
@@ -70,14 +70,19 @@ impl World {
     }
 
     pub(super) fn destroy(&mut self, choice: &mut Choice) -> Option<()> {
-        let host =
-            self.busy_host(choice).filter(|_| !self.has_lost_a_host() && 1 < self.source.members().len())?;
+        let host = self.busy_host(choice)?;
+        if self.has_lost_a_host() || self.source.members().len() <= 1 {
+            return None;
+        }
         self.set_power(Side::Source, host, Power::Gone);
         Some(())
     }
 
     pub(super) fn cut(&mut self, choice: &mut Choice) -> Option<()> {
-        let host = self.busy_host(choice).filter(|_| 1 < self.source.members().len())?;
+        let host = self.busy_host(choice)?;
+        if self.source.members().len() <= 1 {
+            return None;
+        }
         self.set_cut(host, true);
         Some(())
     }
@@ -92,10 +97,10 @@ impl World {
         Some(())
     }
 
-    /// Now and then the switch fails, and so the uplinks of all hosts.
+    /// Sometimes the switch fails, and so the uplinks of all hosts.
     pub(super) fn pull_uplink(&mut self, choice: &mut Choice) -> Option<()> {
         let network = self.source.state().networks().next()?.name.clone();
-        let hosts = if choice.chance(200) { self.source.members() } else { vec![self.busy_host(choice)?] };
+        let hosts = if choice.chance_per_mille(200) { self.source.members() } else { vec![self.busy_host(choice)?] };
         for host in hosts {
             self.note_fault(&format!("h{host} loses its uplink"));
             self.source.machines.get_mut(&host)?.faults.insert(HostFault::Uplink(network.clone()));
@@ -131,7 +136,7 @@ impl World {
         let away =
             self.source.machines.iter().filter(|(_, machine)| machine.power != Power::Gone && !machine.is_connected());
         let host = choice.among(away.map(|(host, _)| *host), |host| host.get())?;
-        if choice.chance(800) {
+        if choice.chance_per_mille(800) {
             self.set_cut(host, false);
         }
         self.set_power(Side::Source, host, Power::On);
@@ -191,8 +196,8 @@ impl World {
         let answering = staying.iter().filter(|host_id| self.source.is(**host_id, |machine| machine.is_connected()));
         (staying.len() <= 2 * answering.count()).then_some(())?;
         self.read_news();
-        let (before, question) =
-            (self.source.state().clone(), question_for_removal(self.source.state(), host));
+        let before = self.source.state().clone();
+        let question = question_for_removal(self.source.state(), host);
         let named = self.named_by(&question, host);
         self.submit(Side::Source, &format!("host remove h{host}"), CommandBody::RemoveHost { host }).ok()?;
         self.fault_at = self.now;

@@ -90,8 +90,11 @@ impl World {
             !self.link.is_cut && self.site.is(SITE_HOST, |machine| machine.power == Power::On) && self.is_paired();
         self.link.up_since = is_up.then(|| self.link.up_since.unwrap_or(self.now));
         for (host, site) in Vec::from_iter(self.source.site.outside.questions.keys().cloned()) {
-            let taken = self.site.state().taken_from(SOURCE).filter(|_| self.reaches_site(host));
-            let taken = taken.map(|server| other_id(server.id)).collect();
+            let taken = if self.reaches_site(host) {
+                self.site.state().taken_from(SOURCE).map(|server| other_id(server.id)).collect()
+            } else {
+                Vec::new()
+            };
             self.source.site.outside.questions.insert((host, site), Some(taken));
         }
         let waiting = self.source.site.outside.steps.iter().filter(|(_, result)| result.is_none());
@@ -112,19 +115,21 @@ impl World {
         }
     }
 
-    /// Tells the site of the failbacks, and records which servers it runs. Returns whether it
+    /// Reports the failbacks to the site, and records which servers it runs. Returns whether it
     /// answers.
     pub(super) fn follow_site(&mut self) -> bool {
-        let (open, told) =
-            (self.source.state().failbacks_from(SITE), self.source.state().returned_from(SITE));
+        let open = self.source.state().failbacks_from(SITE);
+        let told = self.source.state().returned_from(SITE);
         let is_up = self.link.up_since.is_some() && self.site.has_leader() && self.is_paired();
         let open = Vec::from_iter(open.into_iter().map(other_id));
         let done = Vec::from_iter(told.iter().map(|(id, last)| (other_id(*id), *last)));
-        for _ in (0..=done.len()).filter(|_| is_up) {
-            let site = SOURCE.to_owned();
-            let open = open.clone();
-            let done = done.clone();
-            drop(self.site.report(RemoteReport::Failbacks { site, open, done }));
+        if is_up {
+            for _ in 0..=done.len() {
+                let site = SOURCE.to_owned();
+                let open = open.clone();
+                let done = done.clone();
+                drop(self.site.report(RemoteReport::Failbacks { site, open, done }));
+            }
         }
         let taken = self.site.state().taken_from(SOURCE).map(|server| other_id(server.id)).collect();
         let taken_over = is_up.then_some(taken).ok_or_else(|| problem(ProblemCode::TargetUnreachable));
@@ -201,10 +206,10 @@ impl World {
         self.site
             .report(RemoteReport::Offered { site: site.clone(), copy: copy.clone(), store, keep })
             .map_err(refused)?;
-        let own = self.site.state().source_server(copy.server).cloned().ok_or_else(missing)?;
-        if let Some((point, place)) = own.expected.filter(|(point, _)| *point == copy.point) {
+        let source_server = self.site.state().source_server(copy.server).cloned().ok_or_else(missing)?;
+        if let Some((point, place)) = source_server.expected.filter(|(point, _)| *point == copy.point) {
             let engine = self.site.engine(place.host).ok_or_else(missing)?;
-            engine.admit(EpochToken { server: copy.server, epoch: own.epoch })?;
+            engine.admit(EpochToken { server: copy.server, epoch: source_server.epoch })?;
             engine.disk.snapshots.insert((place.pool, copy.server, point), data);
         }
         self.site.report(RemoteReport::Received { site, copy, answers_sip: true, keep }).map_err(refused)?;
@@ -223,7 +228,7 @@ impl World {
             .report(RemoteReport::SnapshotWanted { site: SOURCE.to_owned(), server, point, is_last })
             .map_err(refused)?;
         let state = self.site.state();
-        let taken = state.server(server).and_then(|other_server| state.point(server, point, &other_server.place));
+        let taken = state.server(server).and_then(|known| state.point(server, point, &known.place));
         let Some(data) = taken.and_then(|taken| self.contents(Side::Site, taken)) else { return Ok(None) };
         let engine = self.source.engine(host).ok_or_else(|| problem(ProblemCode::Missing))?;
         engine.admit(transfer.epoch_token)?;

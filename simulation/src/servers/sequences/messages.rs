@@ -1,5 +1,5 @@
-//! What the product tells people and its paired cluster, and the commands that choose about trunks
-//! and hosts. The rest of the judge reads only servers, jobs and points from a state.
+//! What the product reports to users and to its paired cluster, and the commands that decide about
+//! trunks and hosts. The rest of the judge reads only servers, tasks and recovery points.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ use super::link::{SITE, SOURCE};
 use super::world::World;
 
 impl World {
-    /// Tells the site the state of one server, or of all.
+    /// Reports the state of one server, or of all, to the site.
     pub(super) fn tell_site(&mut self, only: Option<ServerId>) {
         let state = self.source.state();
         let accounts = self.source.model.accounts();
@@ -44,7 +44,7 @@ pub(super) fn is_among_all(state: &Compute, id: ServerId) -> bool {
     state.reason_to_leave_out(id).is_none()
 }
 
-/// What the question before the removal of a host names.
+/// The losses that the confirmation prompt names before a host is removed.
 #[derive(Default)]
 pub(super) struct Question {
     pub(super) points: BTreeSet<RecoveryPointId>,
@@ -97,8 +97,7 @@ pub(super) fn clone(original: ServerId, name: String, with_trunks: bool) -> Comp
     })
 }
 
-/// A restore with the options that choose its form. The point's id decides, so that they take no
-/// number from a seed.
+/// A restore command. The point's id selects its options, so that they use no random number.
 pub(super) fn restore(
     point: &RecoveryPoint,
     name: String,

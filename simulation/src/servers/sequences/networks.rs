@@ -13,7 +13,7 @@ use super::world::{Side, World};
 const PUBLIC: IpAddr = IpAddr::V4(Ipv4Addr::new(203, 0, 113, 7));
 
 fn hook(choice: &mut Choice) -> Option<String> {
-    choice.chance(500).then(|| "switch".to_owned())
+    choice.chance_per_mille(500).then(|| "switch".to_owned())
 }
 
 impl World {
@@ -82,7 +82,7 @@ impl World {
     pub(super) fn move_forwards(&mut self, choice: &mut Choice) -> Option<()> {
         let server = choice
             .server(self, Side::Source, |server| server.forwards().or(server.lost.forwards.as_ref()).is_some())?;
-        let at = choice.chance(300).then_some(PUBLIC);
+        let at = choice.chance_per_mille(300).then_some(PUBLIC);
         let line = format!(
             "server forward move {}{}",
             server.profile.name,
@@ -107,8 +107,8 @@ impl World {
     }
 
     pub(super) fn remove_forward(&mut self, choice: &mut Choice) -> Option<()> {
-        let (server, own) = choice.among(self.source.state().forwards(), |(server, _)| server.profile.name.clone())?;
-        let forward = *own.outside.forwards.first()?;
+        let (server, forwarded) = choice.among(self.source.state().forwards(), |(server, _)| server.profile.name.clone())?;
+        let forward = *forwarded.outside.forwards.first()?;
         let line = format!("server forward remove {} {forward}", server.profile.name);
         let id = server.id;
         let remove = RoutingCommand::RemoveForward { server: server.id, protocol: forward.protocol, ports: forward.ports };

@@ -13,12 +13,12 @@ use super::steps::Choice;
 use super::world::{Side, World};
 use super::{Check, Exemption};
 
-/// More rounds than the longest way out takes.
+/// More rounds than the longest recovery takes.
 const MOST_ROUNDS: usize = 8;
 
 impl World {
     pub(super) fn rescue(&mut self, choice: &mut Choice) -> Option<()> {
-        if !self.has_lost_a_host() && choice.chance(150) {
+        if !self.has_lost_a_host() && choice.chance_per_mille(150) {
             self.set_power(Side::Site, SITE_HOST, Power::Gone);
         }
         self.destroy(choice);
@@ -37,7 +37,7 @@ impl World {
             let before = wanted.len();
             wanted = wanted.into_iter().filter_map(|id| self.follow_advice(id)).collect();
             if wanted.len() < before {
-                self.exemption(Check::DeadEnd, Exemption::NoCopyLeft);
+                self.note_exemption(Check::DeadEnd, Exemption::NoCopyLeft);
             }
             self.come_to_rest();
         }
@@ -72,18 +72,21 @@ impl World {
             self.fetch_back(&server);
         } else if self.source.follows(server.place.host) {
             self.start_at_home(&server)?;
-        } else if let Some(target) =
-            state.best_recovery(&server).map(|at| (at.host, at.point.map(|point| point.id)))
+        } else if let Some((to, point)) =
+ state.best_recovery(&server).map(|at| (at.host, at.point.map(|point| point.id)))
         {
-            if self.take_over_from(id, target, false).is_err_and(|advice| advice.contains("--force")) {
-                drop(self.take_over_from(id, target, true));
+            if self.take_over_from(id, to, point, false).is_err_and(|advice| advice.contains("--force")) {
+                drop(self.take_over_from(id, to, point, true));
             }
         } else if self.newest_backup(id).is_some() {
             drop(self.delete_server((Side::Source, id)));
         } else {
             let is_there = self.link.up_since.is_some()
                 && self.site.state().servers_of_source(SOURCE).any(|(server_id, _)| server_id == other_id(id));
-            self.site.state().points_from_site(other_id(id)).next().filter(|_| is_there)?;
+            if !is_there {
+                return None;
+            }
+            self.site.state().points_from_site(other_id(id)).next()?;
             self.take_over_at_site(&server.profile.name, other_id(id), None);
         }
         Some(id)
@@ -109,18 +112,18 @@ impl World {
 
     /// Starts a server whose host answers. One that a failed rollback has left without a volume is
     /// rolled back again.
-    fn start_at_home(&mut self, server_record: &Server) -> Option<()> {
-        let server = (Side::Source, server_record.id);
-        let name = &server_record.profile.name;
-        if self.volume(server, server_record.place.host).is_none() {
+    fn start_at_home(&mut self, server: &Server) -> Option<()> {
+        let key = (Side::Source, server.id);
+        let name = &server.profile.name;
+        if self.volume(key, server.place.host).is_none() {
             let is_usable = |point: &&RecoveryPoint| {
                 self.source.follows(point.place.host) && self.source.state().repository_of(point).is_none()
             };
-            let point = self.source.state().points_of(server_record.id).iter().rfind(is_usable)?.id;
+            let point = self.source.state().points_of(server.id).iter().rfind(is_usable)?.id;
             drop(self.ask(Side::Source, &format!("server rollback {name}"), ComputeCommand::Rollback(point)));
         }
-        if self.ask(Side::Source, &format!("server start {name}"), ComputeCommand::Start(server_record.id)).is_ok() {
-            self.desired_power(server, DesiredPower::On);
+        if self.ask(Side::Source, &format!("server start {name}"), ComputeCommand::Start(server.id)).is_ok() {
+            self.set_desired_power(key, DesiredPower::On);
         }
         Some(())
     }
@@ -145,8 +148,8 @@ impl World {
         }
         let name = format!("again-{:.6}", id.to_string());
         // For a server without an address, a restore asks which of several networks it is to get.
-        let first =
-            self.source.state().networks().next().filter(|_| point.profile.addresses().next().is_none());
+        let has_address = point.profile.addresses().next().is_some();
+        let first = if has_address { None } else { self.source.state().networks().next() };
         let nic = NicRequest { network: first.map(|network| network.name.clone()), ..NicRequest::default() };
         Some(self.restore_as(Side::Source, &point, name, Some(nic), false).map_or(id, |(_, new)| new))
     }

@@ -11,27 +11,29 @@ use super::steps::Choice;
 use super::world::{Side, World};
 use crate::servers::engine::{POOL, SHARED};
 
-/// The most hosts that the source ever has, with the former selves of reinstalled ones.
+/// The maximum number of hosts that the source ever has. A reinstalled host counts again.
 const MOST_MACHINES: usize = 8;
 const PORT: u16 = 7_100;
 
 impl World {
-    /// A host loses its system disk, and joins again with its pool. Now and then a person removes it
-    /// first, so that the cluster takes it for a stranger.
+    /// A host loses its system disk, and joins again with its pool. Sometimes a user removes it
+    /// first, so that the cluster takes it for a new member.
     pub(super) fn reinstall(&mut self, choice: &mut Choice) -> Option<()> {
         let former =
             self.busy_host(choice).filter(|host| self.source.is(*host, |machine| machine.power != Power::Gone))?;
         (3 <= self.source.members().len() && self.source.machines.len() < MOST_MACHINES).then_some(())?;
-        // What a person has started there alone, only an adoption by hand brings into the cluster.
+        // Servers that were started there alone return to the cluster only by a manual adoption.
         self.source.site.engines.get(&former).filter(|engine| engine.borrowed.is_empty())?;
         self.set_power(Side::Source, former, Power::Off);
         self.come_to_rest();
         let has_ceph = self.source.state().is_shared(&PoolRef { host: former, pool: SHARED.to_owned() });
-        let is_new_member = choice.chance(300) && !has_ceph && self.remove_named_host(former).is_some();
+        let is_new_member = choice.chance_per_mille(300) && !has_ceph && self.remove_named_host(former).is_some();
         let host = self.join_as(former, choice)?;
         self.source.reinstall(former, host);
         self.fault_at = self.now;
-        (0..choice.prng.below(40)).for_each(|_| self.pass());
+        for _ in 0..choice.prng.below(40) {
+            self.pass();
+        }
         self.adopt(host, is_new_member, choice);
         Some(())
     }
@@ -51,7 +53,7 @@ impl World {
         Some(host)
     }
 
-    /// A stranger's pool may be mounted without `storage adopt`, which would tell of its volumes.
+    /// A new member's pool may be mounted without `storage adopt`, which would report its volumes.
     fn adopt(&mut self, host: HostId, is_new_member: bool, choice: &mut Choice) -> Option<()> {
         let known = Vec::from_iter(self.source.state().servers().map(|server| server.id));
         let engine = self.source.engine(host)?;
@@ -62,8 +64,13 @@ impl World {
         }
         let volumes = Vec::from_iter(engine.disk.volumes.keys().cloned());
         self.note_fault(&format!("h{host} has its pool again"));
-        (0..8).for_each(|_| self.pass());
-        for (id, pool) in volumes.into_iter().filter(|_| !is_new_member || choice.chance(400)) {
+        for _ in 0..8 {
+            self.pass();
+        }
+        for (id, pool) in volumes {
+            if is_new_member && !choice.chance_per_mille(400) {
+                continue;
+            }
             if self.server((Side::Source, id)).is_some_and(|server| server.place.host != host) {
                 let line = format!("storage adopt finds a volume of {}", self.name((Side::Source, id)));
                 drop(self.ask(Side::Source, &line, ComputeCommand::LeaveBehind { pool: PoolRef { host, pool }, server: id }));
@@ -84,8 +91,8 @@ impl World {
             let add = RoutingCommand::AddForward { server: server.id, forward, address: Some(old) };
             drop(self.ask(Side::Source, &line, ComputeCommand::Routing(add)));
         }
-        let [network, own] = choice.prng.bytes::<2>();
-        let new = IpAddr::from([172, 16, network, own]);
+        let [network, machine] = choice.prng.bytes::<2>();
+        let new = IpAddr::from([172, 16, network, machine]);
         let addresses = vec![new];
         let peer = Some(SocketAddr::new(new, PORT));
         self.note(&format!("h{host} is renumbered to {new}"));
@@ -97,7 +104,7 @@ impl World {
         let place = PoolRef { host: choice.host(self, |_| true)?, pool: POOL.to_owned() };
         let replace = PoolChange::Replace { old: "missing".to_owned(), new: "/dev/sdc".to_owned() };
         let (verb, change) =
-            if choice.chance(500) { ("scrub", PoolChange::Scrub) } else { ("replace", replace) };
+            if choice.chance_per_mille(500) { ("scrub", PoolChange::Scrub) } else { ("replace", replace) };
         self.ask(
             Side::Source,
             &format!("storage {verb} --host h{}", place.host),
@@ -111,13 +118,17 @@ impl World {
         if self.source.state().kept_servers().next().is_none() {
             let server = choice.server(self, Side::Source, |_| true)?;
             self.delete_server((Side::Source, server.id)).ok()?;
-            (0..8 + choice.prng.below(40)).for_each(|_| self.pass());
+            for _ in 0..8 + choice.prng.below(40) {
+                self.pass();
+            }
         }
         let kept = choice.among(self.source.state().kept_servers(), |kept| kept.server.profile.name.clone())?;
         let id = kept.server.id;
         let then = kept.server.profile.clone();
         let is_taken = self.source.state().named(&then.name).is_some();
-        let new = self.free_name(Side::Source, choice).filter(|_| is_taken || choice.chance(200));
+        let free_name = self.free_name(Side::Source, choice);
+        let is_renamed = free_name.is_some() && (is_taken || choice.chance_per_mille(200));
+        let new = if is_renamed { free_name } else { None };
         let name = new.clone().unwrap_or_else(|| then.name.clone());
         let point = self
             .source
@@ -134,7 +145,7 @@ impl World {
         // A server that two clusters know comes back as a copy.
         let back = self.source.state().named(&name)?.id;
         if back != id {
-            self.desired_power((Side::Source, back), super::rules::DesiredPower::On);
+            self.set_desired_power((Side::Source, back), super::rules::DesiredPower::On);
             self.note_copy((Side::Source, back), (Side::Source, id), &then, false);
             point.inspect(|point| self.give_up_left_behind(Side::Source, point));
         }
@@ -143,16 +154,16 @@ impl World {
 
     pub(super) fn purge(&mut self, choice: &mut Choice) -> Option<()> {
         let kept = choice.among(self.source.state().kept_servers(), |kept| kept.server.profile.name.clone());
-        let server_record =
+        let server =
             kept.map(|kept| kept.server.clone()).or_else(|| choice.server(self, Side::Source, |_| true))?;
-        let server = (Side::Source, server_record.id);
-        let line = format!("server remove {} --purge", server_record.profile.name);
-        self.ask(Side::Source, &line, ComputeCommand::Purge(server_record.id)).ok()?;
-        // The site has heard of an earlier deletion already.
-        if self.is_deleted(server) {
-            self.give_up_with_server(server, false);
+        let key = (Side::Source, server.id);
+        let line = format!("server remove {} --purge", server.profile.name);
+        self.ask(Side::Source, &line, ComputeCommand::Purge(server.id)).ok()?;
+        // The site already knows of an earlier deletion.
+        if self.is_deleted(key) {
+            self.give_up_with_server(key, false);
         } else {
-            self.note_deletion(server);
+            self.note_deletion(key);
         }
         Some(())
     }
@@ -169,7 +180,7 @@ impl World {
         let name = customer.name;
         let removed_at = customer.removed_at;
         drop(removed);
-        if choice.chance(200) {
+        if choice.chance_per_mille(200) {
             return self.ask_about_customer(&name, "purge", CustomerCommand::Purge(Some(removed_at)));
         }
         self.ask_about_customer(&name, "undelete", CustomerCommand::Undelete { removed_at, new_name: None })?;

@@ -47,7 +47,7 @@ pub(super) struct Judge {
     at_deletion: BTreeMap<ServerId, Write>,
     /// When each host of the source last had a fault other than that of a pool.
     troubled_at: BTreeMap<HostId, Duration>,
-    /// The running servers, each with the excuse that it has for being there twice.
+    /// The running servers, each with its exemption for running twice.
     guests: BTreeMap<Guest, Option<Exemption>>,
     /// What people want of each server, and since when.
     desired_powers: BTreeMap<ServerKey, (DesiredPower, Duration)>,
@@ -89,7 +89,7 @@ pub(super) struct Judge {
     pub(super) plain: plain::Paths,
     targets: full_copies::Targets,
     grants: reachability::Grants,
-    /// The updates whose command has begun. Each has a write of that time, until its turn is judged.
+    /// The updates whose command has begun. Each has a write of that time, until it is judged.
     updates: BTreeMap<TaskId, Option<Write>>,
 }
 
@@ -101,7 +101,7 @@ impl World {
         }
     }
 
-    /// Looks at the entries that the logs have got since the last call.
+    /// Reads the entries that the logs have got since the last call.
     pub(super) fn read_news(&mut self) {
         self.watch_names();
         for side in Side::BOTH {

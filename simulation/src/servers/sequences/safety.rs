@@ -52,7 +52,7 @@ impl World {
 
     pub(super) fn copy_now(&mut self, choice: &mut Choice) -> Option<()> {
         let server = choice.server(self, Side::Source, |_| true)?;
-        let (verb, command) = match choice.chance(600) {
+        let (verb, command) = match choice.chance_per_mille(600) {
             true => ("copy", ComputeCommand::Replicate(server.id)),
             false => ("backup", ComputeCommand::BackUp(server.id)),
         };
@@ -75,7 +75,9 @@ impl World {
             |host| state.servers().any(|server| state.replicas(server).any(|point| point.place.host == host));
         let host = choice.host(self, has_copies).filter(|host| self.source.follows(*host))?;
         self.set_cut(host, true);
-        (0..2 * choice.prng.pick(&[25, 120, 330])?).for_each(|_| self.pass());
+        for _ in 0..2 * choice.prng.pick(&[25, 120, 330])? {
+            self.pass();
+        }
         self.set_cut(host, false);
         Some(())
     }

@@ -22,7 +22,7 @@ use super::world::{CUSTOMERS, ServerKey, Side, World};
 use crate::servers::engine::SHARED;
 use crate::servers::users::new_server;
 
-/// More would make a sequence slower, and a second step on the same server rarer.
+/// More servers would make a sequence slower, and a second step on the same server rarer.
 const MOST_SERVERS: usize = 5;
 
 /// One of so few addresses that servers collide.
@@ -31,7 +31,8 @@ fn address(choice: &mut Choice) -> IpAddr {
 }
 
 fn nic(choice: &mut Choice) -> NicRequest {
-    let address = Some(address(choice)).filter(|_| choice.chance(300));
+    let drawn = address(choice);
+    let address = choice.chance_per_mille(300).then_some(drawn);
     NicRequest { network: Some("lan".to_owned()), address, mac: None }
 }
 
@@ -40,11 +41,12 @@ fn option(name: &str, is_set: bool) -> String {
 }
 
 impl World {
-    /// A name that no server has, if there is room for another one.
+    /// A name that no server has, unless the cluster has [`MOST_SERVERS`] already.
     pub(super) fn free_name(&self, side: Side, choice: &mut Choice) -> Option<String> {
         let names =
             (0..9).map(|number| format!("pbx{number}")).filter(|name| self.state(side).named(name).is_none());
-        choice.among(names, String::clone).filter(|_| self.state(side).servers().count() < MOST_SERVERS)
+        let name = choice.among(names, String::clone)?;
+        (self.state(side).servers().count() < MOST_SERVERS).then_some(name)
     }
 
     /// Asks for a new server, and returns it.
@@ -56,7 +58,7 @@ impl World {
     ) -> Option<ServerKey> {
         self.ask(side, line, command).ok()?;
         let server = (side, self.state(side).named(name)?.id);
-        self.desired_power(server, DesiredPower::On);
+        self.set_desired_power(server, DesiredPower::On);
         Some(server)
     }
 
@@ -77,8 +79,8 @@ impl World {
         let name = new.name.clone();
         let customer = *choice.prng.pick(&[SYSTEM, CUSTOMERS[0], CUSTOMERS[1]])?;
         let shared = PoolRef { host, pool: SHARED.to_owned() };
-        let pool = (self.source.state().is_shared(&shared) && choice.chance(750)).then_some(shared.pool);
-        let host = Some(host).filter(|_| !choice.chance(250));
+        let pool = (self.source.state().is_shared(&shared) && choice.chance_per_mille(750)).then_some(shared.pool);
+        let host = if choice.chance_per_mille(250) { None } else { Some(host) };
         let address = nic.address.map(|address| format!(" --address {address}")).unwrap_or_default();
         let line = format!(
             "server add {name} --host {} --customer {customer}{address}{}{}",
@@ -94,25 +96,25 @@ impl World {
     }
 
     pub(super) fn clone_server(&mut self, choice: &mut Choice) -> Option<()> {
-        let (side, server_record) = choice.any_server(self)?;
-        let with_trunks = choice.chance(150);
+        let (side, original) = choice.any_server(self)?;
+        let with_trunks = choice.chance_per_mille(150);
         let name = self.free_name(side, choice)?;
-        let line = format!("server clone {} {name}{}", server_record.profile.name, option("with-trunks", with_trunks));
-        let server = self.add(side, &name, &line, messages::clone(server_record.id, name.clone(), with_trunks))?;
-        self.note_clone(server, (side, server_record.id), with_trunks);
-        self.note_ports_of_copy(server, &server_record.profile, Some((side, server_record.id)));
+        let line = format!("server clone {} {name}{}", original.profile.name, option("with-trunks", with_trunks));
+        let server = self.add(side, &name, &line, messages::clone(original.id, name.clone(), with_trunks))?;
+        self.note_clone(server, (side, original.id), with_trunks);
+        self.note_ports_of_copy(server, &original.profile, Some((side, original.id)));
         Some(())
     }
 
     pub(super) fn restore(&mut self, choice: &mut Choice) -> Option<()> {
-        let side = if choice.chance(100) { Side::Site } else { Side::Source };
+        let side = if choice.chance_per_mille(100) { Side::Site } else { Side::Source };
         let point = choice.point(self, side, |point| self.state(side).server(point.server).is_none())?;
         let is_taken = self.state(side).named(&point.profile.name).is_some();
         let name = self
             .free_name(side, choice)
             .map(|free| if is_taken { free } else { point.profile.name.clone() })?;
-        let nic = (!choice.chance(150)).then(NicRequest::default);
-        self.restore_as(side, &point, name, nic, choice.chance(100)).map(drop)
+        let nic = (!choice.chance_per_mille(150)).then(NicRequest::default);
+        self.restore_as(side, &point, name, nic, choice.chance_per_mille(100)).map(drop)
     }
 
     pub(super) fn restore_as(
@@ -155,7 +157,7 @@ impl World {
         let (from, manifest, data) = self.archive.clone()?;
         let side = choice.side(self);
         let name = self.free_name(side, choice)?;
-        let with_trunks = choice.chance(100);
+        let with_trunks = choice.chance_per_mille(100);
         let spec = manifest.spec();
         let nic = Some(NicRequest::default());
         let new =
@@ -174,11 +176,13 @@ impl World {
     pub(super) fn change(&mut self, choice: &mut Choice) -> Option<()> {
         let (side, server) = choice.any_server(self)?;
         let mac = Mac([2, 0, 0, 0, 0, 1 + choice.prng.bytes::<1>()[0] % 3]);
-        let (line, change) = match self.free_name(side, choice).filter(|_| choice.chance(400)) {
+        let free_name = self.free_name(side, choice);
+        let new_name = if free_name.is_some() && choice.chance_per_mille(400) { free_name } else { None };
+        let (line, change) = match new_name {
             Some(name) => (format!("--name {name}"), ServerChange { name: Some(name), ..ServerChange::default() }),
             None => (
                 format!("--mac {mac}"),
-                ServerChange { mac: Some(mac), is_live: choice.chance(500), ..ServerChange::default() },
+                ServerChange { mac: Some(mac), is_live: choice.chance_per_mille(500), ..ServerChange::default() },
             ),
         };
         self.ask(
@@ -194,8 +198,8 @@ impl World {
     pub(super) fn allow_address(&mut self, choice: &mut Choice) -> Option<()> {
         let (side, server) = choice.any_server(self)?;
         let mac = AllowedAddress::Mac(Mac([2, 0, 0, 0, 0, 1]));
-        let one = if choice.chance(200) { mac } else { AllowedAddress::Range(address(choice).into()) };
-        let allowed = AllowedAddresses(Vec::from_iter(Some(one).filter(|_| choice.chance(850))));
+        let one = if choice.chance_per_mille(200) { mac } else { AllowedAddress::Range(address(choice).into()) };
+        let allowed = AllowedAddresses(if choice.chance_per_mille(850) { vec![one] } else { Vec::new() });
         let line = format!("server set {} --allow-address '{allowed}'", server.profile.name);
         let options = vec![ServerOption::AllowedAddresses(allowed)];
         self.ask(side, &line, ComputeCommand::Change { server: server.id, change: ServerChange::default(), options }).ok()?;
@@ -206,9 +210,9 @@ impl World {
     pub(super) fn readdress(&mut self, choice: &mut Choice) -> Option<()> {
         let (side, server) = choice.any_server(self)?;
         let nic = nic(choice);
-        let own = server.profile.addresses().next().map(|address| address.address);
+        let first_address = server.profile.addresses().next().map(|address| address.address);
         let new = nic.address.map(|address| address.to_string()).unwrap_or_default();
-        let (line, command) = match (own, choice.prng.below(3)) {
+        let (line, command) = match (first_address, choice.prng.below(3)) {
             (Some(address), 0) => (format!("remove {address}"), ComputeCommand::RemoveAddress { server: server.id, address }),
             (Some(address), 1) => {
                 (format!("change {address} {new}"), ComputeCommand::ChangeAddress { server: server.id, address, request: nic })
@@ -222,7 +226,7 @@ impl World {
 
     pub(super) fn set_trunks(&mut self, choice: &mut Choice) -> Option<()> {
         let (side, server) = choice.any_server(self)?;
-        let is_on = choice.chance(700);
+        let is_on = choice.chance_per_mille(700);
         // Trunks that are on already are restricted instead.
         let is_open = messages::has_trunks(&server.profile.options) && !server.profile.is_home_only();
         let is_home = is_on && is_open && side == Side::Source;
@@ -257,7 +261,7 @@ impl World {
         let side = choice.side(self);
         let server = choice.server(self, side, |server| !server.is_on)?;
         self.ask(side, &format!("server start {}", server.profile.name), ComputeCommand::Start(server.id)).ok()?;
-        self.desired_power((side, server.id), DesiredPower::On);
+        self.set_desired_power((side, server.id), DesiredPower::On);
         Some(())
     }
 
@@ -268,7 +272,7 @@ impl World {
         // The stop of a server that something else has stopped says nothing about later.
         let is_taken_over = self.state(side).takeover_of(&server).is_some();
         if server.is_on || is_taken_over {
-            self.desired_power((side, server.id), DesiredPower::Off);
+            self.set_desired_power((side, server.id), DesiredPower::Off);
         }
         Some(())
     }
@@ -277,7 +281,7 @@ impl World {
         let (side, server) = choice.any_server(self)?;
         self.ask(side, &format!("server restart {}", server.profile.name), ComputeCommand::Restart(server.id))
             .ok()?;
-        self.desired_power((side, server.id), DesiredPower::On);
+        self.set_desired_power((side, server.id), DesiredPower::On);
         Some(())
     }
 
@@ -293,12 +297,13 @@ impl World {
         )
         .ok()?;
         if !matches!(work, IdleWork::Move(_)) {
-            self.desired_power((side, server.id), DesiredPower::Unknown);
+            self.set_desired_power((side, server.id), DesiredPower::Unknown);
         }
         Some(())
     }
 
-    /// The same work for all servers. Now and then a person stops one of them before its turn.
+    /// The same work for all servers. Sometimes a user stops one of them before the batch reaches
+    /// it.
     pub(super) fn batch(&mut self, choice: &mut Choice) -> Option<()> {
         let side = Side::Source;
         let action = *choice.prng.pick(BatchAction::ALL.split_last()?.1)?;
@@ -316,24 +321,24 @@ impl World {
         self.ask(side, &format!("batch: {} all", action.name()), ComputeCommand::Batch(order)).ok()?;
         if matches!(action, BatchAction::Start | BatchAction::Stop | BatchAction::Restart) {
             for id in free.iter() {
-                self.desired_power((side, *id), DesiredPower::Unknown);
+                self.set_desired_power((side, *id), DesiredPower::Unknown);
             }
         }
         let line = format!("server stop {}", one.profile.name);
-        if choice.chance(500)
+        if choice.chance_per_mille(500)
             && free.contains(&one.id)
             && self.ask(side, &line, ComputeCommand::Stop { server: one.id, grace_seconds: None }).is_ok()
         {
-            self.desired_power((side, one.id), DesiredPower::Off);
+            self.set_desired_power((side, one.id), DesiredPower::Off);
         }
-        // The leader begins the turns within a second.
+        // The leader begins the batch's items within a second.
         for _ in 0..2 {
             self.pass();
         }
         Some(())
     }
 
-    /// A good or a bad update of all servers. Now and then a host dies while the command runs there.
+    /// A good or a bad update of all servers. Sometimes a host dies while the command runs there.
     pub(super) fn update(&mut self, choice: &mut Choice) -> Option<()> {
         let program = (*choice.prng.pick(&["true", "true", "false", "break"])?).to_owned();
         let line = format!("server update --all -- {program}");
@@ -342,7 +347,7 @@ impl World {
         let command = UpdateCommand { program, words, at_once: 2, timeout_seconds: 60 };
         self.ask(Side::Source, &line, ComputeCommand::Batch(BatchCommand::Update { command, idle_seconds: 20, servers }))
             .ok()?;
-        if choice.chance(400) {
+        if choice.chance_per_mille(400) {
             for _ in 0..4 + choice.prng.below(56) {
                 self.pass();
             }
@@ -370,7 +375,8 @@ impl World {
 
     pub(super) fn move_server(&mut self, choice: &mut Choice) -> Option<()> {
         let server = choice.server(self, Side::Source, |_| true)?;
-        let to = choice.host(self, |host| host != server.place.host).filter(|_| choice.chance(800));
+        let host = choice.host(self, |host| host != server.place.host);
+        let to = if host.is_some() && choice.chance_per_mille(800) { host } else { None };
         let line = to.map_or("failback".to_owned(), |to| format!("move --to h{to}"));
         self.ask(
             Side::Source,
@@ -389,24 +395,25 @@ impl World {
 
     pub(super) fn take_over(&mut self, choice: &mut Choice) -> Option<()> {
         let server = choice.server(self, Side::Source, |server| !self.source.follows(server.place.host))?;
-        let target = if server.place.pool == SHARED && choice.chance(800) {
+        let (to, point) = if server.place.pool == SHARED && choice.chance_per_mille(800) {
             (choice.host(self, |host| host != server.place.host)?, None)
         } else {
             let mut points = self.source.state().replicas(&server);
-            let point = if choice.chance(700) { points.next_back() } else { points.next() }?;
+            let point = if choice.chance_per_mille(700) { points.next_back() } else { points.next() }?;
             (point.place.host, Some(point.id))
         };
-        let is_forced = choice.chance(300);
-        if is_forced && choice.chance(800) && self.source.is(server.place.host, |machine| machine.is_cut) {
+        let is_forced = choice.chance_per_mille(300);
+        if is_forced && choice.chance_per_mille(800) && self.source.is(server.place.host, |machine| machine.is_cut) {
             self.set_power(Side::Source, server.place.host, Power::Off);
         }
-        self.take_over_from(server.id, target, is_forced).ok()
+        self.take_over_from(server.id, to, point, is_forced).ok()
     }
 
     pub(super) fn take_over_from(
         &mut self,
         server_id: ServerId,
-        (to, point): (HostId, Option<RecoveryPointId>),
+        to: HostId,
+        point: Option<RecoveryPointId>,
         is_forced: bool,
     ) -> Result<(), String> {
         let server = (Side::Source, server_id);
@@ -415,7 +422,7 @@ impl World {
         let command = ComputeCommand::Takeover { server: server_id, to, point, is_forced, reason: String::new() };
         self.ask(Side::Source, &line, command)?;
         if self.desired_power_of(server) != DesiredPower::On || self.is_suspended(server) {
-            self.desired_power(server, DesiredPower::Unknown);
+            self.set_desired_power(server, DesiredPower::Unknown);
         }
         Ok(())
     }

@@ -15,7 +15,7 @@ use crate::servers::plain::has_agents;
 /// The steps of a sequence after its set-up.
 const LENGTH: u64 = 40;
 
-/// What a person does, or what happens to a machine. `None`: there is nothing to do it to.
+/// Plays a user's action or a machine's fault. `None`: nothing suits the step.
 type Play = fn(&mut World, &mut Choice) -> Option<()>;
 
 macro_rules! kinds {
@@ -42,8 +42,8 @@ kinds! {
     route_network 0, span_network 0, rescue 0,
 }
 
-/// The further kinds in a cluster with a shared pool. A table of their own leaves the sequences of
-/// the other seeds as they are.
+/// The further kinds in a cluster with a shared pool. They have a table of their own, so that they
+/// do not affect the sequences of the other seeds.
 const SHARED_KINDS: &[(&str, u64, Play)] = &[
     ("share_pool", 1, World::share_pool),
     ("move_to_pool", 14, World::move_to_pool),
@@ -51,7 +51,8 @@ const SHARED_KINDS: &[(&str, u64, Play)] = &[
     ("stall_ceph", 3, World::stall_ceph),
 ];
 
-/// It ends each sequence with a shared pool, since the rescue is what loses the pool's last host.
+/// The last step of each sequence with a shared pool. It follows the rescue, which is what loses
+/// the pool's last host.
 const LAST_SHARED_KIND: (&str, u64, Play) = ("tend_orphans", 0, World::tend_orphans);
 
 /// The further kinds for the seeds that end in 600 to 699.
@@ -122,7 +123,7 @@ const SET_UP: [&str; 11] = [
     "add_repository",
     "back_up",
     "send_to_site",
-    "run_jobs",
+    "run_schedules",
     "heal",
 ];
 
@@ -136,7 +137,6 @@ pub struct Step {
 }
 
 impl Step {
-    /// The name of its kind.
     pub const fn name(self) -> &'static str {
         self.kind
     }
@@ -183,21 +183,28 @@ pub fn draw(seed: u64) -> Vec<Step> {
     let mut prng = Prng::new(seed);
     let is_shared = 700 <= seed % 1_000;
     let is_misled = (340..600).contains(&(seed % 1_000));
-    let all = KINDS.iter().chain(SHARED_KINDS.iter().filter(|_| is_shared));
-    let all = all.chain(FURTHER_KINDS.iter().filter(|_| (600..700).contains(&(seed % 1_000))));
-    let all = all.chain(FENCING_KINDS.iter().filter(|_| has_agents(seed)));
-    let all = all.chain(MISLEADING_KINDS.iter().filter(|_| is_misled));
-    let all = all.chain(RETURN_KINDS.iter().filter(|_| matches!(seed % 1_000, 100..300 | 500..600 | 900..)));
-    let all = all.chain(SIZE_KINDS.iter().filter(|_| (200..300).contains(&(seed % 1_000))));
-    let all = all.chain(UPDATE_KINDS.iter().filter(|_| matches!(seed % 1_000, 40..80 | 560..600 | 960..)));
-    let all = all.chain(NEWER_KINDS.iter().filter(|_| (100..200).contains(&(seed % 1_000))));
-    let all = all.chain(PORT_KINDS.iter().filter(|_| matches!(seed % 1_000, 160..200 | 860..900)));
-    let kinds = Vec::from_iter(all.filter(|(name, ..)| *name == "heal" || prng.chance(650)));
+    let group = seed % 1_000;
+    let tables = [
+        (KINDS, true),
+        (SHARED_KINDS, is_shared),
+        (FURTHER_KINDS, (600..700).contains(&group)),
+        (FENCING_KINDS, has_agents(seed)),
+        (MISLEADING_KINDS, is_misled),
+        (RETURN_KINDS, matches!(group, 100..300 | 500..600 | 900..)),
+        (SIZE_KINDS, (200..300).contains(&group)),
+        (UPDATE_KINDS, matches!(group, 40..80 | 560..600 | 960..)),
+        (NEWER_KINDS, (100..200).contains(&group)),
+        (PORT_KINDS, matches!(group, 160..200 | 860..900)),
+    ];
+    let all = tables.into_iter().filter(|(_, is_used)| *is_used).flat_map(|(table, _)| table);
+    let kinds = Vec::from_iter(all.filter(|(name, ..)| *name == "heal" || prng.chance_per_mille(650)));
     let urn = Vec::from_iter(kinds.iter().flat_map(|(name, weight, _)| (0..*weight).map(|_| *name)));
     let mut steps = Vec::from_iter(SET_UP.map(|kind| Step { kind, seed: prng.next(), pause: Some(8) }));
     // Half of the clusters have defaults from the start, in place of a job.
     if seed.is_multiple_of(2) {
-        steps.iter_mut().filter(|step| step.kind == "replicate").for_each(|step| step.kind = "set_defaults");
+        for step in steps.iter_mut().filter(|step| step.kind == "replicate") {
+            step.kind = "set_defaults";
+        }
     }
     // A third of the clusters have a routed network, and a third forwards into a spanning one.
     let mut step = |kind| Step { kind, seed: prng.next(), pause: Some(2) };
@@ -221,20 +228,20 @@ pub fn draw(seed: u64) -> Vec<Step> {
         steps.insert(0, step("start_agents"));
     }
     if is_shared {
-        steps
-            .iter_mut()
-            .filter(|step| step.kind == "create")
-            .take(1)
-            .for_each(|step| step.kind = "create_machine");
+        if let Some(step) = steps.iter_mut().find(|step| step.kind == "create") {
+            step.kind = "create_machine";
+        }
         steps.insert(0, Step { kind: "share_pool", seed: 0, pause: Some(8) });
     }
     let hurry = prng.below(600);
     for _ in 0..=LENGTH / 2 + prng.below(LENGTH) {
-        let pause = prng.chance(hurry).then(|| prng.below(24));
+        let pause = prng.chance_per_mille(hurry).then(|| prng.below(24));
         steps.extend(prng.pick(&urn).map(|kind| Step { kind, seed: prng.next(), pause }));
     }
     steps.push(Step { kind: "rescue", seed: prng.next(), pause: Some(0) });
-    steps.extend(is_shared.then(|| Step { kind: LAST_SHARED_KIND.0, seed: prng.next(), pause: None }));
+    if is_shared {
+        steps.push(Step { kind: LAST_SHARED_KIND.0, seed: prng.next(), pause: None });
+    }
     steps
 }
 
@@ -264,10 +271,10 @@ pub fn every_step() -> impl Iterator<Item = Vec<Step>> {
                 "set_fence" => &["start_agents", "connect_phones"],
                 "resume" => &["suspend", "suspend"],
                 "undrain" => &["drain"],
-                "reinstall" => &["remove_job", "remove_job", "remove_job", "set_defaults", "heal"],
+                "reinstall" => &["remove_schedule", "remove_schedule", "remove_schedule", "set_defaults", "heal"],
                 "remove_forward" | "move_forwards" => &["forward"],
                 "fail_back" => &["take_over_all", "heal"],
-                "remove_dataset" => &["remove_job", "remove_job", "remove_job"],
+                "remove_dataset" => &["remove_schedule", "remove_schedule", "remove_schedule"],
                 _ => &[],
             };
             let first = ["forward", "remove_forward", "move_forwards", "set_hook"]
@@ -302,23 +309,23 @@ impl Choice {
         })
     }
 
-    pub(super) fn chance(&mut self, permille: u64) -> bool {
-        self.prng.chance(permille)
+    pub(super) fn chance_per_mille(&mut self, permille: u64) -> bool {
+        self.prng.chance_per_mille(permille)
     }
 
-    /// Mostly the source, and else the site if it has servers.
+    /// Chooses a cluster: mostly the source, and sometimes the site if it has servers.
     pub(super) fn side(&mut self, world: &World) -> Side {
         let has_servers = world.site.state().servers().next().is_some();
-        if (self.chance(300) || !world.source.has_leader()) && has_servers {
+        if (self.chance_per_mille(300) || !world.source.has_leader()) && has_servers {
             Side::Site
         } else {
             Side::Source
         }
     }
 
-    /// A server that suits, or now and then any.
+    /// Chooses a server that suits, or sometimes any server.
     pub(super) fn server(&mut self, world: &World, side: Side, suits: impl Fn(&Server) -> bool) -> Option<Server> {
-        let is_any = self.chance(200) || !world.state(side).servers().any(&suits);
+        let is_any = self.chance_per_mille(200) || !world.state(side).servers().any(&suits);
         let all = world.state(side).servers().filter(|server| is_any || suits(server));
         self.among(all, |server| server.profile.name.clone()).cloned()
     }
@@ -328,25 +335,25 @@ impl Choice {
         Some((side, self.server(world, side, |_| true)?))
     }
 
-    /// A point that suits, or now and then any.
+    /// Chooses a recovery point that suits, or sometimes any.
     pub(super) fn point(
         &mut self,
         world: &World,
         side: Side,
         suits: impl Fn(&RecoveryPoint) -> bool,
     ) -> Option<RecoveryPoint> {
-        let is_any = self.chance(200) || !world.state(side).points().any(&suits);
+        let is_any = self.chance_per_mille(200) || !world.state(side).points().any(&suits);
         let all = world.state(side).points().filter(|point| is_any || suits(point));
         let kind = self.among(all, |point| (point.profile.name.clone(), point.purpose.name()))?;
         let mut same =
             world.state(side).points_of(kind.server).iter().filter(|point| point.purpose == kind.purpose);
-        if self.chance(700) { same.next_back() } else { same.next() }.cloned()
+        if self.chance_per_mille(700) { same.next_back() } else { same.next() }.cloned()
     }
 
-    /// A member of the source that suits, or now and then any.
+    /// Chooses a member of the source that suits, or sometimes any member.
     pub(super) fn host(&mut self, world: &World, suits: impl Fn(HostId) -> bool) -> Option<HostId> {
         let members = world.source.members();
-        let is_any = self.chance(200) || !members.iter().any(|host| suits(*host));
+        let is_any = self.chance_per_mille(200) || !members.iter().any(|host| suits(*host));
         self.among(members.into_iter().filter(|host| is_any || suits(*host)), |host| host.get())
     }
 }
@@ -358,7 +365,11 @@ impl World {
         let lines = self.judge.verdict.lines.len();
         kind_named(kind).map(|(.., play)| play(self, &mut choice));
         match pause {
-            Some(half_seconds) => (0..half_seconds).for_each(|_| self.pass()),
+            Some(half_seconds) => {
+                for _ in 0..half_seconds {
+                    self.pass();
+                }
+            }
             None if lines == self.judge.verdict.lines.len() => {}
             None => self.come_to_rest(),
         }

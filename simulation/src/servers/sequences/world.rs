@@ -21,7 +21,7 @@ use crate::servers::{STEP, users};
 pub(super) const CUSTOMERS: [&str; 2] = ["acme", "bolt"];
 /// The time without an entry after which all is done: longer than the pause between two starts.
 const QUIET: Duration = Duration::from_secs(17);
-/// The time after a fault by which a failover, or the end of a stuck job, has begun.
+/// The time after a fault by which a failover, or the end of a stuck task, has begun.
 pub(super) const AFTERMATH: Duration = Duration::from_secs(36);
 /// The longest wait for quiet. Jobs that run every minute may leave none.
 const LONGEST_WAIT: Duration = Duration::from_secs(280);
@@ -35,7 +35,7 @@ pub(super) enum Side {
 impl Side {
     pub(super) const BOTH: [Self; 2] = [Self::Source, Self::Site];
 
-    /// What stands before a line about this side.
+    /// The prefix of the lines about this side.
     pub(super) const fn prefix(self) -> &'static str {
         match self {
             Self::Source => "",
@@ -76,11 +76,15 @@ impl World {
             fault_at: Duration::ZERO,
             entry_at: Duration::ZERO,
         };
-        (0..16).for_each(|_| world.pass());
+        for _ in 0..16 {
+            world.pass();
+        }
         for (side, network) in Side::BOTH.into_iter().filter_map(|side| Some((side, users::network()?))) {
             drop(world.ask(side, "network add lan", network));
         }
-        CUSTOMERS.into_iter().for_each(|name| world.add_customer(name));
+        for name in CUSTOMERS {
+            world.add_customer(name);
+        }
         world.pair();
         world.judge.verdict.lines.clear();
         world
@@ -121,15 +125,18 @@ impl World {
     /// What a pool holds, if it is Ceph's, or its disk is there and belongs to the cluster.
     fn store(&self, side: Side, host: HostId, pool: &str) -> Option<&Store> {
         let site = &self.cluster(side).site;
-        let engine = site.engines.get(&host).filter(|_| pool == SHARED || self.has_disk(side, host))?;
+        if pool != SHARED && !self.has_disk(side, host) {
+            return None;
+        }
+        let engine = site.engines.get(&host)?;
         Some(engine.view(&site.ceph, pool))
     }
 
     /// What a server's volume on a host holds.
     pub(super) fn volume(&self, (side, id): ServerKey, host: HostId) -> Option<Write> {
-        let own =
+        let logged_pool =
             self.server((side, id)).filter(|server| server.place.host == host).map(|server| server.place.pool.as_str());
-        let pool = own.or_else(|| self.cluster(side).site.engines.get(&host)?.pool_of(id))?;
+        let pool = logged_pool.or_else(|| self.cluster(side).site.engines.get(&host)?.pool_of(id))?;
         Some(self.store(side, host, pool)?.volume(id, pool)?.writes)
     }
 
@@ -152,7 +159,7 @@ impl World {
         // A forecast is about a death after which nothing else happens.
         self.judge.plain.hung.clear();
         if self.judge.forecast.take().is_some() {
-            self.exemption(Check::ForecastWrong, Exemption::NoForecast);
+            self.note_exemption(Check::ForecastWrong, Exemption::NoForecast);
         }
         if let Some(actions) = self.judge.verdict.actions.last_mut() {
             let refused = line.split_once(" (refused: ").map(|(command, _)| format!("{command} (refused)"));
@@ -177,7 +184,7 @@ impl World {
         result
     }
 
-    /// Half a second.
+    /// Lets half a second pass.
     pub(super) fn pass(&mut self) {
         self.now += STEP;
         self.source.pass(self.now);

@@ -5,8 +5,8 @@ use log_format::ids::ServerId;
 
 use super::world::Side;
 
-/// The id of a write: its branch in the upper half, and its place there in the lower one. Zero is
-/// a template.
+/// The id of a write: its branch in the upper half, and its position in that branch in the lower
+/// half. Zero is a template.
 pub(super) type Write = u64;
 
 const HALF: u32 = 32;
@@ -23,7 +23,7 @@ pub(super) struct Branch {
 
 #[derive(Default)]
 pub(super) struct Writes {
-    /// The first one has the number 1.
+    /// The branches, which are numbered from 1.
     pub(super) branches: Vec<Branch>,
 }
 
@@ -34,8 +34,8 @@ impl Writes {
 
     /// Adds a write to a volume that holds `last`, and returns its id.
     pub(super) fn add(&mut self, last: Write, writer: (Side, ServerId), name: &str) -> Write {
-        let own = Self::place_of(last).and_then(|place| self.branches.get_mut(place));
-        if let Some(branch) = own.filter(|other_branch| other_branch.newest == last && other_branch.writer == writer) {
+        let last_branch = Self::place_of(last).and_then(|place| self.branches.get_mut(place));
+        if let Some(branch) = last_branch.filter(|branch| branch.newest == last && branch.writer == writer) {
             branch.newest = last + 1;
             branch.is_released = false;
             return branch.newest;
@@ -57,8 +57,8 @@ impl Writes {
         std::iter::successors(Some(last), parent).any(|successor| successor >> HALF == write >> HALF && write <= successor)
     }
 
-    /// Forgets the writes between `kept` and `newest`, since their disk is gone. `None`: the two are
-    /// not of one branch.
+    /// Forgets the writes between `kept` and `newest`, since their disk is gone. `None`: the two
+    /// are not of one branch.
     pub(super) fn cut_back(&mut self, newest: Write, kept: Write) -> Option<()> {
         let branch = self.branches.get_mut(Self::place_of(kept)?)?;
         (branch.newest == newest).then(|| branch.newest = kept)
@@ -76,7 +76,9 @@ impl Writes {
         let is_given_up =
             |branch: &Branch| !branch.is_released && holds(given_up, branch.newest) && !holds(kept, branch.newest);
         let released = Vec::from_iter(self.branches.iter().map(is_given_up));
-        self.branches.iter_mut().zip(&released).for_each(|(branch, is_new)| branch.is_released |= is_new);
+        for (branch, is_new) in self.branches.iter_mut().zip(&released) {
+            branch.is_released |= is_new;
+        }
         released.contains(&true)
     }
 }

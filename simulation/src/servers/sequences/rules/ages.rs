@@ -45,7 +45,9 @@ impl World {
             self.judge
                 .replaced
                 .entry(id)
-                .and_modify(|(_, tried)| _ = tried.insert(plan.schedule.name.clone()));
+                .and_modify(|(_, tried)| {
+                    tried.insert(plan.schedule.name.clone());
+                });
         } else if let TaskKind::Move { .. } = task.work {
             // The points of a server whose copies a person has just switched off are about to go.
             let is_copied = state.server(id).is_some_and(|server| {
@@ -77,19 +79,19 @@ impl World {
                 true => {
                     self.find(Check::OutdatedCopy, format!("{name} is copied as new while the site runs it"))
                 }
-                false => self.exemption(Check::OutdatedCopy, Exemption::SiteUnheard),
+                false => self.note_exemption(Check::OutdatedCopy, Exemption::SiteUnheard),
             }
         }
         let after = self.hosts_with_points(id);
         match self.judge.moves.remove(&task.id).filter(|(before, _)| after < *before) {
-            Some((_, Some(exemption))) => self.exemption(Check::FewerCopies, exemption),
+            Some((_, Some(exemption))) => self.note_exemption(Check::FewerCopies, exemption),
             Some((before, None)) => self.find(
                 Check::FewerCopies,
                 format!("{before} hosts had a recovery point of {name}, and {after} have one now"),
             ),
             None => {}
         }
-        let data = self.server(server).and_then(|server_record| self.volume(server, server_record.place.host));
+        let data = self.server(server).and_then(|known| self.volume(server, known.place.host));
         if let (Some(data), true) = (data, task.has_own_epoch()) {
             self.judge.newest.insert(server, data);
             if matches!(task.work, TaskKind::Rollback { .. }) {
@@ -104,9 +106,9 @@ impl World {
     pub(super) fn follow_volumes(&mut self) {
         let state = self.source.state();
         let is_settled = |id| !state.open_tasks().any(|task| task.server() == Some(id) && task.has_own_epoch());
-        for server_record in state.servers().filter(|server| is_settled(server.id)) {
-            let server = (Side::Source, server_record.id);
-            self.judge.newest.extend(self.volume(server, server_record.place.host).map(|data| (server, data)));
+        for server in state.servers().filter(|server| is_settled(server.id)) {
+            let key = (Side::Source, server.id);
+            self.judge.newest.extend(self.volume(key, server.place.host).map(|data| (key, data)));
         }
     }
 
@@ -186,8 +188,8 @@ impl World {
         let mut names = datasets.chain(schedules.map(|schedule| &schedule.name)).chain(images.map(|image| &image.image.name));
         let untold = names.find(|name| !question.names.contains(*name)).cloned();
         drop(names);
-        untold
-            .into_iter()
-            .for_each(|what| self.find(Check::RemovalUntold, format!("the question has not named {what}")));
+        if let Some(what) = untold {
+            self.find(Check::RemovalUntold, format!("the question has not named {what}"));
+        }
     }
 }

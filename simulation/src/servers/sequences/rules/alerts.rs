@@ -16,17 +16,17 @@ impl World {
     pub(super) fn check_alerts(&mut self) {
         let state = self.source.state();
         let off = state.servers().filter(|server| server.is_on && !self.serves(server));
-        for server_record in Vec::from_iter(off.cloned()) {
-            let name = &server_record.profile.name;
-            let host = server_record.place.host;
+        for server in Vec::from_iter(off.cloned()) {
+            let name = &server.profile.name;
+            let host = server.place.host;
             let exemptions = [
                 (!self.source.has_leader(), Exemption::NoLeader),
-                (self.source.state().taken_over_by(server_record.id).is_some(), Exemption::AtSite),
-                (self.is_busy((Side::Source, server_record.id)), Exemption::TaskOpen),
+                (self.source.state().taken_over_by(server.id).is_some(), Exemption::AtSite),
+                (self.is_busy((Side::Source, server.id)), Exemption::TaskOpen),
             ];
-            let alerts = self.alerts_about(&server_record);
+            let alerts = self.alerts_about(&server);
             let critical = || alerts.iter().filter(|alert| alert.severity == Severity::Critical);
-            if !critical().any(|alert| alert.servers.iter().any(|server| server.id == server_record.id)) {
+            if !critical().any(|alert| alert.servers.iter().any(|affected| affected.id == server.id)) {
                 // A host that cannot report has one alert for all that may be wrong there.
                 let has_alert =
                     !self.source.follows(host) && critical().any(|alert| alert.host == Some(host));
@@ -36,7 +36,7 @@ impl World {
                     format!("{name} is off the network on h{host}, without an alert"),
                 );
             }
-            if let Some(Ok(at)) = self.source.state().failover_of(&server_record, self.source.clock()) {
+            if let Some(Ok(at)) = self.source.state().failover_of(&server, self.source.clock()) {
                 self.find_unless(
                     Check::NoFailover,
                     &exemptions,

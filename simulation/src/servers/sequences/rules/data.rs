@@ -27,8 +27,9 @@ impl World {
             // A guest off the network acknowledges nothing, and still writes to its disk.
             let is_heard = is_member && engine.is_plugged_in(id, self.now);
             let next = |last| if is_heard { self.judge.writes.add(last, (side, id), &name) } else { last };
-            if let Some(write) =
-                engine.write(&mut cluster.site.ceph, id, next).filter(|_| is_heard && side == Side::Source)
+            if let Some(write) = engine.write(&mut cluster.site.ceph, id, next)
+                && is_heard
+                && side == Side::Source
             {
                 self.follow_write(host, id, write);
             }
@@ -61,14 +62,14 @@ impl World {
             || state.open_tasks().any(|task| task.server() == Some(id) && task.work == TaskKind::Delete)
     }
 
-    /// A person has confirmed a question that named this data. What another server than `owner` runs
+    /// Gives up data that a confirmed prompt has named. Data that a server other than `owner` runs
     /// with must stay all the same.
     pub(in crate::servers::sequences) fn give_up(&mut self, named: &[Write], owner: Option<ServerKey>) -> bool {
         let kept = self.in_use(|server| Some(server) != owner && !self.is_going(server));
         self.judge.writes.release(named, &kept)
     }
 
-    /// A person has looked at a point.
+    /// Gives up a recovery point of left-behind data, since a user has seen it.
     pub(in crate::servers::sequences) fn give_up_left_behind(&mut self, side: Side, point: &RecoveryPoint) {
         let data = self.contents(side, point);
         self.give_up(data.as_slice(), None);
@@ -82,11 +83,11 @@ impl World {
             all
         }));
         if self.give_up(&lost, None) {
-            self.exemption(Check::WriteLost, Exemption::DiskGone);
+            self.note_exemption(Check::WriteLost, Exemption::DiskGone);
         }
     }
 
-    /// The data that the question before the removal of a host names.
+    /// The data that the prompt before the removal of a host names.
     pub(in crate::servers::sequences) fn named_by(&self, question: &Question, host: HostId) -> Vec<Write> {
         let points = self
             .source
@@ -97,8 +98,8 @@ impl World {
         points.filter_map(|point| self.contents(Side::Source, point)).chain(volumes).collect()
     }
 
-    /// The question before a deletion names the server's snapshots. That before the removal of a
-    /// customer names all his data.
+    /// Gives up what the prompt has named: a server's snapshots before its deletion, and all of a
+    /// customer's data before the customer's removal.
     pub(in crate::servers::sequences) fn give_up_with_server(&mut self, server: ServerKey, is_all: bool) {
         let (side, id) = server;
         let is_named = |point: &&RecoveryPoint| {
@@ -108,9 +109,9 @@ impl World {
         let named = Vec::from_iter(points.filter_map(|point| self.contents(side, point)));
         self.give_up(&named, None);
         if is_all {
-            let own = self.judge.writes.branches.iter().filter(|branch| branch.writer == server);
-            let present = self.server(server).and_then(|server_record| self.volume(server, server_record.place.host));
-            let all = Vec::from_iter(own.map(|branch| branch.newest).chain(present));
+            let branches = self.judge.writes.branches.iter().filter(|branch| branch.writer == server);
+            let present = self.server(server).and_then(|known| self.volume(server, known.place.host));
+            let all = Vec::from_iter(branches.map(|branch| branch.newest).chain(present));
             self.give_up(&all, Some(server));
         }
     }
@@ -130,10 +131,10 @@ impl World {
             for (server, host) in
                 Vec::from_iter(wiping.filter_map(|task| Some(((side, task.server()?), task.at.host))))
             {
-                let data = self.volume(server, host).filter(|_| self.is_deleted(server));
-                self.judge
-                    .at_deletion
-                    .extend(data.filter(|_| side == Side::Source).map(|data| (server.1, data)));
+                let data = if self.is_deleted(server) { self.volume(server, host) } else { None };
+                if side == Side::Source && let Some(data) = data {
+                    self.judge.at_deletion.insert(server.1, data);
+                }
                 self.give_up(data.as_slice(), Some(server));
             }
         }
@@ -149,7 +150,7 @@ impl World {
         self.check_writes(Check::WriteLost, &all, &[], "is on no disk");
     }
 
-    /// Checks that `held` has every write that is owed. Data in `excused` covers one as well.
+    /// Checks that `held` has every write that is owed. Data in `exempted` covers a write as well.
     fn check_writes(&mut self, check: Check, held: &[Write], exempted: &[(Write, Exemption)], problem: &str) {
         let writes = &self.judge.writes;
         let missing = writes.owed().filter(|branch| !held.iter().any(|last| writes.has(*last, branch.newest)));
@@ -159,13 +160,15 @@ impl World {
             exemptions.push((self.was_given_up(branch.writer), Exemption::CustomerRemoved));
             (exemptions, format!("{}the newest write of {} {problem}", branch.writer.0.prefix(), branch.name))
         }));
-        missing.into_iter().for_each(|(exemptions, detail)| self.find_unless(check, &exemptions, detail));
+        for (exemptions, detail) in missing {
+            self.find_unless(check, &exemptions, detail);
+        }
     }
 
     pub(super) fn check_announcements(&mut self) {
         let mut told = self.in_use(|_| true);
         let mut exempted = Vec::new();
-        // An image may wait for its host or for Ceph. `check_images` finds one that waits in vain.
+        // An image may wait for its host or for Ceph. `check_images` finds one that waits forever.
         let state = self.source.state();
         let ceph = &self.source.site.ceph;
         for (id, write) in ceph.store.holdings() {

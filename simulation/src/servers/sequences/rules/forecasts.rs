@@ -11,7 +11,7 @@ use crate::servers::sequences::world::{AFTERMATH, Side, World};
 use crate::servers::sequences::writes::Write;
 use crate::servers::sequences::{Check, Exemption};
 
-/// The answer about one host.
+/// What `readiness` has forecast for the death of one host.
 pub(in crate::servers::sequences) struct Forecast {
     host: HostId,
     /// Each server, with its new host and the data that it keeps there if it is to fail over.
@@ -80,7 +80,7 @@ impl World {
                 Some(_) | None => {
                     self.judge.verdict.forecasts += 1;
                     if arrived_on != now_on {
-                        self.exemption(Check::ForecastWrong, Exemption::MovedOn);
+                        self.note_exemption(Check::ForecastWrong, Exemption::MovedOn);
                     }
                     continue;
                 }

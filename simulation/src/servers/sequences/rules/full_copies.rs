@@ -10,9 +10,9 @@ use projections::decide::{Task, Server};
 use crate::servers::sequences::Check;
 use crate::servers::sequences::world::{Side, World};
 
-/// A target that is away for less must keep its copies.
+/// A target that is away for a shorter time must keep its copies.
 const MOMENT: Duration = Duration::from_secs(150);
-/// A target that has been back for so long is known to be.
+/// The cluster must have noticed a target that has been back for this long.
 const NOTICED: Duration = Duration::from_secs(15);
 
 #[derive(Default)]
@@ -57,8 +57,10 @@ impl World {
         state.plan(name).filter(|plan| matches!(plan.schedule.destination, Destination::AnyHost(_)))?;
         // A host from which the server has failed over may be gone for good.
         state.server(id).filter(|server| server.former_place.as_ref().is_none_or(|pool| pool.host != former.host))?;
-        let since =
-            *self.judge.targets.away_since.get(&former.host).filter(|_| state.is_away(former.host))?;
+        if !state.is_away(former.host) {
+            return None;
+        }
+        let since = *self.judge.targets.away_since.get(&former.host)?;
         (self.has_base(task, id, &former) && !self.has_base(task, id, to)).then_some(())?;
         if self.now < since + MOMENT {
             let name = self.name((Side::Source, id));
@@ -87,13 +89,13 @@ impl World {
 
     /// A full copy must give way once the former target is back.
     fn check_extent(&mut self, task: TaskId) -> Option<()> {
-        let Some(task) = self.source.state().task(task).filter(|other_task| other_task.end.is_none()) else {
+        let Some(task) = self.source.state().task(task).filter(|task| task.end.is_none()) else {
             return self.judge.targets.replaced.remove(&task).map(drop);
         };
         let id = task.server()?;
         let former = self.judge.targets.replaced.get(&task.id)?;
-        let own = self.source.machines.get(&former.host).filter(|machine| machine.faults.is_empty())?;
-        own.in_majority_since.filter(|since| *since + NOTICED <= self.now)?;
+        let machine = self.source.machines.get(&former.host).filter(|machine| machine.faults.is_empty())?;
+        machine.in_majority_since.filter(|since| *since + NOTICED <= self.now)?;
         (!self.is_asked_for(id, former.host, task.work.target()?.host)).then_some(())?;
         let ends = [&task.at, former].map(|pool| (pool.host, pool.pool.as_str()));
         if self.source.site.have_common_snapshot(id, ends) && !self.source.state().is_draining(former.host) {

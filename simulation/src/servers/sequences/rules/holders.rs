@@ -12,14 +12,15 @@ use crate::servers::sequences::messages::{has_trunks, registers};
 use crate::servers::sequences::world::{ServerKey, Side, World};
 use crate::servers::sequences::{Check, Exemption};
 
-/// A server on the network, with its settings and the MAC address of its first card.
+/// A server on the network, with its settings and the MAC address of its first NIC.
 pub(super) type OnlineServer<'a> = (Guest, &'a RunConfig, Option<Mac>);
 
 fn addresses<'a>((_, definition, mac): &OnlineServer<'a>) -> impl Iterator<Item = AllowedAddress> + use<'a> {
-    let own = definition.addresses().map(|nic| AllowedAddress::Range(nic.address.addr().into()));
-    let allowed = ServerOption::allowed_addresses(&definition.options).filter(|_| definition.nic.is_some());
-    let mac = mac.filter(|_| definition.nic.is_some()).map(AllowedAddress::Mac);
-    own.chain(mac).chain(allowed.into_iter().flat_map(|allowed| allowed.0.iter().copied()))
+    let configured = definition.addresses().map(|nic| AllowedAddress::Range(nic.address.addr().into()));
+    let has_nic = definition.nic.is_some();
+    let allowed = if has_nic { ServerOption::allowed_addresses(&definition.options) } else { None };
+    let mac = if has_nic { mac.map(AllowedAddress::Mac) } else { None };
+    configured.chain(mac).chain(allowed.into_iter().flat_map(|allowed| allowed.0.iter().copied()))
 }
 
 fn own_addresses(spec: &ServerSpec) -> Vec<IpAddr> {
@@ -27,14 +28,16 @@ fn own_addresses(spec: &ServerSpec) -> Vec<IpAddr> {
 }
 
 impl World {
-    /// A server's data names an account that no other server has.
+    /// Gives a server a trunk account that no other server has.
     pub(in crate::servers::sequences) fn give_own_trunk(&mut self, server: ServerKey) {
         self.judge.accounts.insert(server, (server, self.now));
     }
 
     pub(in crate::servers::sequences) fn note_restriction(&mut self, server: ServerKey, is_restricted: bool) {
         self.judge.restricted.remove(&server);
-        self.judge.restricted.extend(is_restricted.then_some((server, false)));
+        if is_restricted {
+            self.judge.restricted.insert(server, false);
+        }
     }
 
     /// A server that may call only at home has that filter, wherever it runs by now. The order does
@@ -64,15 +67,11 @@ impl World {
 
     pub(in crate::servers::sequences) fn note_clone(&mut self, new: ServerKey, of: ServerKey, with_trunks: bool) {
         let has_nic = self.server(new).is_some_and(|server| !server.profile.nics.is_empty());
-        match self
-            .judge
-            .accounts
-            .get(&of)
-            .copied()
-            .filter(|_| !with_trunks && (has_nic || self.server(of).is_some()))
-        {
-            Some(account) => drop(self.judge.accounts.insert(new, account)),
-            None => self.give_own_trunk(new),
+        let keeps_account = !with_trunks && (has_nic || self.server(of).is_some());
+        if keeps_account && let Some(account) = self.judge.accounts.get(&of).copied() {
+            self.judge.accounts.insert(new, account);
+        } else {
+            self.give_own_trunk(new);
         }
     }
 
@@ -95,7 +94,7 @@ impl World {
         let is_known = is_known
             && (new.0 == Side::Source || !is_of_source || !self.is_deleted((Side::Source, at_source)));
         if !with_trunks && !is_known {
-            self.exemption(Check::TrunkTwice, Exemption::OriginalUnknown);
+            self.note_exemption(Check::TrunkTwice, Exemption::OriginalUnknown);
         }
         self.note_clone(new, of, with_trunks || !is_known);
         let ancestor = self.ancestor(of);
@@ -131,15 +130,17 @@ impl World {
         address: AllowedAddress,
     ) {
         let has_it = |spec: &ServerSpec| {
-            let own = spec.addresses().map(|nic_address| AllowedAddress::Range(nic_address.address.into()));
+            let configured = spec.addresses().map(|nic_address| AllowedAddress::Range(nic_address.address.into()));
             let macs = spec.nics.iter().map(|nic| AllowedAddress::Mac(nic.mac));
-            own.chain(macs).chain(spec.allowed_addresses().iter().copied()).any(|allowed_address| allowed_address == address)
+            configured.chain(macs).chain(spec.allowed_addresses().iter().copied()).any(|allowed_address| allowed_address == address)
         };
         let is_given = self.state(side).servers().any(|server| server.id != id && has_it(&server.profile));
         let is_used = self
             .online_servers(true)
             .any(|online_server| online_server.0.0 == side && online_server.0.2 != id && addresses(&online_server).any(|allowed_address| allowed_address == address));
-        self.judge.shared.extend((is_given || is_used).then_some((side, address)));
+        if is_given || is_used {
+            self.judge.shared.insert((side, address));
+        }
     }
 
     /// The servers on the network, and perhaps those that are unplugged.
@@ -155,7 +156,7 @@ impl World {
         let online_servers = Vec::from_iter(self.online_servers(false));
         let mut clashes = Vec::new();
         let account = |((side, _, id), definition, _): &OnlineServer<'_>| {
-            self.judge.accounts.get(&(*side, *id)).filter(|_| registers(definition))
+            if registers(definition) { self.judge.accounts.get(&(*side, *id)) } else { None }
         };
         for (place, one) in online_servers.iter().enumerate() {
             for other in online_servers.iter().skip(place + 1) {
@@ -184,13 +185,13 @@ impl World {
         }
         for (check, detail, exemption) in clashes.into_iter().chain(self.announced_twice()) {
             match exemption {
-                Some(exemption) => self.exemption(check, exemption),
+                Some(exemption) => self.note_exemption(check, exemption),
                 None => self.find(check, detail),
             }
         }
     }
 
-    /// Each server that keeps an address announced counts, so that one's excuse covers no other.
+    /// Each server that keeps an address announced counts, so that one's exemption covers no other.
     fn announced_twice(&self) -> Vec<(Check, String, Option<Exemption>)> {
         let announced = self.source.announced();
         let all = || {
@@ -213,14 +214,14 @@ impl World {
         pairs.map(clash).collect()
     }
 
-    /// That each excuse has an end is checked at rest, under rule 5.
+    /// The exemption for two guests that clash. Rule 5 checks at rest that each exemption ends.
     fn exemption_for(&self, one: Guest, other: Guest) -> Option<Exemption> {
-        let own = [one, other].iter().find_map(|guest| *self.judge.guests.get(guest)?);
+        let of_guests = [one, other].iter().find_map(|guest| *self.judge.guests.get(guest)?);
         let is_unheard = one.0 != other.0
             && !self
                 .has_heard_site_since(self.judge.taken.get(&other_id(other.2)).copied().unwrap_or(self.now));
         let is_split = self.is_split() && (one.0, one.2) == (other.0, other.2);
-        own.or(is_unheard.then_some(Exemption::SiteUnheard)).or(is_split.then_some(Exemption::SplitSwitch))
+        of_guests.or(is_unheard.then_some(Exemption::SiteUnheard)).or(is_split.then_some(Exemption::SplitSwitch))
     }
 
     /// Checks the addresses of a server that a takeover of all has started. `present` are the

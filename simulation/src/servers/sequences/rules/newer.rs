@@ -27,15 +27,15 @@ impl World {
 
     /// A person takes a server over from a host that works, and names no point.
     pub(in crate::servers::sequences) fn take_over_healthy(&mut self, choice: &mut Choice) -> Option<()> {
-        let server_record = self.well_server(choice)?;
-        let server = (Side::Source, server_record.id);
-        let to = self.source.state().replicas(&server_record).next_back()?.place.host;
-        let newest = self.volume(server, server_record.place.host)?;
-        self.take_over_from(server_record.id, (to, None), false).ok()?;
+        let server = self.well_server(choice)?;
+        let key = (Side::Source, server.id);
+        let to = self.source.state().replicas(&server).next_back()?.place.host;
+        let newest = self.volume(key, server.place.host)?;
+        self.take_over_from(server.id, to, None, false).ok()?;
         self.come_to_rest();
-        let held = self.volume(server, self.server(server)?.place.host)?;
+        let held = self.volume(key, self.server(key)?.place.host)?;
         if !self.judge.writes.has(held, newest) {
-            let detail = format!("{} lacks what it wrote on a host that answers", server_record.profile.name);
+            let detail = format!("{} lacks what it wrote on a host that answers", server.profile.name);
             self.find(Check::WriteMissed, detail);
         }
         Some(())
@@ -43,27 +43,27 @@ impl World {
 
     /// A server is copied, and its host then boots with that server's data from before the copy.
     pub(in crate::servers::sequences) fn old_disk(&mut self, choice: &mut Choice) -> Option<()> {
-        let server_record = self.well_server(choice)?;
-        let server = (Side::Source, server_record.id);
-        let host = server_record.place.host;
+        let server = self.well_server(choice)?;
+        let key = (Side::Source, server.id);
+        let host = server.place.host;
         let earlier = self.source.engine(host)?.disk.clone();
-        let old = earlier.volume(server_record.id, &server_record.place.pool)?;
-        let line = format!("server copy {}", server_record.profile.name);
-        self.ask(Side::Source, &line, ComputeCommand::Replicate(server_record.id)).ok()?;
+        let old = earlier.volume(server.id, &server.place.pool)?;
+        let line = format!("server copy {}", server.profile.name);
+        self.ask(Side::Source, &line, ComputeCommand::Replicate(server.id)).ok()?;
         self.come_to_rest();
-        let copy = self.source.state().replicas(&server_record).next_back()?;
+        let copy = self.source.state().replicas(&server).next_back()?;
         let copied = self.contents(Side::Source, copy)?;
-        let present = self.volume(server, host)?;
-        if self.server(server)?.epoch != server_record.epoch || self.is_busy(server) || copied <= old.writes {
+        let present = self.volume(key, host)?;
+        if self.server(key)?.epoch != server.epoch || self.is_busy(key) || copied <= old.writes {
             return None;
         }
         self.judge.writes.cut_back(present, copied)?;
-        self.judge.ahead_of_disk.insert(server_record.id, copied);
+        self.judge.ahead_of_disk.insert(server.id, copied);
         self.set_power(Side::Source, host, Power::Off);
-        self.note_fault(&format!("h{host} gets an earlier disk of {} back", server_record.profile.name));
+        self.note_fault(&format!("h{host} gets an earlier disk of {} back", server.profile.name));
         let disk = &mut self.source.engine(host)?.disk;
-        disk.volumes.insert((server_record.id, server_record.place.pool.clone()), old);
-        disk.snapshots.retain(|key, _| key.1 != server_record.id || earlier.snapshots.contains_key(key));
+        disk.volumes.insert((server.id, server.place.pool.clone()), old);
+        disk.snapshots.retain(|key, _| key.1 != server.id || earlier.snapshots.contains_key(key));
         self.set_power(Side::Source, host, Power::On);
         Some(())
     }

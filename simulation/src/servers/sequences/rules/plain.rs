@@ -17,9 +17,10 @@ use crate::servers::sequences::{Check, Exemption};
 
 /// How long a host listens before it plugs a server in again, and a moment.
 const REOPENS_WITHIN: Duration = Duration::from_secs(5);
-/// How long hosts need a majority to test the way of their claims, and to arm a server.
+/// How long hosts need a majority to test the path of their claims, and to let the gateway fence a
+/// server.
 const ARMS_WITHIN: Duration = Duration::from_secs(15);
-/// How long a new agent whose probes are dropped takes to tell the log that its uplink works.
+/// How long a new agent whose probes are dropped takes to report that its uplink works.
 const UPLINK_KNOWN_WITHIN: Duration = Duration::from_secs(15);
 
 /// What the judge knows of the hosts' paths to the phones.
@@ -77,8 +78,10 @@ impl World {
             } else {
                 paths.serving_since.remove(host);
             }
-            // Only a host that follows the leader can tell it of its filter.
-            paths.unfiltered_at.extend((!is_filtered || !cluster.follows(*host)).then_some((*host, now)));
+            // Only a host that follows the leader can report its filter.
+            if !is_filtered || !cluster.follows(*host) {
+                paths.unfiltered_at.insert(*host, now);
+            }
         }
         paths.split_at =
             phones.path_faults.values().any(|flaw| *flaw == PathFault::Split).then_some(now).or(paths.split_at);
@@ -87,7 +90,8 @@ impl World {
             && 3 <= members.len()
             && members.iter().all(|host| cluster.follows(*host) && paths.well_since.contains_key(host));
         paths.calm_since = is_calm.then(|| paths.calm_since.unwrap_or(now));
-        // The hosts go back to the majority's lease while their test fails, and a majority knows that.
+        // The hosts go back to the majority's lease while their test fails, and a majority knows
+        // that.
         let is_tested = phones.router_back_at <= now
             && phones.path_faults.values().all(|flaw| !matches!(flaw, PathFault::Split | PathFault::ProbesDropped));
         let stay = |(_, host, id): &Guest| {
@@ -160,7 +164,7 @@ impl World {
         }
     }
 
-    /// The telephone systems of a host whose standbys have had the time to ask them by SIP.
+    /// The telephone systems of a host whose standbys have had the time to check them by SIP.
     pub(in crate::servers::sequences) fn servers_that_standbys_know(
         &self,
         host: HostId,
@@ -187,7 +191,8 @@ impl World {
         }
     }
 
-    /// A server that serves its phones stays, even if no agent and no answer to its standby says so.
+    /// A server that serves its phones stays, even if no agent and no answer to its standby says
+    /// so.
     pub(super) fn check_failover_from_frozen_agent(&mut self, task: &Task, id: ServerId) {
         let site = &self.source.site;
         let from = task.at.host;
@@ -207,7 +212,10 @@ impl World {
 
     /// A failover has given a server older data on another host.
     pub(super) fn check_failover(&mut self, task: &Task, id: ServerId) {
-        let Some(to) = task.work.target().filter(|_| self.judge.plain.is_judged && task.is_failover()) else {
+        if !self.judge.plain.is_judged || !task.is_failover() {
+            return;
+        }
+        let Some(to) = task.work.target() else {
             return;
         };
         let from = task.at.host;

@@ -33,7 +33,7 @@ impl World {
         self.judge.desired_powers.get(&server).map_or(DesiredPower::Unknown, |(desired_power, _)| *desired_power)
     }
 
-    pub(in crate::servers::sequences) fn desired_power(&mut self, server: ServerKey, desired_power: DesiredPower) {
+    pub(in crate::servers::sequences) fn set_desired_power(&mut self, server: ServerKey, desired_power: DesiredPower) {
         let (side, id) = server;
         let at_source = (Side::Source, other_id(id));
         // A person at the site may overrule the source, and cannot stop a failback.
@@ -50,7 +50,9 @@ impl World {
     }
 
     pub(in crate::servers::sequences) fn note_change(&mut self, (side, id): ServerKey) {
-        self.judge.changed_at.extend((side == Side::Source).then_some((id, self.now)));
+        if side == Side::Source {
+            self.judge.changed_at.insert(id, self.now);
+        }
     }
 
     pub(in crate::servers::sequences) fn is_deleted(&self, server: ServerKey) -> bool {
@@ -58,8 +60,8 @@ impl World {
     }
 
     pub(in crate::servers::sequences) fn is_suspended(&self, server: ServerKey) -> bool {
-        let server = self.server(server).filter(|_| server.0 == Side::Source);
-        server.is_some_and(|server| self.judge.suspended.contains(&server.profile.customer))
+        server.0 == Side::Source
+            && self.server(server).is_some_and(|server| self.judge.suspended.contains(&server.profile.customer))
     }
 
     /// Whether a server is one of a customer that a person has removed.
@@ -69,7 +71,7 @@ impl World {
 
     pub(in crate::servers::sequences) fn note_deletion(&mut self, server: ServerKey) {
         self.judge.deleted.insert(server);
-        self.desired_power(server, DesiredPower::Off);
+        self.set_desired_power(server, DesiredPower::Off);
         self.give_up_with_server(server, false);
         if server.0 == Side::Source {
             self.bar_at_site(other_id(server.1));
@@ -81,7 +83,7 @@ impl World {
         } else if self.judge.taken.remove(&other_id(server.1)).is_some()
             || self.source.state().taken_over_by(other_id(server.1)).is_some()
         {
-            self.desired_power((Side::Source, other_id(server.1)), DesiredPower::Unknown);
+            self.set_desired_power((Side::Source, other_id(server.1)), DesiredPower::Unknown);
         }
     }
 
@@ -112,7 +114,8 @@ impl World {
             true => !self.judge.suspended.insert(customer.to_owned()),
             false => self.judge.suspended.remove(customer),
         };
-        for id in self.servers_of(customer).into_iter().filter(|_| was_suspended != is_suspended) {
+        let changed = if was_suspended == is_suspended { Vec::new() } else { self.servers_of(customer) };
+        for id in changed {
             self.judge.desired_powers.entry((Side::Source, id)).and_modify(|(_, since)| *since = self.now);
             self.note_change((Side::Source, id));
             if is_suspended {
@@ -139,7 +142,7 @@ impl World {
     }
 
     pub(in crate::servers::sequences) fn note_other_customer(&mut self, id: ServerId) {
-        self.desired_power((Side::Source, id), DesiredPower::Unknown);
+        self.set_desired_power((Side::Source, id), DesiredPower::Unknown);
         self.judge.desired_powers.remove(&(Side::Site, other_id(id)));
         self.judge.barred.remove(&other_id(id));
         self.judge.given_up.remove(&(Side::Source, id));
@@ -156,7 +159,7 @@ impl World {
         self.judge.deleted.remove(&(Side::Site, id));
         self.judge.kept_by_site.remove(&id);
         self.note_twin_at_site(id);
-        self.desired_power((Side::Site, id), DesiredPower::On);
+        self.set_desired_power((Side::Site, id), DesiredPower::On);
     }
 
     /// Once a pairing has ended, the site's servers are its own.
@@ -167,7 +170,9 @@ impl World {
         self.judge.barred.clear();
         self.judge.taken.clear();
         for id in Vec::from_iter(self.site.state().servers().map(|server| server.id)) {
-            self.judge.kept_by_site.extend(self.site.state().source_server(id).is_none().then_some(id));
+            if self.site.state().source_server(id).is_none() {
+                self.judge.kept_by_site.insert(id);
+            }
             self.give_own_trunk((Side::Site, id));
             self.judge.desired_powers.remove(&(Side::Site, id));
             self.judge.desired_powers.remove(&(Side::Source, other_id(id)));
@@ -185,11 +190,13 @@ impl World {
                 .guests
                 .iter_mut()
                 .filter(|((side, _, server), _)| (*side, *server) == (Side::Source, other_id(id)));
-            twins.for_each(|(_, exemption)| *exemption = Some(Exemption::SiteUnheard));
+            for (_, exemption) in twins {
+                *exemption = Some(Exemption::SiteUnheard);
+            }
         } else if task.is_failback() {
             self.judge.taken.remove(&id);
             let desired_power = self.desired_power_of((Side::Site, other_id(id)));
-            self.desired_power((side, id), desired_power);
+            self.set_desired_power((side, id), desired_power);
             self.judge.desired_powers.remove(&(Side::Site, other_id(id)));
         } else if task.work == TaskKind::Delete && task.result_of(Step::Stop).is_none() {
             // Command and alert ask for that, since the server may still run there.
@@ -219,13 +226,13 @@ impl World {
 
     /// Whether a host could know at a time that the site had taken a server over `since`.
     pub(super) fn could_know_of_takeover(&self, host: HostId, since: Duration, at: Duration) -> bool {
-        let (Some(own), Some(up)) = (self.source.machines.get(&host), self.link.up_since) else {
+        let (Some(machine), Some(up)) = (self.source.machines.get(&host), self.link.up_since) else {
             return false;
         };
         let has_asked =
-            since.max(up) < own.booted_at && own.booted_at <= at && own.connected_since <= own.booted_at;
-        own.is_connected()
-            && (has_asked || own.in_majority_since.is_some_and(|led| led.max(up).max(since) + AGREEING <= at))
+            since.max(up) < machine.booted_at && machine.booted_at <= at && machine.connected_since <= machine.booted_at;
+        machine.is_connected()
+            && (has_asked || machine.in_majority_since.is_some_and(|led| led.max(up).max(since) + AGREEING <= at))
     }
 
     pub(in crate::servers::sequences) fn check_takeover_of_all(&mut self, id: ServerId, present: &[ServerId]) {
@@ -264,19 +271,20 @@ impl World {
     }
 
     fn judge_start(&mut self, (side, host, id): Guest) -> Option<Exemption> {
-        let own = self.cluster(side).machines.get(&host)?;
+        let machine = self.cluster(side).machines.get(&host)?;
         let server = (side, id);
-        // The engine service starts only the servers that no other host has, so that excuses no twin.
-        let is_by_service = own.is_crashed;
-        let has_waited = own.is_confirmed || own.booted_at + ALONE_AFTER <= self.now;
+        // The engine service starts only servers that no other host has, so this exempts no
+        // duplicate.
+        let is_by_service = machine.is_crashed;
+        let has_waited = machine.is_confirmed || machine.booted_at + ALONE_AFTER <= self.now;
         let has_waited = has_waited || is_by_service;
         let is_told = self.cluster(side).site.outside.removed.contains(&host)
-            && own.connected_since + IN_FLIGHT <= self.now;
+            && machine.connected_since + IN_FLIGHT <= self.now;
         let is_alone =
-            has_waited && !is_told && own.in_majority_since.is_none_or(|since| self.now < since + IN_FLIGHT);
+            has_waited && !is_told && machine.in_majority_since.is_none_or(|since| self.now < since + IN_FLIGHT);
         let since = self.judge.desired_powers.get(&server).map_or(self.now, |(_, since)| *since);
         let is_off = self.desired_power_of(server) == DesiredPower::Off || self.is_suspended(server);
-        let taken_at = self.judge.taken.get(&id).copied().filter(|_| side == Side::Source);
+        let taken_at = if side == Side::Source { self.judge.taken.get(&id).copied() } else { None };
         let definition = self.cluster(side).site.engines.get(&host)?.definitions.get(&id)?;
         let detail = format!("{}h{host} starts {}", side.prefix(), definition.name);
         let is_moved = self.state(side).open_tasks().any(|task| task.server() == Some(id) && task.is_live());
@@ -329,35 +337,35 @@ impl World {
         self.has_heard_site_since(self.entry_at.min(self.now.saturating_sub(AGREEING)))
     }
 
-    fn check_running(&mut self, side: Side, server_record: &Server) {
-        let server = (side, server_record.id);
+    fn check_running(&mut self, side: Side, server: &Server) {
+        let key = (side, server.id);
         let cluster = self.cluster(side);
-        if self.is_suspended(server) || (side == Side::Site && self.judge.barred.contains(&server_record.id)) {
+        if self.is_suspended(key) || (side == Side::Site && self.judge.barred.contains(&server.id)) {
             return;
         }
-        let is_at_site = self.site.state().server(other_id(server_record.id)).is_some()
-            || self.source.state().taken_over_by(server_record.id).is_some();
+        let is_at_site = self.site.state().server(other_id(server.id)).is_some()
+            || self.source.state().taken_over_by(server.id).is_some();
         let unsettled = [
             (side == Side::Source && is_at_site, Exemption::AtSite),
-            (!cluster.follows(server_record.place.host), Exemption::HostAway),
-            (self.is_busy(server), Exemption::TaskOpen),
+            (!cluster.follows(server.place.host), Exemption::HostAway),
+            (self.is_busy(key), Exemption::TaskOpen),
             (side == Side::Site && self.is_paired() && !self.has_agreed_with_site(), Exemption::SiteUnheard),
         ];
         let runs =
-            cluster.site.engines.get(&server_record.place.host).is_some_and(|engine| engine.is_plugged_in(server_record.id, self.now));
-        match self.desired_power_of(server) {
+            cluster.site.engines.get(&server.place.host).is_some_and(|engine| engine.is_plugged_in(server.id, self.now));
+        match self.desired_power_of(key) {
             DesiredPower::Unknown => {
-                self.exemption(if runs { Check::RunsOn } else { Check::StaysOff }, Exemption::DesiredPowerUnknown);
+                self.note_exemption(if runs { Check::RunsOn } else { Check::StaysOff }, Exemption::DesiredPowerUnknown);
                 if unsettled.iter().all(|(applies, _)| !applies) {
-                    self.desire_current_power(server, server_record.is_on);
+                    self.desire_current_power(key, server.is_on);
                 }
             }
             DesiredPower::On if !runs => {
                 let faults = [
-                    (self.waits_for_ceph(side, &server_record.place), Exemption::CephStalled),
-                    (self.volume(server, server_record.place.host).is_none(), Exemption::NoVolume),
+                    (self.waits_for_ceph(side, &server.place), Exemption::CephStalled),
+                    (self.volume(key, server.place.host).is_none(), Exemption::NoVolume),
                 ];
-                let detail = format!("{}{} does not run", side.prefix(), server_record.profile.name);
+                let detail = format!("{}{} does not run", side.prefix(), server.profile.name);
                 self.find_unless(Check::StaysOff, &[unsettled.as_slice(), &faults].concat(), detail);
             }
             DesiredPower::On | DesiredPower::Off => {}

@@ -23,7 +23,7 @@ struct Given {
 /// What the world knows of a name in DNS.
 #[derive(Default)]
 struct Name {
-    /// The server that has it, and that one's owner.
+    /// The server that has the name, and that server's owner.
     holder: Option<(ServerId, String)>,
     /// The addresses to which it may lead; `None` for a time in which its server had none.
     addresses: BTreeSet<Option<IpAddr>>,
@@ -41,8 +41,8 @@ fn forwards_in(spec: &ServerSpec) -> impl Iterator<Item = (IpAddr, Forward)> {
 }
 
 fn addresses_of(server: &Server) -> Vec<Option<IpAddr>> {
-    let own = server.profile.addresses().map(|address| address.address);
-    let all = Vec::from_iter(own.chain(forwards_in(&server.profile).map(|(at, _)| at)).map(Some));
+    let configured = server.profile.addresses().map(|address| address.address);
+    let all = Vec::from_iter(configured.chain(forwards_in(&server.profile).map(|(at, _)| at)).map(Some));
     if server.profile.nics.is_empty() { [all, vec![None]].concat() } else { all }
 }
 
@@ -53,13 +53,13 @@ impl World {
             self.source.state().server(id).map(|server| forwards_in(&server.profile).collect()).unwrap_or_default();
         let grants = &mut self.judge.grants.servers;
         let before = std::mem::replace(&mut grants.entry(id).or_default().forwards, BTreeSet::clone(&now));
-        grants
-            .values_mut()
-            .for_each(|options| options.forwards.retain(|it| !before.contains(it) || now.contains(it)));
+        for options in grants.values_mut() {
+            options.forwards.retain(|forward| !before.contains(forward) || now.contains(forward));
+        }
     }
 
     pub(in crate::servers::sequences) fn note_name(&mut self, (side, id): ServerKey, name: String) {
-        if let Some(server) = self.source.state().server(id).filter(|_| side == Side::Source) {
+        if side == Side::Source && let Some(server) = self.source.state().server(id) {
             let holder = Some((id, server.profile.customer.clone()));
             self.judge.grants.names.entry(name.clone()).or_default().holder = holder;
             self.judge.grants.servers.entry(id).or_default().names.insert(name);
@@ -76,7 +76,7 @@ impl World {
         let is_judged = (new.0, of.0) == (Side::Source, Side::Source);
         if is_judged && self.server(new).is_some_and(|server| !server.profile.nics.is_empty()) {
             let mut given = self.judge.grants.servers.get(&of.1).cloned().unwrap_or_default();
-            given.forwards.retain(|forward| file.is_none_or(|file| forwards_in(file).any(|it| it == *forward)));
+            given.forwards.retain(|forward| file.is_none_or(|file| forwards_in(file).any(|in_file| in_file == *forward)));
             given.names.retain(|name| file.is_none_or(|file| file.reachability().names.contains(name)));
             self.judge.grants.servers.insert(new.1, given);
         }
@@ -99,7 +99,8 @@ impl World {
         self.source.state().network_with(address).is_none()
     }
 
-    /// A name passes by itself only to a server at which it leads, and never to another customer.
+    /// A name passes by itself only to a server to which it resolves, and never to another
+    /// customer.
     pub(super) fn watch_names(&mut self) {
         let state = self.source.state();
         let mut findings = Vec::new();
@@ -107,20 +108,22 @@ impl World {
             let now = state.certificate(name).and_then(|certificate| certificate.server);
             let before =
                 std::mem::replace(&mut known.holder, now.map(|server| (server.id, server.profile.customer.clone())));
-            let Some(server_record) = now else {
+            let Some(holder) = now else {
                 // A change of owner has taken it, so no later copy of that server needs it.
                 if let Some((id, _)) = before.filter(|(id, _)| state.server(*id).is_some()) {
-                    self.judge.grants.servers.iter_mut().for_each(|(_, options)| _ = options.names.remove(name));
+                    for options in self.judge.grants.servers.values_mut() {
+ options.names.remove(name);
+                    }
                     findings.extend(state.server(id).filter(|server| !server.lost.names.contains(name)).map(|server| {
                         (Check::NameUntold, format!("{} has lost {name} without a word", server.profile.name))
                     }));
                 }
                 continue;
             };
-            let addresses = addresses_of(server_record);
-            let server = &server_record.profile.name;
-            let owner = &server_record.profile.customer;
-            match before.filter(|(id, _)| *id == server_record.id) {
+            let addresses = addresses_of(holder);
+            let server = &holder.profile.name;
+            let owner = &holder.profile.customer;
+            match before.filter(|(id, _)| *id == holder.id) {
                 Some((_, former))
                     if former != *owner && ![&former, owner].iter().any(|candidate| *candidate == SYSTEM) =>
                 {
@@ -139,7 +142,9 @@ impl World {
             }
             known.addresses.extend(addresses);
         }
-        findings.into_iter().for_each(|(check, detail)| self.find(check, detail));
+        for (check, detail) in findings {
+            self.find(check, detail);
+        }
     }
 
     pub(super) fn check_names(&mut self) {
@@ -165,7 +170,9 @@ impl World {
                     )
                 })
             });
-        untold.into_iter().for_each(|detail| self.find(Check::NameUntold, detail));
+        if let Some(detail) = untold {
+            self.find(Check::NameUntold, detail);
+        }
     }
 
     /// A drain names each server that phones reach only through its host.
@@ -192,6 +199,8 @@ impl World {
                     server.profile.name
                 ))
             });
-        untold.into_iter().for_each(|detail| self.find(Check::DrainUntold, detail));
+        if let Some(detail) = untold {
+            self.find(Check::DrainUntold, detail);
+        }
     }
 }

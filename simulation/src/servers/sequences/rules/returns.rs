@@ -25,10 +25,10 @@ impl World {
             false if self.is_suspended(server) => DesiredPower::Unknown,
             false => DesiredPower::Off,
         };
-        self.desired_power(server, desired_power);
+        self.set_desired_power(server, desired_power);
     }
 
-    /// The end of a job at the source.
+    /// Checks the end of a task at the source.
     pub(super) fn check_return(&mut self, task: &Task, id: ServerId, outcome: &TaskOutcome) {
         let server = (Side::Source, id);
         if task.work == TaskKind::Delete && task.result_of(Step::Snapshot).is_none() {
@@ -56,7 +56,10 @@ impl World {
     fn check_promise(&mut self, task: &Task, id: ServerId) {
         // With two votes, readiness promises nothing for a host's death.
         let is_promised = 3 <= self.source.members().len() || self.source.follows(task.at.host);
-        let Some(to) = task.work.target().filter(|_| is_promised) else { return };
+        if !is_promised {
+            return;
+        }
+        let Some(to) = task.work.target() else { return };
         let lasted = self.source.clock().since(task.started_at);
         let is_troubled = |at: &_| self.now < *at + lasted + AFTERMATH;
         let has_fault = !self.source.is(to.host, |machine| machine.faults.is_empty())
@@ -85,6 +88,8 @@ impl World {
                 format!("the forwards of {} lie at {address}, which h{host} has not", server.profile.name)
             })
         });
-        astray.into_iter().for_each(|detail| self.find(Check::AddressChanged, detail));
+        if let Some(detail) = astray {
+            self.find(Check::AddressChanged, detail);
+        }
     }
 }

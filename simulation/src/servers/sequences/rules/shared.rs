@@ -43,7 +43,7 @@ impl World {
         {
             let was_in_ceph = self.judge.in_ceph.remove(&id).is_some();
             if was_in_ceph && *outcome != TaskOutcome::Completed {
-                self.exemption(Check::WriteMissed, Exemption::RollbackFailed);
+                self.note_exemption(Check::WriteMissed, Exemption::RollbackFailed);
             }
         }
     }
@@ -91,8 +91,10 @@ impl World {
         let lost = lost.map(|point| format!("Ceph lacks {}", describe(point)));
         let unnamed =
             Vec::from_iter(ceph.images.keys().filter_map(|id| Some((*id, self.unnamed_in_image(*id)?))));
-        // No fault and no task excuses a snapshot that the log names and Ceph lacks.
-        lost.into_iter().for_each(|detail| self.find(Check::StrayData, detail));
+        // No fault and no task exempts a snapshot that the log names and Ceph lacks.
+        if let Some(detail) = lost {
+            self.find(Check::StrayData, detail);
+        }
         if let Some(detail) = self.stray_on_hosts().or_else(|| self.untended_orphan()) {
             self.find_unless(Check::StrayData, &exemptions, detail);
         }
@@ -110,8 +112,8 @@ impl World {
         }
     }
 
-    /// The servers that have left the shared pool, and whose images the log still names on a removed
-    /// host.
+    /// The servers that have left the shared pool, and whose images the log still names on a
+    /// removed host.
     pub(in crate::servers::sequences) fn images_of_removed_hosts(&self) -> BTreeSet<ServerId> {
         let state = self.source.state();
         let points = state.points_in_pools().map(|point| (point.server, &point.place));
@@ -128,7 +130,7 @@ impl World {
         found.into_iter().find(|alert| AlertKind::of(alert) == Some(AlertKind::CephOrphans))
     }
 
-    /// Such an image may only wait while no member has the pool, and with an alert.
+    /// An orphaned image may wait only while no member has the pool, and only with an alert.
     fn untended_orphan(&self) -> Option<String> {
         let name = self.name((Side::Source, self.images_of_removed_hosts().pop_first()?));
         let has_pool =

@@ -38,14 +38,17 @@ impl World {
             .count();
         let has_written =
             engine.is_plugged_in(server, self.now) && self.judge.guests.contains_key(&(Side::Source, host, server));
-        let write = self.volume((Side::Source, server), host).filter(|_| has_written);
+        let write = if has_written { self.volume((Side::Source, server), host) } else { None };
         self.judge.updates.insert(id, write);
         (program != "true" && 1 < begun)
             .then(|| self.find(Check::BadUpdateSpreads, format!("`{program}` runs in {begun} servers")))
     }
 
     fn judge_test_call(&mut self, id: TaskId) -> Option<()> {
-        let task = self.source.state().task(id).filter(|_| !works_before(id))?;
+        if works_before(id) {
+            return None;
+        }
+        let task = self.source.state().task(id)?;
         task.cause.as_ref().filter(|cause| cause.detail.contains("test call"))?;
         let name = &task.subject.as_ref()?.name;
         let detail = format!("{name} is rolled back for a test call that failed before its update too");
