@@ -37,7 +37,9 @@ fn an_unblock_is_in_the_export_at_once_and_sealed_later() {
         verify(&file.replace("Lovelace", "Byron"), &[]).unwrap_err();
     }
 
-    (1..=64).for_each(|number| assert_eq!(cluster.block(0, number), 201));
+    for number in 1..=64 {
+        assert_eq!(cluster.block(0, number), 201);
+    }
     wait_until("the unblock is sealed", || {
         unblock_in(&run(&cluster, "audit export --records"))["sealed"] == true
     });
@@ -66,7 +68,7 @@ fn an_unblock_is_in_the_export_at_once_and_sealed_later() {
     assert!(run(&cluster, "audit retention 400d").contains("400 days"));
 }
 
-/// A record is made again from its events, so no later version may write it in another way.
+/// A record is rebuilt from its events, so no later version may write it in another way.
 #[test]
 fn stored_exports_of_every_format_verify() {
     for format in [1, 2] {

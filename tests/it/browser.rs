@@ -80,7 +80,10 @@ fn the_consoles_of_a_cluster_agree_and_outlive_the_leader() {
 
 #[test]
 fn the_console_clones_replicates_and_restores_a_server() {
-    let Some(lab) = has_browser(OF_SERVERS).then(|| Lab::start(OF_SERVERS)).flatten() else { return };
+    if !has_browser(OF_SERVERS) {
+ return;
+}
+    let Some(lab) = Lab::start(OF_SERVERS) else { return };
     lab.without_default_copies("The story adds jobs of its own, and ends by switching the defaults on.");
     // A container's port would get a link-local address, at which Chromium aborts its requests.
     let no_ipv6 = "echo 1 >/proc/sys/net/ipv6/conf/default/disable_ipv6";
@@ -116,7 +119,10 @@ fn the_console_clones_replicates_and_restores_a_server() {
 #[test]
 #[ignore = "walks through two consoles: make test-sites"]
 fn the_consoles_of_two_clusters_pair_take_over_and_fail_back() {
-    let Some(mut lab) = has_browser(OF_SITES).then(|| Lab::start(OF_SITES)).flatten() else { return };
+    if !has_browser(OF_SITES) {
+ return;
+}
+    let Some(mut lab) = Lab::start(OF_SITES) else { return };
     // The browser runs at a host without containers, whose ports would disturb it.
     lab.run("server add pbx1 --host host1 --template registrar --grace 1");
     lab.add_other_cluster(false);

@@ -99,15 +99,21 @@ fn inject(cluster: &WireCluster, load: &Load, fault: Fault) {
     match fault {
         Fault::Pause(target) => cluster.signal(place(target), "STOP"),
         Fault::Cut(target, hooks) => drop_packets(cluster, place(target), hooks, ""),
-        Fault::Loss => DemoNamespace::HOSTS.into_iter().for_each(|place| {
-            drop_packets(cluster, place, &[Hook::Input], "numgen random mod 100 < 20");
-        }),
+        Fault::Loss => {
+            for place in DemoNamespace::HOSTS {
+                drop_packets(cluster, place, &[Hook::Input], "numgen random mod 100 < 20");
+            }
+        }
     }
     load.wait_for_more(DURING_FAULT, fault);
     match fault {
         Fault::Pause(target) => cluster.signal(place(target), "CONT"),
         Fault::Cut(target, _) => heal(cluster, place(target)),
-        Fault::Loss => DemoNamespace::HOSTS.into_iter().for_each(|place| heal(cluster, place)),
+        Fault::Loss => {
+            for place in DemoNamespace::HOSTS {
+                heal(cluster, place);
+            }
+        }
     }
     wait_until(&format!("all hosts are connected after {fault:?}"), || cluster.is_whole());
     load.wait_for_every_host(fault);
@@ -137,7 +143,9 @@ fn hosts_talk_over_another_network_while_the_configured_one_is_down() {
     // A restart empties its log.
     cluster.restart(DemoNamespace::Host3);
     wait_until("a restart remembers the way", || 2 <= count(&cluster, detour) && cluster.is_whole());
-    DemoNamespace::HOSTS.into_iter().for_each(|place| heal(&cluster, place));
+    for place in DemoNamespace::HOSTS {
+        heal(&cluster, place);
+    }
     wait_until("the hosts return", || 2 <= count(&cluster, back) && cluster.is_whole());
 }
 
@@ -236,7 +244,9 @@ impl Load {
 
     fn end(self) -> Vec<Write> {
         self.stop.store(true, Ordering::SeqCst);
-        self.writers.into_iter().for_each(|writer| writer.join().unwrap());
+        for writer in self.writers {
+            writer.join().unwrap();
+        }
         Arc::into_inner(self.acknowledged).unwrap().into_inner().unwrap()
     }
 }

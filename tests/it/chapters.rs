@@ -91,7 +91,9 @@ fn a_host_that_was_down_fetches_missing_chapters() {
 #[test]
 fn damaged_chapters_and_entries_are_restored_from_other_hosts() {
     let mut cluster = with_a_returned_host();
-    (0..8).for_each(|_| block(&cluster));
+    for _ in 0..8 {
+        block(&cluster);
+    }
     cluster.wait_for_one_state();
     assert!(cluster.term(2).success());
     let control = chapter(&cluster, 2, 1).join("control.zst");
@@ -119,7 +121,9 @@ fn damaged_chapters_and_entries_are_restored_from_other_hosts() {
     assert!(cluster.log(2).contains("control.zst of chapter 1 is damaged: its checksum"));
     assert!(cluster.log(2).contains("start again when the others can be reached"));
     assert_eq!(fs::read(&control).unwrap(), damaged);
-    (0..2).for_each(|host| cluster.restart(host));
+    for host in 0..2 {
+        cluster.restart(host);
+    }
     cluster.wait_for_leader(0);
     cluster.restart(2);
     cluster.wait_until_whole();
@@ -142,7 +146,9 @@ fn a_host_without_usable_checkpoints_rebuilds_the_same_state() {
             Damage::Gone => fs::remove_dir_all(&checkpoints).unwrap(),
             Damage::Rotten => {
                 fs::write(checkpoints.join("db"), [0x5a; 4_096]).unwrap();
-                fs::read_dir(&states).unwrap().for_each(|file| flip_byte(&file.unwrap().path(), 200));
+                for file in fs::read_dir(&states).unwrap() {
+                    flip_byte(&file.unwrap().path(), 200);
+                }
             }
         }
         cluster.restart(2);
@@ -173,10 +179,12 @@ fn with_a_returned_host() -> Cluster {
     }
     cluster.wait_until_whole();
     assert!(cluster.term(2).success());
-    // Each chapter has its own deadline, and the pauses between looks must not set the pace.
+    // Each chapter has its own deadline, and the pauses between polls must not set the pace.
     for chapters in 1..=5 {
         wait_until("the others have sealed another chapter", || {
-            (0..8).for_each(|_| block(&cluster));
+            for _ in 0..8 {
+                block(&cluster);
+            }
             chapters <= cluster.sealed_chapters(0)
         });
     }
@@ -267,14 +275,18 @@ fn fill_until_erased(cluster: &Cluster, hosts: &[usize]) {
                 started.elapsed().as_secs(),
                 left.len()
             );
-            left.iter().for_each(|path| println!("  {}", path.display()));
+            for path in left.iter() {
+                println!("  {}", path.display());
+            }
         }
         if left.is_empty() {
             return;
         }
         before = left;
         assert!(started.elapsed() < ERASED_WITHIN, "the unique text is still in a file");
-        (0..4).for_each(|_| block(cluster));
+        for _ in 0..4 {
+            block(cluster);
+        }
         thread::park_timeout(Duration::from_millis(100));
     }
 }
@@ -338,6 +350,8 @@ fn replaced(bytes: &[u8], from: &[u8], to: &[u8]) -> Vec<u8> {
     let places: Vec<usize> =
         (0..bytes.len() - from.len()).filter(|at| bytes[*at..].starts_with(from)).collect();
     assert!(!places.is_empty(), "the capture does not contain the text");
-    places.into_iter().for_each(|at| bytes[at..at + to.len()].copy_from_slice(to));
+    for at in places {
+        bytes[at..at + to.len()].copy_from_slice(to);
+    }
     bytes
 }

@@ -55,13 +55,13 @@ fn clock_steps_neither_shorten_nor_extend_blocks() {
             block(&cluster, &after, 2);
             // A host that has not applied the blocks yet does not list them either.
             cluster.wait_for_one_state();
-            (0..cluster.len()).for_each(|host| {
+            for host in 0..cluster.len() {
                 wait_until(&format!("short blocks end after {step}"), || {
                     let blocked = blocked(&cluster, host);
                     !blocked.contains(&before) && !blocked.contains(&after)
                 });
                 assert_eq!(blocked(&cluster, host), ["20.1.0.1"], "after {step} at host {host}");
-            });
+            }
         }
     }
     cluster.wait_until_whole();
@@ -101,9 +101,13 @@ fn hosts_whose_certificates_have_all_expired_renew_them() {
         return not_run("clocks", "libfaketime is not installed");
     }
     let mut cluster = Cluster::start(3);
-    (0..3).for_each(|host| cluster.wait_for_own_key(host));
-    (0..3).for_each(|host| cluster.kill9(host));
-    // The test's clock finds the new certificates too young for the API, so the logs must tell.
+    for host in 0..3 {
+        cluster.wait_for_own_key(host);
+    }
+    for host in 0..3 {
+        cluster.kill9(host);
+    }
+    // By the test's clock the new certificates are not valid yet for the API, so the logs are read.
     let renew_at = |cluster: &mut Cluster, clock: &str, renewals: usize| {
         for host in 0..2 {
             let mut serve = cluster.serve(host);
@@ -113,14 +117,16 @@ fn hosts_whose_certificates_have_all_expired_renew_them() {
         wait_until(&format!("a leader has signed for both hosts at {clock}"), || {
             (0..2).all(|host| cluster.log(host).matches("certificate renewed").count() == renewals)
         });
-        (0..2).for_each(|host| cluster.kill9(host));
+        for host in 0..2 {
+            cluster.kill9(host);
+        }
     };
     // Ten days late. The third host stays off, so the majority needs one that cannot sign.
     let key = &cluster.data(1).with_file_name("ca.key");
     let kept = fs::read(key).unwrap();
     fs::remove_file(key).unwrap();
     renew_at(&mut cluster, "+100d", 2);
-    // Far beyond the grace, only the authority's key helps.
+    // Far beyond the grace period, only the certificate authority's key helps.
     fs::write(key, kept).unwrap();
     renew_at(&mut cluster, "+400d", 3);
 }

@@ -69,7 +69,9 @@ impl Cluster {
     /// Creates and starts hosts, and waits until they are connected and have a leader.
     pub(crate) fn start(hosts: usize) -> Self {
         let mut cluster = Self::make(hosts);
-        (0..cluster.len()).for_each(|host| cluster.restart(host));
+        for host in 0..cluster.len() {
+            cluster.restart(host);
+        }
         cluster.wait_until_whole();
         cluster
     }

@@ -9,7 +9,8 @@ use std::path::{Path, PathBuf};
 #[path = "../fuzz/src/download.rs"]
 mod download;
 
-/// The name of a target, and its function. That returns how much the cluster has taken, if it can.
+/// The name of a target, and its function, which returns how much the cluster has accepted, if
+/// known.
 type Target = (&'static str, fn(&[u8]) -> Option<usize>);
 
 fn without_count(run: fn(&[u8]), bytes: &[u8]) -> Option<usize> {
@@ -48,7 +49,9 @@ fn what_guests_and_customers_send_is_read_whole_and_cut() {
         let taken = inputs.iter().map(|bytes| run(bytes)).max().flatten();
         assert_ne!(taken, Some(0), "no input of {name} gets through the rules");
         for bytes in &inputs {
-            (0..bytes.len()).step_by(bytes.len() / 40 + 1).for_each(|end| _ = run(&bytes[..end]));
+            for end in (0..bytes.len()).step_by(bytes.len() / 40 + 1) {
+                let _ = run(&bytes[..end]);
+            }
         }
     }
 }

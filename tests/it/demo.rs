@@ -264,9 +264,9 @@ impl Demo {
     /// Checks that no files, namespaces or processes are left, and returns all printed lines.
     fn end(self) -> Vec<String> {
         assert!(!self.is_running);
-        let own = format!("palisade-demo-{}", self.process.id());
+        let prefix = format!("palisade-demo-{}", self.process.id());
         // The id of another process may begin with the same digits.
-        let names_it = |text: &str| text.split(&own).skip(1).any(|rest| !rest.starts_with(char::is_numeric));
+        let names_it = |text: &str| text.split(&prefix).skip(1).any(|rest| !rest.starts_with(char::is_numeric));
         assert!(!self.folder().exists(), "{} is still there", self.folder().display());
         let namespaces = output_of(Command::new("/usr/sbin/ip").args(["netns", "list"]));
         assert!(!names_it(&namespaces), "{namespaces}");

@@ -43,7 +43,9 @@ fn a_poisoned_feed_spares_protected_networks_and_an_old_feed_expires() {
     });
     for place in DemoNamespace::HOSTS {
         let before = dropped(&cluster, place);
-        (0..20).for_each(|_| send(&cluster.network, CUSTOMER, place));
+        for _ in 0..20 {
+            send(&cluster.network, CUSTOMER, place);
+        }
         send(&cluster.network, ATTACKER, place);
         wait_until("the attacker's packet is counted", || before < dropped(&cluster, place));
         assert_eq!(dropped(&cluster, place), before + 1, "{place} drops the customer");

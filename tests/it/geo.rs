@@ -24,7 +24,7 @@ const CAPTURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../sensors/corpus/br
 
 /// A database with a country for each /8. For those below `upto`, the country is shifted by
 /// `moved`.
-fn database(folder: &Path, day: u64, (upto, moved): (u8, u8)) -> PathBuf {
+fn database(folder: &Path, day: u64, upto: u8, moved: u8) -> PathBuf {
     let code =
         |number: u8| format!("{}{}", char::from(b'A' + number % 26), char::from(b'A' + number / 26 % 26));
     let countries: Vec<String> =
@@ -64,11 +64,11 @@ pub(crate) fn digest_of(path: &Path) -> String {
 fn a_geoip_database_reaches_all_hosts_and_implausible_ones_are_refused() {
     let folder = Scratch::new("geo");
     let [old, new, poisoned, older] = [(10, (0, 0)), (40, (9, 1)), (50, (90, 1)), (20, (0, 0))]
-        .map(|(day, change)| database(folder.path(), day, change));
+        .map(|(day, (upto, moved))| database(folder.path(), day, upto, moved));
     let mut cluster = Cluster::make(3);
     for host in 0..3 {
-        let own = format!("\n[geo]\ndatabase = {:?}\n", old.to_str().unwrap());
-        cluster.configure(host, |text| text + &own);
+        let section = format!("\n[geo]\ndatabase = {:?}\n", old.to_str().unwrap());
+        cluster.configure(host, |text| text + &section);
         cluster.restart(host);
     }
     cluster.wait_until_whole();
@@ -135,13 +135,13 @@ fn publish(file: Vec<u8>) -> (SocketAddr, Receiver<String>) {
 #[test]
 fn the_newest_published_geoip_database_is_downloaded() {
     let folder = Scratch::new("geo-fetch");
-    let [own, published] =
-        [(10, (0, 0)), (40, (9, 1))].map(|(day, change)| database(folder.path(), day, change));
+    let installed = database(folder.path(), 10, 0, 0);
+    let published = database(folder.path(), 40, 9, 1);
     let (address, asked) = publish(std::fs::read(&published).unwrap());
     let mut cluster = Cluster::make(1);
     let section = format!(
         "\n[geo]\ndatabase = {:?}\nurl = \"http://{address}/{{month}}.mmdb\"\n",
-        own.to_str().unwrap()
+        installed.to_str().unwrap()
     );
     cluster.configure(0, |text| text + &section);
     cluster.restart(0);
@@ -165,12 +165,12 @@ fn the_newest_published_geoip_database_is_downloaded() {
 #[test]
 fn an_attack_shows_its_country() {
     let folder = Scratch::new("geo-attack");
-    let own = database(folder.path(), 10, (0, 0));
+    let installed = database(folder.path(), 10, 0, 0);
     let mut cluster = Cluster::make(1);
     cluster.configure(0, |text| {
         let text =
             text.replacen("[sensor]\ndevices = []\n", &format!("[sensor]\nplayback = {CAPTURE:?}\n"), 1);
-        format!("{text}\n[geo]\ndatabase = {:?}\n", own.to_str().unwrap())
+        format!("{text}\n[geo]\ndatabase = {:?}\n", installed.to_str().unwrap())
     });
     cluster.restart(0);
     let mut attacks = Value::Null;

@@ -31,12 +31,16 @@ fn past_states_are_shown_as_they_were_and_survive_a_rebuild() {
     cluster.configure(0, |text| text + SHORT);
     cluster.restart(0);
     cluster.wait_until_whole();
-    (0..100).for_each(|number| block(&cluster, number));
+    for number in 0..100 {
+        block(&cluster, number);
+    }
     wait_until("a chapter is sealed", || cluster.log(0).contains("chapter sealed"));
     let then = cluster.state(0).unwrap().applied;
     let before = shown(&cluster, None);
 
-    (100..199).for_each(|number| block(&cluster, number));
+    for number in 100..199 {
+        block(&cluster, number);
+    }
     assert_eq!(cluster.api(0).call("DELETE", "/blocks/203.0.113.7?allow_seconds=3600").unwrap().status, 200);
     wait_until("another chapter is sealed", || 2 <= cluster.sealed_chapters(0));
     let now = shown(&cluster, None);
@@ -101,7 +105,9 @@ fn shown(cluster: &Cluster, at: Option<u64>) -> Vec<Value> {
         }
         for list in ["items", "blocks"] {
             let items = answer.get_mut(list).and_then(Value::as_array_mut).into_iter().flatten();
-            items.for_each(|item| drop(item.as_object_mut().unwrap().remove("enforced_on")));
+            for item in items {
+                drop(item.as_object_mut().unwrap().remove("enforced_on"));
+            }
         }
         answer
     });

@@ -46,8 +46,12 @@ fn killing_each_host_in_turn_under_load_loses_no_acknowledged_event() {
         }
     }
     // All hosts lose power at once.
-    (0..3).for_each(|host| cluster.kill9(host));
-    (0..3).for_each(|host| cluster.restart(host));
+    for host in 0..3 {
+        cluster.kill9(host);
+    }
+    for host in 0..3 {
+        cluster.restart(host);
+    }
     load.wait_for_more(5);
     let acknowledged = load.end();
     let requests = acknowledged.iter().map(|write| write.requests).sum::<usize>();
@@ -143,7 +147,9 @@ impl Load {
     /// Stops the clients, each after its last write is acknowledged.
     fn end(self) -> Vec<Write> {
         self.stop.store(true, Ordering::SeqCst);
-        self.writers.into_iter().for_each(|writer| writer.join().unwrap());
+        for writer in self.writers {
+            writer.join().unwrap();
+        }
         Arc::into_inner(self.acknowledged).unwrap().into_inner().unwrap()
     }
 }

@@ -50,10 +50,12 @@ fn an_attacker_is_dropped_on_all_hosts_after_the_tenth_rejection() {
     output_of(&mut cluster.palisade(DemoNamespace::Host1, &["settings", "rule", "distributed-guessing", "off"]));
     let lost: u8 =
         std::env::var("PALISADE_LATENCY_LOSS").ok().and_then(|lost| lost.parse().ok()).unwrap_or(0);
-    for place in DemoNamespace::HOSTS.into_iter().filter(|_| 0 < lost) {
+    if 0 < lost {
+ for place in DemoNamespace::HOSTS {
         let which = format!("ip saddr 10.77.0.11-10.77.0.13 numgen random mod 100 < {lost}");
         drop_packets(&cluster, place, &[Hook::Input], &which);
     }
+}
     let mut delays: [Vec<Duration>; 3] = Default::default();
     for run in 0..runs {
         let attacker = IpAddr::from([10, 77, 0, 100 + run]);

@@ -92,7 +92,9 @@ impl LicenseFixture {
         let server = serve(folder.path().join("licenses"));
         let more = format!("\n[license]\nurl = \"http://{server}/\"\n[outside]\nallow = [\"127.0.0.1\"]\n");
         cluster.configure(0, |text| text + &more);
-        (0..2).for_each(|host| cluster.restart(host));
+        for host in 0..2 {
+            cluster.restart(host);
+        }
         cluster.wait_until_whole();
         Self { cluster, folder, blocked: 0 }
     }

@@ -32,7 +32,9 @@ fn projections_rebuilt_live_and_offline_are_equal() {
     cluster.wait_until_whole();
     // Chapters are cut at clock ticks. A fast host would put all blocks into one long chapter.
     for (number, blocks) in [(1, 0..BLOCKS / 2), (2, BLOCKS / 2..BLOCKS)] {
-        blocks.for_each(|number| block(&cluster, number));
+        for number in blocks {
+            block(&cluster, number);
+        }
         wait_until("a chapter is sealed", || number <= cluster.sealed_chapters(0));
     }
 
@@ -79,7 +81,9 @@ fn projections_rebuilt_live_and_offline_are_equal() {
 #[test]
 fn deleted_checkpoints_are_rebuilt_and_a_diverged_one_is_reported() {
     let mut cluster = Cluster::start(1);
-    (0..9).for_each(|number| block(&cluster, number));
+    for number in 0..9 {
+        block(&cluster, number);
+    }
     assert!(cluster.term(0).success());
     let data = cluster.data(0).to_owned();
 

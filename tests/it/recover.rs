@@ -39,7 +39,9 @@ fn a_host_continues_alone_as_a_new_cluster_without_the_others() {
     cluster.wait_for_one_state();
     let known = blocks(&cluster);
     let old_id = cluster.status(0).unwrap()["cluster_id"].as_str().unwrap().to_owned();
-    (1..3).for_each(|host| cluster.kill9(host));
+    for host in 1..3 {
+        cluster.kill9(host);
+    }
 
     let running = recover(&cluster, &["--force-new-cluster"]);
     assert_eq!(running.status.code(), Some(3), "{running:?}");
@@ -79,8 +81,10 @@ fn a_host_continues_alone_as_a_new_cluster_without_the_others() {
     assert_ne!(status["cluster_id"].as_str().unwrap(), old_id);
     assert_eq!(status["hosts"].as_array().unwrap().len(), 1, "{status}");
 
-    // The other hosts are still a majority of the old cluster, and strangers to the new one.
-    (1..3).for_each(|host| cluster.restart(host));
+    // The other hosts are still a majority of the old cluster, and unknown to the new one.
+    for host in 1..3 {
+        cluster.restart(host);
+    }
     wait_until("the others agree on a leader of their own", || {
         cluster.leader(1).is_some_and(|leader| leader != 0 && cluster.leader(2) == Some(leader))
     });
@@ -97,7 +101,9 @@ fn a_host_continues_alone_as_a_new_cluster_without_the_others() {
 #[test]
 fn hosts_join_a_forced_cluster_and_have_its_whole_log() {
     let mut cluster = with_sealed_chapters(2);
-    (0..2).for_each(|host| cluster.kill9(host));
+    for host in 0..2 {
+        cluster.kill9(host);
+    }
     let forced = recover(&cluster, &["--force-new-cluster"]);
     assert!(forced.status.success(), "{forced:?}");
     cluster.configure(0, |text| text);
@@ -131,7 +137,9 @@ fn hosts_join_a_forced_cluster_and_have_its_whole_log() {
 #[test]
 fn a_single_host_continues_without_the_damaged_end_of_its_log() {
     let mut cluster = Cluster::start(1);
-    (0..20).for_each(|_| block(&cluster, 0));
+    for _ in 0..20 {
+        block(&cluster, 0);
+    }
     let kept = blocks(&cluster);
     assert!(cluster.term(0).success());
     let sound = recover(&cluster, &["--accept-tail-loss"]);

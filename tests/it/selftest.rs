@@ -42,7 +42,9 @@ impl Systems {
 impl Drop for Systems {
     fn drop(&mut self) {
         self.stop.store(true, Ordering::Relaxed);
-        self.threads.drain(..).for_each(|thread| drop(thread.join()));
+        for thread in self.threads.drain(..) {
+            drop(thread.join());
+        }
     }
 }
 
@@ -195,12 +197,12 @@ fn deny_new_address(cluster: &WireCluster, source: &str) {
 fn is_answered(cluster: &WireCluster, source: &'static str) -> bool {
     let ask = move || {
         let socket = UdpSocket::bind((source, 0)).unwrap();
-        let own = socket.local_addr().unwrap();
+        let local_address = socket.local_addr().unwrap();
         socket.set_read_timeout(Some(Duration::from_secs(2))).unwrap();
         (0..20).all(|number| {
             let request = format!(
-                "OPTIONS sip:pbx SIP/2.0\r\nVia: SIP/2.0/UDP {own};branch=z9hG4bK{number}\r\n\
-                 From: <sip:1@pbx>;tag=1\r\nTo: <sip:1@pbx>\r\nCall-ID: {number}@{own}\r\nCSeq: 1 OPTIONS\r\n\r\n"
+                "OPTIONS sip:pbx SIP/2.0\r\nVia: SIP/2.0/UDP {local_address};branch=z9hG4bK{number}\r\n\
+                 From: <sip:1@pbx>;tag=1\r\nTo: <sip:1@pbx>\r\nCall-ID: {number}@{local_address}\r\nCSeq: 1 OPTIONS\r\n\r\n"
             );
             socket.send_to(request.as_bytes(), SYSTEMS[0]).unwrap();
             socket.recv(&mut [0; 1_024]).is_ok()

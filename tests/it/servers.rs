@@ -1,4 +1,4 @@
-//! Virtual servers on real hosts: LXC, btrfs in a loop file and ZFS in a file, three hosts in
+//! Servers on real hosts: LXC, btrfs in a loop file and ZFS in a file, three hosts in
 //! network namespaces, and phones on the wire. `src/engines/tests` has the engines alone.
 
 #![cfg(test)]

@@ -17,11 +17,11 @@ use traffic::namespaces::{Namespaces, DemoNamespace};
 /// Longest wait for a condition that must be reached. It only ends a test that hangs: on a busy
 /// machine, one full copy of a server with the debug program in it takes over a minute.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(180);
-/// Shortest and longest pause between two looks at a condition.
+/// Shortest and longest pause between two polls of a condition.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(5), Duration::from_millis(120));
-/// The longest pause of a wait for the clock, and after a look that has started programs.
+/// The longest pause of a wait for the clock, and after a poll that has started programs.
 const LONG_PAUSE: Duration = Duration::from_secs(1);
-/// A pause lasts so many times the processor time of the programs that the look has started.
+/// A pause lasts this many times the processor time of the programs that the poll has started.
 const PAUSE_PER_COST: u32 = 15;
 /// The unit of the times in `/proc`.
 const TICK: Duration = Duration::from_millis(10);
@@ -31,7 +31,7 @@ pub(crate) fn wait_until(what: &str, reached: impl FnMut() -> bool) {
     wait_for(1, what, reached);
 }
 
-/// The same with so many deadlines, for a condition that has to wait for the clock.
+/// Like [`wait_until`] with several deadlines, for a condition that has to wait for the clock.
 pub(crate) fn wait_for(deadlines: u32, what: &str, mut reached: impl FnMut() -> bool) {
     let deadline = DEADLINE * deadlines;
     let longest = if deadlines == 1 { PAUSES.1 } else { LONG_PAUSE };
@@ -154,7 +154,6 @@ impl Scratch {
         Self(PathBuf::from(made.trim_end()))
     }
 
-    /// The directory's path.
     pub(crate) fn path(&self) -> &Path {
         &self.0
     }

@@ -83,7 +83,7 @@ fn a_data_directory_of_format_6_opens_completely() {
     );
 }
 
-/// The steps of a new job are in the log, so a later version can add one and change no old job.
+/// The steps of a new task are in the log, so a later version can add one and change no old task.
 #[test]
 fn a_move_gets_a_further_step_and_format_6_folds_to_the_same_tasks_and_epochs() {
     let folder = Scratch::new("upgrade");

@@ -82,7 +82,9 @@ fn the_prober_finds_the_first_dropped_probe() {
     }
     let network = Namespaces::create().unwrap();
     let address = |place: DemoNamespace| SocketAddr::new(place.ipv4().unwrap().into(), 5060);
-    DemoNamespace::HOSTS.into_iter().for_each(|place| wait_for_link(&network, address(place).ip()));
+    for place in DemoNamespace::HOSTS {
+        wait_for_link(&network, address(place).ip());
+    }
     let stop = Stop::new();
     let sinks = start_sinks(&network, &stop);
     let mut registrar = registrar_at(&network, DemoNamespace::Host1, address(DemoNamespace::Host1).ip());

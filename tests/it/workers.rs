@@ -41,7 +41,7 @@ fn field(text: &str, name: &str) -> String {
     line.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-/// The live children of a process, by their job.
+/// The live children of a process, by their role.
 fn children(parent: u32) -> BTreeMap<String, u32> {
     let child = |id: u32| {
         let status = fs::read_to_string(format!("/proc/{id}/status")).ok()?;
@@ -99,13 +99,17 @@ fn each_process_keeps_only_its_rights_and_fails_alone() {
     output_of(&mut cluster.palisade(HOST, &["block", &acknowledged.to_string()]));
     // Signals that a service manager sends to every process end no worker.
     for (_, id) in first.iter().filter(|(role, _)| *role != "host") {
-        ["TERM", "HUP", "INT"].into_iter().for_each(|name| signal(name, *id));
+        for name in ["TERM", "HUP", "INT"] {
+            signal(name, *id);
+        }
     }
     check_planted_panic(&cluster, attackers[0]);
     assert_eq!(processes(&cluster), first, "no process has ended");
 
     let killed = ["sensor=eth0", "firewall=palisade"];
-    killed.into_iter().for_each(|role| signal("KILL", first[role]));
+    for role in killed {
+        signal("KILL", first[role]);
+    }
     assert!(cluster.kernel_holds(HOST, acknowledged), "blocks stay in the kernel without the process");
     wait_until("both are replaced", || {
         let now = processes(&cluster);
@@ -124,7 +128,7 @@ fn each_process_keeps_only_its_rights_and_fails_alone() {
         });
     }
 
-    // The new process, confined like the first, hears of a flush; the regular convergence does not
+    // The new process, confined like the first, notices a flush; the regular convergence does not
     // write this line.
     let noticed = || cluster.log(HOST).contains("table was changed from outside");
     assert!(!noticed(), "the host's own changes need no repair");
@@ -145,7 +149,7 @@ fn added_filters(status: &str) -> u32 {
 
 /// Reads capabilities and filters of every thread of a process from the kernel.
 fn check_threads(role: &str, id: u32, capabilities: u64, filters: u32) {
-    let own = fs::read_to_string("/proc/thread-self/status").unwrap();
+    let test_status = fs::read_to_string("/proc/thread-self/status").unwrap();
     let mask = |status: &str, name| u64::from_str_radix(&field(status, name), 16).unwrap();
     let limits = fs::read_to_string(format!("/proc/{id}/limits")).unwrap();
     assert_eq!(field(&limits, "Max core file size"), "0 0 bytes", "{role}");
@@ -156,14 +160,14 @@ fn check_threads(role: &str, id: u32, capabilities: u64, filters: u32) {
             continue;
         }
         for set in ["CapPrm:", "CapEff:"] {
-            assert_eq!(mask(&status, set), capabilities & mask(&own, set), "{role}: {status}");
+            assert_eq!(mask(&status, set), capabilities & mask(&test_status, set), "{role}: {status}");
         }
         assert_eq!([field(&status, "NoNewPrivs:"), field(&status, "Seccomp:")], ["1", "2"], "{role}");
         assert_eq!(added_filters(&status), filters, "{role}");
     }
 }
 
-/// The same, once the process has all its filters, which it sets last.
+/// Like [`check_threads`], once the process has all its filters, which it sets last.
 fn check_when_confined(role: &str, id: u32, capabilities: u64, filters: u32) {
     let status = || fs::read_to_string(format!("/proc/{id}/status")).unwrap();
     wait_until("the worker has confined itself", || added_filters(&status()) == filters);
@@ -236,8 +240,8 @@ fn check_other_sensors(cluster: &mut WireCluster) {
     wait_until("the doctor counts the report", || doctor().contains(good));
 }
 
-/// The test takes the host's place. The socket has no room for a worker's first message, so each
-/// stays where it has just confined itself.
+/// The test acts as the host. The socket is too full for a worker's first message, so each worker
+/// blocks right after it has confined itself.
 #[test]
 fn short_lived_workers_keep_only_their_rights() {
     if !may_make_namespaces("short_lived_workers_keep_only_their_rights") {

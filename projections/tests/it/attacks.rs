@@ -195,7 +195,9 @@ const TERMS: [(&str, Plain); 23] = [
 
 fn counted<K: Ord>(rows: &[&AttackRow], key: impl Fn(&AttackRow) -> K) -> Vec<(K, usize)> {
     let mut counts = BTreeMap::new();
-    rows.iter().for_each(|row| *counts.entry(key(row)).or_insert(0) += 1);
+    for row in rows.iter() {
+        *counts.entry(key(row)).or_insert(0) += 1;
+    }
     let mut counts: Vec<(K, usize)> = counts.into_iter().collect();
     counts.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
     counts
@@ -303,9 +305,13 @@ proptest! {
         let fixture = fixture(seed, 5_000, Duration::from_secs(60 * minutes), erased);
         let (before, after) = fixture.entries.split_at(cut);
         let mut views = ReadModels::default();
-        before.iter().for_each(|(index, envelope)| views.evolve(*index, envelope));
+        for (index, envelope) in before.iter() {
+            views.evolve(*index, envelope);
+        }
         let mut views = taken_up(&views);
-        after.iter().for_each(|(index, envelope)| views.evolve(*index, envelope));
+        for (index, envelope) in after.iter() {
+            views.evolve(*index, envelope);
+        }
         prop_assert_eq!(views.state_hash(), fixture.views.state_hash());
         let all = |views: &ReadModels| views.attacks.clone().into_rows(AttackFilter::default(), AttackOrder::Oldest);
         prop_assert_eq!((views.attacks.len(), views.attacks.bytes()), (fixture.rows.len(), fixture.views.attacks.bytes()));

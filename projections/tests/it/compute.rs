@@ -1,4 +1,7 @@
-//! The rules for virtual servers. The simulator runs the same rules against engines and faults.
+//! The rules for servers. The simulator runs the same rules against engines and faults.
+//!
+//! Each test drives a `Cluster` of three hosts without engines: it submits commands with `grant` or
+//! `refuse`, and reports the results of a task's steps as the hosts would.
 
 mod additions;
 mod addresses;
@@ -73,7 +76,7 @@ const FAST: Rate = Rate { bytes: 16 << 20, millis: 1_000, busy_millis: 1_000, li
 struct Cluster {
     world: World,
     pbx: ServerId,
-    /// What people show; `None`: they may do everything.
+    /// The credential with which commands are submitted; `None`: everything is permitted.
     credential: Option<Credential>,
 }
 
@@ -110,7 +113,7 @@ impl Cluster {
         self.server(name).profile.nics[0].clone()
     }
 
-    /// The newest job.
+    /// The newest task.
     fn task(&self) -> Task {
         self.state().tasks().next().unwrap().clone()
     }
@@ -159,7 +162,7 @@ impl Cluster {
         self.report(ONE, Report::Due)
     }
 
-    /// Reports on the step that the newest job is at.
+    /// Reports the result of the newest task's current step.
     fn answer(&mut self, result: Result<Output, Problem>) -> Vec<Event> {
         self.answer_for(self.task().id, result)
     }
@@ -172,7 +175,7 @@ impl Cluster {
         )
     }
 
-    /// Does the steps of the newest job before this one; `None`: all.
+    /// Runs the steps of the newest task that precede `last`; `None`: all steps.
     fn work_until(&mut self, last: Option<Step>) {
         self.work_on(self.task().id, last);
     }
@@ -193,13 +196,13 @@ impl Cluster {
         }
     }
 
-    /// Lets the leader start all that is due, and returns the open jobs, the oldest first.
+    /// Lets the leader start all that is due, and returns the open tasks, the oldest first.
     fn start_due(&mut self) -> Vec<Task> {
         while !self.due().is_empty() {}
         self.state().open_tasks().cloned().collect()
     }
 
-    /// Lets a host remove all that jobs have left on it.
+    /// Lets a host remove all that tasks have left on it.
     fn clean(&mut self, host: HostId) {
         let next = |state: &Compute| {
             state.leftovers().map(|(left, _)| left).find(|left| left.place.host == host).cloned()
@@ -284,7 +287,7 @@ impl Cluster {
         self.report(place.host, Report::Condition { server, generation, condition })
     }
 
-    /// Lets a host be silent for longer than any job waits.
+    /// Lets a host be silent for longer than any task waits.
     fn lose(&mut self, host: HostId) {
         self.order(CommandBody::MarkHostInactive { host, last_heard: self.world.now });
         self.world.pass(31);
@@ -298,7 +301,7 @@ impl Cluster {
         self.planned(host, &[]).into_iter().map(|planned| planned.action).collect()
     }
 
-    /// Why the newest job failed.
+    /// Why the newest task failed.
     fn why_failed(&self) -> String {
         let Some((_, TaskOutcome::Failed(problem))) = self.task().end else { panic!("{:?}", self.task()) };
         problem.detail
@@ -444,8 +447,9 @@ fn sealed() -> Sealed {
 
 /// A copy from outside, whose server and point are known by one byte each.
 fn found(server: u8, point: u8, spec: &ServerSpec) -> FoundRecoveryPoint {
-    let (server, point, taken_at) =
-        (ServerId::new([server; 16]), RecoveryPointId::new([point; 16]), Timestamp::from_seconds(point.into()));
+    let taken_at = Timestamp::from_seconds(point.into());
+    let server = ServerId::new([server; 16]);
+    let point = RecoveryPointId::new([point; 16]);
     FoundRecoveryPoint { server, point, taken_at, label: None, spec: spec.clone(), bytes: Some(1 << 20) }
 }
 

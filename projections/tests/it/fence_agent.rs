@@ -14,7 +14,7 @@ use log_format::ids::{Epoch, HostId, ServerId};
 const PBX: ServerId = ServerId::new([1; 16]);
 const NIC: Mac = Mac([2, 0, 0, 0, 0, 1]);
 const ROUTER: Mac = Mac([2, 0, 0, 0, 0, 9]);
-/// The step at which the story begins, and the number of steps in a second.
+/// The step at which the scenario begins, and the number of steps in a second.
 const BEGIN: u64 = 300;
 const SECOND: u64 = 100;
 
@@ -64,7 +64,7 @@ struct Pair {
 }
 
 impl Pair {
-    fn chance(&mut self, percent: u64) -> bool {
+    fn chance_percent(&mut self, percent: u64) -> bool {
         self.random = self.random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
         (self.random >> 33) % 100 < percent
     }
@@ -73,12 +73,12 @@ impl Pair {
         [LocalServer { server: PBX, network: "lan".to_owned(), address: address(9), gate: self.gate }]
     }
 
-    /// Carries out what the source does. So many percent of the frames pass its port.
+    /// Carries out the source's actions. `link` is the percentage of frames that pass its port.
     fn act(&mut self, mut acts: Vec<AgentAction>, link: u64, now: Duration) {
         while let Some(act) = acts.pop() {
             let answer = match act {
                 AgentAction::Renew(_, at) => return self.gate.renewed_at = self.gate.renewed_at.max(at),
-                AgentAction::Send(..) if !self.chance(link) => continue,
+                AgentAction::Send(..) if !self.chance_percent(link) => continue,
                 AgentAction::Send(_, Frame::WhoHas(asked, _)) if asked == address(1) => Frame::Has(asked, ROUTER),
                 AgentAction::Send(_, Frame::WhoHas(asked, _)) if self.has_successor => Frame::Has(asked, NIC),
                 AgentAction::Send(_, frame) => {
@@ -87,35 +87,37 @@ impl Pair {
                 }
                 AgentAction::Confirm(..) | AgentAction::AskSip(_) => continue,
             };
-            if self.chance(link) {
+            if self.chance_percent(link) {
                 self.source.hear("lan", &answer, &self.held(), now, &mut acts);
             }
         }
     }
 
     fn step(&mut self, link: u64, now: Duration) {
-        if self.gate.is_open(now) && (0..10).any(|_| self.chance(link)) {
+        if self.gate.is_open(now) && (0..10).any(|_| self.chance_percent(link)) {
             self.gate.renewed_at = now;
         }
-        let mut own = Vec::new();
+        let mut source_actions = Vec::new();
         let mut sent = Vec::new();
-        self.source.tick(&self.held(), now, &mut own);
+        self.source.tick(&self.held(), now, &mut source_actions);
         self.target.tick(&[], now, &mut sent);
         for act in sent {
             match act {
                 AgentAction::Send(_, Frame::WhoHas(asked, _)) if asked == address(1) => {
                     self.target.hear("lan", &Frame::Has(asked, ROUTER), &[], now, &mut Vec::new());
                 }
-                AgentAction::Send(_, frame @ Frame::NoticeKind(notice, ..)) if self.chance(link) => {
+                AgentAction::Send(_, frame @ Frame::NoticeKind(notice, ..)) if self.chance_percent(link) => {
                     if matches!(notice, NoticeKind::Claim | NoticeKind::Replaced) {
                         self.gate.claimed_at = now;
                     }
-                    self.source.hear("lan", &frame, &self.held(), now, &mut own);
+                    self.source.hear("lan", &frame, &self.held(), now, &mut source_actions);
                 }
                 AgentAction::Send(..) | AgentAction::Renew(..) | AgentAction::Confirm(..) | AgentAction::AskSip(_) => {}
             }
         }
-        own.into_iter().for_each(|act| self.act(vec![act], link, now));
+        for act in source_actions {
+            self.act(vec![act], link, now);
+        }
     }
 }
 

@@ -25,7 +25,9 @@ fn each_form_has_its_result() {
         fs::write(&path, &all).unwrap();
     }
     let expected = fs::read_to_string(path).unwrap();
-    all.lines().zip(expected.lines()).for_each(|(line, expected)| assert_eq!(line, expected));
+    for (line, expected) in all.lines().zip(expected.lines()) {
+        assert_eq!(line, expected);
+    }
     assert_eq!(all.len(), expected.len());
 }
 

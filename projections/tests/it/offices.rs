@@ -1,5 +1,5 @@
-//! A source from which phones work is blocked at the attacked system only, around its phones; and
-//! its forgotten lines are mailed.
+//! An *office* is a source from which phones work. It is blocked only at the attacked system, with
+//! its phones exempt, and its devices with stale credentials are reported by mail.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -196,7 +196,7 @@ fn a_block_around_phones_needs_their_whole_and_fresh_list() {
 fn an_ipv6_office_is_its_network_and_no_wider_block_contains_it() {
     let mut world = world();
     world.works("2001:db8:0:1::a", PBX6);
-    let network = |blocked: Option<AddressBlocked>| blocked.map(|it| format!("{} {}", it.source, it.scope));
+    let network = |blocked: Option<AddressBlocked>| blocked.map(|block| format!("{} {}", block.source, block.scope));
     let narrowed = world.guess("2001:db8:0:2::1", PBX6, Scope::Prefix(48));
     assert_eq!(network(narrowed).unwrap(), "2001:db8:0:2:: prefix/64");
     assert_eq!(world.guess("2001:db8:0:1::b", PBX6, Scope::Prefix(56)), None);

@@ -28,8 +28,8 @@ use proptest::prelude::*;
 
 use crate::world::{THIS, World, attack, replay, auth_failures};
 
-/// Few addresses, so that commands meet: some never blocked, some of the hosts, one in three
-/// spellings.
+/// The addresses are few, so that commands collide. Some are never blocked, some belong to the
+/// hosts, and one comes in three spellings.
 const ADDRESSES: [&str; 10] = [
     "192.0.2.1",
     "192.0.2.2",
@@ -224,7 +224,8 @@ fn check_plans(world: &World) {
             let held = world.model.held(address, port, world.now);
             let shown = world.views.held(address, port, world.now);
             // If two hosts have the same address, either may be named.
-            let shown = AddressRules { never: held.never.filter(|_| shown.never.is_some()), ..shown };
+            let never = if shown.never.is_some() { held.never } else { None };
+            let shown = AddressRules { never, ..shown };
             assert_eq!(shown, held, "what is shown is what is decided");
             let is_narrow = precedence::ruling(&held).step == precedence::Step::PortBlock;
             let ports = whole.port_blocks.get(&address);
@@ -250,7 +251,7 @@ fn check_plans(world: &World) {
     check_pages(world);
 }
 
-/// The usual order of a list, which is kept, has the same rows as a search through it.
+/// Checks that a list in its default order, which is cached, has the same rows as a search.
 fn check_pages(world: &World) {
     let view = &world.views.denylist;
     let applied = world.views.applied();
@@ -288,7 +289,8 @@ fn check_incremental(world: &World) {
         let blocked = world.plan.blocked_nets.difference(&whole.blocked_nets);
         let ended = denied.chain(blocked).any(|network| network.contains(&address));
         let is_written_down = world.model.next_expiry().is_none_or(|end| now < end);
-        // A standing that begins or ends in a denied network reaches the kernel with a whole plan.
+        // A known source that appears or ends in a denied network reaches the kernel with a full
+        // plan.
         if world.plan.spared.contains(&address) || whole.spared.contains(&address) {
             continue;
         }
@@ -320,11 +322,14 @@ fn check_facts(world: &World) {
     }
 }
 
-/// The log as a host folds it that fetched it after the erasure.
+/// The log as a host sees it that fetched it after the erasure.
 fn without_attacks(log: &[(LogIndex, Envelope)], last: LogIndex) -> Vec<(LogIndex, Envelope)> {
     let erased = |(index, envelope): &(LogIndex, Envelope)| {
         let mut envelope = envelope.clone();
-        for recorded in envelope.events.iter_mut().filter(|_| *index <= last) {
+        if last < *index {
+            return (*index, envelope);
+        }
+        for recorded in &mut envelope.events {
             let kind = recorded.event.kind();
             if kind.class().is_erasable() {
                 recorded.event = Event::Erased(kind);
@@ -356,17 +361,25 @@ fn live_through_an_erasure(steps: &[Step], cut_at: usize, rest: u64) -> (World, 
         &mut world,
         CommandBody::EnrolHost { host: HostId::new(9), name: Text::default(), addresses: vec![], peer: None },
     );
-    before.iter().for_each(|step| take(&mut world, step));
+    for step in before.iter() {
+        take(&mut world, step);
+    }
     let last = world.model.applied();
     submit(&mut world, CommandBody::CutChapter { last });
     let chapter = ChapterNumber::new(1);
     submit(&mut world, CommandBody::SealChapter(ChapterSealed { chapter, seal: [1; 32] }));
     let (meanwhile, after) = after.split_at(after.len() / 2);
-    meanwhile.iter().for_each(|step| take(&mut world, step));
+    for step in meanwhile.iter() {
+        take(&mut world, step);
+    }
     world.pass(rest);
-    meanwhile.iter().for_each(|step| take(&mut world, step));
+    for step in meanwhile.iter() {
+        take(&mut world, step);
+    }
     submit(&mut world, CommandBody::CutRetention { chapter });
-    after.iter().for_each(|step| take(&mut world, step));
+    for step in after.iter() {
+        take(&mut world, step);
+    }
     (world, last)
 }
 
@@ -399,7 +412,9 @@ proptest! {
     #[test]
     fn a_state_put_aside_and_taken_up_folds_on_to_the_same(steps in steps(), at in 0..60_usize) {
         let mut world = World::new();
-        steps.iter().for_each(|step| take(&mut world, step));
+        for step in steps.iter() {
+            take(&mut world, step);
+        }
         let (before, after) = world.log.split_at(at.min(world.log.len()));
         let (model, views) = replay(before);
         let mut model: Model = taken_up(&model);
@@ -416,7 +431,9 @@ proptest! {
     #[test]
     fn a_damaged_checkpoint_is_refused(steps in steps(), place in any::<prop::sample::Index>(), bit in 0..8_u32) {
         let mut world = World::new();
-        steps.iter().for_each(|step| take(&mut world, step));
+        for step in steps.iter() {
+            take(&mut world, step);
+        }
         let whole = Checkpoint::of(&world.views).unwrap().to_bytes().unwrap();
         let mut flipped = whole.clone();
         flipped[place.index(whole.len())] ^= 1 << bit;
@@ -433,7 +450,9 @@ proptest! {
     #[test]
     fn no_observation_takes_effect_twice(steps in steps()) {
         let mut world = World::new();
-        steps.iter().for_each(|step| take(&mut world, step));
+        for step in steps.iter() {
+            take(&mut world, step);
+        }
         for command in world.commands.iter().filter(|command| command.origin.sequence.get() != 0) {
             let again = decide(&world.model, command, world.now);
             prop_assert!(matches!(again, Ok(Decision::AlreadyApplied { .. })), "{:?}", again);
@@ -450,7 +469,9 @@ proptest! {
                     Step::Observe(host, CommandBody::Observe(AttackEvent::Observed(AttackObserved { evidence, ..observed })))
                 }
                 Step::Observe(host, CommandBody::Observe(AttackEvent::AuthFailuresCounted(mut counted))) => {
-                    counted.deltas.iter_mut().for_each(|delta| delta.proven = 0);
+                    for delta in counted.deltas.iter_mut() {
+                        delta.proven = 0;
+                    }
                     Step::Observe(host, CommandBody::Observe(AttackEvent::AuthFailuresCounted(counted)))
                 }
                 step @ (Step::Pass(_) | Step::Submit(_) | Step::Observe(..)) => step,

@@ -236,7 +236,7 @@ fn a_released_address_is_a_new_one() {
     world.observe(1, attack(source, Evidence::Proven, Sanction::Block));
     world.observe(2, auth_failures(source, 9, 0));
     submit(&mut world, CommandBody::UnblockAddress { source, allow_seconds: None });
-    // Strikes that other hosts saw before are still on their way, and nine more are not too many.
+    // Failed authentications from other hosts are still arriving, and nine more are not too many.
     world.pass(1);
     world.observe(2, auth_failures(source, 500, 0));
     world.pass(2);

@@ -88,7 +88,7 @@ impl World {
         }
     }
 
-    /// Writes a decision as a version did that lacked this kind of event.
+    /// Writes a decision as an older version would, which lacked this kind of event.
     pub(crate) fn carry_out_without(&mut self, command: Command, kind: Kind) {
         let Ok(Decision::Events(mut events)) = decide(&self.model, &command, self.now) else {
             panic!("{command:?} has no events")

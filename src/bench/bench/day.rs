@@ -25,7 +25,7 @@ use sha2::{Digest, Sha256};
 use super::{Age, Day, replay, seed};
 
 const SERVERS_PER_HOST: u16 = 100;
-/// The copies that a host reports at once; fewer than a real one does.
+/// The number of copies that a host reports at once; fewer than a real one does.
 const REPORTED_AT_ONCE: usize = 25;
 const ROUND: Duration = Duration::from_secs(300);
 const ROUNDS_AN_HOUR: u32 = 12;
@@ -48,7 +48,7 @@ struct Cluster {
     now: Timestamp,
     log: Vec<Envelope>,
     draws: u64,
-    /// Whether routine is stored so that it expires.
+    /// Whether the events of routine copies are stored so that they expire.
     has_expiry: bool,
 }
 
@@ -101,7 +101,7 @@ pub(super) fn run_days(age: &Age) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Bytes that compress no better than random ones.
+/// Generates bytes that compress no better than random ones.
 fn draw(count: &mut u64) -> [u8; 16] {
     *count += 1;
     Sha256::digest(count.to_be_bytes()).first_chunk().copied().unwrap_or_default()
@@ -273,14 +273,14 @@ impl Cluster {
     }
 
     fn do_routines(&mut self, host: HostId) -> anyhow::Result<()> {
-        let own = Vec::from_iter(
+        let routines = Vec::from_iter(
             self.state().routines().filter(|(_, routine)| routine.from.host == host).map(|(id, routine)| (id, routine.run)),
         );
         self.report(
             host,
-            Report::Routines(own.iter().map(|(id, run)| (*id, *run, RoutineResult::Changed)).collect()),
+            Report::Routines(routines.iter().map(|(id, run)| (*id, *run, RoutineResult::Changed)).collect()),
         )?;
-        for some in own.chunks(REPORTED_AT_ONCE) {
+        for some in routines.chunks(REPORTED_AT_ONCE) {
             let results = some
                 .iter()
                 .map(|(id, run)| (*id, *run, RoutineResult::Copied(self.number().into())))
@@ -291,8 +291,8 @@ impl Cluster {
     }
 
     fn clean(&mut self, host: HostId) -> anyhow::Result<()> {
-        let own = self.state().leftovers().map(|(left, _)| left).filter(|left| left.place.host == host);
-        let (spent, others): (Vec<_>, Vec<_>) = own.cloned().partition(|left| self.state().is_spent(left));
+        let leftovers = self.state().leftovers().map(|(left, _)| left).filter(|left| left.place.host == host);
+        let (spent, others): (Vec<_>, Vec<_>) = leftovers.cloned().partition(|left| self.state().is_spent(left));
         for some in spent.chunks(REPORTED_AT_ONCE) {
             self.report(host, Report::SpentRemoved(some.to_vec()))?;
         }

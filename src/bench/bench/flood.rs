@@ -32,10 +32,17 @@ const PAUSE: u64 = RATE * 4;
 const CHALLENGED: u64 = 40;
 /// The first forged address, 11.0.0.0: twelve million more end below 12.0.0.0.
 const FORGED: u32 = 0x0b00_0000;
-/// The first attacker, 203.0.113.0's neighbour with room for three hundred.
+/// The first attacker, 203.0.114.0, in a range with space for three hundred.
 const REAL: u32 = 0xcb00_7200;
 
-/// The result.
+/// What a request and its answer have in common.
+#[derive(Clone, Copy)]
+struct Transaction<'a> {
+    method: &'a str,
+    cseq: u64,
+    branch: u64,
+}
+
 #[derive(Default)]
 struct Outcome {
     messages: u64,
@@ -110,10 +117,10 @@ impl Flood {
             _ => "INVITE",
         };
         let nonce = if number % 4 == 1 { Some(0x5a5a_0000_0000 + at) } else { None };
-        self.request(source, (method, 1, at), nonce)?;
+        self.request(source, Transaction { method, cseq: 1, branch: at }, nonce)?;
         self.send((source, SIP), (PBX, SIP), at, outcome);
         if method == "REGISTER" && at % CHALLENGED < 2 {
-            self.rejection(source, (method, 1, at), at)?;
+            self.rejection(source, Transaction { method, cseq: 1, branch: at }, at)?;
             self.send((PBX, SIP), (source, SIP), at, outcome);
         }
         Ok(())
@@ -124,7 +131,7 @@ impl Flood {
         let source = Ipv4Addr::from_bits(REAL + attacker);
         let nonce = |round: u64| (u64::from(attacker) << 32) + round;
         // A nonce that repeats the branch would prove nothing.
-        let transaction = ("REGISTER", round + 1, !nonce(round));
+        let transaction = Transaction { method: "REGISTER", cseq: round + 1, branch: !nonce(round) };
         self.request(source, transaction, (0 < round).then(|| nonce(round - 1)))?;
         self.send((source, SIP), (PBX, SIP), at, outcome);
         self.rejection(source, transaction, nonce(round))?;
@@ -135,10 +142,10 @@ impl Flood {
     fn request(
         &mut self,
         source: Ipv4Addr,
-        transaction: (&str, u64, u64),
+        transaction: Transaction<'_>,
         nonce: Option<u64>,
     ) -> io::Result<()> {
-        let (method, cseq, branch) = transaction;
+        let Transaction { method, cseq, branch } = transaction;
         self.text.clear();
         write!(self.text, "{method} sip:pbx.example.net SIP/2.0\r\n")?;
         self.dialog(source, transaction)?;
@@ -152,7 +159,7 @@ impl Flood {
         write!(self.text, "User-Agent: Phone 1.0\r\nContent-Length: 0\r\n\r\n")
     }
 
-    fn rejection(&mut self, source: Ipv4Addr, transaction: (&str, u64, u64), nonce: u64) -> io::Result<()> {
+    fn rejection(&mut self, source: Ipv4Addr, transaction: Transaction<'_>, nonce: u64) -> io::Result<()> {
         self.text.clear();
         write!(self.text, "SIP/2.0 401 Unauthorized\r\n")?;
         self.dialog(source, transaction)?;
@@ -162,7 +169,8 @@ impl Flood {
         )
     }
 
-    fn dialog(&mut self, source: Ipv4Addr, (method, cseq, branch): (&str, u64, u64)) -> io::Result<()> {
+    fn dialog(&mut self, source: Ipv4Addr, transaction: Transaction<'_>) -> io::Result<()> {
+        let Transaction { method, cseq, branch } = transaction;
         write!(
             self.text,
             "Via: SIP/2.0/UDP {source}:5060;branch=z9hG4bK{branch:016x}\r\n\
@@ -171,7 +179,7 @@ impl Flood {
         )
     }
 
-    /// Shows the text to the engine as a datagram.
+    /// Passes the text to the engine as a datagram.
     fn send(&mut self, source: (Ipv4Addr, u16), target: (Ipv4Addr, u16), at: u64, outcome: &mut Outcome) {
         self.frame.clear();
         udp(source, target, &self.text, &mut self.frame);
@@ -222,7 +230,7 @@ pub(super) fn udp(source: (Ipv4Addr, u16), target: (Ipv4Addr, u16), payload: &[u
     frame.extend_from_slice(payload);
 }
 
-/// A line of this process's own account, in KiB.
+/// Reads a memory figure of this process from `/proc`, in KiB.
 pub(super) fn memory(name: &str) -> anyhow::Result<u64> {
     let path = "/proc/self/status";
     let text = std::fs::read_to_string(path).with_context(|| format!("read {path}"))?;

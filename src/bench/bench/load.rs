@@ -34,10 +34,8 @@ const WARM_UP: Duration = Duration::from_secs(1);
 /// Maximum size of an answer's head.
 const MAX_HEAD: usize = 8_192;
 
-/// The load to measure.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Load {
-    /// Connections.
     pub(super) clients: u16,
     /// Blocks per request.
     pub(super) events: u16,
@@ -170,7 +168,8 @@ fn request(number: u16, iteration: u16, events: u16, note: &str) -> serde_json::
 fn source(client: &Client, number: u16) -> Option<IpAddr> {
     let last = u8::try_from(number / CLIENTS_OF_ADDRESS).unwrap_or(u8::MAX).saturating_add(1);
     let from = IpAddr::V4(Ipv4Addr::new(127, 1, 0, last));
-    client.address().ip().is_loopback().then_some(from).filter(|_| client.address().is_ipv4())
+    let target = client.address();
+    (target.ip().is_loopback() && target.is_ipv4()).then_some(from)
 }
 
 /// A note that makes the event as long as it should be.

@@ -10,7 +10,6 @@ use serde::Serialize;
 pub(super) struct Times(Vec<Duration>);
 
 impl Times {
-    /// Adds an operation.
     pub(super) fn push(&mut self, time: Duration) {
         self.0.push(time);
     }
@@ -20,13 +19,12 @@ impl Times {
         self.0.extend(other.0);
     }
 
-    /// Number of operations.
     pub(super) fn count(&self) -> usize {
         self.0.len()
     }
 
-    /// What share of them, in thousandths, took no longer than this; zero if there are none. Exact:
-    /// every time is kept.
+    /// The percentile for a share in thousandths; zero without operations. It is exact, since every
+    /// time is kept.
     pub(super) fn permille(&mut self, permille: usize) -> Duration {
         self.0.sort_unstable();
         let rank = (self.0.len() * permille).div_ceil(1_000).saturating_sub(1);
@@ -34,8 +32,7 @@ impl Times {
     }
 }
 
-/// The time that this thread has had a processor: what others do on this machine does not count
-/// against what is measured.
+/// The CPU time of this thread, which other work on the machine does not affect.
 pub(super) fn processor_time() -> anyhow::Result<Duration> {
     let time = rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime);
     Ok(Duration::try_from(time)?)
@@ -53,7 +50,7 @@ pub(super) fn micros(time: Duration) -> f64 {
     rounded(time.as_secs_f64() * 1e6, 1)
 }
 
-/// A number with so many digits after the point: more would claim what no benchmark knows.
+/// Rounds to this many decimals. More would claim a precision that no benchmark has.
 pub(super) fn rounded(number: f64, digits: i32) -> f64 {
     let scale = 10_f64.powi(digits);
     (number * scale).round() / scale

@@ -23,9 +23,9 @@ use super::rows::Rows;
 /// The time of the last attack, the same in every run.
 const END: Timestamp = Timestamp::from_seconds(1_700_000_000);
 const SEED: u64 = 1;
-/// How often each question is asked: the worst of a hundred, and a disturbance on top.
+/// How often each query runs: enough for a 99th percentile with one disturbed run.
 const ASKED: usize = 200;
-/// A slow question is asked less often, so that it takes about this long in all.
+/// A slow query runs less often, so that it takes about this long in total.
 const ASKED_FOR: Duration = Duration::from_secs(10);
 /// Attacks per page.
 const PER_PAGE: usize = 15;

@@ -17,7 +17,7 @@ use serde::Serialize;
 
 use super::measurement::{self, median, processor_time, rounded};
 
-/// Strikes per report, as a sensor sends them in a busy half second.
+/// Failed authentications per report, as a sensor sends them in a busy half second.
 const AUTH_FAILURES: u32 = 4;
 
 #[derive(Serialize)]
@@ -64,7 +64,7 @@ fn fold(log: &[(Vec<u8>, usize)]) -> anyhow::Result<Duration> {
 }
 
 /// Entries with the number of their events: what the rules make of attacks from ever new addresses
-/// and of strikes.
+/// and of failed authentications.
 fn log_of(events: usize) -> anyhow::Result<Vec<(Vec<u8>, usize)>> {
     let mut model = Model::default();
     let mut log = Vec::new();
@@ -105,7 +105,9 @@ fn command(number: u32, at: Timestamp) -> Command {
         sequence: OriginSequence::new(u64::from(number)),
     };
     let mut id = [0; 16];
-    id.iter_mut().zip(number.to_le_bytes()).for_each(|(to, from)| *to = from);
+    for (to, from) in id.iter_mut().zip(number.to_le_bytes()) {
+        *to = from;
+    }
     Command { id: CommandId::new(id), origin, observed_at: at, by: Caller::SYSTEM, body }
 }
 

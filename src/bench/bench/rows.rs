@@ -99,7 +99,9 @@ impl Iterator for Rows {
         let observed_at = accepted_at.before(Duration::from_nanos(self.random.below(50_000_000)));
         let event = Event::Attack(AttackEvent::Observed(attack));
         let mut id = [0; 16];
-        id.iter_mut().zip(self.made.to_be_bytes()).for_each(|(to, from)| *to = from);
+        for (to, from) in id.iter_mut().zip(self.made.to_be_bytes()) {
+            *to = from;
+        }
         Some(Envelope {
             command: CommandId::new(id),
             origin: Origin {

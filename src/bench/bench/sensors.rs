@@ -80,8 +80,7 @@ impl Capture {
     }
 }
 
-/// One thing that is measured: does its work on the whole capture and gives something that depends
-/// on all of it.
+/// A measured stage. It processes the whole capture, and returns a value that depends on all of it.
 type Work = fn(&Capture) -> u64;
 
 /// The stages, floors first.
@@ -186,8 +185,7 @@ fn decode_packets(capture: &Capture) -> u64 {
     play(capture, Policy { sip_ports: Vec::new(), ..Policy::default() })
 }
 
-/// Reads every message as SIP, and what of it is read only when asked for: as much as the rules
-/// ask.
+/// Parses every message as SIP, including those lazily parsed fields that the rules use.
 fn parse_messages(capture: &Capture) -> u64 {
     let mut read = 0;
     capture.walk(|frame| {

@@ -24,14 +24,14 @@ const UNHEARD: Ipv4Addr = Ipv4Addr::new(198, 51, 100, 12);
 const UNFLOODED: Ipv4Addr = Ipv4Addr::new(198, 51, 100, 13);
 /// The MAC address of a guest of the watched bridge.
 const GUEST: [u8; 6] = [2, 0, 0, 0, 0, 3];
-/// How many more entries are sent than a table has room for: some replace each other early.
+/// How many more entries are sent than a table holds, since some replace each other early.
 const SURPLUS: u32 = 1_024;
 /// Usual time between two frames.
 const PACE: Duration = Duration::from_micros(1);
-/// Between two sources that the engine is to tell of: a little more than it takes between two
-/// reports.
-const TELLING: Duration = Duration::from_micros(2_200);
-/// Guesses kept per stranger, and per source with standing.
+/// The time between two sources that the engine must report: a little more than its minimum
+/// interval between reports.
+const REPORT_INTERVAL: Duration = Duration::from_micros(2_200);
+/// Guesses kept per unknown source, and per known source.
 const GUESSES: u32 = 30;
 const GUESSES_FROM_KNOWN_SOURCE: u32 = 60;
 /// Accounts whose guesses are counted apart, and phones of an address when both their limits are
@@ -108,36 +108,84 @@ impl Crowd {
         Self { engine, frames: 0, now, pace: PACE, tcp_port: SIP, frame: Vec::new(), findings: Vec::new() }
     }
 
-    /// A share of the whole crowd comes, and does everything that is remembered. What is remembered
-    /// for seconds only is done last.
+    /// Sends a share of all sources, which do everything that the sensor remembers. What it
+    /// remembers only for seconds is sent last.
     fn come(&mut self, share: u32) {
         let many = |held: u32| (held + SURPLUS) / share;
-        (0..many(8_192)).for_each(|number| self.guess_blindly(number));
-        self.pace = TELLING / (2 * GUESSES + 2);
-        (0..many(65_536)).for_each(|number| self.guess_and_be_blocked(number));
+        for number in 0..many(8_192) {
+            self.guess_blindly(number);
+        }
+        self.pace = REPORT_INTERVAL / (2 * GUESSES + 2);
+        for number in 0..many(65_536) {
+            self.guess_and_be_blocked(number);
+        }
         self.pace = PACE;
-        (0..many(65_536)).for_each(|number| self.succeed(number));
-        (0..many(4_096)).for_each(|number| self.guess_from_known_source(number));
-        (0..many(8_192)).for_each(|number| self.ask_from_known_source(number));
-        (0..many(16_384)).for_each(|number| self.ask_as_a_guest(number));
-        (0..many(8_192)).for_each(|number| self.call_and_be_answered(number));
-        (0..many(32_768)).for_each(|number| self.walk_prefixes(number));
-        (0..many(16_384)).for_each(|number| self.harvest(number));
-        (0..many(16_384)).for_each(|number| self.resolve(number));
-        (0..CHALLENGES / share).for_each(|number| self.be_challenged(number));
-        (0..many(32_768)).for_each(|number| self.be_rejected_unseen(number));
-        (0..many(32_768)).for_each(|number| self.sign_unheard(number));
-        (0..many(16_384)).for_each(|number| self.hang_up(number));
-        (0..many(32_768)).for_each(|number| self.connect_for_tls(number));
-        (0..many(32_768)).for_each(|number| self.connect(number));
-        (0..many(16_384)).for_each(|number| self.begin_over_tcp(number, true));
-        (0..many(4_096)).for_each(|number| self.begin_over_tcp(number, false));
-        (0..many(1_024)).for_each(|number| self.send_a_fragment(number));
-        (0..many(131_072)).for_each(|number| self.sign_and_wait(number));
-        (0..many(4_096)).for_each(|number| self.ask_for_many(number));
-        (0..many(16_384)).for_each(|number| self.call_far(number));
-        (0..many(16_384)).for_each(|number| self.call_and_wait(number));
-        (0..many(256)).for_each(|number| self.start_together(number));
+        for number in 0..many(65_536) {
+            self.succeed(number);
+        }
+        for number in 0..many(4_096) {
+            self.guess_from_known_source(number);
+        }
+        for number in 0..many(8_192) {
+            self.ask_from_known_source(number);
+        }
+        for number in 0..many(16_384) {
+            self.ask_as_a_guest(number);
+        }
+        for number in 0..many(8_192) {
+            self.call_and_be_answered(number);
+        }
+        for number in 0..many(32_768) {
+            self.walk_prefixes(number);
+        }
+        for number in 0..many(16_384) {
+            self.harvest(number);
+        }
+        for number in 0..many(16_384) {
+            self.resolve(number);
+        }
+        for number in 0..CHALLENGES / share {
+            self.be_challenged(number);
+        }
+        for number in 0..many(32_768) {
+            self.be_rejected_unseen(number);
+        }
+        for number in 0..many(32_768) {
+            self.sign_unheard(number);
+        }
+        for number in 0..many(16_384) {
+            self.hang_up(number);
+        }
+        for number in 0..many(32_768) {
+            self.connect_for_tls(number);
+        }
+        for number in 0..many(32_768) {
+            self.connect(number);
+        }
+        for number in 0..many(16_384) {
+            self.begin_over_tcp(number, true);
+        }
+        for number in 0..many(4_096) {
+            self.begin_over_tcp(number, false);
+        }
+        for number in 0..many(1_024) {
+            self.send_a_fragment(number);
+        }
+        for number in 0..many(131_072) {
+            self.sign_and_wait(number);
+        }
+        for number in 0..many(4_096) {
+            self.ask_for_many(number);
+        }
+        for number in 0..many(16_384) {
+            self.call_far(number);
+        }
+        for number in 0..many(16_384) {
+            self.call_and_wait(number);
+        }
+        for number in 0..many(256) {
+            self.start_together(number);
+        }
     }
 
     /// A guess with an unknown nonce.
@@ -183,7 +231,7 @@ impl Crowd {
         }
     }
 
-    /// A source with standing asks for a user that does not exist.
+    /// A known source asks for a user that does not exist.
     fn ask_from_known_source(&mut self, number: u32) {
         let dialog = self.dialog(address(18, number), "REGISTER", "nobody");
         self.ask(&dialog, "");
@@ -200,7 +248,7 @@ impl Crowd {
         self.show();
     }
 
-    /// The phones of an office come with old nonces, and the charge waits for their success.
+    /// The phones of an office come with old nonces, and the detection waits for their success.
     fn start_together(&mut self, number: u32) {
         for phone in 0..25 {
             let user = format!("early{phone}");

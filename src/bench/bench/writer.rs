@@ -32,16 +32,16 @@ const EVENT: usize = 256;
 /// Numbers of events in flight, measured in turn.
 const PRODUCERS: [usize; 2] = [1, 64];
 
-/// Turns of each lane per round, so that a short disturbance affects all lanes.
+/// Time slices of each contender per round, so that a short disturbance affects all of them.
 const SLICES: u32 = 8;
 
-/// A measured writer that runs in turns.
+/// A measured writer. The contenders run in alternating time slices.
 trait Contender {
     /// Runs for this time.
     fn run_slice(&mut self, span: Duration, measured: &mut Measured) -> anyhow::Result<()>;
 }
 
-/// The result of a round's turns.
+/// The result of one contender's slices in a round.
 #[derive(Default)]
 struct Measured {
     spent: Duration,
@@ -104,7 +104,7 @@ struct WriterMeasurement {
     ratio_to_raw_syncs: f64,
 }
 
-/// Prints the medians of a lane's rounds.
+/// Prints the medians of a contender's rounds.
 fn print_contender(name: &str, rounds: &mut [Vec<Measured>], contender: usize, writer: Option<WriterMeasurement>) {
     let mut rates = Vec::new();
     let mut middles = Vec::new();

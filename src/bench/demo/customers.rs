@@ -16,7 +16,8 @@ pub(super) struct DemoCustomer {
     pub(super) loss_percent: u32,
 }
 
-/// Its server has the chosen template and is attacked. Its host dies, so it is not the console's.
+/// The customer whose server has the chosen template and is attacked. Its host dies, so that is not
+/// the console's host.
 pub(super) const BANK: DemoCustomer = DemoCustomer {
     name: "city-bank",
     display_name: "City Bank",
@@ -26,7 +27,7 @@ pub(super) const BANK: DemoCustomer = DemoCustomer {
     phones: 20,
     loss_percent: 0,
 };
-/// Its calls sound bad.
+/// The customer whose calls sound bad.
 pub(super) const HOTEL: DemoCustomer = DemoCustomer {
     name: "park-hotel",
     display_name: "Park Hotel",

@@ -30,7 +30,7 @@ struct Host {
     configuration: PathBuf,
     log: PathBuf,
     process: Child,
-    /// Whether it ended while the demo went on.
+    /// Whether the host ended while the demo went on.
     has_ended: bool,
 }
 
@@ -42,7 +42,6 @@ pub(super) struct Hosts<'a> {
 }
 
 impl<'a> Hosts<'a> {
-    /// Starts them.
     pub(super) fn start(topology: &'a Topology, folder: &Path) -> anyhow::Result<Self> {
         let program = std::env::current_exe().context("find this program")?;
         let mut hosts = Self { topology, program, hosts: Vec::new() };
@@ -68,7 +67,8 @@ impl<'a> Hosts<'a> {
             .context("start a host")
     }
 
-    /// Kills a host. Its cable goes first, so that the others hear as little as after a power cut.
+    /// Kills a host. Its cable is pulled first, so that the others notice as little as after a
+    /// power cut.
     pub(super) fn switch_off(&mut self, number: usize) -> anyhow::Result<()> {
         let (wire, place) = self.topology.wire_of(number)?;
         wire.unplug(place)?;
@@ -191,8 +191,8 @@ impl<'a> Hosts<'a> {
         command
     }
 
-    /// Says once of each host that it has ended. The others go on, as in a real cluster; it fails
-    /// when none is left.
+    /// Reports each host that has ended, once. The others go on, as in a real cluster. Fails when
+    /// none is left.
     pub(super) fn report_ended(&mut self) -> anyhow::Result<()> {
         for (number, host) in (1..).zip(&mut self.hosts).filter(|(_, host)| !host.has_ended) {
             if let Ok(Some(status)) = host.process.try_wait() {
@@ -243,7 +243,9 @@ impl<'a> Hosts<'a> {
             match output {
                 Ok(output) => {
                     let rules = String::from_utf8_lossy(&output.stdout);
-                    kernel_lines(&rules).iter().for_each(|line| println!("  {line}"));
+                    for line in kernel_lines(&rules).iter() {
+                        println!("  {line}");
+                    }
                     println!("  {}", or_dash(cluster.hosts.get(number).map(|host| &host.firewall.reason)));
                 }
                 Err(error) => println!("  {error}"),
@@ -309,7 +311,7 @@ fn kernel_lines(rules: &str) -> Vec<String> {
             (Some("set" | "counter"), Some(named)) => name = named,
             (Some("packets"), Some("0")) => {}
             (Some("packets"), Some(_)) => lines.push(format!("{name}: dropped {line}")),
-            // These sets hold addresses that a country block spares.
+            // These sets hold addresses that are exempt from country blocks.
             (Some(_), _) if name.starts_with("home") => {}
             (Some(_), _) if line.contains("expires") => {
                 lines.push(format!("{name}: {}", line.trim_start_matches("elements = ")));

@@ -17,7 +17,7 @@ use super::traffic::Traffic;
 pub(super) struct Outage {
     phase: Phase,
     since: Instant,
-    /// How long it waits for Enter.
+    /// How long the demo waits for Enter.
     delay: Duration,
 }
 

@@ -1,4 +1,4 @@
-//! The customers' virtual servers. They are made with the commands that a user would type, and the
+//! The customers' servers. They are made with the commands that a user would type, and the
 //! cluster's defaults copy them and fail them over.
 
 use std::path::{Path, PathBuf};
@@ -20,7 +20,7 @@ use super::traffic::{FIRST_ACCOUNT, Traffic};
 
 /// The template whose registrar is part of this program, and has the demo's accounts already.
 pub(super) const STAND_IN: &str = "registrar";
-/// How often a download looks whether the demo is to end.
+/// How often a download checks whether the demo is to end.
 const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The engine services of the hosts. Dropping this stops their servers.
@@ -44,7 +44,10 @@ impl<'a> EngineServices<'a> {
     /// Builds a real telephone system's template for the bank's host. The demo's hosts reach no
     /// mirror of Debian from their network namespaces, so they cannot build it themselves.
     pub(super) fn fetch_template(&self, cache: &Path, stop: &Stop) -> anyhow::Result<()> {
-        let Some(host) = self.topology.hosts().get(BANK.host).filter(|_| self.template != STAND_IN) else {
+        if self.template == STAND_IN {
+            return Ok(());
+        }
+        let Some(host) = self.topology.hosts().get(BANK.host) else {
             return Ok(());
         };
         println!(
@@ -111,7 +114,7 @@ fn add(hosts: &Hosts<'_>, customer: &DemoCustomer, template: &str) -> anyhow::Re
     if template != STAND_IN {
         run(hosts, 0, &format!("server exec {server}"), &["--", "sh", "-ec", &accounts_script(template)])?;
     }
-    // Only now, so that the first copy has the accounts.
+    // Copies are switched on only now, so that the first copy has the accounts.
     run(hosts, 0, &format!("server set {server} --copy-every default"), &[])?;
     let wifi = if customer.loss_percent == 0 { "" } else { "; half of them lose audio, as on bad Wi-Fi" };
     println!("{display_name:<18} {server} on {host} at {address}, with {phones} phones{wifi}");
@@ -140,7 +143,9 @@ fn accounts_script(service: &str) -> String {
 
 impl Drop for EngineServices<'_> {
     fn drop(&mut self) {
-        (0..self.topology.hosts().len()).for_each(|host| self.stop_on(host));
+        for host in 0..self.topology.hosts().len() {
+            self.stop_on(host);
+        }
     }
 }
 

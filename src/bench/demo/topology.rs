@@ -28,14 +28,12 @@ pub(super) enum Topology {
         namespaces: Namespaces,
         /// Where the console is shown.
         console: SocketAddr,
-        /// The hosts' folders.
         hosts: Vec<Provisioned>,
     },
     /// Loopback, without privileges.
     Loopback {
         /// Where the console is shown.
         console: SocketAddr,
-        /// The hosts' folders.
         hosts: Vec<Provisioned>,
         /// What each host's sensor plays back.
         recordings: Vec<PathBuf>,
@@ -85,7 +83,6 @@ impl Topology {
         }
     }
 
-    /// The hosts' folders.
     pub(super) fn hosts(&self) -> &[Provisioned] {
         match self {
             Self::Wire { hosts, .. } | Self::Loopback { hosts, .. } => hosts,
@@ -107,13 +104,13 @@ impl Topology {
         }
     }
 
-    /// The namespaces, and a host's place in them.
+    /// The namespaces, and the one of this host.
     pub(super) fn wire_of(&self, host: usize) -> anyhow::Result<(&Namespaces, DemoNamespace)> {
         let Self::Wire { namespaces, .. } = self else { anyhow::bail!("a host on loopback has no cable") };
         Ok((namespaces, *DemoNamespace::HOSTS.get(host).context("find the host")?))
     }
 
-    /// Starts a thread in this place's network.
+    /// Starts a thread in this namespace.
     pub(super) fn spawn(
         &self,
         place: DemoNamespace,
@@ -136,8 +133,8 @@ impl Topology {
             Self::Wire { .. } => SocketAddr::from(([10, 77, 0, 10 + host], 5060)),
             Self::Loopback { .. } => {
                 // The port follows from the process id, so that two demos can run at once.
-                let own = u16::try_from(std::process::id() % 4_096).unwrap_or_default();
-                SocketAddr::from(([127, 77, 0, 10 + host], 15_060 + own))
+                let port_offset = u16::try_from(std::process::id() % 4_096).unwrap_or_default();
+                SocketAddr::from(([127, 77, 0, 10 + host], 15_060 + port_offset))
             }
         }
     }
@@ -150,13 +147,13 @@ impl Topology {
         }
     }
 
-    /// Gives a place these addresses, beside its own.
+    /// Gives a namespace these addresses, beside its own.
     pub(super) fn add_sources(&self, place: DemoNamespace, numbers: &[u8]) -> anyhow::Result<()> {
         match self {
             Self::Wire { namespaces, .. } => {
                 let addresses = numbers.iter().map(|number| self.source(*number));
-                let own = place.ipv4().map(IpAddr::V4);
-                Ok(namespaces.add_addresses(place, addresses.filter(|address| Some(*address) != own))?)
+                let primary = place.ipv4().map(IpAddr::V4);
+                Ok(namespaces.add_addresses(place, addresses.filter(|address| Some(*address) != primary))?)
             }
             Self::Loopback { .. } => Ok(()),
         }

@@ -27,7 +27,7 @@ pub(crate) fn run(bytes: &[u8]) {
     remove(&here);
 }
 
-/// An archive may have brought folders that their owner may not enter.
+/// Removes a folder. An archive may have brought subfolders that their owner may not enter.
 fn remove(folder: &Path) {
     fs::set_permissions(folder, fs::Permissions::from_mode(0o700)).unwrap();
     for entry in fs::read_dir(folder).unwrap().map(Result::unwrap) {

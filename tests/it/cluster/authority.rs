@@ -101,8 +101,12 @@ fn old_certificates_are_renewed_without_a_restart() {
     let mut cluster = Cluster::make(3);
     // The first certificates are dated back by more than 30 days.
     let before: Vec<_> = (0..3).map(|host| certificate(&cluster, host)).collect();
-    (0..3).for_each(|host| cluster.restart(host));
-    (0..3).for_each(|host| cluster.wait_for_own_key(host));
+    for host in 0..3 {
+        cluster.restart(host);
+    }
+    for host in 0..3 {
+        cluster.wait_for_own_key(host);
+    }
     for (host, before) in before.into_iter().enumerate() {
         let now = certificate(&cluster, host);
         assert_ne!(now, before);

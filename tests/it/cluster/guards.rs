@@ -145,7 +145,9 @@ fn a_service_prints_no_password_keeps_its_files_private_and_names_open_ones() {
     assert!(cluster.says(0, &["doctor"]).contains("good     secrets"));
 
     let open = ["host.key", "ca.key", "palisade.toml", "data/metrics-token"];
-    open.iter().for_each(|name| chmod(&cluster.folder(0).join(name), 0o644));
+    for name in open.iter() {
+        chmod(&cluster.folder(0).join(name), 0o644);
+    }
     let doctor = cluster.says(0, &["doctor"]);
     assert!(open.iter().all(|name| doctor.contains(name)), "{doctor}");
     wait_until("the host names them too", || cluster.log(0).contains("chmod go= "));
@@ -208,7 +210,7 @@ fn panic_open_leaves_the_table_of_a_neighbour_alone() {
 }
 
 fn join(cluster: &Cluster, name: &str) -> Command {
-    cluster.join_command(0, (name, cluster._folder.path().join(name)), &free_address().to_string())
+    cluster.join_command(0, name, cluster._folder.path().join(name), &free_address().to_string())
 }
 
 fn chmod(path: &Path, mode: u32) {

@@ -21,7 +21,9 @@ fn a_voter_that_lost_its_data_does_not_vote_and_can_be_replaced() {
         (0..3).all(|host| announced(&cluster, host) == 3)
     });
     // A dump also shows entries that the host has not applied yet.
-    (0..3).for_each(|host| _ = cluster.wait_for_leader(host));
+    for host in 0..3 {
+        let _ = cluster.wait_for_leader(host);
+    }
     let leader = cluster.wait_for_leader(0);
     let lost = (leader + 1) % 3;
     let other = (leader + 2) % 3;

@@ -240,8 +240,9 @@ fn no_mail_is_lost_or_renamed_when_its_host_is_killed() {
         let mut copies = Vec::new();
         for round in 0..rounds {
             let to = format!("{moment}-{round}@example.net");
-            // Once the others must take the mail over; else the host comes back and gives it up.
-            kill_the_sender(&mut cluster, &server, (moment, &to), round == 0 && least == 2);
+            // In one round the others must take the mail over; in the rest the host returns and
+            // gives it up.
+            kill_the_sender(&mut cluster, &server, moment, &to, round == 0 && least == 2);
             let mails = server.mails_to(&to, "Your Log-in Details");
             let versions: BTreeSet<String> =
                 mails.iter().map(|mail| mail["message-id"].to_string()).collect();
@@ -257,8 +258,7 @@ fn no_mail_is_lost_or_renamed_when_its_host_is_killed() {
     cluster.wait_for_one_state();
 }
 
-fn kill_the_sender(cluster: &mut Cluster, server: &SmtpServer, case: (&str, &str), stays_down: bool) {
-    let (moment, to) = case;
+fn kill_the_sender(cluster: &mut Cluster, server: &SmtpServer, moment: &str, to: &str, stays_down: bool) {
     // An election may interrupt either command, so each is repeated until it shows its effect.
     wait_until("the user exists", || {
         cluster.says(0, &["user", "add", to, "--role", "viewer", "--no-mail"]).contains("exists already")

@@ -120,7 +120,7 @@ fn join_tokens_are_revoked_and_survive_refused_joins() {
     assert_eq!(refused.status.code(), Some(3), "{refused:?}");
     let damaged = cluster.join(&token[..token.len() - 1], 0, "host2");
     assert_eq!(damaged.status.code(), Some(2), "{damaged:?}");
-    let used = cluster.join_in(&issue_token(&cluster, 0), 0, ("host2", cluster.folder(0)));
+    let used = cluster.join_in(&issue_token(&cluster, 0), 0, "host2", cluster.folder(0));
     assert_eq!(used.status.code(), Some(3), "{used:?}");
     assert!(String::from_utf8_lossy(&used.stderr).contains("empty folder"), "{used:?}");
 
@@ -131,7 +131,7 @@ fn join_tokens_are_revoked_and_survive_refused_joins() {
     for (address, code, said) in
         [("0.0.0.0:7100", 2, "cannot be reached"), (&founder, 3, "peers reach host 1 (host1)")]
     {
-        let refused = cluster.join_at(&token, 0, ("host2", folder.clone()), address);
+        let refused = cluster.join_at(&token, 0, "host2", folder.clone(), address);
         assert_eq!(refused.status.code(), Some(code), "{refused:?}");
         assert!(String::from_utf8_lossy(&refused.stderr).contains(said), "{refused:?}");
     }
@@ -143,7 +143,7 @@ impl Cluster {
     /// Joins a new host through another one; `restart` starts it.
     pub(crate) fn join(&mut self, token: &str, via: usize, name: &str) -> Output {
         let folder = self._folder.path().join(name);
-        let output = self.join_in(token, via, (name, folder));
+        let output = self.join_in(token, via, name, folder);
         if output.status.success() {
             self.adopt(name);
         }
@@ -158,16 +158,16 @@ impl Cluster {
         self.hosts.push(Host { configuration, config, log, process: None });
     }
 
-    fn join_in(&self, token: &str, via: usize, host: (&str, PathBuf)) -> Output {
-        self.join_at(token, via, host, &free_address().to_string())
+    fn join_in(&self, token: &str, via: usize, name: &str, folder: PathBuf) -> Output {
+        self.join_at(token, via, name, folder, &free_address().to_string())
     }
 
-    fn join_at(&self, token: &str, via: usize, host: (&str, PathBuf), address: &str) -> Output {
-        self.join_command(via, host, address).args(["--token", token]).output().unwrap()
+    fn join_at(&self, token: &str, via: usize, name: &str, folder: PathBuf, address: &str) -> Output {
+        self.join_command(via, name, folder, address).args(["--token", token]).output().unwrap()
     }
 
     /// The command that joins, without a token.
-    pub(super) fn join_command(&self, via: usize, (name, folder): (&str, PathBuf), address: &str) -> Command {
+    pub(super) fn join_command(&self, via: usize, name: &str, folder: PathBuf, address: &str) -> Command {
         let via = self.hosts[via].config.cluster.listen.to_string();
         let console = free_address().port().to_string();
         let mut join = Command::new(binary());

@@ -27,7 +27,9 @@ fn sigterm_stops_a_host_cleanly_and_a_restart_keeps_its_state() {
         // A leader transfers leadership before it exits, unless no other host can lead.
         assert!(host != leader || cluster.log(host).contains("no longer leads"), "{}", cluster.log(host));
     }
-    (0..3).for_each(|host| cluster.restart(host));
+    for host in 0..3 {
+        cluster.restart(host);
+    }
     cluster.wait_until_whole();
     // The new leader begins its term with an empty entry: the same blocks at a later index.
     assert!(before.applied < cluster.wait_for_one_state().applied);
@@ -103,7 +105,9 @@ fn dead_hosts_are_shown_as_unknown_since_a_time() {
     let mut cluster = Cluster::start(3);
     let left = cluster.wait_for_leader(0);
     let dead = [(left + 1) % 3, (left + 2) % 3];
-    dead.iter().for_each(|host| cluster.kill9(*host));
+    for host in dead.iter() {
+        cluster.kill9(*host);
+    }
     for host in dead {
         wait_until("the remaining host no longer vouches for the dead one", || {
             !cluster.status_of(left, host)["unknown_since"].is_null()

@@ -12,7 +12,7 @@ use super::sessions::{headers_of, send};
 use crate::wire_cluster::binary;
 
 pub(crate) const ADA: &str = "ada+ops@example.com";
-/// The spaces at its ends belong to it.
+/// The spaces at both ends are part of the password.
 pub(crate) const PASSWORD: &str = " canary 7f3a91c2 horse ";
 
 impl Cluster {

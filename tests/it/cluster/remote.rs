@@ -58,7 +58,7 @@ fn options_win_over_the_environment_and_only_a_verified_host_gets_the_token() {
     laptop.check(&format!("blocks --ca {}/ca.pem", other.folder(0).display()), 1, "verify the host");
     laptop.check(&format!("blocks --ca {file}"), 2, "holds no certificate");
 
-    // The second token lies across the end of the first piece that is read.
+    // The second token straddles the end of the first chunk that is read.
     let token = &laptop.token;
     let id = &laptop.token[5..13];
     fs::write(&file, format!("a={token}\n\n{}{token}", " ".repeat((1 << 20) - 100))).unwrap();

@@ -90,8 +90,8 @@ fn a_reload_shows_a_new_certificate_and_keeps_the_old_one_if_the_key_does_not_fi
 #[test]
 fn a_host_starts_although_it_has_renewed_the_key_of_the_consoles_certificate() {
     let mut cluster = Cluster::make(1);
-    let [own, copy] = ["host.pem", "console.pem"].map(|name| cluster.folder(0).join(name));
-    fs::copy(&own, &copy).unwrap();
+    let [original, copy] = ["host.pem", "console.pem"].map(|name| cluster.folder(0).join(name));
+    fs::copy(&original, &copy).unwrap();
     cluster
         .configure(0, |text| text.replace("plain = true", "certificate = 'console.pem'\nkey = 'host.key'"));
     cluster.restart(0);
@@ -185,7 +185,7 @@ fn a_late_address_is_awaited_and_a_missing_optional_one_is_named() {
         [next(), next()],
         ["STATUS=reading the log", "STATUS=waiting for the address 192.0.2.1 (cluster.listen)"]
     );
-    // It must not end a host that is still starting.
+    // SIGHUP must not end a host that is still starting.
     cluster.hang_up(0);
     let add = ["ip", "address", "add", "192.0.2.1/32", "dev", "lo"];
     output_of(Command::new("nsenter").args(["--net", "--target", &cluster.pid(0)]).args(add));
@@ -216,7 +216,8 @@ fn a_start_that_folds_the_log_asks_systemd_for_more_time() {
     let [_, second] = [(); 2].map(|()| next_news());
     assert!(second.starts_with("EXTEND_TIMEOUT_USEC=1800000000\nSTATUS=reading the log: entry "), "{second}");
     while !next_news().starts_with("READY=1") {}
-    // Only the first signs can be those of the start: the others need turns of the node.
+    // Only the first notifications can be those of the start; the others need iterations of the
+    // node.
     assert_eq!([(); 4].map(|()| notification(&supervisor)), [ALIVE; 4]);
 }
 

@@ -143,9 +143,9 @@ fn one_line_admits_two_hosts_and_a_second_run_changes_nothing() {
 fn a_move_that_was_interrupted_is_finished_and_foreign_keys_stay() {
     let machine = Machine::new();
     let cluster = Cluster::make(1);
-    ["etc", "var/keys", "var/data"]
-        .iter()
-        .for_each(|folder| fs::create_dir_all(machine.path(folder)).unwrap());
+    for folder in ["etc", "var/keys", "var/data"] {
+ fs::create_dir_all(machine.path(folder)).unwrap();
+}
     fs::rename(cluster.folder(0), machine.path("etc/new-host")).unwrap();
     let key = machine.path("var/keys/host.key");
     fs::write(&key, "of another host").unwrap();

@@ -20,7 +20,9 @@ fn of_200_concurrent_creates_10_succeed_also_when_the_leader_dies() {
         cluster.wait_for_one_state();
         let victim = leader_dies.then(|| cluster.wait_for_leader(0));
         let answers = race(&mut cluster, victim);
-        victim.into_iter().for_each(|host| cluster.restart(host));
+        if let Some(host) = victim {
+            cluster.restart(host);
+        }
         cluster.wait_for_one_state();
         let mut created = BTreeSet::new();
         for answer in answers {
@@ -90,7 +92,9 @@ fn race(cluster: &mut Cluster, victim: Option<usize>) -> Vec<Value> {
             });
         }
         let first = answers.recv().unwrap();
-        victim.into_iter().for_each(|host| cluster.kill9(host));
+        if let Some(host) = victim {
+            cluster.kill9(host);
+        }
         answers.iter().chain([first]).collect()
     })
 }

@@ -1,4 +1,4 @@
-//! The rules of partitions in the real kernel.
+//! The rules of customers in the real kernel.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::Path;
@@ -51,17 +51,17 @@ fn own_lists_hold_at_own_systems_only_and_yield_to_the_provider() {
             world.is_dropped(&mut firewall, blocked, 5060, &format!("partly_blocked{family}"));
             world.passes(denied, 5060);
 
-            let mut own = with_systems(&HERE);
-            load(&mut firewall, &own);
+            let mut desired = with_systems(&HERE);
+            load(&mut firewall, &desired);
             nft(&["flush", "chain", "netdev", "palisade", "partition_city_bank"]);
-            load(&mut firewall, &own);
+            load(&mut firewall, &desired);
             world.passes(blocked, 5060);
             world.is_dropped(&mut firewall, denied, 12_000, &format!("partition_denied{family}"));
 
-            own.denied.insert(ip(blocked).into());
-            load(&mut firewall, &own);
+            desired.denied.insert(ip(blocked).into());
+            load(&mut firewall, &desired);
             world.is_dropped(&mut firewall, blocked, 5060, &format!("denied{family}"));
-            load(&mut firewall, &Desired { blocked: own.blocked, ..Desired::default() });
+            load(&mut firewall, &Desired { blocked: desired.blocked, ..Desired::default() });
             world.is_dropped(&mut firewall, blocked, 5060, &format!("blocked{family}"));
             world.passes(denied, 5060);
         }
@@ -82,10 +82,12 @@ fn own_countries_spare_the_own_allowlist_and_unknown_addresses() {
             [(GeoPolicy::Allow, "10.77.0.2", "10.77.0.3"), (GeoPolicy::Deny, "10.77.0.3", "10.77.0.2")]
         {
             let geo = GeoProtection { is_on: true, policy, countries: [home].into() };
-            let own = CustomerRules { geo, allowed: vec![only(ip("10.77.0.4"))], ..rules("acme", &HERE) };
-            load(&mut firewall, &Desired { customers: vec![own], ..Desired::default() });
+            let acme = CustomerRules { geo, allowed: vec![only(ip("10.77.0.4"))], ..rules("acme", &HERE) };
+            load(&mut firewall, &Desired { customers: vec![acme], ..Desired::default() });
             world.is_dropped(&mut firewall, dropped, 5060, "partition_countries4");
-            [passing, "10.77.0.4", "10.77.1.2"].into_iter().for_each(|source| world.passes(source, 5060));
+            for source in [passing, "10.77.0.4", "10.77.1.2"] {
+                world.passes(source, 5060);
+            }
         }
     });
 }
@@ -113,14 +115,14 @@ fn a_thousand_customers_are_loaded_and_then_left_alone() {
         };
         let lists = Desired { customers: thousand, ..none.clone() };
         let mut elsewhere = lists.clone();
-        let mut own = Desired { blocked: [].into(), ..lists.clone() };
+        let mut own_denylist = Desired { blocked: [].into(), ..lists.clone() };
         let all = AddressRange { first: sources(0), last: sources(9_999) };
         elsewhere.customers[1].allowed.push(all);
-        own.customers[0].denied.push(all);
+        own_denylist.customers[0].denied.push(all);
 
         let mut firewall = open();
         for (name, desired) in
-            [("none", none), ("lists", lists), ("allowed-elsewhere", elsewhere), ("own-denylist", own)]
+            [("none", none), ("lists", lists), ("allowed-elsewhere", elsewhere), ("own-denylist", own_denylist)]
         {
             load(&mut firewall, &desired);
             let handles = || nft(&["--terse", "--handle", "--stateless", "list", "ruleset"]);

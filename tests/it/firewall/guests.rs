@@ -1,4 +1,4 @@
-//! Protection of virtual servers behind a bridge or a route of the host. Bridged packets never
+//! Protection of servers behind a bridge or a route of the host. Bridged packets never
 //! reach the host's own IP stack.
 
 use std::net::SocketAddr;
@@ -87,7 +87,9 @@ fn create_bridge(world: &mut World, test: &str, ports: &[&str]) {
     connect_guest();
     ip("link add br0 type bridge");
     ip("link set br0 up");
-    ports.iter().for_each(|port| ip(&format!("link set {port} master br0")));
+    for port in ports.iter() {
+        ip(&format!("link set {port} master br0"));
+    }
 }
 
 #[test]

@@ -120,7 +120,9 @@ fn a_block_at_a_system_goes_around_its_phones_and_needs_no_new_rule() {
                 world.is_dropped(&mut firewall, guesser, port, &format!("around_phones{family}"));
                 world.passes(working, port);
             }
-            [53, 69, 80, RTP].into_iter().for_each(|port| world.passes(guesser, port));
+            for port in [53, 69, 80, RTP] {
+                world.passes(guesser, port);
+            }
 
             let port = block(system, Scope::PortAtSystem(6001));
             firewall.apply(&[Change::BlockAtSystem { at: port, lasts: HOUR }], NOW).unwrap();
@@ -131,7 +133,9 @@ fn a_block_at_a_system_goes_around_its_phones_and_needs_no_new_rule() {
                 Change::UnblockAtSystem(at),
             ];
             assert_eq!(firewall.apply(&ended, NOW).unwrap().removed, 3);
-            [working, guesser].into_iter().for_each(|source| world.passes(source, 5060));
+            for source in [working, guesser] {
+                world.passes(source, 5060);
+            }
         }
     });
 }
@@ -151,10 +155,12 @@ fn a_source_whose_phones_find_no_room_is_not_dropped() {
         world.is_dropped(&mut firewall, "10.77.0.2:6002", 5060, "around_phones4");
         let others = (0..=u16::MAX).flat_map(|port| [spare("192.0.2.1", port), spare("192.0.2.2", port)]);
         assert_eq!(firewall.apply(&Vec::from_iter(others.skip(2)), NOW).unwrap().refused, []);
-        // One place is left.
+        // One slot is left.
         let longer = [spare("10.77.0.2", 6002), spare("10.77.0.2", 6003), block];
         assert_eq!(firewall.apply(&longer, NOW).unwrap().refused.len(), 1);
-        ["10.77.0.2:6002", "10.77.0.2:6003"].into_iter().for_each(|phone| world.passes(phone, 5060));
+        for phone in ["10.77.0.2:6002", "10.77.0.2:6003"] {
+            world.passes(phone, 5060);
+        }
     });
 }
 

@@ -130,10 +130,10 @@ fn peer(test: &str) {
 
 /// Gives a device its addresses, and a static neighbour for each address of the other side: only
 /// the packets of a test cross the wire.
-fn configure(device: &str, own: &[&str], others: &[&str], mac: &str) {
+fn configure(device: &str, addresses: &[&str], others: &[&str], mac: &str) {
     ip(&["link", "set", "lo", "up"]);
     ip(&["link", "set", device, "up"]);
-    for address in own {
+    for address in addresses {
         let prefix = if address.contains(':') { 64 } else { 16 };
         let address = format!("{address}/{prefix}");
         ip(&["address", "add", &address, "dev", device, "nodad"]);

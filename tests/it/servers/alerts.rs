@@ -1,6 +1,6 @@
-//! Each kind of alert is raised by its real cause, reaches all five places, and ends. The places
-//! are `status`, the list that the dashboard reads, the metrics, mail and the webhook. Only
-//! `version` is missing: it needs the program of a host with a lower level.
+//! Each kind of alert is raised by its real cause, reaches all five channels, and ends. The
+//! channels are `status`, the list that the dashboard reads, the metrics, mail and the webhook.
+//! Only `version` is missing: it needs the program of a host with a lower level.
 
 mod copies;
 mod direct;
@@ -46,7 +46,7 @@ impl AlertFixture {
         Self::with_patience(test, 2)
     }
 
-    /// The same, with the seconds after which a matter of set-up is mailed.
+    /// Like [`Self::bare`], with the seconds after which an alert about the set-up is mailed.
     fn with_patience(test: &str, seconds: u32) -> Option<Self> {
         let folder = Scratch::new("alerts");
         // No country database of this machine counts.
@@ -106,7 +106,7 @@ impl AlertFixture {
         wait_for(DEADLINES, &format!("{name} is {state}"), || self.lab.server(name)["state"] == state);
     }
 
-    /// The alert, as the webhook was told of its beginning or its end.
+    /// The alert as the webhook received it, at its beginning or its end.
     fn posted(&self, (kind, name): Expected<'_>, has_ended: bool) -> Option<Value> {
         let is_it = |alert: &Value| {
             alert["kind"] == kind
@@ -125,7 +125,7 @@ impl AlertFixture {
         std::collections::BTreeSet::from_iter(kinds).into_iter().collect()
     }
 
-    /// The number of mails that tell of an alert's beginning, or of its end.
+    /// The number of mails that report an alert's beginning, or its end.
     fn mails_about(&self, alert: &Value, has_ended: bool) -> usize {
         let one_line = |text: &Value| Vec::from_iter(text.as_str().unwrap().split_whitespace()).join(" ");
         let sentence = one_line(&alert["text"]);
@@ -156,12 +156,12 @@ impl AlertFixture {
             && self.lab.attempt(Host1, "status").1.lines().any(is_its_line) == is_open
     }
 
-    /// Waits until each alert has reached all places, and returns the last one.
+    /// Waits until each alert has reached all channels, and returns the last one.
     fn tells_of(&self, expected: &[Expected<'_>]) -> Value {
         expected.iter().map(|expected| self.reaches_all(*expected, false)).reduce(|_, last| last).unwrap()
     }
 
-    /// Waits until all places know that each alert has ended.
+    /// Waits until all channels show that each alert has ended.
     fn ends(&self, expected: &[Expected<'_>]) {
         for expected in expected {
             let alert = self.reaches_all(*expected, true);

@@ -108,7 +108,7 @@ fn a_host_that_is_cut_off_unplugs_its_server_before_another_takes_it_over() {
         return;
     };
     lab.without_default_copies("The test runs a job of its own while the host is cut off.");
-    // The server keeps its lease and waits for a person, since a failover finds no room for it.
+    // The server keeps its lease and waits for a person, since a failover finds no memory for it.
     let memory = || lab.cluster.answer(Host1, "/capacity")["hosts"][1]["memory_bytes"].as_u64();
     wait_until("the second host has reported its memory", || memory().is_some());
     let mebibytes = (memory().unwrap() >> 20) / 4;
@@ -173,7 +173,8 @@ fn a_backup_job_runs_on_its_schedule_and_its_restore_answers_a_phone() {
     let is_checked = || lab.items("/vps-tasks").iter().any(|task| task["kind"] == "drill");
     wait_for(3, "the job runs by itself, and its backup is checked", is_checked);
     lab.run("backup job pause nightly");
-    // A run is claimed some time before its first task starts, so the tasks alone do not tell.
+    // A run is claimed some time before its first task starts, so the tasks alone do not show its
+    // end.
     wait_until("the run has ended", || last_run()["state"] != "running");
     assert!(last_run()["scheduled_at"].is_string());
     lab.settle();

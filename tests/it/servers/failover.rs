@@ -30,9 +30,9 @@ impl Lab {
     /// Waits until this host, and no other beside the server's own, has recovery points of `pbx1`.
     fn wait_until_copied_to(&self, place: DemoNamespace) {
         wait_for(2, &format!("the copy is on {place}"), || {
-            let own = self.listed("pbx1")["host"].clone();
+            let current_host = self.listed("pbx1")["host"].clone();
             let mut points = self.cluster.items(Host3, "/vps/pbx1/points");
-            points.retain(|point| point["kind"] == "replica" && point["host"]["name"] != own["name"]);
+            points.retain(|point| point["kind"] == "replica" && point["host"]["name"] != current_host["name"]);
             !points.is_empty() && points.iter().all(|point| point["host"]["name"] == place.name())
         });
     }
@@ -148,7 +148,9 @@ fn a_drain_waits_for_the_end_of_a_call_and_an_undrain_brings_the_server_back() {
             });
             lab.refused("server add other --host host1", 3, "palisade host undrain host1");
             // That takes longer than the gap for which a move waits.
-            (0..8).for_each(|_| call.hears_its_echo());
+            for _ in 0..8 {
+                call.hears_its_echo();
+            }
             assert!(lab.newest_task("move")["idle"].is_object());
             call.hang_up();
         });

@@ -1,4 +1,4 @@
-//! A machine with real cloud-init comes back as the same system, by every way.
+//! A machine with real cloud-init keeps its identity, however it is brought back.
 
 use std::fs;
 
@@ -75,9 +75,9 @@ fn a_machine_comes_back_as_the_same_system_and_only_its_clone_is_new() {
     let first = lab.identity_at(Host1, "pbx");
     assert!(!lab.shell_at(Host1, "pbx", "dmesg").contains("invalid opcode"), "the processor model is whole");
     with_input(&lab, Host1, "server password pbx", "the second word");
-    let own = lab.shell_at(Host1, "pbx", &format!("echo edited >/etc/pbx.conf; sync; {IDENTITY}"));
+    let original = lab.shell_at(Host1, "pbx", &format!("echo edited >/etc/pbx.conf; sync; {IDENTITY}"));
     let differences =
-        |other: &str| own.lines().zip(other.lines()).filter(|(candidate, other)| candidate != other).count();
+        |other: &str| original.lines().zip(other.lines()).filter(|(candidate, other)| candidate != other).count();
     assert_eq!(differences(&first), 2, "{first}");
 
     let password = lab.add_repository(&repository);
@@ -100,9 +100,9 @@ fn a_machine_comes_back_as_the_same_system_and_only_its_clone_is_new() {
     for dataset in ["vault", "cloud"] {
         let backup = lab.rows(&format!("backup list --dataset {dataset}")).remove(0);
         let line = format!("backup restore {} --as again", backup["id"].as_str().unwrap());
-        assert_eq!(after(&lab, Host1, &line, "again"), own);
+        assert_eq!(after(&lab, Host1, &line, "again"), original);
     }
-    assert_eq!(after(&lab, Host1, &format!("server import {export} --as again"), "again"), own);
+    assert_eq!(after(&lab, Host1, &format!("server import {export} --as again"), "again"), original);
 
     lab.lose_hosts();
     lab.lose_disks(&DemoNamespace::HOSTS);
@@ -112,9 +112,9 @@ fn a_machine_comes_back_as_the_same_system_and_only_its_clone_is_new() {
         &format!("backup dataset add cloud --password-stdin --restic {repository}"),
         &password,
     );
-    assert_eq!(after(&lab, ELSEWHERE, "backup restore pbx --network SPARE", "pbx"), own);
+    assert_eq!(after(&lab, ELSEWHERE, "backup restore pbx --network SPARE", "pbx"), original);
     lab.run_at(ELSEWHERE, "site map main LAN --to SPARE");
     lab.run_at(ELSEWHERE, "site takeover main pbx --i-know-the-source-is-off");
     lab.run_at(ELSEWHERE, "server start pbx");
-    assert_eq!(lab.identity_at(ELSEWHERE, "pbx"), own);
+    assert_eq!(lab.identity_at(ELSEWHERE, "pbx"), original);
 }

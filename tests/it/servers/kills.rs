@@ -1,4 +1,4 @@
-//! Hosts are killed in the middle of jobs and of routine copies, with their engine services. The
+//! Hosts are killed in the middle of tasks and of routine copies, with their engine services. The
 //! simulator does that at every moment; here the engines and stores are real.
 
 use std::fs;
@@ -10,7 +10,7 @@ use super::Lab;
 use super::lab::READY;
 use crate::support::wait_until;
 
-/// Each job, and the step before whose end a host is killed. `OTHER` is the host without `pbx1`.
+/// Each task, and the step before whose end a host is killed. `OTHER` is the host without `pbx1`.
 const KILLS: [(&str, u64, Victim); 24] = [
     ("server add new --host OWNER", 0, Victim::Owner),
     ("server move pbx1 --to OTHER --now", 6, Victim::Owner),
@@ -40,7 +40,7 @@ const KILLS: [(&str, u64, Victim); 24] = [
 
 /// The new data of a routine copy: enough that the target keeps a spool.
 const NOISE_MIB: u64 = 24;
-/// At this rate that takes 20 s, and a kill comes after the first few MiB.
+/// At this rate the new data takes 20 s, and a kill comes after the first few MiB.
 const SLOW_MBPS: u32 = 10;
 const FAST_MBPS: u32 = 1_000;
 const ARRIVED_BYTES: u64 = 2 << 20;
@@ -68,16 +68,16 @@ fn a_task_whose_host_is_killed_ends_done_or_undone() {
         let known = Vec::from_iter(tasks(&lab).iter().map(|task| task["id"].clone()));
         lab.run_at(Host3, &format!("{line} --no-wait"));
         // The defaults copy a server that is new or has moved, with a task of their own.
-        let is_it = |task: &Value| {
+        let is_wanted = |task: &Value| {
             !known.contains(&task["id"]) && (task["kind"] == "replicate") == task_name.starts_with("server copy")
         };
-        let task = |lab: &Lab| tasks(lab).into_iter().find(is_it);
-        let done = watch(&lab, is_it, step);
+        let task = |lab: &Lab| tasks(lab).into_iter().find(is_wanted);
+        let done = watch(&lab, is_wanted, step);
         let victim = if matches!(victim, Victim::Owner) { owner } else { other };
         lab.kill(victim);
         lab.revive(victim);
         wait_until("the job ends", || {
-            // A server that switches leaves its owner first, so that host is looked at last.
+            // A server that switches leaves its owner first, so that host is checked last.
             let running = [other, owner].map(|place| lab.containers(place));
             assert!(task_name.contains("new") || running != [1, 1], "pbx1 runs twice");
             task(&lab).is_some_and(|task| task["state"] != "running")
@@ -113,8 +113,8 @@ fn a_host_that_is_killed_inside_a_routine_copy_loses_nothing_and_leaves_nothing(
     assert!(noise_in(&lab, Host1, "diverged") == written, "the source has not kept what it could not send");
 }
 
-/// Writes new data, and strikes while a routine copy has brought a part of it to the second host.
-/// Returns the data of the last whole copy, and the new data.
+/// Writes new data, and injects a fault while a routine copy has brought a part of it to the second
+/// host. Returns the data of the last whole copy, and the new data.
 fn strike_inside_a_routine_copy(lab: &mut Lab, strike: impl FnOnce(&mut Lab)) -> (Vec<u8>, Vec<u8>) {
     // A round by the clock would copy half of the data.
     lab.run("replication pause default_copies");
@@ -176,7 +176,7 @@ fn tasks(lab: &Lab) -> Vec<Value> {
     lab.cluster.items(Host3, "/vps-tasks")
 }
 
-/// Makes what a job needs, and returns its command.
+/// Makes what a task needs, and returns its command.
 fn prepare(lab: &Lab, task: &str, owner: DemoNamespace, other: DemoNamespace) -> String {
     if servers(lab).iter().any(|server| server["name"] == "new") {
         lab.run("server remove new --purge");
@@ -192,12 +192,12 @@ fn prepare(lab: &Lab, task: &str, owner: DemoNamespace, other: DemoNamespace) ->
     task.replace("OWNER", owner.name()).replace("OTHER", other.name()).replace("POINT", &point)
 }
 
-/// Waits until a job has done so many steps, and returns how many it has.
-pub(super) fn watch(lab: &Lab, is_it: impl Fn(&Value) -> bool, steps: u64) -> u64 {
+/// Waits until a task has done this many steps, and returns how many it has.
+pub(super) fn watch(lab: &Lab, is_wanted: impl Fn(&Value) -> bool, steps: u64) -> u64 {
     let mut done = None;
     wait_until("the job reaches its step", || {
         let tasks = lab.cluster.get(Host3, "/vps-tasks?per=5");
-        let task = tasks["items"].as_array().into_iter().flatten().find(|task| is_it(task));
+        let task = tasks["items"].as_array().into_iter().flatten().find(|task| is_wanted(task));
         done = task
             .filter(|task| task["state"] != "running" || Some(steps) <= task["steps_done"].as_u64())
             .cloned();

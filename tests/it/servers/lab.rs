@@ -23,7 +23,7 @@ const WITH_ZFS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/with-zfs
 const UP_TO_DATE: &str = "consistency=linearizable";
 /// The hosts with an engine service.
 pub(super) const READY: [DemoNamespace; 2] = [Host1, Host2];
-/// The place of the host `spare`, which is a cluster of its own.
+/// The namespace of the host `spare`, which is a cluster of its own.
 pub(crate) const ELSEWHERE: DemoNamespace = DemoNamespace::Attacker;
 /// The reason for a long lease in the tests that boot Linux under emulation.
 pub(super) const EMULATION_STARVES_HOSTS: &str = "Emulation can starve the hosts for longer than a lease.";
@@ -52,7 +52,7 @@ impl Lab {
         Self::configured(test, sections)
     }
 
-    /// The same with a lease of an hour.
+    /// Like [`Self::bare_with`], with a lease of an hour.
     pub(super) fn bare_with_long_lease(test: &str, sections: &str, why: &str) -> Option<Self> {
         leave_default("lease", why);
         Self::configured(test, &format!("[vps]\nlease_seconds = 3600\n{sections}"))
@@ -67,7 +67,9 @@ impl Lab {
     fn configured(test: &str, sections: &str) -> Option<Self> {
         may_make_namespaces(test).then(|| {
             let network = Namespaces::create().unwrap();
-            DemoNamespace::HOSTS.into_iter().for_each(|place| network.add_bridge(place).unwrap());
+            for place in DemoNamespace::HOSTS {
+                network.add_bridge(place).unwrap();
+            }
             let cluster =
                 WireCluster::start_on(network, |configuration| format!("{configuration}\n{sections}"));
             Self { cluster, services: Vec::new() }
@@ -86,7 +88,7 @@ impl Lab {
         self.add_pools_at(&READY, &format!("--loop {size}"), false);
     }
 
-    /// The same for any hosts, with these options of `storage init`.
+    /// Like [`Self::add_pools`], for any hosts, with these options of `storage init`.
     pub(super) fn add_pools_at(&mut self, places: &[DemoNamespace], options: &str, needs_zfs_fuse: bool) {
         for place in places {
             self.start_engine_service(*place, needs_zfs_fuse);
@@ -95,8 +97,8 @@ impl Lab {
         self.run("network add LAN 10.77.0.0/24 --bridge br0");
     }
 
-    /// The template for a new customer: `registrar`, or the one that `PALISADE_TEMPLATE` names. That
-    /// one is built here, because the hosts reach no mirror of Debian.
+    /// The template for a new customer: `registrar`, or the one that `PALISADE_TEMPLATE` names.
+    /// That one is built here, because the hosts reach no mirror of Debian.
     pub(crate) fn template(&self) -> String {
         let Ok(name) = std::env::var("PALISADE_TEMPLATE") else { return "registrar".to_owned() };
         self.fetch_template(&name);
@@ -111,7 +113,8 @@ impl Lab {
         }
     }
 
-    /// Starts the cluster [`ELSEWHERE`] with an engine service, and the wire as its network `SPARE`.
+    /// Starts the cluster [`ELSEWHERE`] with an engine service, and the wire as its network
+    /// `SPARE`.
     pub(crate) fn add_other_cluster(&mut self, with_zfs: bool) {
         self.cluster.network.add_bridge(ELSEWHERE).unwrap();
         self.cluster.add_other_cluster(ELSEWHERE, "spare", OWN_SERVERS);
@@ -127,7 +130,9 @@ impl Lab {
 
     /// The three hosts lose their cables and their power at once. Only their disks are left.
     pub(super) fn lose_hosts(&mut self) {
-        DemoNamespace::HOSTS.into_iter().for_each(|place| self.set_cable(place, "down"));
+        for place in DemoNamespace::HOSTS {
+            self.set_cable(place, "down");
+        }
         for place in DemoNamespace::HOSTS {
             self.kill(place);
             assert!(!self.directory(place).exists() || self.shut_down(place));
@@ -137,7 +142,9 @@ impl Lab {
     /// Deletes the log, the keys and the pools of these hosts, which are off.
     pub(super) fn lose_disks(&self, places: &[DemoNamespace]) {
         let folders = places.iter().flat_map(|place| [self.cluster.data(*place), self.directory(*place)]);
-        folders.filter(|folder| folder.exists()).for_each(|folder| fs::remove_dir_all(folder).unwrap());
+        for folder in folders.filter(|folder| folder.exists()) {
+            fs::remove_dir_all(folder).unwrap();
+        }
     }
 
     /// The folder of a host's engine service.
@@ -232,7 +239,7 @@ impl Lab {
         self.cluster.items(Host1, &format!("{path}?{UP_TO_DATE}"))
     }
 
-    /// A server with its figures.
+    /// A server with its metrics.
     pub(super) fn server(&self, name: &str) -> Value {
         self.cluster.answer(Host1, &format!("/vps/{name}?{UP_TO_DATE}"))
     }
@@ -269,7 +276,7 @@ impl Lab {
         self.with_phone_at(address, || ());
     }
 
-    /// The same, and the phone keeps registering during the work.
+    /// Like [`Self::register_at`], and the phone keeps registering during the work.
     pub(super) fn with_phone_at(&self, address: &str, work: impl FnOnce()) {
         let options = OfficeOptions {
             address: DemoNamespace::Office.ipv4().unwrap().into(),
@@ -338,7 +345,7 @@ impl Lab {
         format!("/proc/{}/root{}/pools/{name}/mount", service.id(), self.directory(place).display()).into()
     }
 
-    /// Deletes the subvolume with this id in its name, as an administrator who needs room would.
+    /// Deletes the subvolume with this id in its name, as an administrator who needs space would.
     pub(super) fn delete_subvolume(&self, place: DemoNamespace, id: &str) {
         let (service, mount) = self.mount(place);
         let path = self.subvolumes(place).into_iter().find(|path| path.contains(id)).unwrap();
@@ -407,7 +414,9 @@ impl Drop for Lab {
             // The logs of the hosts do not say which task has failed, or for what it waits.
             println!("--- palisade tasks\n{}", String::from_utf8_lossy(&tasks.stdout));
         }
-        self.cluster.places().into_iter().for_each(|place| self.cluster.kill(place));
+        for place in self.cluster.places() {
+            self.cluster.kill(place);
+        }
         for place in self.cluster.places().into_iter().filter(|place| self.directory(*place).exists()) {
             self.shut_down(place);
             if std::thread::panicking() {

@@ -1,4 +1,4 @@
-//! The life of a virtual server on one host, and what protection knows of it.
+//! The life of a server on one host, and what protection knows of it.
 
 use std::fs;
 use std::net::SocketAddr;

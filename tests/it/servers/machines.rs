@@ -104,7 +104,7 @@ impl Machines {
         hosts
     }
 
-    /// Strikes the source or the target once a live move has done so many steps.
+    /// Disrupts the source or the target once a live move has done this many steps.
     fn suffer(&mut self, steps: u64, side: usize, disruption: Disruption) {
         let hosts = self.hosts();
         let known =
@@ -125,7 +125,7 @@ impl Machines {
             Disruption::Cut => self.lab.set_cable(hosts[side], "down"),
         }
         wait_for(3, "the task ends", || {
-            // A machine that switches leaves its source first, so that host is looked at last.
+            // A machine that switches leaves its source first, so that host is checked last.
             let runs_twice = [hosts[1], hosts[0]].iter().all(|place| is_running(&self.folder(*place)));
             assert!(!runs_twice || (disruption, side) == (Disruption::Cut, 1), "the machine runs twice");
             self.newest_task()["state"] != "running"
@@ -149,8 +149,12 @@ impl Machines {
 impl Drop for Machines {
     /// The machine has no power button, so a host that goes down would wait for it.
     fn drop(&mut self) {
-        self.lab.cluster.places().into_iter().for_each(|place| self.lab.cluster.kill(place));
-        self.lab.cluster.places().into_iter().for_each(|place| drop(monitor(&self.folder(place), "quit")));
+        for place in self.lab.cluster.places() {
+            self.lab.cluster.kill(place);
+        }
+        for place in self.lab.cluster.places() {
+            drop(monitor(&self.folder(place), "quit"));
+        }
     }
 }
 

@@ -199,7 +199,11 @@ impl Machine {
             }
             // An older kernel has no such attributes in memory.
             8 if has_attributes => _ = lsetxattr(path, NOTE, b"heard", XattrFlags::empty()),
-            9 => ACLS.iter().chain([&NOTE]).for_each(|name| _ = lremovexattr(path, *name)),
+            9 => {
+                for name in ACLS.iter().chain([&NOTE]) {
+                    let _ = lremovexattr(path, *name);
+                }
+            }
             _ => {}
         }
     }
@@ -259,7 +263,7 @@ fn attribute(path: &Path, name: &str, first_id: u32) -> Option<Vec<u8>> {
     let length = lgetxattr(path, name, value.as_mut_slice()).ok()?;
     value.truncate(length);
     // The second rule of each ACL here names a user.
-    if let Some(id) = value.get_mut(16..20).filter(|_| name != NOTE) {
+    if name != NOTE && let Some(id) = value.get_mut(16..20) {
         let inside = u32::from_le_bytes(id.try_into().unwrap()) - first_id;
         id.copy_from_slice(&inside.to_le_bytes());
     }

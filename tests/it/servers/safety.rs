@@ -1,4 +1,4 @@
-//! What goes wrong around a copy or a move costs no data and no service, and is said.
+//! Faults around a copy or a move cost no data and no service, and are reported.
 
 mod neighbours;
 
@@ -92,7 +92,7 @@ fn a_move_turns_back_from_a_host_on_which_its_server_is_not_reached() {
         server["state"] == "running" && server["host"]["name"] == host
     };
 
-    // From its next start on, its answers to strangers get lost.
+    // From its next start on, the server's answers to unknown sources get lost.
     let script = "#!/bin/sh\nip route add 192.0.0.0/24 via 10.88.0.99\nexec /usr/bin/palisade registrar\n";
     fs::write(lab.file("pbx1", "etc/services.d/registrar"), script).unwrap();
     let (code, said) = lab.attempt(Host1, "server move pbx1 --to host2 --now");
@@ -100,7 +100,7 @@ fn a_move_turns_back_from_a_host_on_which_its_server_is_not_reached() {
     assert!(said.contains("it answers no SIP from outside its subnet"), "{said}");
     wait_until("it runs at its source", || runs_on("host1"));
 
-    // Now it has dropped strangers before the move, too.
+    // This time the server has dropped unknown sources before the move, too.
     lab.settle();
     lab.run("server move pbx1 --to host2 --now");
     wait_until("it runs at its target", || runs_on("host2"));
@@ -123,7 +123,9 @@ fn a_point_that_was_deleted_by_hand_is_struck_before_it_is_needed() {
         lab.delete_subvolume(Host2, &newest);
         newest
     };
-    (0..2).for_each(|_| drop(lab.run("replication run offsite")));
+    for _ in 0..2 {
+        drop(lab.run("replication run offsite"));
+    }
     let oldest = replicas().remove(1);
     delete_newest();
     lab.run("replication run offsite");

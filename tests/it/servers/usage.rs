@@ -126,7 +126,9 @@ fn now() -> Timestamp {
 fn restart_ahead(lab: &mut Lab, places: &[DemoNamespace], seconds: u64) {
     let offset = format!("+{seconds}");
     let faked = [("LD_PRELOAD", FAKETIME), ("FAKETIME", &offset), ("FAKETIME_DONT_FAKE_MONOTONIC", "1")];
-    places.iter().for_each(|place| lab.cluster.restart_with(*place, &faked));
+    for place in places.iter() {
+        lab.cluster.restart_with(*place, &faked);
+    }
 }
 
 #[test]

@@ -94,8 +94,8 @@ const fn honest(tool: Tool, over: &'static str, line: &'static str) -> Row {
 /// A known attack tool's User-Agent: soft-blocked at the first packet, blocked once the source
 /// address is proven.
 const NAMED: (Rule, Evidence) = (BlockedUserAgent, Unproven);
-/// The same for tools that are recognised by the form of their messages, or by a name that is not
-/// on the blocklist.
+/// Like [`NAMED`], for tools that are recognised by the form of their messages, or by a name that
+/// is not on the blocklist.
 const MARKED: (Rule, Evidence) = (ToolFingerprint, Unproven);
 
 /// Runs that must be reported.

@@ -129,7 +129,9 @@ fn no_job_dataset_feed_or_site_makes_the_line_of_a_server_worse() {
             cluster.expect_no_worse_than(&before, seed);
             cluster.world.pass(ROUND_SECONDS);
             // A server has one copy at a time, so some begin only when the first ones have ended.
-            (0..2).for_each(|_| cluster.settle_copies());
+            for _ in 0..2 {
+                cluster.settle_copies();
+            }
             cluster.expect_no_worse_than(&before, seed);
         }
     }

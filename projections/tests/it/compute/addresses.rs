@@ -1,4 +1,4 @@
-//! Servers with several cards and addresses, and with options.
+//! Servers with several NICs and addresses, and with options.
 
 use std::net::IpAddr;
 
@@ -19,7 +19,7 @@ fn limit(server: ServerId, hundredths: u32) -> ComputeCommand {
 }
 
 impl Cluster {
-    /// `pbx` with an IPv6 address on its first card, and a second card in the network `wan`.
+    /// `pbx` with an IPv6 address on its first NIC, and a second NIC in the network `wan`.
     fn with_two_nics() -> Self {
         let mut cluster = Self::new();
         let wan = ServerNetwork { bridge: "br1".to_owned(), ..network("wan", "10.2.0.0/24", SYSTEM) };
@@ -64,7 +64,9 @@ fn a_server_keeps_two_nics_through_clone_move_takeover_and_restore() {
     cluster.complete(ComputeCommand::Move { server: cluster.pbx, to: Some(THREE) });
     assert_eq!((&cluster.server("pbx").profile, cluster.server("pbx").place.host), (&before, THREE));
 
-    backups(last(1), false).into_iter().for_each(|command| drop(cluster.grant(command)));
+    for command in backups(last(1), false) {
+        cluster.grant(command);
+    }
     cluster.run("nightly");
     let point = cluster.task().point();
     let restore = |name: &str| ComputeCommand::Restore {

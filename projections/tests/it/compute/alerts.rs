@@ -51,7 +51,7 @@ fn play((kind, cause, cure): Row) {
     assert_eq!(has_ended, kind != AlertKind::NoLeader);
 }
 
-/// Checks that the log gets an alert when its patience is over, and no second sooner.
+/// Checks that the log gets an alert when its delay has passed, and not a second sooner.
 fn await_record(fixture: &mut Fixture, kind: AlertKind) -> Alert {
     fixture.look();
     if let Some(seconds) = kind.patience().unwrap_or(SET_UP_PATIENCE).as_secs().checked_sub(1) {

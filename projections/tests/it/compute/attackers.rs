@@ -1,4 +1,4 @@
-//! A virtual server that attacks is blocked at other servers, and never cut off.
+//! A server that attacks is blocked at other servers, and never cut off.
 
 use std::net::IpAddr;
 
@@ -11,7 +11,7 @@ use crate::world::{THIS, attack, auth_failures};
 const OUTSIDE: [u8; 4] = [192, 0, 2, 5];
 
 impl Cluster {
-    /// Adds `hacked` and `own` of the partition alpha, and `victim`, `carrier` and `other` of bravo.
+    /// Adds `hacked` and `own` of the customer alpha, and `victim`, `carrier` and `other` of bravo.
     fn with_customers(mut self) -> Self {
         for (customer, names) in
             [("alpha", &["hacked", "own"][..]), ("bravo", &["victim", "carrier", "other"])]

@@ -1,4 +1,4 @@
-//! Whose a network is, and what follows for a host without its bridge.
+//! Who owns a network, and what follows for a host without its bridge.
 
 use engine_protocol::EngineRequest;
 use log_format::event::BridgeState::{Missing, NotABridge, Other, Own, RangeReached};

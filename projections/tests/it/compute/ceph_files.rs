@@ -72,7 +72,9 @@ proptest! {
     #[test]
     fn a_damaged_file_gives_plain_values_or_a_refusal(edits in any::<[(Index, char); 3]>()) {
         let mut text = Vec::from_iter((keyring("client.pbx", "A") + CONFIG).chars());
-        edits.iter().for_each(|(place, new)| text.insert(place.index(text.len()), *new));
+        for (place, new) in edits.iter() {
+            text.insert(place.index(text.len()), *new);
+        }
         let text = String::from_iter(text);
         if let Ok((pool, key)) = read_ceph_files(&text, &text, "rbd", None) {
             let all = [pool.monitors, pool.user, key.0].concat();

@@ -126,7 +126,9 @@ fn a_rate_limit_holds_up_the_new_names_of_its_domain_and_no_renewal() {
     cluster.certify().issue(3);
     let next =
         |cluster: &Cluster| Some(cluster.state().certificate_to_order(cluster.world.now)?.names.concat());
-    ["a.example.com", "b.example.com"].into_iter().for_each(|name| _ = cluster.grant(add(name, None)));
+    for name in ["a.example.com", "b.example.com"] {
+        cluster.grant(add(name, None));
+    }
     cluster.world.pass(2 * DAY);
     assert_eq!(next(&cluster).as_deref(), Some(NAME), "the renewal goes first");
     cluster.tell(CertificateCommand::Failed(CertificateFailed {

@@ -366,7 +366,7 @@ fn remote_reports() -> Vec<RemoteReport> {
     ]
 }
 
-/// The variants inside [`ComputeCommand::Partition`], in their order.
+/// The variants inside [`ComputeCommand::Customer`], in their order.
 fn customer_commands() -> Vec<ComputeCommand> {
     let list = AddressList::Deny;
     let networks = vec!["192.0.2.0/24".parse().unwrap()];

@@ -46,7 +46,8 @@ impl Cluster {
         self.order(CommandBody::mail(NotificationsSet { after, before: Notifications::default() }));
     }
 
-    /// Runs `geo` with this result of its transfer. Returns whether the link is slow, if that is news.
+    /// Runs `geo` with this result of its transfer. Returns whether the link is slow, if that
+    /// changed.
     fn copy_with(&mut self, result: Result<Output, Problem>) -> Option<bool> {
         self.grant(ComputeCommand::Run("geo".to_owned()));
         self.due();
@@ -59,7 +60,7 @@ impl Cluster {
         is_judged.then(|| self.state().plan("geo").unwrap().is_slow)
     }
 
-    /// The letters that the last entry has queued.
+    /// The mails that the last entry has queued.
     pub(super) fn new_letters(&self) -> Vec<String> {
         let (index, entry) = self.world.log.last().unwrap();
         let views = &self.world.views;
@@ -181,9 +182,13 @@ fn a_host_sends_and_receives_two_full_copies_at_once_and_four_of_changes() {
         cluster.create(NewServer { host: Some(host), ..new(&format!("vps{number}")) });
     }
     let far = Schedule { name: "far".to_owned(), destination: Destination::Host(four, 1), ..geo(2) };
-    [far, geo(2)].into_iter().for_each(|job| drop(cluster.grant(ComputeCommand::add_schedule(job))));
+    for job in [far, geo(2)] {
+        cluster.grant(ComputeCommand::add_schedule(job));
+    }
     for expected in [(2, 2, 4), (4, 4, 6)] {
-        ["far", "geo"].iter().for_each(|name| drop(cluster.grant(ComputeCommand::Run((*name).to_owned()))));
+        for name in ["far", "geo"].iter() {
+            cluster.grant(ComputeCommand::Run((*name).to_owned()));
+        }
         let mut most_sent = 0;
         let mut most_received = 0;
         let mut most_open = 0;
@@ -236,9 +241,9 @@ fn a_point_goes_only_when_a_newer_one_is_whole_and_no_task_holds_it() {
 #[test]
 fn a_dataset_keeps_what_its_retention_says_also_of_a_deleted_server() {
     let mut cluster = Cluster::new();
-    backups(Retention { daily: 2, ..last(2) }, false)
-        .into_iter()
-        .for_each(|command| drop(cluster.grant(command)));
+    for command in backups(Retention { daily: 2, ..last(2) }, false) {
+ cluster.grant(command);
+}
     for _ in 0..15 {
         cluster.run("nightly");
         cluster.world.pass(8 * HOUR);
@@ -258,7 +263,9 @@ fn a_dataset_keeps_what_its_retention_says_also_of_a_deleted_server() {
 #[test]
 fn a_checked_dataset_tries_each_new_backup() {
     let mut cluster = Cluster::new();
-    backups(last(1), true).into_iter().for_each(|command| drop(cluster.grant(command)));
+    for command in backups(last(1), true) {
+        cluster.grant(command);
+    }
     cluster.run("nightly");
     assert_eq!(
         (cluster.task().work, cluster.task().host()),
@@ -273,7 +280,9 @@ fn an_exclusion_from_the_next_backup_ends_by_itself_and_spares_replication() {
     use BackupExclusion::{Always, Never, Next};
     for (exclusion, expected) in [(Never, [1, 2]), (Next, [0, 1]), (Always, [0, 0])] {
         let mut cluster = Cluster::new();
-        backups(last(5), false).into_iter().for_each(|command| drop(cluster.grant(command)));
+        for command in backups(last(5), false) {
+            cluster.grant(command);
+        }
         cluster.grant(ComputeCommand::Change { server: cluster.pbx, change: ServerChange { exclusion: Some(exclusion), ..ServerChange::default() }, options: Vec::new() });
         cluster.replicate();
         assert_eq!(cluster.points(TWO).len(), 1);

@@ -4,7 +4,7 @@ use projections::plan::servers::transfer_request;
 
 use super::*;
 
-/// A cluster's first defaults, with all off. What they do not name would get the safe value.
+/// Defaults with everything off. A setting that they omitted would get its safe value.
 pub(super) fn all_off() -> DefaultsChange {
     DefaultsChange {
         copy_every: Some(ReplicationInterval::Off),
@@ -17,7 +17,9 @@ pub(super) fn all_off() -> DefaultsChange {
 impl Cluster {
     /// Sets the copies and the failover of a new cluster, and makes the first copies.
     pub(super) fn choose_safe_defaults(&mut self) {
-        [ONE, TWO, THREE].into_iter().for_each(|host| drop(self.promise(host, None)));
+        for host in [ONE, TWO, THREE] {
+            self.promise(host, None);
+        }
         let copy_every = Some(ReplicationInterval::Default);
         let failover = Some(FailoverMode::Automatic);
         self.grant(ComputeCommand::SetDefaults(DefaultsChange { copy_every, failover, ..all_off() }));
@@ -43,8 +45,9 @@ impl Cluster {
 
     pub(super) fn finish_routines(&mut self, result: RoutineResult) {
         let open = Vec::from_iter(self.state().routines().map(|(id, routine)| (routine.from.host, id, routine.run)));
-        open.into_iter()
-            .for_each(|(host, id, run)| drop(self.report(host, Report::Routines(vec![(id, run, result)]))));
+        for (host, id, run) in open {
+ self.report(host, Report::Routines(vec![(id, run, result)]));
+}
     }
 
     fn next_round(&mut self) {
@@ -79,9 +82,9 @@ fn routine_copies_keep_two_points_and_mark_the_older_ones_for_removal() {
     }
     assert_eq!((cluster.replicas_of("pbx").len(), cluster.state().leftovers().count()), (2, 6));
     for host in [ONE, TWO, THREE] {
-        let own =
+        let leftovers =
             cluster.state().leftovers().map(|(left, _)| left.clone()).filter(|left| left.place.host == host);
-        cluster.report(host, Report::SpentRemoved(own.collect()));
+        cluster.report(host, Report::SpentRemoved(leftovers.collect()));
     }
     assert_eq!(cluster.state().leftovers().count(), 0);
 }

@@ -12,7 +12,7 @@ fn choose(encrypt: Encrypt) -> ComputeCommand {
     ComputeCommand::Routing(RoutingCommand::SetEncryption { encrypt: Some(encrypt), rotates: false })
 }
 
-/// A host with keys that sends to one other by this lane.
+/// The report of a host that has keys, and sends to one peer by this key slot.
 pub(super) fn sending(peer: HostId, key_slot: Option<KeySlot>) -> Report {
     let keys = [0, 1].map(|generation| TunnelKey { generation, public: [7; 32] }).into();
     Report::Encryption(HostEncryption { obstacle: None, keys, tunnels: vec![TunnelEnd { peer, key_slot }] })

@@ -170,7 +170,9 @@ fn more_than_a_third_of_the_hosts_falling_silent_at_once_starts_no_failover() {
         [(5, 0, false, true), (6, 0, false, false), (5, 60, false, false), (5, 0, true, false)]
     {
         let mut cluster = Cluster::protected(Automatic);
-        (4..=hosts).for_each(|number| _ = cluster.add_host(number));
+        for number in 4..=hosts {
+            cluster.add_host(number);
+        }
         cluster.promise(THREE, has_stopped.then_some(LeaseAbsence::Stopped(3_600)));
         cluster.lose(THREE);
         cluster.world.pass(seconds_apart);

@@ -23,17 +23,19 @@ impl Cluster {
         assert_ne!(self.report(host, report), []);
     }
 
-    /// What a leader reports that has just heard all hosts.
+    /// The failovers that a leader reports when all hosts have just answered.
     fn failovers(&self) -> Vec<Report> {
         let mut lapses = Lapses::default();
-        [ONE, TWO, THREE].into_iter().for_each(|host| lapses.heard(host, seconds(100)));
+        for host in [ONE, TWO, THREE] {
+            lapses.heard(host, seconds(100));
+        }
         lapses.due(
             self.state(),
             Leader { host: THREE, since: Duration::ZERO, now: seconds(100), log_now: self.world.now },
         )
     }
 
-    /// The first second in which the leader has news of the first host, whose pings say this.
+    /// The first second in which the leader reports on the first host, given these pings.
     fn first_stall_report(&self, elected: u64, ping: impl Fn(u64) -> Option<(u64, bool, bool)>) -> Option<u64> {
         let mut stalls = Stalls::default();
         (0..60).find(|at| {
@@ -120,7 +122,9 @@ fn a_move_that_keeps_failing_is_left_to_a_person() {
 fn a_fault_that_all_hosts_share_or_a_manual_job_moves_nothing() {
     for (mode, hosts) in [(Automatic, &[ONE, TWO, THREE][..]), (Manual, &[ONE])] {
         let mut cluster = Cluster::protected(mode);
-        hosts.iter().for_each(|host| cluster.note_fault(*host, uplink(), true));
+        for host in hosts.iter() {
+            cluster.note_fault(*host, uplink(), true);
+        }
         cluster.world.pass(60);
         assert_eq!((cluster.failovers(), cluster.failover("pbx")), (vec![], None), "{mode:?}");
     }
@@ -130,7 +134,9 @@ fn a_fault_that_all_hosts_share_or_a_manual_job_moves_nothing() {
 fn the_death_of_the_last_host_with_an_uplink_makes_no_shared_fault_of_older_ones() {
     for (earlier, is_shared) in [(60, false), (5, true)] {
         let mut cluster = Cluster::protected(Automatic);
-        [TWO, THREE].into_iter().for_each(|host| cluster.note_fault(host, uplink(), true));
+        for host in [TWO, THREE] {
+            cluster.note_fault(host, uplink(), true);
+        }
         cluster.world.pass(earlier);
         cluster.lose(ONE);
         let hold = cluster.failover("pbx").unwrap().err();
@@ -142,7 +148,9 @@ fn the_death_of_the_last_host_with_an_uplink_makes_no_shared_fault_of_older_ones
 fn a_server_in_a_broken_pool_is_taken_over_unless_its_copy_is_in_one_too() {
     let mut cluster = Cluster::protected(Automatic);
     let pool = HostFault::Pool(cluster.server("pbx").place.pool.clone());
-    [ONE, TWO].into_iter().for_each(|host| cluster.note_fault(host, pool.clone(), true));
+    for host in [ONE, TWO] {
+        cluster.note_fault(host, pool.clone(), true);
+    }
     assert_eq!(cluster.failover("pbx"), Some(Err(FailoverHold::NoTarget)));
     cluster.note_fault(TWO, pool, false);
     cluster.report(THREE, Report::FailOver(cluster.pbx));

@@ -100,7 +100,9 @@ fn a_restart_of_the_host_with_the_copies_causes_no_full_copy_elsewhere() {
 #[test]
 fn a_server_fails_over_again_to_the_host_that_stands_in() {
     let mut cluster = Cluster::protected(Automatic);
-    [4, 5, 6].into_iter().for_each(|number| _ = cluster.add_host(number));
+    for number in [4, 5, 6] {
+        cluster.add_host(number);
+    }
     cluster.fail_over();
     cluster.finish_runs();
     cluster.fail_over();

@@ -13,7 +13,7 @@ const WAIT: Duration = Duration::from_millis(22_040);
 const HEARD: Duration = Duration::from_secs(100);
 
 impl Cluster {
-    /// What the third host reports, which leads since `elected`.
+    /// The reports of the third host, which has been the leader since `elected`.
     fn lapsed(&self, lapses: &Lapses, elected: Duration, now: Duration) -> Vec<Report> {
         lapses.due(self.state(), Leader { host: THREE, since: elected, now, log_now: self.world.now })
     }
@@ -77,7 +77,9 @@ fn the_servers_of_a_host_fail_over_in_the_order_of_their_priority() {
     cluster.lose(ONE);
     let reports = cluster.lapsed(&heard(), Duration::ZERO, HEARD + WAIT);
     assert_eq!(reports, [urgent, zulu, alpha, cluster.pbx].map(Report::FailOver));
-    reports.into_iter().for_each(|report| drop(cluster.report(THREE, report)));
+    for report in reports {
+        cluster.report(THREE, report);
+    }
     assert_eq!(cluster.state().open_tasks().count(), 4, "they run side by side");
 }
 

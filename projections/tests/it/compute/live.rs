@@ -8,7 +8,9 @@ use super::*;
 /// A cluster whose hosts also have a pool of qcow2, and its running machine `vm` on the first.
 fn with_machine() -> (Cluster, ServerId) {
     let mut cluster = Cluster::new();
-    [ONE, TWO, THREE].into_iter().for_each(|host| report_kvm(&mut cluster, host, capabilities().virtualization));
+    for host in [ONE, TWO, THREE] {
+        report_kvm(&mut cluster, host, capabilities().virtualization);
+    }
     let server = cluster.create(machine("vm", "/srv/disk.qcow2"));
     let generation = cluster.server("vm").generation;
     cluster.report(ONE, Report::Condition { server, generation, condition: Condition::Running(None) });

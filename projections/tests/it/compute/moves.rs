@@ -1,4 +1,4 @@
-//! A move proves its target before it stops a server, and turns back from a start that fails.
+//! A move checks its target before it stops a server, and turns back from a start that fails.
 
 use engine_protocol::EngineRequest;
 
@@ -136,7 +136,11 @@ fn the_source_keeps_its_data_until_the_target_has_confirmed_the_start() {
 
     let was_running = Output::Stopped(Stop { is_graceful: true, grace_seconds: 1, took_millis: 1 });
     let doubts: [&dyn Fn(&mut Cluster); 3] = [
-        &|cluster| (0..4).for_each(|_| drop(cluster.answer(trouble(ProblemCode::EnginesUnreachable)))),
+        &|cluster| {
+ for _ in 0..4 {
+ cluster.answer(trouble(ProblemCode::EnginesUnreachable));
+}
+},
         &|cluster| {
             cluster.lose(TWO);
             cluster.due();

@@ -10,7 +10,9 @@ use super::*;
 /// A cluster with the customers `acme` and `bravo`, and acme's server `a` on the shared network.
 fn with_customers() -> (Cluster, ServerId) {
     let mut cluster = Cluster::new();
-    ["acme", "bravo"].into_iter().for_each(|name| cluster.add_customer(name));
+    for name in ["acme", "bravo"] {
+        cluster.add_customer(name);
+    }
     let server = cluster.create(new_in("acme", "a"));
     (cluster, server)
 }
@@ -152,8 +154,8 @@ fn on_a_shared_network_a_customer_chooses_neither_address_nor_mac_address() {
     for command in refused {
         cluster.refuse(command, "forbidden", "lan is shared");
     }
-    let own = NicRequest { network: None, address: Some(address("10.2.0.77")), mac: Some(mac(7)) };
-    cluster.grant(ComputeCommand::AddAddress { server, request: own });
+    let request = NicRequest { network: None, address: Some(address("10.2.0.77")), mac: Some(mac(7)) };
+    cluster.grant(ComputeCommand::AddAddress { server, request: request });
     cluster.complete(clone_of(server, "b"));
 }
 
@@ -251,7 +253,9 @@ fn a_guest_cannot_fill_the_log_with_what_its_filter_drops() {
 #[test]
 fn a_deleted_server_with_backups_keeps_its_name_against_other_customers() {
     let (mut cluster, server) = with_customers();
-    backups(last(1), false).into_iter().for_each(|command| drop(cluster.grant(command)));
+    for command in backups(last(1), false) {
+        cluster.grant(command);
+    }
     cluster.run("nightly");
     cluster.complete(ComputeCommand::Delete(server));
     cluster.act_as("partition-admin", &["bravo"]);

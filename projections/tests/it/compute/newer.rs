@@ -83,7 +83,9 @@ fn a_server_stays_with_its_data_if_a_source_that_works_cannot_send() {
 fn the_copies_of_an_old_disk_do_not_displace_the_newer_point() {
     let (mut cluster, [older, newest]) = Cluster::copied_twice();
     cluster.lose_bases(&[older, newest]);
-    (0..3).for_each(|_| cluster.run("geo"));
+    for _ in 0..3 {
+        cluster.run("geo");
+    }
     assert_eq!(cluster.left_behind(), [newest]);
     assert_eq!(cluster.state().replicas(cluster.server("pbx")).count(), 2);
 }

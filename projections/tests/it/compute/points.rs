@@ -7,10 +7,12 @@ use engine_protocol::EngineRequest;
 use super::*;
 
 impl Cluster {
-    /// A cluster whose dataset checks each backup and keeps so many.
+    /// A cluster whose dataset runs a restore test of each backup, and keeps `keep` of them.
     fn checking(keep: u16) -> Self {
         let mut cluster = Self::new();
-        backups(last(keep), true).into_iter().for_each(|command| drop(cluster.grant(command)));
+        for command in backups(last(keep), true) {
+            cluster.grant(command);
+        }
         cluster
     }
 
@@ -121,7 +123,9 @@ fn failed_backups_do_not_displace_the_last_one_that_was_never_checked() {
     cluster.run("nightly");
     cluster.grant(ComputeCommand::Cancel(cluster.task().id));
     let unchecked = cluster.points(THREE)[0];
-    (0..2).for_each(|_| cluster.back_up(false, trouble(ProblemCode::EngineFailed)));
+    for _ in 0..2 {
+        cluster.back_up(false, trouble(ProblemCode::EngineFailed));
+    }
     assert_eq!((cluster.points(THREE)[0], cluster.marks()), (unchecked, vec![false]));
 }
 
@@ -129,7 +133,9 @@ fn failed_backups_do_not_displace_the_last_one_that_was_never_checked() {
 fn a_lost_point_is_struck_and_ends_its_takeover_before_the_stop() {
     let mut cluster = Cluster::mailing();
     cluster.grant(ComputeCommand::change_schedule(geo(2)));
-    (0..2).for_each(|_| cluster.run("geo"));
+    for _ in 0..2 {
+        cluster.run("geo");
+    }
     let [older, newest] = cluster.points(TWO)[..] else { panic!() };
     assert_eq!(cluster.lose_points(THREE, &[newest]), []);
     cluster.grant(cluster.takeover(false));
@@ -156,7 +162,9 @@ fn a_server_needs_attention_when_it_loses_its_last_job_or_copy() {
     cluster.run("geo");
     cluster.complete(cluster.takeover_from_point());
     assert_eq!(cluster.exposure("pbx"), Some("no_recovery_point"));
-    [ONE, THREE].into_iter().for_each(|host| cluster.lose(host));
+    for host in [ONE, THREE] {
+        cluster.lose(host);
+    }
     assert_eq!(cluster.exposure("pbx"), Some("on_target"));
     assert!(cluster.state().is_without_servers(cluster.state().plan("geo").unwrap()));
     cluster.grant(ComputeCommand::RemoveSchedule("geo".to_owned()));

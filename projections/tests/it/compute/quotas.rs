@@ -1,4 +1,4 @@
-//! The quotas of partitions.
+//! The quotas of customers.
 
 use super::*;
 
@@ -6,7 +6,7 @@ fn quota(resource: Resource, amount: u64) -> ComputeCommand {
     ComputeCommand::SetQuotas { customer: "acme".to_owned(), quotas: vec![(resource, Some(amount))] }
 }
 
-/// A cluster with the partition `acme` and its server `a`.
+/// A cluster with the customer `acme` and its server `a`.
 fn with_customer() -> (Cluster, ServerId) {
     let mut cluster = Cluster::new();
     cluster.add_customer("acme");

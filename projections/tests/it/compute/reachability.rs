@@ -22,7 +22,9 @@ impl Cluster {
     }
 
     pub(super) fn back_pbx_up(&mut self) -> RecoveryPointId {
-        backups(last(1), false).into_iter().for_each(|command| _ = self.grant(command));
+        for command in backups(last(1), false) {
+            self.grant(command);
+        }
         let job = self.state().plans().next().unwrap().schedule.name.clone();
         self.run(&job);
         self.state().points().find(|point| matches!(point.purpose, SnapshotPurpose::Backup(_))).unwrap().id

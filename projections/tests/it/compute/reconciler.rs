@@ -29,7 +29,9 @@ impl Process {
     /// A process of the first host that has replaced the terms which it found.
     fn settled(cluster: &mut Cluster) -> Self {
         let mut process = Self::start(ONE);
-        (0..3).for_each(|_| drop(process.round(cluster)));
+        for _ in 0..3 {
+            drop(process.round(cluster));
+        }
         process
     }
 
@@ -83,7 +85,9 @@ impl Process {
     }
 
     fn submit_reports(&mut self, cluster: &mut Cluster) {
-        self.take_reports().into_iter().for_each(|report| drop(cluster.report(self.host, report)));
+        for report in self.take_reports() {
+            cluster.report(self.host, report);
+        }
     }
 
     /// A renewal whose reports have not reached the log yet.

@@ -227,7 +227,9 @@ impl Cluster {
 
     fn saved_state(&self) -> Vec<Recorded> {
         let mut collector = Collector::new(&self.world.views, self.world.now);
-        self.world.log.iter().for_each(|(_, envelope)| collector.take(envelope.clone()).unwrap());
+        for (_, envelope) in self.world.log.iter() {
+            collector.take(envelope.clone()).unwrap();
+        }
         collector.finish()
     }
 
@@ -297,7 +299,7 @@ impl Cluster {
         facts
     }
 
-    /// The audit log, without what a record owes to its place in the log.
+    /// The audit log, without the fields that depend on a record's position in the log.
     fn audit_records(&self, filter: Filter) -> Vec<Record> {
         let filter = Filter { recovered_at: self.state().recovered_at(), ..filter };
         let query = Query::onwards(LogIndex::new(1), filter);

@@ -106,7 +106,7 @@ fn a_repository_that_fails_costs_a_server_no_data() {
 fn the_backups_of_a_deleted_server_expire_unless_they_were_found_or_the_repository_never_deletes() {
     for never_deletes in [false, true] {
         let mut cluster = Cluster::new();
-        let RemoteCommand::AddRepository { dataset: mut dataset, repository } = vault() else { panic!() };
+        let RemoteCommand::AddRepository { mut dataset, repository } = vault() else { panic!() };
         dataset.retention = Retention { daily: 14, ..last(Retention::RECENT) };
         let define = RemoteCommand::DefineRepository { dataset, repository, is_new: true, never_deletes };
         cluster.complete(ComputeCommand::Remote(define));
@@ -176,7 +176,7 @@ fn the_state_is_due_after_each_run_and_after_a_day() {
 const DAY: u64 = 86_400;
 
 impl Cluster {
-    /// Nightly backups in a repository, and a proof every week.
+    /// Nightly backups in a repository, and a restore test every week.
     pub(super) fn with_restore_tests() -> Self {
         let mut cluster = with_repository();
         cluster.run("nightly");
@@ -209,7 +209,9 @@ impl Cluster {
                 );
                 self.examine(false, Some(found.clone()));
             }
-            done.extend(matches!(work, TaskKind::RestoreTest { .. }).then(|| "boot".to_owned()));
+            if matches!(work, TaskKind::RestoreTest { .. }) {
+                done.push("boot".to_owned());
+            }
             self.work_until(None);
         }
     }

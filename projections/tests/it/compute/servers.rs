@@ -236,7 +236,7 @@ impl Cluster {
         self.order(CommandBody::account(CustomerCreated { customer: name.to_owned() }));
     }
 
-    /// From now on a new user with this role asks, by a token.
+    /// Submits all further commands with the token of a new user who has this role.
     pub(super) fn act_as(&mut self, role: &str, customers: &[&str]) {
         let number = u8::try_from(self.world.log.len()).unwrap();
         let user = UserId::new([number; 16]);
@@ -331,7 +331,9 @@ fn each_command_needs_its_privilege() {
         ("replication.edit", copies.into_iter().chain(backups(last(1), false)).collect()),
         ("only a host", vec![ComputeCommand::Report(Report::Due)]),
     ] {
-        commands.into_iter().for_each(|command| cluster.refuse(command, "forbidden", privilege));
+        for command in commands {
+            cluster.refuse(command, "forbidden", privilege);
+        }
     }
     cluster.act_as("operator", &[]);
     cluster.grant(ComputeCommand::Stop { server: pbx, grace_seconds: None });
@@ -348,7 +350,7 @@ fn a_customer_sees_and_names_only_its_own() {
     let own_network = ServerNetwork { bridge: "br1".to_owned(), ..network("acme", "10.2.0.0/24", "acme") };
     cluster.grant(ComputeCommand::add_plain_network(own_network));
     cluster.act_as("partition-admin", &["acme"]);
-    let own = cluster.create(new("own"));
+    let acme_server = cluster.create(new("own"));
     assert_eq!(
         (cluster.server("own").profile.customer.as_str(), cluster.nic("own").addresses[0].network.as_str()),
         ("acme", "acme")
@@ -370,11 +372,11 @@ fn a_customer_sees_and_names_only_its_own() {
     }
     let image = NewServer::named("a", Source::Image("/etc".to_owned()));
     for command in
-        [ComputeCommand::Move { server: own, to: Some(TWO) }, create(image), ComputeCommand::Run("geo".to_owned())]
+        [ComputeCommand::Move { server: acme_server, to: Some(TWO) }, create(image), ComputeCommand::Run("geo".to_owned())]
     {
         cluster.refuse(command, "not_found", "are the provider's");
     }
-    cluster.refuse(set_mac(own, taken), "mac_in_use", "a virtual server of another customer");
+    cluster.refuse(set_mac(acme_server, taken), "mac_in_use", "a virtual server of another customer");
     cluster.refuse(with_nic(at("10.1.0.9")), "invalid_value", "no network that this server can use");
     let elsewhere = NewServer { customer: Some(SYSTEM.to_owned()), ..new("a") };
     cluster.refuse(create(elsewhere), "invalid_value", "not one of your customers");
@@ -384,7 +386,9 @@ fn a_customer_sees_and_names_only_its_own() {
 fn a_restored_server_gets_its_former_nic_but_no_network_of_another_customer() {
     let mut cluster = Cluster::new();
     let nic = cluster.nic("pbx");
-    backups(last(1), false).into_iter().for_each(|command| drop(cluster.grant(command)));
+    for command in backups(last(1), false) {
+        cluster.grant(command);
+    }
     cluster.run("nightly");
     let restore = ComputeCommand::Restore {
         with_trunks: false,

@@ -18,7 +18,8 @@ fn make_pool(kind: StoreKind) -> ComputeCommand {
 }
 
 impl Cluster {
-    /// `pbx` is in a pool that all hosts share, has the snapshot `before`, and fails over by itself.
+    /// `pbx` is in a pool that all hosts share, has the snapshot `before`, and fails over by
+    /// itself.
     fn on_ceph() -> Self {
         let mut cluster = Self::new();
         for host in [ONE, TWO, THREE] {
@@ -32,8 +33,8 @@ impl Cluster {
         cluster
     }
 
-    /// `pbx` has left its snapshot `before` in a pool that only the first host had, and that host is
-    /// removed.
+    /// `pbx` has left its snapshot `before` in a pool that only the first host had, and that host
+    /// is removed.
     pub(super) fn with_an_orphan() -> Self {
         let mut cluster = Self::new();
         cluster.share(ONE, "fsid/pbx");
@@ -133,7 +134,9 @@ fn a_server_is_safe_from_its_host_and_still_needs_a_backup() {
     let now = cluster.world.now;
     let gaps = Readiness::of(Hosting::new(views, now), &ClusterView::from_log(views), |_| true).gaps;
     assert_eq!(gaps.iter().map(|gap| gap.kind).min(), Some(GapKind::NotBackedUp));
-    [TWO, THREE].into_iter().for_each(|host| cluster.share(host, "other/pbx"));
+    for host in [TWO, THREE] {
+        cluster.share(host, "other/pbx");
+    }
     cluster.expect_gap(GapKind::PoolNotShared, "storage list");
 }
 
@@ -176,7 +179,7 @@ fn the_second_volume_goes_before_a_snapshot_and_before_a_detach() {
     cluster.fail_over();
     assert!(only_drops(&cluster));
     let is_second = |leftover: &&Leftover| matches!(leftover.remains, LeftoverKind::SecondVolume(_));
-    let leftover = cluster.state().leftovers().map(|(other_leftover, _)| other_leftover).find(is_second).unwrap().clone();
+    let leftover = cluster.state().leftovers().map(|(leftover, _)| leftover).find(is_second).unwrap().clone();
     cluster.report(ONE, Report::Cleared { leftover, is_kept: true });
     assert!(!only_drops(&cluster));
 }

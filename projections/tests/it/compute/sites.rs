@@ -165,7 +165,9 @@ fn a_source_that_floods_the_site_displaces_no_first_point_of_an_hour_or_a_day() 
 #[test]
 fn a_source_cannot_exceed_its_quota_or_name_what_is_not_its_own() {
     let mut site = Cluster::as_site(Some(5 << 19));
-    (1..=2).for_each(|point| drop(site.receive(point).unwrap()));
+    for point in 1..=2 {
+        drop(site.receive(point).unwrap());
+    }
     assert_eq!(site.receive(3).unwrap_err().code(), "quota_exceeded");
     assert_eq!(site.kept(), [1, 2]);
 

@@ -99,8 +99,12 @@ fn a_replacement_waits_for_its_silent_host_and_gives_way_only_then() {
 #[test]
 fn a_backup_is_sent_back_while_the_server_runs_and_its_copy_is_removed_afterwards() {
     let mut cluster = Cluster::new();
-    backups(last(3), false).into_iter().for_each(|command| drop(cluster.grant(command)));
-    (0..3).for_each(|_| cluster.run("nightly"));
+    for command in backups(last(3), false) {
+        cluster.grant(command);
+    }
+    for _ in 0..3 {
+        cluster.run("nightly");
+    }
     let held = cluster.points(THREE);
     cluster.grant(ComputeCommand::Rollback(held[2]));
     assert_eq!(cluster.task().step(), Some(Step::Stop), "the server's pool has the newest one as a base");
@@ -137,7 +141,9 @@ fn labels_are_names_and_unique_and_snapshots_are_bounded() {
     cluster.work_until(None);
     let points: Vec<_> = (1..50).map(|number| cluster.snapshot(&format!("s{number}"))).collect();
     cluster.refuse(take(&cluster, "s50"), "too_many_snapshots", "--remove");
-    (0..14).for_each(|_| cluster.complete(ComputeCommand::Rollback(points[0])));
+    for _ in 0..14 {
+        cluster.complete(ComputeCommand::Rollback(points[0]));
+    }
     cluster.refuse(ComputeCommand::Rollback(points[0]), "too_many_snapshots", "pbx has 64 snapshots");
 }
 

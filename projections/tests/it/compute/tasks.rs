@@ -1,4 +1,4 @@
-//! Steps, epochs, leases, and what becomes of a job whose host is gone.
+//! Steps, epochs, leases, and what becomes of a task whose host is gone.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use projections::plan::servers::may_start;
 use super::*;
 
 impl Cluster {
-    /// Why the newest job failed.
+    /// Why the newest task failed.
     fn failure(&self) -> Option<ProblemCode> {
         if let (_, TaskOutcome::Failed(problem)) = self.task().end? { Some(problem.code) } else { None }
     }

@@ -1,4 +1,4 @@
-//! What a customer writes is not trusted, and he is charged for what he takes.
+//! Data that a customer writes is not trusted, and counts against the customer's quota.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use super::*;
 
 const GIB: u64 = 1 << 30;
 
-/// A cluster with the partition `acme`, and its server `a` with a disk of 1 GiB and no network.
+/// A cluster with the customer `acme`, and its server `a` with a disk of 1 GiB and no network.
 fn with_customer(quota_gib: u64) -> (Cluster, ServerId) {
     let mut cluster = Cluster::new();
     cluster.add_customer("acme");
@@ -25,7 +25,9 @@ fn loose_spec(cluster: &Cluster) -> ServerSpec {
     spec.rules.bad_registrations_per_minute = Some(1);
     let options =
         [ServerOption::AddressFilter(AddressFilter::Off), ServerOption::Priority(9), ServerOption::Processes(9_999)];
-    options.into_iter().for_each(|option| spec.set(option));
+    for option in options {
+        spec.set(option);
+    }
     spec
 }
 

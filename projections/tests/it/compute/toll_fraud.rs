@@ -146,9 +146,9 @@ fn under_enforce_a_customer_can_restrict_his_server_and_not_open_it() {
     }));
     cluster.act_as("partition-admin", &["acme"]);
     let home = |code| ServerOption::HomeCountry(HomeCountry(Country::read(code)));
-    [home("DE"), ServerOption::HomeOnly(true)]
-        .into_iter()
-        .for_each(|option| _ = cluster.grant(set_option(id, option)));
+    for option in [home("DE"), ServerOption::HomeOnly(true)] {
+ cluster.grant(set_option(id, option));
+}
     let somalia = ServerOption::AlwaysCall(AlwaysCalled(Vec::from_iter(Country::read("SO"))));
     for option in [ServerOption::Trunks(Trunks::On), home("SO"), somalia] {
         cluster.refuse(set_option(id, option), "forbidden", "your provider");

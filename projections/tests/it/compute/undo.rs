@@ -8,7 +8,7 @@ use super::*;
 
 const OFFICE: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(203, 0, 113, 7));
 
-/// An event that sets something for acme or his server `a`, and what reads it for a partition.
+/// An event that sets something for acme or its server `a`, and a function that reads it back.
 type Row = (Event, fn(&Cluster, &str) -> String);
 
 fn acme() -> String {

@@ -103,7 +103,8 @@ fn days_and_months_begin_in_the_time_zone_of_the_provider() {
     let mut cluster = Cluster::new();
     cluster.refuse(ComputeCommand::SetBillingZone("Berlin".to_owned()), "invalid_value", "Europe/Berlin");
     cluster.grant(ComputeCommand::SetBillingZone("asia/tokyo".to_owned()));
-    let (book, next) = (cluster.state().usage(), Month::at(cluster.world.now).next());
+    let book = cluster.state().usage();
+    let next = Month::at(cluster.world.now).next();
     let midnight = next.start().before(9 * HOUR);
     assert_eq!([book.month_at(midnight.before(HOUR)).next(), book.month_at(midnight)], [next; 2]);
 

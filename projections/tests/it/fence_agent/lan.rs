@@ -1,5 +1,5 @@
-//! One agent among stand-ins that answer as a test says: its budget, its verdict about a gateway
-//! that misses probes, and its questions by SIP.
+//! One agent among fakes that answer as a test says: its budget, its verdict about a gateway that
+//! misses probes, and its SIP health checks.
 
 use std::net::SocketAddr;
 
@@ -26,7 +26,8 @@ impl Lan {
         Self { agent, held: Vec::new(), now, sent: Vec::new() }
     }
 
-    /// `answer` gives the frames that follow an act. The bridge loops every packet.
+    /// Lets time pass. `answer` gives the frames that follow an action. The bridge loops every
+    /// packet.
     fn pass(&mut self, seconds: u32, answer: impl Fn(&AgentAction) -> Option<Frame>) {
         for _ in 0..10 * seconds {
             self.now += STEP;
@@ -43,10 +44,9 @@ impl Lan {
                     }
                     AgentAction::AskSip(target) if heard.is_some() => self.agent.hear_sip(target.server, self.now),
                     AgentAction::Renew(server, at) => {
-                        self.held
-                            .iter_mut()
-                            .filter(|rules| rules.server == *server)
-                            .for_each(|rules| rules.gate.renewed_at = *at);
+                        for local in self.held.iter_mut().filter(|local| local.server == *server) {
+ local.gate.renewed_at = *at;
+}
                     }
                     AgentAction::AskSip(_) | AgentAction::Confirm(..) => {}
                 }
@@ -159,7 +159,7 @@ fn idle_servers_on_many_networks_open_and_keep_their_leases_within_the_budget() 
     lan.pass(25, router);
     for _ in 0..20 {
         lan.pass(1, router);
-        assert!(lan.held.iter().all(|rules| rules.gate.is_open(lan.now)));
+        assert!(lan.held.iter().all(|local| local.gate.is_open(lan.now)));
     }
     assert!(lan.questions_in_busiest_second() <= AGENT_SHARE);
 }

@@ -125,11 +125,11 @@ struct Due {
     /// The phone's or attacker's number; of a call, with the call's number above 24 bits.
     id: u64,
     cseq: u32,
-    /// The place of the message that led to this one.
+    /// The position of the message that led to this one.
     after: u64,
 }
 
-/// A place in the queue: first what is due first, then what was put in first.
+/// The order of the queue: by due time, then by insertion.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct QueueKey {
     at: u64,
@@ -172,15 +172,15 @@ pub(crate) struct Generator {
     settings: Settings,
     random: Random,
     queue: BinaryHeap<Reverse<QueueKey>>,
-    /// Places given out so far.
+    /// The number of positions assigned so far.
     places: u64,
     /// Records made so far.
     made: u64,
     attack_packets: u64,
-    /// Whose turn it is among the attackers.
+    /// The index of the next attacker.
     turn: u64,
     calls: u64,
-    /// Guesses that each of those who stop after nine has left.
+    /// The guesses that are left for each attacker who stops after nine.
     nines_left: Vec<u8>,
     writer: Writer,
     truth: BTreeMap<u32, Source>,
@@ -411,7 +411,7 @@ impl Generator {
         place + 1 + self.packets_in(micros)
     }
 
-    /// Records the truth.
+    /// Records the true role of a message's source.
     fn note(&mut self, due: &Due, place: u64) {
         let now = self.time(place);
         let Settings { threshold, window_seconds, .. } = self.settings;

@@ -48,9 +48,9 @@ pub(crate) struct Source {
     pub(crate) agent: &'static str,
     /// Bad registrations in all.
     pub(crate) bad: u64,
-    /// The place of its first record, from 0.
+    /// The position of its first record, from 0.
     pub(crate) first: u64,
-    /// The places of the bad registration that makes it an attacker, request and response.
+    /// The positions of the bad registration that makes it an attacker, request and response.
     pub(crate) crossing: Option<(u64, u64)>,
     /// Times of bad registrations within the window.
     window: VecDeque<u64>,

@@ -16,7 +16,7 @@
 //! the program alone with a constant frame, so that all its data is in the nearest cache.
 //!
 //! With `PALISADE_RULE_SETS`, it also compares the rule sets in that folder, which a test of the
-//! firewall has written, with the one that has no partitions.
+//! firewall has written, with the one that has no customers.
 //!
 //! Needs root, clang, nft and ethtool. Prints one JSON object per line.
 
@@ -91,7 +91,7 @@ fn main() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// What 1,000 partitions with their own lists cost a frame that nftables drops.
+/// What 1,000 customers with their own lists cost a frame that nftables drops.
 fn compare_customers(folder: &std::path::Path, frames: u32, rounds: u32) -> anyhow::Result<()> {
     let mut ebpf = load(10_000)?;
     let mut costs: BTreeMap<&str, Vec<f64>> = BTreeMap::new();

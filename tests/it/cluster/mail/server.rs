@@ -18,7 +18,7 @@ const PROGRAM: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tools/smtp_server.py
 pub(super) const PASSWORD: &str = "canary of the mail server 5d1e";
 
 pub(crate) struct SmtpServer {
-    /// For tls, starttls and none.
+    /// The ports for the encryptions `tls`, `starttls` and `none`.
     pub(crate) ports: [u16; 3],
     /// The port of its token endpoint.
     pub(super) tokens: u16,
@@ -104,7 +104,10 @@ impl SmtpServer {
 /// With `PALISADE_MAILS=FOLDER`, the pages of all mails are kept there to be looked at.
 impl Drop for SmtpServer {
     fn drop(&mut self) {
-        let Some(folder) = std::env::var_os("PALISADE_MAILS").filter(|_| !std::thread::panicking()) else {
+        if std::thread::panicking() {
+            return;
+        }
+        let Some(folder) = std::env::var_os("PALISADE_MAILS") else {
             return;
         };
         for mail in self.mails() {
@@ -133,9 +136,9 @@ impl Cluster {
         set.args(password.iter().flat_map(|_| ["--user", "pbx", "--password-stdin"]));
         let mut set =
             set.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-        password
-            .into_iter()
-            .for_each(|password| writeln!(set.stdin.as_mut().unwrap(), "{password}").unwrap());
+        if let Some(password) = password {
+ writeln!(set.stdin.as_mut().unwrap(), "{password}").unwrap();
+}
         set.wait_with_output().unwrap()
     }
 

@@ -9,7 +9,7 @@ use super::{DEADLINES, RECIPIENT, AlertFixture};
 use crate::support::wait_for;
 
 impl AlertFixture {
-    /// Asserts that one mail and one incident have told of an alert's beginning, and of its end.
+    /// Asserts that one mail and one incident have reported an alert's beginning, and its end.
     fn was_sent_once(&self, alert: &Value, title: &str) {
         assert_eq!(self.mail.mails_to(RECIPIENT, title).len(), 2);
         assert_eq!([false, true].map(|has_ended| self.mails_about(alert, has_ended)), [1, 1]);

@@ -47,7 +47,10 @@ fn round(site: &mut AlertFixture) -> usize {
         &|site| drop(site.run("server restart pbx --now")),
         &|site| drop(site.run("server move pbx2 --to host2")),
         &|site| site.lab.cluster.restart_with(Host1, &[]),
-        &|site| ["server stop pbx", "server start pbx"].into_iter().for_each(|line| drop(site.run(line))),
+        &|site| {
+            site.run("server stop pbx");
+            site.run("server start pbx");
+        },
         &|site| drop(site.lab.inside("pbx", "systemctl restart asterisk")),
         &|site| drop(site.run("server move pbx2 --to host1")),
         &|site| {

@@ -92,12 +92,12 @@ fn a_server_that_guesses_is_dropped_at_other_customers_and_keeps_its_phones_and_
     lab.run("customer add alpha");
     lab.run("customer add bravo");
     let hacked = Guest::create(&lab, "hacked", "alpha", Host1);
-    let [own, victim, other] = [("own", "alpha"), ("victim", "bravo"), ("other", "bravo")]
+    let [sibling, victim, other] = [("own", "alpha"), ("victim", "bravo"), ("other", "bravo")]
         .map(|(name, customer)| Guest::create(&lab, name, customer, Host2));
-    let _registrars = [&hacked, &own, &victim, &other].map(Guest::registrar);
+    let _registrars = [&hacked, &sibling, &victim, &other].map(Guest::registrar);
     let _carrier = Registrar::start(&mut lab.cluster.network.run_in(Office, binary()));
     let carrier = Office.ipv4().unwrap().to_string();
-    for address in [&own.address, &victim.address, &other.address, &carrier] {
+    for address in [&sibling.address, &victim.address, &other.address, &carrier] {
         wait_until("the registrar answers", || hacked.reaches(address));
     }
 
@@ -112,7 +112,7 @@ fn a_server_that_guesses_is_dropped_at_other_customers_and_keeps_its_phones_and_
     wait_until("the guesses are dropped", || hacked.guess(&victim.address, 40) < 40);
     wait_until("the partition's other server is closed", || !hacked.reaches(&other.address));
     wait_until("the block is explained", || explanation().contains("its phones and trunks go on working"));
-    for address in [&own.address, &carrier] {
+    for address in [&sibling.address, &carrier] {
         wait_until("its own partition and its carrier answer", || hacked.reaches(address));
     }
     lab.register_at(&hacked.address);

@@ -29,7 +29,7 @@ const AUDIBLE: u32 = 15;
 /// Distinguishes the calls of a test.
 static CALLS: AtomicU32 = AtomicU32::new(0);
 
-/// Dropping it ends the sound, and tells the guest nothing.
+/// A call. Dropping it ends the audio without a BYE.
 pub(in crate::servers) struct Call {
     dialog: Dialog,
     sound: Arc<Sound>,
@@ -122,7 +122,10 @@ impl Drop for Call {
 
 impl Sound {
     fn speak(&self, media: &UdpSocket) {
-        for number in (0..u32::MAX / SAMPLES).take_while(|_| !self.stop.wait(FRAME * patience())) {
+        for number in 0..u32::MAX / SAMPLES {
+            if self.stop.wait(FRAME * patience()) {
+                break;
+            }
             // Version 2, PCMU, the sequence number, the time, and a source.
             let header =
                 [[0x80, 0, (number >> 8) as u8, number as u8], (number * SAMPLES).to_be_bytes(), *b"echo"];
@@ -136,7 +139,8 @@ impl Sound {
         let mut last = Instant::now();
         while !self.stop.wait(Duration::ZERO) {
             let Ok(length) = media.recv(&mut heard) else { continue };
-            let (mut longest, now) = (self.longest_gap.lock().unwrap(), Instant::now());
+            let mut longest = self.longest_gap.lock().unwrap();
+            let now = Instant::now();
             *longest = longest.max(now - std::mem::replace(&mut last, now));
             let echo = &heard[RTP_HEADER_BYTES..length];
             let is_ours = echo.first_chunk().is_some_and(|number| echo == samples(*number));

@@ -28,7 +28,8 @@ pub(super) struct ExpectedRows {
     after: Rows,
 }
 
-/// Its threads are in the namespace of the thread that makes it, and end when it is dropped.
+/// The workload. Its threads run in the namespace of the thread that creates it, until it is
+/// dropped.
 pub(super) struct CustomerWorkload {
     /// The successful registrations of each phone.
     registrations: [Arc<AtomicU64>; 3],
@@ -63,7 +64,7 @@ impl CustomerWorkload {
         customer
     }
 
-    /// The same call goes on, the guest writes, and all is there.
+    /// Checks that the same call goes on, that the guest writes, and that no row is missing.
     pub(super) fn has_noticed_nothing(&mut self) {
         self.call.as_ref().unwrap().hears_its_echo();
         let rows = self.next_rows();
@@ -74,7 +75,7 @@ impl CustomerWorkload {
         self.has_all(&mut database);
     }
 
-    /// The call loses no packet, and the database refuses no row.
+    /// Checks that the call loses no packet, and that the database refuses no row.
     pub(super) fn loses_nothing_during(&mut self, work: impl FnOnce()) {
         let mut rows = self.next_rows();
         let first = rows.iter().map(|row| row.parse::<u32>().unwrap()).max().unwrap();
@@ -120,7 +121,9 @@ impl CustomerWorkload {
     fn is_served_again(&mut self) {
         self.call = None;
         let counts = || {
-            self.phones.iter().for_each(Stop::ask_for_report);
+            for phone in &self.phones {
+ phone.ask_for_report();
+}
             self.registrations.each_ref().map(|count| count.load(Ordering::SeqCst))
         };
         // A count lags until it is asked for, so the first rise may be from before the start.
@@ -140,7 +143,8 @@ impl CustomerWorkload {
         self.has_noticed_nothing();
     }
 
-    /// The rows that were acknowledged since the last look, of which some are acknowledged just now.
+    /// The rows that were acknowledged since the last call, of which some are acknowledged just
+    /// now.
     fn next_rows(&self) -> Rows {
         let mut rows: Rows = self.acknowledged.try_iter().collect();
         let wanted = rows.len() + PROGRESS;
@@ -151,7 +155,8 @@ impl CustomerWorkload {
         rows
     }
 
-    /// The tables are whole and have what is owed. What else they have is owed from now on.
+    /// Checks that the tables are whole and have the owed rows. Their other rows are owed from now
+    /// on.
     fn has_all(&mut self, database: &mut Database) {
         self.owed.extend(self.acknowledged.try_iter());
         let checked = database.rows("CHECK TABLE cdr, ledger EXTENDED");
@@ -165,7 +170,9 @@ impl CustomerWorkload {
 
 impl Drop for CustomerWorkload {
     fn drop(&mut self) {
-        self.phones.iter().chain([&self.writer]).for_each(Stop::end);
+        for stop in self.phones.iter().chain([&self.writer]) {
+ stop.end();
+}
     }
 }
 

@@ -35,7 +35,10 @@ fn filling(id: &str) -> String {
 /// Writes numbered rows until it is stopped, and names each one that the database has acknowledged.
 pub(super) fn write_rows(stop: &Stop, acknowledge: &mpsc::Sender<String>) {
     let mut connection = None;
-    for id in (1..u32::MAX).map(|id| id.to_string()).take_while(|_| !stop.wait(BETWEEN_ROWS * patience())) {
+    for id in (1..u32::MAX).map(|id| id.to_string()) {
+        if stop.wait(BETWEEN_ROWS * patience()) {
+            break;
+        }
         connection = connection.or_else(|| Database::connect(WRITER_SILENCE * patience()).ok());
         let insert = format!("INSERT INTO ledger VALUES ({id}, {})", filling(&id));
         match connection.as_mut().map(|database| database.query(&insert)) {
@@ -46,7 +49,7 @@ pub(super) fn write_rows(stop: &Stop, acknowledge: &mpsc::Sender<String>) {
 }
 
 impl Database {
-    /// Waits until the database lets us in.
+    /// Waits until the database accepts a connection.
     pub(super) fn reach() -> Self {
         let mut connection = None;
         wait("the database answers", || {

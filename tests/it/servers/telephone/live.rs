@@ -213,21 +213,21 @@ fn the_gap_in_a_call_is_measured_beside_that_of_a_bare_migration() {
     create(&lab, "reference-machine", "--memory 512M");
     in_office(&lab, || {
         let mut bare = BareQemu::start(&lab, Host1, false);
-        let [mut own, mut theirs] = [Vec::new(), Vec::new()];
+        let [mut ours, mut theirs] = [Vec::new(), Vec::new()];
         for round in 0..ROUNDS {
             let call = Call::to_the_echo(100);
             let line = format!("server move pbx --to host{} --live", 2 - round % 2);
-            own.push(call.longest_gap_during(|| drop(lab.run(&line))));
+            ours.push(call.longest_gap_during(|| drop(lab.run(&line))));
             call.hang_up();
             lab.settle();
             let call = Call::to_the_echo_of(BARE_PBX, 100);
             theirs.push(call.longest_gap_during(|| bare = bare.migrate()));
             call.hang_up();
             let pause = &lab.rows("tasks")[0]["pause_ms"];
-            println!("Palisade {:?} (paused {pause} ms), bare QEMU {:?}", own[round], theirs[round]);
+            println!("Palisade {:?} (paused {pause} ms), bare QEMU {:?}", ours[round], theirs[round]);
         }
-        let [own, theirs] = [own, theirs].map(|mut gaps| *gaps.select_nth_unstable(ROUNDS / 2).1);
-        let ratio = own.div_duration_f64(theirs);
-        println!("median gap: Palisade {own:?}, bare QEMU {theirs:?}, ratio {ratio:.2}, goal {GOAL}");
+        let [ours, theirs] = [ours, theirs].map(|mut gaps| *gaps.select_nth_unstable(ROUNDS / 2).1);
+        let ratio = ours.div_duration_f64(theirs);
+        println!("median gap: Palisade {ours:?}, bare QEMU {theirs:?}, ratio {ratio:.2}, goal {GOAL}");
     });
 }

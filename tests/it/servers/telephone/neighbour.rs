@@ -53,7 +53,8 @@ fn a_call_and_its_database_lose_nothing_beside_the_worst_neighbour() {
         work.join().unwrap_or_else(|_| panic!("in the guest:\n{}", lab.inside("pbx", WHAT_THE_GUEST_SAW)))
     });
     assert!(said.contains("the disk is full"), "{said}");
-    // A machine's processes are its own kernel's, and under emulation they end as fast as they start.
+    // A machine's processes are its own kernel's, and under emulation they end as fast as they
+    // start.
     assert!(is_machine || said.contains("no further process starts"), "{said}");
     let claims = [PBX.to_string(), PBX_IPV6.to_owned(), lab.server("pbx")["mac"].as_str().unwrap().to_owned()];
     wait("the neighbour's claims are shown", || {
@@ -79,7 +80,7 @@ fn carry_vlan(lab: &Lab, number: &str) -> String {
     format!(" --vlan {number}")
 }
 
-/// Creates the neighbour in a partition of its own: a container, or a machine packed in a folder.
+/// Creates the neighbour in a customer of its own: a container, or a machine packed in a folder.
 fn create_neighbour(lab: &Lab, machine: Option<(&Path, &Store)>) {
     lab.run("customer add other");
     let line = format!("server add neighbour --customer other --address {NEIGHBOUR} --grace 0");

@@ -80,7 +80,9 @@ fn update_well(lab: &Lab) {
             lab.run(&format!("cluster transfer --to host{}", 2 + number % 2));
         }
         // That takes longer than the gap for which an update waits.
-        (0..4).for_each(|_| call.hears_its_echo());
+        for _ in 0..4 {
+            call.hears_its_echo();
+        }
         call.hang_up();
     }
     let batch = ended(lab, &path);

@@ -23,7 +23,9 @@ fn probe(cluster: &mut Cluster, host: HostId, path: GuestPath) {
 
 fn share_a_switch(cluster: &mut Cluster) {
     cluster.see(&[BridgeState::Other; 3]);
-    [ONE, TWO, THREE].into_iter().for_each(|host| probe(cluster, host, good_path(host)));
+    for host in [ONE, TWO, THREE] {
+        probe(cluster, host, good_path(host));
+    }
 }
 
 fn choose(cluster: &mut Cluster, fence: NetworkFence) {
@@ -70,7 +72,7 @@ fn a_fenced_server_of_a_failed_host_is_shown_as_unknown_as_answering_or_as_faili
             fixture.cluster.promise(ONE, Some(LeaseAbsence::Stopped(10)));
             fixture.cluster.lose(ONE);
         }),
-        (AlertKind::EnginesDown, |fixture| _ = fixture.cluster.report(ONE, Report::Capabilities { capabilities: None, lease_seconds: 20 })),
+        (AlertKind::EnginesDown, |fixture| { fixture.cluster.report(ONE, Report::Capabilities { capabilities: None, lease_seconds: 20 }); }),
         (AlertKind::HostStalled, |fixture| fixture.cluster.note_fault(ONE, HostFault::Stalled, true)),
     ];
     for (kind, fail) in failures {

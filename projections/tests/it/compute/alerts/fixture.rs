@@ -1,4 +1,4 @@
-//! A cluster with the facts that its hosts report, and the looks that make alerts of them.
+//! A cluster with the facts that its hosts report, and the polls that turn those into alerts.
 
 use std::time::Duration;
 
@@ -25,14 +25,14 @@ const USUAL_GAPS: [AlertKind; 4] = [
 ];
 
 pub(super) struct Fixture {
-    /// Whether it looks at [`USUAL_GAPS`], too.
+    /// Whether [`USUAL_GAPS`] raise alerts, too.
     pub(super) sees_gaps: bool,
     pub(super) cluster: Cluster,
     pub(super) view: ClusterView,
-    /// What the host that looks has seen. That is the first one, unless a test changes it.
+    /// What the polling host has observed. It is the first host, unless a test changes that.
     pub(super) facts: OwnFacts,
     leaders: Tracker,
-    own: Tracker,
+    this_host: Tracker,
 }
 
 impl Fixture {
@@ -55,18 +55,19 @@ impl Fixture {
         }
         let pools = Some(vec![PoolLiveness::new("main".to_owned(), None, Some(Vec::new()))]);
         let facts = OwnFacts { pools, servers: vec![serving(cluster.pbx)], ..OwnFacts::default() };
-        let [leaders, own] = [None, Some(ONE)].map(|reporter| Tracker::new(reporter, SET_UP_PATIENCE));
-        let mut fixture = Self { sees_gaps: false, cluster, view, facts, leaders, own };
+        let leaders = Tracker::new(None, SET_UP_PATIENCE);
+        let this_host = Tracker::new(Some(ONE), SET_UP_PATIENCE);
+        let mut fixture = Self { sees_gaps: false, cluster, view, facts, leaders, this_host };
         fixture.settle();
         assert_eq!((recorded(&fixture.cluster.world.views), fixture.list()), (vec![], vec![]));
         fixture
     }
 
-    /// From now on another host looks, and it has seen nothing yet.
+    /// Makes another host the polling one. It has observed nothing yet.
     pub(super) fn turn_to(&mut self, host: HostId) {
         self.view.this = host;
         self.facts = OwnFacts::default();
-        self.own = Tracker::new(Some(host), SET_UP_PATIENCE);
+        self.this_host = Tracker::new(Some(host), SET_UP_PATIENCE);
     }
 
     pub(super) fn shown(&self) -> Hosting<'_> {
@@ -78,7 +79,7 @@ impl Fixture {
         self.view.hosts[1].status.as_mut().unwrap()
     }
 
-    /// What the host that looks has seen of its server.
+    /// What the polling host has observed of its server.
     pub(super) fn server(&mut self) -> &mut ServerFacts {
         &mut self.facts.servers[0]
     }
@@ -87,17 +88,17 @@ impl Fixture {
         &mut self.server().phones.outcomes
     }
 
-    /// The leader, if there is one, and the host that looks record what they find.
+    /// Lets the leader, if there is one, and the polling host record the alerts that they find.
     pub(super) fn look(&mut self) {
         let Some(leader) = self.view.leader else { return };
         let views = &self.cluster.world.views;
         let now = self.cluster.world.now;
         let mut common = findings(views, &self.view, now);
-        let own = own_findings(self.shown(), &self.view, &self.facts);
+        let host_alerts = own_findings(self.shown(), &self.view, &self.facts);
         common.found.retain(|alert| self.sees(alert));
         let changes = [
             (leader, self.leaders.changes(&common, &views.mail.alerts, now)),
-            (self.view.this, self.own.changes(&own, &views.mail.alerts, now)),
+            (self.view.this, self.this_host.changes(&host_alerts, &views.mail.alerts, now)),
         ];
         for (host, Changes { raised, ended }) in changes {
             self.submit(host, AlertsRaised { alerts: raised, is_silenced: false });
@@ -110,7 +111,7 @@ impl Fixture {
         self.look();
     }
 
-    /// Looks now, and again when the longest patience is over.
+    /// Polls now, and again after the longest delay of any alert.
     pub(super) fn settle(&mut self) {
         self.look();
         self.look_after(SET_UP_PATIENCE.as_secs());

@@ -10,8 +10,8 @@ pub(super) const ROWS: &[Row] = &[
     (AlertKind::HostInactive, |fixture| fixture.cluster.lose(THREE), |fixture| fixture.cluster.revive(THREE)),
     (
         AlertKind::EnginesDown,
-        |fixture| _ = fixture.cluster.report(ONE, Report::Capabilities { capabilities: None, lease_seconds: 20 }),
-        |fixture| _ = fixture.cluster.report(ONE, Report::Capabilities { capabilities: Some(capabilities()), lease_seconds: 20 }),
+        |fixture| { fixture.cluster.report(ONE, Report::Capabilities { capabilities: None, lease_seconds: 20 }); },
+        |fixture| { fixture.cluster.report(ONE, Report::Capabilities { capabilities: Some(capabilities()), lease_seconds: 20 }); },
     ),
     (
         AlertKind::HostStalled,
@@ -42,7 +42,7 @@ pub(super) const ROWS: &[Row] = &[
     (AlertKind::RouteMissing, lack_a_hook, |fixture| {
         report_fault(fixture, HostFault::Route("public".to_owned()), false)
     }),
-    (AlertKind::AddressUnreachable, fail_a_hook, |fixture| _ = fixture.cluster.end_hook(ONE, None)),
+    (AlertKind::AddressUnreachable, fail_a_hook, |fixture| { fixture.cluster.end_hook(ONE, None); }),
     (
         AlertKind::ForwardsLost,
         |fixture| fixture.cluster.restore_after_a_neighbour_took_the_port(),
@@ -67,7 +67,7 @@ pub(super) const ROWS: &[Row] = &[
             fixture.facts.authority_ends = Some(fixture.cluster.world.now.after(projections::times::DAY * 400))
         },
     ),
-    (AlertKind::NetworkSplit, split_a_network, |fixture| _ = fixture.cluster.grant(routing::span("lan", true))),
+    (AlertKind::NetworkSplit, split_a_network, |fixture| { fixture.cluster.grant(routing::span("lan", true)); }),
     (
         AlertKind::CertificateFailing,
         |fixture| fixture.cluster.certify().fail_order(None),
@@ -85,11 +85,11 @@ pub(super) const ROWS: &[Row] = &[
     ),
     (AlertKind::FailoverHeld, lose_an_uncopied_server, |fixture| fixture.cluster.revive(ONE)),
     (AlertKind::ServerStranded, force_a_host_out, take_over_by_force),
-    (AlertKind::DrainStuck, fail_a_drain, |fixture| _ = fixture.cluster.grant(ComputeCommand::Undrain { host: ONE, idle_seconds: 600 })),
+    (AlertKind::DrainStuck, fail_a_drain, |fixture| { fixture.cluster.grant(ComputeCommand::Undrain { host: ONE, idle_seconds: 600 }); }),
     (
         AlertKind::PoolNearlyFull,
-        |fixture| _ = fixture.cluster.measure(ONE, 8, 1),
-        |fixture| _ = fixture.cluster.measure(ONE, 8, 50),
+        |fixture| { fixture.cluster.measure(ONE, 8, 1); },
+        |fixture| { fixture.cluster.measure(ONE, 8, 50); },
     ),
     (
         AlertKind::HostDiskFull,

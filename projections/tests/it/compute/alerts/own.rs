@@ -139,7 +139,7 @@ fn nearly_fill_a_sized_disk(fixture: &mut Fixture) {
     fixture.server().gauges.disk = filled(90);
 }
 
-/// A customer's server falls silent again and again. Each beginning and each end is a mail.
+/// Silences a customer's server repeatedly. Each beginning and each end of the alert is a mail.
 fn use_up_a_rate_limit(fixture: &mut Fixture) {
     fixture.cluster.add_customer("acme");
     *fixture.server() = serving(fixture.cluster.create(NewServer { host: Some(ONE), ..new_in("acme", "a") }));

@@ -115,7 +115,9 @@ fn troubles_that_coincide_name_the_side_from_which_the_others_follow() {
     ];
     for (troubles, sides, alerts) in cases {
         let mut fixture = Fixture::new();
-        rows().filter(|(kind, ..)| troubles.contains(kind)).for_each(|(_, cause, _)| cause(&mut fixture));
+        for (_, cause, _) in rows().filter(|(kind, ..)| troubles.contains(kind)) {
+            cause(&mut fixture);
+        }
         assert_eq!(fixture.server().phones.sides(), sides, "{troubles:?}");
         fixture.settle();
         let raised = troubles.into_iter().filter(|kind| fixture.recorded(*kind).is_some());
