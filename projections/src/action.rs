@@ -22,7 +22,7 @@ pub struct Target {
 /// How a kind of event is audited.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Audited {
-    /// `resource.verb`. Exports hold these names, so they never change.
+    /// The action's name, as `resource.verb`. Exports contain these names, so they never change.
     action: &'static str,
     /// The fields that name targets, each with the target's kind.
     pub(crate) targets: &'static [(&'static str, &'static str)],
@@ -240,7 +240,7 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
 }
 
 pub(crate) fn events(envelope: &Envelope) -> impl Iterator<Item = &Event> {
-    // A description whose texts expire has a lasting copy beside it.
+    // If a description's texts expire, the entry also has a permanent copy of that event.
     let is_copied =
         |recorded: &&Recorded| recorded.event.kind() == Kind::CustomerDescribed && recorded.class().is_erasable();
     envelope.events.iter().filter(move |recorded| !is_copied(recorded)).map(|recorded| &recorded.event)
@@ -253,8 +253,8 @@ pub(crate) fn is_audited(event: &Event) -> bool {
     !is_of_task && !matches!(event, Event::Erased(_)) && audited(event.kind()).is_some()
 }
 
-/// The event that names an entry's record; `None` if it has no record. Some events also follow from
-/// others, as a suspension revokes tokens and ends sessions.
+/// The event that gives an entry's audit record its action; `None` if the entry has no record. An
+/// entry can have several audited events: a suspension also revokes tokens and ends sessions.
 pub(crate) fn main_event(envelope: &Envelope) -> Option<&Event> {
     const FOLLOWING: [Kind; 8] = [
         Kind::TaskEnded,
@@ -426,13 +426,14 @@ pub(crate) fn targets(event: &Event) -> Vec<Target> {
     targets
 }
 
-/// The first target of an action, or else its kind; `None` for an event that is no action.
+/// An action's first target, or the event's kind if it has none; `None` if the event is not
+/// audited.
 pub(crate) fn main_target(event: &Event) -> Option<Target> {
     let by_kind = || Target { kind: "settings", name: event.kind().name().to_owned() };
     is_audited(event).then(|| targets(event).into_iter().next().unwrap_or_else(by_kind))
 }
 
-/// A value as texts that are safe to show: one, or those of a list.
+/// A value as texts that are safe to show: one text for a single value, or one per item of a list.
 pub(crate) fn texts(value: &Value) -> Vec<String> {
     match value {
         Value::Word(word) => vec![word.clone()],

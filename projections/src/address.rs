@@ -72,7 +72,7 @@ pub fn canonical_network(network: IpNet) -> IpNet {
     }
 }
 
-/// A network as text; a single address without its length.
+/// Formats a network. A single address is written without its prefix length.
 pub(crate) fn shown(network: &IpNet) -> String {
     if network.prefix_len() == network.max_prefix_len() {
         network.addr().to_string()

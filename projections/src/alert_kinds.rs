@@ -12,7 +12,7 @@ use sha2::{Digest, Sha256};
 const ID_BYTES: usize = 5;
 /// The maximum size of the alerts in one event, well below the limit of a payload.
 const MAX_EVENT_BYTES: usize = 48_000;
-/// How long the alert about toll fraud outlasts the calls, unless a person dismisses it.
+/// How long the alert about toll fraud stays open after the calls, unless a user dismisses it.
 pub(crate) const FRAUD_LASTS: Duration = Duration::from_secs(86_400);
 /// The remedy of alerts about self-tests. It distinguishes them from alerts that a sensor causes.
 pub(crate) const TEST_AGAIN: &str = "`palisade selftest` tests again";
@@ -319,7 +319,7 @@ const PARTS: [(AlertKind, Part); 10] = [
 ];
 
 impl AlertKind {
-    /// Reads [`Self::name`].
+    /// The kind with this [`Self::name`].
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|kind| kind.name() == name)
     }
@@ -330,12 +330,12 @@ impl AlertKind {
     }
 
     /// The part of a telephone system's service that an alert of this kind is about. A host
-    /// remembers such failures until the part works, so a person may dismiss them.
+    /// remembers such failures until the part works again, so a user may dismiss them.
     pub fn part(self) -> Option<Part> {
         PARTS.iter().find_map(|(kind, part)| (*kind == self).then_some(*part))
     }
 
-    /// Whether a person can dismiss the alert, which is so if it rests on remembered failures.
+    /// Whether a user can dismiss the alert. Only alerts based on remembered failures allow that.
     pub fn is_dismissible(self) -> bool {
         self.part().is_some()
             || matches!(self, Self::TollFraud | Self::CephOrphans | Self::TestCallFailed)
@@ -345,7 +345,7 @@ impl AlertKind {
             )
     }
 
-    /// The id of an alert of this kind about a subject. `host` is that of a pool.
+    /// The id of an alert of this kind about a subject. For a pool, `host` is the pool's host.
     pub(crate) fn id(self, subject: SubjectKind, host: HostId, id: &str) -> String {
         let hash = Sha256::digest(format!("{} {} {host} {id}", self.name(), subject.name()));
         hex(hash.get(..ID_BYTES).unwrap_or_default())

@@ -105,7 +105,8 @@ impl AlertTarget {
         kind.id(self.subject.kind, host, &self.subject.id)
     }
 
-    /// An alert about this subject. Its beginning is unknown until it is set or raised.
+    /// Creates an alert about this subject. Its start time is unknown until the caller sets it or
+    /// the alert is raised.
     pub fn alert(&self, kind: AlertKind, text: &str, remedy: &str) -> Alert {
         Alert {
             id: self.id(kind),
@@ -145,8 +146,8 @@ fn is_working(shown: Hosting<'_>, host: HostId) -> bool {
         && shown.compute.fault_since(host, &HostFault::Stalled).is_none()
 }
 
-/// The host that alone can see an alert's problem, and so ends it. The alerts about a server go
-/// with it to its next host.
+/// The only host that can see an alert's problem, and that therefore ends the alert. When a server
+/// moves, its new host takes over its alerts.
 fn responsible_host(views: &ReadModels, alert: &Alert) -> Option<HostId> {
     let is_about_server = alert.subject.kind == SubjectKind::Server;
     let server = if is_about_server { alert.servers.first() } else { None };
@@ -160,7 +161,7 @@ fn cut(text: &str) -> String {
     text.chars().take(MAX_TEXT_CHARACTERS).collect()
 }
 
-/// An alert's sentence with its error and its servers, for a reader who sees these customers.
+/// An alert's text with its error and its servers. `sees` says which customers the reader may see.
 pub fn sentence(alert: &Alert, sees: impl Fn(&str) -> bool) -> String {
     let mut sentence = alert.text.clone();
     let seen = Vec::from_iter(alert.servers.iter().filter(|server| sees(&server.customer)));

@@ -269,7 +269,7 @@ enum Replay {
 }
 
 /// A model with the hosts and lists of [`hosts_and_lists`], and without blocks for attacks. It
-/// stands in for the past state when two sets of settings are compared.
+/// replaces the past state when two sets of settings are compared.
 pub fn model_of(hosts_and_lists: Vec<Event>) -> Model {
     let (host, incarnation, sequence) = Default::default();
     let command = CommandId::default();

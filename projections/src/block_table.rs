@@ -14,9 +14,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::digest::{Canonical, CanonicalHasher};
 
-/// The maximum number of blocked addresses in the cluster: as many as a kernel set holds without
-/// slowing down, by measurement. A million distinct sources at once is a spoofed flood, and soft
-/// blocks would never keep up with it.
+/// The maximum number of blocked addresses in the cluster. Measurements show that a kernel set
+/// holds this many without slowing down. A million distinct sources at once is a spoofed flood, and
+/// soft blocks would never keep up with it.
 pub(crate) const MAX_BLOCKED_ADDRESSES: usize = 1_048_576;
 /// The maximum number of blocks of one address: one of each sanction for the address, and some of
 /// its ports.
@@ -126,7 +126,7 @@ pub(crate) struct BlockTable<T> {
     /// only soft blocks and for the others.
     soft_ends: BTreeSet<(Timestamp, IpAddr)>,
     firm_ends: BTreeSet<(Timestamp, IpAddr)>,
-    /// The number of addresses, or single blocks of one, that were evicted to make space.
+    /// The number of addresses or single blocks that were evicted to make space.
     evicted: u64,
     #[serde(skip, default = "most_addresses")]
     limit: usize,
@@ -161,16 +161,16 @@ impl<T> BlockTable<T> {
         self.evicted
     }
 
-    /// Whether the table can take a block with this sanction. A firm block (any that is not soft)
-    /// may replace a soft one, and an address that is in the table already needs no new slot.
+    /// Whether the table has space for a block with this sanction. A firm block (any that is not
+    /// soft) may replace a soft one, and an address that is in the table already needs no new slot.
     pub(crate) fn has_room_for(&self, address: IpAddr, sanction: Sanction) -> bool {
         self.by_address.len() < self.limit
             || self.by_address.contains_key(&address)
             || (Sanction::SoftBlock < sanction && !self.soft_ends.is_empty())
     }
 
-    /// Whether the table can take a firm block after `earlier` others of the same entry, each of
-    /// which uses a free slot or replaces a soft block.
+    /// Whether the table has space for a firm block after `earlier` other blocks of the same entry,
+    /// each of which uses a free slot or replaces a soft block.
     pub(crate) fn has_room_after(&self, earlier: usize, address: IpAddr) -> bool {
         let places = self.limit.saturating_add(self.soft_ends.len());
         self.by_address.len().saturating_add(earlier) < places || self.by_address.contains_key(&address)
@@ -217,7 +217,7 @@ impl<T> BlockTable<T> {
         direct.into_iter().chain(around).max_by_key(|held| (held.sanction, held.until))
     }
 
-    /// The live blocks of its ports, also those that hold at one system.
+    /// The live blocks of an address's ports, including those that apply at only one system.
     pub(crate) fn blocked_ports(&self, address: IpAddr, asked: Option<u16>, now: Timestamp) -> BlockedPorts {
         let live = || self.blocks(address).iter().filter(|block| block.is_live(now));
         let blocks = || live().filter_map(|block| Some((block.scope.port()?, block)));
@@ -254,7 +254,8 @@ impl<T> BlockTable<T> {
         ports.chain(around).filter(move |block| block.is_live(now))
     }
 
-    /// Blocks of networks that contain the address, with their first address; ended ones included.
+    /// The blocks of networks that contain the address, each with the network's first address.
+    /// Ended blocks are included.
     pub(crate) fn around(&self, address: IpAddr) -> impl Iterator<Item = (IpAddr, &Block<T>)> {
         let bases = PREFIXES.into_iter().filter_map(move |length| Some((length, base_of(address, length)?)));
         bases.flat_map(|(length, base)| {
@@ -286,8 +287,8 @@ impl<T> BlockTable<T> {
         })
     }
 
-    /// Addresses whose blocks have all ended: first those with only soft blocks, each group by its
-    /// end.
+    /// The addresses whose blocks have all ended. Those with only soft blocks come first, and each
+    /// group is sorted by end time.
     pub(crate) fn ended(&self, now: Timestamp) -> impl Iterator<Item = IpAddr> {
         let ended =
             move |ends: &BTreeSet<(Timestamp, IpAddr)>| ends.first().is_some_and(|(until, _)| *until <= now);
@@ -394,7 +395,7 @@ impl<T> BlockTable<T> {
         }
     }
 
-    /// The index for the end of an address with these blocks.
+    /// The set of end times, soft or firm, to which `end` belongs.
     fn ends_mut(&mut self, end: End) -> &mut BTreeSet<(Timestamp, IpAddr)> {
         if end.is_firm { &mut self.firm_ends } else { &mut self.soft_ends }
     }
@@ -437,7 +438,7 @@ impl<T: Canonical> Canonical for BlockTable<T> {
 /// Blocks of an address's ports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct BlockedPorts {
-    /// The strongest live block of the port in question.
+    /// The strongest live block of the port that the caller asked about.
     pub asked: Option<LiveBlock>,
     /// Number of other ports with live blocks.
     pub others: usize,

@@ -1,4 +1,4 @@
-//! The hosts as one of them knows them from their pings. None of it is in the log.
+//! The hosts as one host knows them from their pings. None of this state is in the log.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -15,7 +15,8 @@ use crate::read::{HostRow, ReadModels, SystemTest};
 /// The cluster as one host sees it. Soft state: none of it is in the log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClusterView {
-    /// Whether this is made of the log alone, which does not say what hosts did at a moment.
+    /// Whether this view was built from the log alone, and so lacks the live state that hosts
+    /// report.
     pub is_from_log: bool,
     pub cluster: ClusterId,
     /// The host whose view this is.
@@ -23,9 +24,9 @@ pub struct ClusterView {
     pub leader: Option<HostId>,
     /// The current Raft term.
     pub term: Term,
-    /// What the cluster has committed, as far as this host knows.
+    /// The last entry that the cluster has committed, as far as this host knows.
     pub commit: LogIndex,
-    /// What this host has applied.
+    /// The last entry that this host has applied.
     pub applied: LogIndex,
     /// How stale this host's data may be: the time since its last message from a leader, or zero on
     /// the leader.
@@ -35,8 +36,8 @@ pub struct ClusterView {
     /// The key hashes of the CAs that this host trusts, the oldest first. The list is empty before
     /// the first poll.
     pub authorities: Vec<[u8; 32]>,
-    /// Provisional blocks in force on this host alone: its sensor acted, the cluster has not
-    /// decided yet.
+    /// The number of provisional blocks on this host: blocks by its sensor on which the cluster has
+    /// not decided yet.
     pub provisional_blocks: u32,
     pub voters: Vec<HostId>,
     /// Every enrolled host, in order of its id.
@@ -44,7 +45,8 @@ pub struct ClusterView {
 }
 
 impl ClusterView {
-    /// The hosts as the log has them, with removed ones and without the state that hosts report.
+    /// Builds a view from the log alone. It includes removed hosts, and lacks the state that hosts
+    /// report.
     pub fn from_log(views: &ReadModels) -> Self {
         let host = |row: &HostRow| HostView {
             id: row.host,
@@ -65,7 +67,7 @@ impl ClusterView {
             tests: row.tests.clone(),
             exclusion: row.exclusion.clone(),
         };
-        // The log does not say who votes. Below three hosts only one does.
+        // The log does not record which hosts vote. With fewer than three hosts only one does.
         let capable = views
             .hosts
             .rows()
@@ -112,7 +114,7 @@ impl ClusterView {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HostView {
     pub id: HostId,
-    /// The name that people see.
+    /// The display name.
     pub name: String,
     /// The address at which its peers reach the host.
     pub address: Option<SocketAddr>,
@@ -130,16 +132,16 @@ pub struct HostView {
     pub commit: Option<LogIndex>,
     /// The host's report about itself; `None` before its first one.
     pub status: Option<HostStatus>,
-    /// Its wall clock minus this host's, in milliseconds.
+    /// The host's wall clock minus the viewing host's, in milliseconds.
     pub clock_offset_ms: Option<i64>,
-    /// The telephone systems that it protects, as tests found.
+    /// The test results for the telephone systems that the host protects.
     pub tests: BTreeMap<SocketAddr, SystemTest>,
-    /// The order that excludes it from protection.
+    /// The administrator's order that excludes the host from protection.
     pub exclusion: Option<Exclusion>,
 }
 
 impl HostView {
-    /// What its firewall does, once it has reported.
+    /// The mode of the host's firewall, once the host has reported it.
     pub fn firewall(&self) -> Option<FirewallMode> {
         self.status.as_ref().map(|status| status.firewall.mode)
     }

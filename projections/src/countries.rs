@@ -6,7 +6,7 @@ use log_format::event::Country;
 /// each, with the code and the English name of Unicode CLDR. Sorted.
 const COUNTRIES: &str = include_str!("countries.txt");
 
-/// Reads an existing country's code in capital letters.
+/// Parses the code of an existing country, given in capital letters.
 pub fn read_country(code: &str) -> Option<Country> {
     name_of(code)?;
     Country::read(code)

@@ -19,8 +19,8 @@ use log_format::ids::{
 use log_format::time::Timestamp;
 use sha2::{Digest, Sha256};
 
-/// Bytes that are buffered before hashing: fields are small, and a call for each would cost more
-/// than the hash. An attack fits, and is hashed in one piece.
+/// The size of the buffer in front of the hash. Fields are small, and a call for each would cost
+/// more than the hashing. A whole attack fits into the buffer.
 const GATHERED: usize = 512;
 
 /// Receives canonical bytes.

@@ -1,4 +1,4 @@
-//! What the log has erased, and so every state must forget.
+//! The data that was erased from the log, and that every state must therefore forget.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ pub struct Erasure {
 }
 
 impl Erasure {
-    /// All attack data that there is.
+    /// An erasure of all attack data.
     pub(crate) const ALL: Self = Self { last: LogIndex::new(u64::MAX), until: Timestamp::MAX };
 
     pub const fn last(self) -> LogIndex {
@@ -33,7 +33,7 @@ pub struct Forgotten {
     pub covers_old_events: bool,
     /// The only customers whose contacts are kept, each with the time at which it was added.
     pub(crate) customers: BTreeMap<String, Timestamp>,
-    /// The times of removal of the customers that can come back. Their contacts are kept too.
+    /// The removal times of the customers that can still be restored. Their contacts are kept too.
     pub(crate) kept: BTreeSet<Timestamp>,
 }
 

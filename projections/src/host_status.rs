@@ -14,11 +14,11 @@ use crate::alert_kinds::AlertKind;
 /// What a host reports about itself.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct HostStatus {
-    /// Palisade's version; empty: the host has not reported yet.
+    /// Palisade's version; empty if the host has not reported yet.
     pub version: String,
     /// The kernel's release.
     pub kernel: String,
-    /// Log index up to which its kernel agrees with the log.
+    /// The log index up to which the host's kernel agrees with the log.
     pub enforced: LogIndex,
     pub firewall: FirewallStatus,
     pub sensor: SensorStatus,
@@ -30,7 +30,7 @@ pub struct HostStatus {
     pub geo: GeoStatus,
     /// Whether the host's disk has space for the log.
     pub disk: DiskState,
-    /// SHA-256 of the key of the authority that signed its certificate.
+    /// SHA-256 of the key of the CA that signed the host's certificate.
     pub authority: Option<[u8; 32]>,
     /// Which kinds of events the host can read.
     pub level: Level,
@@ -40,7 +40,7 @@ pub struct HostStatus {
     pub dangers: Vec<Danger>,
 }
 
-/// A danger that only an administrator can end.
+/// A problem that only an administrator can fix.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Danger {
     /// The affected host, which may differ from the one that noticed the danger.
@@ -49,7 +49,7 @@ pub struct Danger {
     pub kind: AlertKind,
     /// What is wrong.
     pub trouble: String,
-    /// What to do; empty if the problem says that.
+    /// What to do; empty if `trouble` already says so.
     pub remedy: String,
 }
 
@@ -73,9 +73,9 @@ impl Danger {
 pub struct FirewallStatus {
     /// Whether blocks reach the kernel.
     pub mode: FirewallMode,
-    /// The reason for the mode, as a sentence for people; may be empty.
+    /// The reason for the mode, as a sentence; may be empty.
     pub reason: String,
-    /// Provisional blocks in force.
+    /// The number of provisional blocks in force.
     pub provisional: u64,
 }
 
@@ -87,14 +87,14 @@ pub enum FirewallMode {
     Off,
     /// Blocked addresses are dropped.
     Enforcing,
-    /// Nothing is dropped, on purpose or for want of a privilege.
+    /// Nothing is dropped, on purpose or because a privilege is missing.
     WatchOnly,
     /// The kernel refused the last change.
     Failing,
 }
 
 impl FirewallMode {
-    /// The name in API, console and command line, where a firewall that is off only watches.
+    /// The name in API, console and command line. A firewall that is off is shown as watching only.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Enforcing => "enforcing",
@@ -109,9 +109,9 @@ impl FirewallMode {
 pub struct SensorStatus {
     /// Where packets come from: an interface or a file.
     pub source: String,
-    /// Packets seen.
+    /// The number of packets seen.
     pub packets: u64,
-    /// SIP messages among them.
+    /// The number of packets that were SIP messages.
     pub sip_messages: u64,
     /// Packets that looked like SIP and could not be read.
     pub malformed: u64,
@@ -145,14 +145,14 @@ pub struct DropDelay {
     pub p99: Duration,
 }
 
-/// Where a host's countries come from.
+/// The state of a host's GeoIP lookups.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct GeoStatus {
-    /// The database in use, and when its maker built it; `None`: no country is known.
+    /// The database in use, and when its publisher built it. With `None`, no country is known.
     pub database: Option<(FileDigest, Timestamp)>,
-    /// Why it is not the database that the cluster chose; empty if it is.
+    /// Why the host does not use the database that the cluster chose; empty if it does.
     pub problem: String,
-    /// Sources that registered lately at its telephone systems, by country.
+    /// The number of sources that recently registered at the host's telephone systems, by country.
     pub registered: BTreeMap<Country, u32>,
 }
 
@@ -197,7 +197,7 @@ pub struct ProtectionTest {
     pub tester: Option<HostId>,
     /// Why the test ended early; empty if it did not.
     pub failure: String,
-    /// The systems that are done.
+    /// The systems whose test has finished.
     pub systems: Vec<TestedSystem>,
 }
 
@@ -205,7 +205,8 @@ pub struct ProtectionTest {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TestedSystem {
     pub system: SocketAddr,
-    /// How its test ended; `None`: its packets do not pass the host, so another one protects it.
+    /// The result; `None` if the system's packets do not pass this host, so that another host
+    /// protects it.
     pub outcome: Option<TestOutcome>,
     /// What an administrator needs to know beside the outcome.
     pub detail: String,

@@ -49,7 +49,7 @@ impl IncidentKind {
         Self::ObservationsLost,
     ];
 
-    /// Its name in webhooks.
+    /// The name in webhooks.
     pub const fn name(self) -> &'static str {
         match self {
             Self::HostInactive => "host-inactive",
@@ -74,11 +74,11 @@ pub struct Incident {
     pub host: Option<String>,
     /// The affected address or network.
     pub address: Option<IpNet>,
-    /// A sentence for people.
+    /// A sentence that describes the incident.
     pub text: String,
 }
 
-/// The incident that an event is, if it is one. `name_of` gives the names of hosts.
+/// The incident for an event, if the event needs attention. `name_of` returns the names of hosts.
 pub fn incident(event: &Event, name_of: &dyn Fn(HostId) -> String) -> Option<Incident> {
     let of_host = |kind, host, text: &dyn Fn(&str) -> String| {
         let name = name_of(host);
@@ -178,7 +178,7 @@ pub(crate) fn fraud_origin(NoteObserved { source, victim, account, .. }: &NoteOb
     }
 }
 
-/// Notes that an administrator must act on; most need no action.
+/// The incident for a sensor's note that an administrator must act on. Most notes need no action.
 fn of_note(noted: &NoteObserved) -> Option<Incident> {
     let NoteObserved { kind, source, victim, rule, .. } = noted;
     let about = |kind, address: &IpAddr, text| {
@@ -204,7 +204,7 @@ fn of_note(noted: &NoteObserved) -> Option<Incident> {
     None
 }
 
-/// A telephone system that answered a request that its host should have dropped.
+/// The incident for a telephone system that answered a request that its host should have dropped.
 fn unprotected(tested: &ProtectionTested, name_of: &dyn Fn(HostId) -> String) -> Option<Incident> {
     let ProtectionTested { host, tester: _, system, outcome, detail } = tested;
     let name = name_of(*host);

@@ -44,14 +44,14 @@ const BEGIN: &str = "-----BEGIN PALISADE LICENSE-----";
 const END: &str = "-----END PALISADE LICENSE-----";
 const PRODUCT: &str = "palisade";
 
-/// The two lines of a licence file. They prove nothing before [`LicenseFile::verify`].
+/// The two lines of a licence file. They must not be trusted before [`LicenseFile::verify`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LicenseFile {
     claims: String,
     signature: String,
 }
 
-/// The first line. An unknown member may be a condition that this version cannot check.
+/// The JSON of the first line. An unknown member may be a condition that this version cannot check.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Claims {
@@ -144,7 +144,7 @@ impl fmt::Display for LicenseFile {
     }
 }
 
-/// Reads a licence key as people type it.
+/// Parses a licence key as a user types it.
 pub fn read_key(text: &str) -> Result<String, String> {
     let key = text.trim();
     if key.len() == KEY_DIGITS && key.bytes().all(|byte| byte.is_ascii_hexdigit()) {
@@ -168,7 +168,7 @@ pub fn read_customer(text: &str) -> Result<String, String> {
     ))
 }
 
-/// The short name of an authority, for people to compare.
+/// A short fingerprint of a licence authority's key, for users to compare.
 pub fn fingerprint(authority: &[u8; 32]) -> String {
     hex(authority.first_chunk::<8>().map_or(&[], |first| first))
 }

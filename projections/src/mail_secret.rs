@@ -11,7 +11,7 @@ pub enum GoogleSecret {
     ServiceAccount {
         /// The service account's address.
         client_email: String,
-        /// Its RSA key, as PEM.
+        /// The service account's RSA key, as PEM.
         private_key: String,
     },
     /// A user who has consented to a client.

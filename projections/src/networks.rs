@@ -13,7 +13,7 @@ use crate::digest::{Canonical, CanonicalHasher};
 
 /// The data of a list entry.
 pub(crate) trait Listed {
-    /// When the entry ends; `None`: when an administrator removes it.
+    /// When the entry expires; `None` if it stays until an administrator removes it.
     fn until(&self) -> Option<Timestamp>;
 
     /// Whether the entry is in force.
@@ -69,7 +69,7 @@ impl<T: Listed> NetworkList<T> {
         behind.filter(move |(_, value)| value.lasts(now)).map(|(network, value)| (*network, value))
     }
 
-    /// The data of all entries. Their ends must not be changed.
+    /// The data of all entries. The caller must not change their expiry.
     pub(crate) fn values_mut(&mut self) -> impl Iterator<Item = &mut T> {
         self.entries.values_mut()
     }
@@ -106,7 +106,7 @@ impl<T: Listed> NetworkList<T> {
         Some(value)
     }
 
-    /// The entries around `address`, longest prefix first.
+    /// The entries that contain `address`, longest prefix first.
     pub(crate) fn covering(&self, address: IpAddr, now: Timestamp) -> impl Iterator<Item = (IpNet, &T)> {
         let lengths = match address {
             IpAddr::V4(_) => &self.v4_lengths,

@@ -41,8 +41,9 @@ pub trait Projection: Default + Clone + Send {
     /// The rest of the state as bytes.
     fn encode(&self) -> Result<Vec<u8>, StateError>;
 
-    /// Reads [`Projection::encode`]. Any bytes give a state or an error. Continue folding only a
-    /// state from a [`Checkpoint`], since nothing else proves that a fold can reach it.
+    /// Decodes the output of [`Projection::encode`], and never panics on any bytes. Continue
+    /// folding only a state from a [`Checkpoint`], since any other state may be one that no fold
+    /// can reach.
     fn decode(bytes: &[u8], find: FindPart<'_>) -> Result<Self, CheckpointError>;
 }
 
@@ -115,7 +116,7 @@ pub struct Progress {
 }
 
 impl Progress {
-    /// The progress of this projection; it takes as long as hashing its state.
+    /// The progress of a projection. This is as slow as hashing its state.
     pub fn of<P: Projection>(projection: &P) -> Self {
         let applied = projection.applied();
         let state_hash = projection.state_hash();
@@ -133,9 +134,7 @@ impl fmt::Display for Progress {
 /// The projections of a host; they may be at different entries.
 #[derive(Debug, Clone, Default)]
 pub struct Folded {
-    /// The decision model.
     pub model: Model,
-    /// The read models.
     pub views: ReadModels,
 }
 
@@ -175,14 +174,14 @@ pub enum CheckpointError {
     /// The checkpoint belongs to another projection or version.
     #[error("checkpoint is of {name}@{version}")]
     Foreign {
-        /// The name of that projection.
+        /// The name of the projection that the checkpoint belongs to.
         name: String,
         version: u32,
     },
     /// A part of the checkpoint is missing or damaged.
     #[error("checkpoint lacks the part {}", log_format::seal::hex(&.0.0))]
     Incomplete(PartName),
-    /// The state in it cannot be read or written.
+    /// The checkpoint's state cannot be read or written.
     #[error("checkpoint")]
     State(#[from] StateError),
 }
@@ -219,9 +218,9 @@ impl Checkpoint {
         Ok(with_checksum(codec::encode_state(self)?))
     }
 
-    /// Reads [`Checkpoint::to_bytes`].
+    /// Decodes the output of [`Checkpoint::to_bytes`].
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, CheckpointError> {
-        Ok(codec::decode_state(checked(bytes)?)?)
+        Ok(codec::decode_state(verify_checksum(bytes)?)?)
     }
 
     /// Restores the state, if name and version match.
@@ -245,9 +244,9 @@ impl Part {
         Ok(with_checksum(self.encode()?))
     }
 
-    /// Reads [`Part::to_bytes`] of the part with that name.
+    /// Decodes the output of [`Part::to_bytes`] for the part with this name.
     pub fn from_bytes(name: PartName, bytes: &[u8]) -> Result<Self, CheckpointError> {
-        let part = Self::decode(checked(bytes)?)?;
+        let part = Self::decode(verify_checksum(bytes)?)?;
         if part.name() == name { Ok(part) } else { Err(CheckpointError::Damaged) }
     }
 }
@@ -258,7 +257,8 @@ fn with_checksum(mut bytes: Vec<u8>) -> Vec<u8> {
     bytes
 }
 
-fn checked(bytes: &[u8]) -> Result<&[u8], CheckpointError> {
+/// Verifies the checksum at the end, and returns the bytes before it.
+fn verify_checksum(bytes: &[u8]) -> Result<&[u8], CheckpointError> {
     let (bytes, checksum) = bytes.split_last_chunk::<CHECKSUM_BYTES>().ok_or(CheckpointError::Damaged)?;
     if Sha256::digest(bytes).as_slice() == checksum { Ok(bytes) } else { Err(CheckpointError::Damaged) }
 }

@@ -7,7 +7,7 @@ use std::fmt;
 /// in a list of a million items adds up a few thousand lengths.
 const MAX_CHUNK: usize = 512;
 
-/// A sorted set in chunks; none is empty.
+/// A sorted set, stored in non-empty chunks.
 #[derive(Clone)]
 pub(crate) struct Ranked<T> {
     chunks: Vec<Vec<T>>,

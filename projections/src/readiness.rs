@@ -17,14 +17,14 @@ use crate::read::{Hosting, MajorityReason, hosts_for_servers};
 /// With fewer voters, the cluster has no leases and does not survive the loss of a host.
 const VOTERS_FOR_FAILOVER: usize = 3;
 
-/// A reason why the answer is not "yes".
+/// A reason why the cluster would not survive a failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum GapKind {
     /// No other host has a pool for a server's copies.
     NoOtherHost,
     /// Phones do not reach the hosts that could take a server over.
     StandbyUnreached,
-    /// The hosts with a machine's data have no KVM, or lack its processor model.
+    /// The hosts with a VM's data have no KVM, or lack its processor model.
     StandbyUnfit,
     /// No other host can use a server's shared pool.
     PoolNotShared,
@@ -34,7 +34,7 @@ pub enum GapKind {
     NoReplica,
     /// The cluster has fewer than three hosts that vote.
     TooFewHosts,
-    /// Another host is out, so that the rest would have no majority.
+    /// Another host is out of service, so that the rest would have no majority.
     NoMajority,
     /// The server's failover is not automatic.
     Manual,
@@ -72,7 +72,7 @@ pub enum GapKind {
     NoRecipient,
     /// The mail server has accepted no mail yet, or has failed since.
     MailUnproven,
-    /// The webhook has taken no message yet, or has failed since.
+    /// The webhook has accepted no message yet, or has failed since.
     WebhookUnproven,
 }
 
@@ -111,11 +111,11 @@ impl GapKind {
     }
 }
 
-/// One reason, with the servers that it concerns, by name.
+/// One kind of gap, with the servers that it concerns, by name.
 #[derive(Debug, Clone)]
 pub struct Gap<'a> {
     pub kind: GapKind,
-    /// The servers; none for a gap of the alerts.
+    /// The affected servers; empty for a gap in the delivery of alerts.
     pub servers: Vec<&'a Server>,
 }
 
@@ -123,16 +123,16 @@ pub struct Gap<'a> {
 #[derive(Debug, Clone)]
 pub struct HostForecast<'a> {
     pub host: HostId,
-    /// Whether the other hosts could still decide.
+    /// Whether the other hosts would still have a majority.
     pub keeps_majority: bool,
-    /// Its servers, in the order of a failover.
+    /// The host's servers, in the order of a failover.
     pub outcomes: Vec<(&'a Server, Survival<'a>)>,
     /// The servers that would fail over to a host that lacks the memory which they use.
     pub short_of_memory: Vec<ServerId>,
 }
 
 impl HostForecast<'_> {
-    /// Why one of its servers would not be back by itself, or would not work then.
+    /// Why one of the host's servers would not come back automatically, or would not work then.
     pub fn gap_of(
         &self,
         shown: Hosting<'_>,
@@ -176,12 +176,11 @@ pub struct AlertReach {
     pub has_webhook: bool,
     /// When the webhook last accepted a message, unless one has failed since.
     pub webhook_accepted_at: Option<Timestamp>,
-    /// The messages that wait because the mail server or the webhook takes none.
+    /// The number of messages that wait because the mail server or the webhook accepts none.
     pub waiting: usize,
 }
 
 impl AlertReach {
-    /// Where the alerts of this cluster go.
     pub fn of(shown: Hosting<'_>) -> Self {
         let views = shown.views;
         let mail = &shown.views.mail;
@@ -195,7 +194,7 @@ impl AlertReach {
         }
     }
 
-    /// Why alerts reach no person.
+    /// Why alerts would not reach anyone.
     pub const fn gap(&self) -> Option<GapKind> {
         match self {
             Self { has_webhook: true, webhook_accepted_at: Some(_), .. } => None,
@@ -215,21 +214,21 @@ impl AlertReach {
 pub struct Readiness<'a> {
     /// Each host that may run servers.
     pub hosts: Vec<HostForecast<'a>>,
-    /// Each server that is not left out of backups for good.
+    /// Each server that is not permanently excluded from backups.
     pub backups: Vec<BackedUp<'a>>,
-    /// Where alerts go.
     pub alerts: AlertReach,
     /// What is missing, in the order of [`GapKind`].
     pub gaps: Vec<Gap<'a>>,
 }
 
 impl<'a> Readiness<'a> {
-    /// The answer for a reader who sees these servers, by the log alone.
+    /// The readiness according to the log alone. `sees` selects the servers that the reader may
+    /// see.
     pub fn of(shown: Hosting<'a>, cluster: &ClusterView, sees: impl Fn(&Server) -> bool) -> Self {
         Self::measured(shown, cluster, &MemoryInUse::new(), sees)
     }
 
-    /// Like [`Self::of`], but also judges each failover by the memory in use.
+    /// The readiness as from [`Self::of`], but each failover is also judged by the memory in use.
     pub fn measured(
         shown: Hosting<'a>,
         cluster: &ClusterView,
@@ -287,7 +286,7 @@ pub fn forecast<'a>(shown: Hosting<'a>, cluster: &ClusterView, host: HostId) -> 
     HostForecast { host, keeps_majority, outcomes, short_of_memory: Vec::new() }
 }
 
-/// Why a server with this failover outcome would not be back by itself.
+/// Why a server with this failover outcome would not come back automatically.
 pub fn gap_of_outcome(
     shown: Hosting<'_>,
     cluster: &ClusterView,
@@ -319,7 +318,7 @@ pub fn gap_of_outcome(
             GapKind::PoolNotShared
         }
         Survival::NoReplica if is_copied() => GapKind::NoReplica,
-        // With this setting a person says that the server needs no copy of any kind.
+        // With this setting a user declares that the server needs no copy of any kind.
         Survival::NoReplica
             if server.profile.exclusion == BackupExclusion::Always && server.safety.copies.is_none() =>
         {
@@ -353,13 +352,14 @@ fn unreached_standby<'a>(compute: &'a Compute, server: &Server) -> Option<(HostI
     })
 }
 
-/// A host with a machine's data whose processor could not run it.
+/// A host that has a VM's data, but whose processor could not run the VM.
 fn unfit_standby(compute: &Compute, server: &Server) -> Option<HostId> {
     compute.recoveries(server).map(|at| at.host).find(|host| compute.lacks_processor_for(*host, &server.profile))
 }
 
 /// The running servers that leave the network when their host loses the majority and its standbys,
-/// by reason. That is no gap: they fail over as well as any, and many networks allow nothing else.
+/// by reason. That is not a gap: they fail over as well as any others, and many networks allow
+/// nothing else.
 pub fn left_to_majority<'a>(
     shown: Hosting<'a>,
     sees: impl Fn(&Server) -> bool,
@@ -401,7 +401,8 @@ fn gaps_of_forwards<'a>(shown: Hosting<'a>, hosts: &[HostForecast<'a>]) -> Vec<(
     found.collect()
 }
 
-/// The servers of a host whose addresses would be switched only in the hour after the first.
+/// The servers of a host whose addresses would exceed a hook's hourly limit, and so be switched
+/// only after the first hour.
 fn beyond_hook_limits<'a>(compute: &Compute, host: &HostForecast<'a>) -> Vec<(GapKind, &'a Server)> {
     let mut switched = BTreeMap::<String, BTreeSet<_>>::new();
     let mut is_beyond = |address| {

@@ -16,7 +16,7 @@ use crate::read::ReadModels;
 pub const FORM: u32 = 2;
 
 impl ReadModels {
-    /// What older states must forget.
+    /// The erased data that older states must forget.
     pub fn forgotten(&self) -> Forgotten {
         let since = |name: &String| (name.clone(), self.accounts.customer_since(name));
         Forgotten {
@@ -27,7 +27,7 @@ impl ReadModels {
         }
     }
 
-    /// Removes from a state of the past what was erased since.
+    /// Removes from a past state the data that was erased since.
     pub fn forget(&mut self, forgotten: &Forgotten) {
         if let Some(erasure) = forgotten.erasure {
             self.erase(erasure);
@@ -55,15 +55,16 @@ impl Folded {
         self.views.attacks.frames()
     }
 
-    /// Reads [`Folded::hashed_frames`] of this form or an earlier one. Returns also the hash of the
-    /// attack log, which is still empty.
+    /// Decodes the output of [`Folded::hashed_frames`], of this format version or an earlier one.
+    /// The state's attack log is still empty; its expected hash is returned too.
     pub fn from_frames([model, views]: &[Vec<u8>; HASHED_FRAMES]) -> Result<(Self, [u8; 32]), StateError> {
         let (mut views, attacks): (ReadModels, _) = codec::decode_named(views)?;
         views.put_in_order();
         Ok((Self { model: codec::decode_named(model)?, views }, attacks))
     }
 
-    /// Reads [`Folded::attack_frames`], which must have this hash. Parts in `held` are shared.
+    /// Decodes the output of [`Folded::attack_frames`], which must have this hash. Parts in `held`
+    /// are shared.
     pub fn read_attacks<E: From<StateError>>(
         &mut self,
         hash: [u8; 32], held: &[Part],
@@ -74,7 +75,7 @@ impl Folded {
         if self.views.attacks_hash() == hash { Ok(()) } else { Err(StateError::Damaged { detail }.into()) }
     }
 
-    /// Turns this state into one of the past: without the attack log, and without what was erased
+    /// Turns this state into a past state, by removing the attack log and the data that was erased
     /// since.
     pub fn forget(&mut self, forgotten: &Forgotten) {
         drop(self.views.take_attacks());
@@ -85,7 +86,8 @@ impl Folded {
         self.model.compute.forget_contacts(&self.model.accounts, forgotten);
     }
 
-    /// The hash of what no erasure changes: the same for a state of the past and for the whole one.
+    /// The hash of the data that no erasure changes. It is the same for a past state and for the
+    /// complete state.
     pub fn lasting_hash(mut self) -> [u8; 32] {
         let (customers, kept) = Default::default();
         self.forget(&Forgotten { erasure: Some(Erasure::ALL), covers_old_events: true, customers, kept });

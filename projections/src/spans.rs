@@ -1,5 +1,5 @@
-//! Nested networks as ranges that do not overlap: of the networks around an address, the smallest
-//! one decides.
+//! Flattens nested networks into ranges that do not overlap. Of the networks that contain an
+//! address, the smallest one decides.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -7,7 +7,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
-/// The addresses between two of one family, both included.
+/// An inclusive range of addresses of one family.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct AddressRange {
     pub first: IpAddr,
@@ -23,7 +23,7 @@ impl AddressRange {
 /// The ranges of these networks in order, each with the value of the smallest network around it.
 pub(crate) fn flatten<T: Copy>(networks: &BTreeMap<IpNet, T>) -> Vec<(AddressRange, T)> {
     let mut ranges = Vec::new();
-    // The networks around the present one, and the first address that is in no range yet.
+    // The networks that contain the current one, and the first address that is in no range yet.
     let mut around: Vec<(IpNet, T)> = Vec::new();
     let mut next: Option<IpAddr> = None;
     let mut push = |first: Option<IpAddr>, last: Option<IpAddr>, value: T| {

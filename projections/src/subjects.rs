@@ -26,7 +26,7 @@ pub enum EventSubject<'a> {
     User(UserId, &'a str),
     /// An address or a network.
     Address(IpNet),
-    /// A task. Its steps name nothing else.
+    /// A task. The events of its steps name no other subject.
     Task(TaskId),
 }
 
@@ -40,7 +40,7 @@ pub enum WantedSubject {
     /// All customers that have had this name.
     Customer(String),
     Host(HostId),
-    /// A user, under all addresses.
+    /// A user, under all e-mail addresses.
     User(UserId),
     /// All users that have had this e-mail address.
     UserNamed(String),
@@ -68,7 +68,7 @@ impl WantedSubject {
     }
 }
 
-/// The subjects of an event, the main one first. One may come several times.
+/// The subjects of an event, the main one first. A subject may appear several times.
 pub fn subjects(event: &Event) -> Vec<EventSubject<'_>> {
     let mut all = Subjects(Vec::new());
     match event {
@@ -156,7 +156,8 @@ impl<'a> Subjects<'a> {
         self.and([EventSubject::User(id, &profile.email)]).named_customers(&profile.customers)
     }
 
-    /// Adds the caller. A user's action need not concern all customers that the user reaches.
+    /// Adds the caller. A user's action need not concern all customers to which the user has
+    /// access.
     fn caller(&mut self, caller: &'a CallerIdentified) -> &mut Self {
         self.and(caller.user.iter().map(|user| EventSubject::User(user.id, &user.email)))
     }

@@ -24,8 +24,8 @@ const DATES: [&str; 3] = ["%Y-%m-%d", "%A, %d %B %Y", "%d %B %Y"];
 /// The maximum number of bytes that are examined: twice the longest form.
 const LONGEST: usize = 100;
 
-/// The instants that a written time stands for, both included. Printed times are truncated, so what
-/// happened "at 03:04:05" happened up to a second later.
+/// The inclusive range of instants that a written time covers. Printed times are truncated, so an
+/// event "at 03:04:05" happened up to a second later.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Span {
     pub first: Timestamp,
@@ -33,24 +33,24 @@ pub struct Span {
 }
 
 impl Span {
-    /// The span of this length; with none, the one instant.
+    /// The span of this length. A length of zero gives the single instant.
     pub fn of(first: Timestamp, length: Duration) -> Self {
         Self { first, last: first.after(length.saturating_sub(Duration::from_nanos(1))) }
     }
 }
 
-/// Why a text names no time.
+/// Why a text is not a valid time.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum NotATime {
     /// The text has none of the known forms.
     #[error("not a time such as 2026-01-02, \"2026-01-02 03:04:05 UTC\" or 2026-01-02T03:04:05Z")]
     Form,
-    /// The zone's name stands for no offset at that time, or for several, as IST does.
+    /// The zone's name has no offset at that time, or several, as IST does.
     #[error("'{0}' does not name one time zone on that day; write UTC, or an offset such as +02:00")]
     Zone(String),
 }
 
-/// Reads a time.
+/// Parses a time in any of the supported forms.
 pub fn read(text: &str) -> Result<Span, NotATime> {
     let text = Some(text.trim()).filter(|text| text.len() <= LONGEST).ok_or(NotATime::Form)?;
     let dated = DATES.iter().find_map(|form| NaiveDate::parse_and_remainder(text, form).ok());
@@ -68,7 +68,7 @@ pub fn read(text: &str) -> Result<Span, NotATime> {
     Ok(Span::of(Timestamp::from_nanos(nanos.ok_or(NotATime::Form)?), length))
 }
 
-/// The time, and the length of its last digit.
+/// Parses a time of day. Also returns its precision, the duration of one unit of its last digit.
 fn time_of_day(clock: &str) -> Option<(NaiveTime, Duration)> {
     if clock.is_empty() {
         return Some((NaiveTime::MIN, DAY));
@@ -103,7 +103,7 @@ fn offset(zone: &str, local: NaiveDateTime) -> Result<i32, NotATime> {
     }
 }
 
-/// Reads `02`, `0200` or `02:00`.
+/// Parses an offset of the form `02`, `0200` or `02:00`.
 fn seconds_of(digits: &[u8]) -> Result<i32, NotATime> {
     let pair = |tens: u8, ones: u8, most: i32| {
         let number = (i32::from(tens) - 48) * 10 + i32::from(ones) - 48;

@@ -5,12 +5,13 @@
 
 use log_format::event::Kind;
 
-/// What becomes of an event's effects on a server or a customer that is removed and brought back.
+/// What happens to an event's effects on a server or a customer that is removed and restored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Undo {
     /// The state keeps the effects with the removed server or customer, and restores them.
     Restored,
-    /// The undo writes such an event again, unless another has got the name or address meanwhile.
+    /// The undo writes such an event again, unless something else has taken the name or address
+    /// meanwhile.
     Repeated,
     /// The removal leaves the effects alone, and the customer that comes back owns them again.
     Remains,
@@ -23,7 +24,7 @@ pub enum Undo {
 }
 
 impl Undo {
-    /// The answer for a kind of event.
+    /// How the undo treats a kind of event.
     #[expect(clippy::match_same_arms, reason = "the same answer has different reasons")]
     pub const fn of(kind: Kind) -> Self {
         match kind {

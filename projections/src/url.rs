@@ -6,14 +6,14 @@ use log_format::event::Text;
 use log_format::readers::{self, LEFT_OUT};
 use thiserror::Error;
 
-/// A shorter word of a URL is not treated as a secret key.
+/// The minimum length of a word in a URL that is treated as a secret key.
 const SHORTEST_KEY: usize = 8;
 
 /// An `https` or `http` URL with a host and without a password.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WebUrl {
     pub uri: Uri,
-    /// Its host in lower case, without the brackets of IPv6.
+    /// The URL's host in lower case, without the brackets of IPv6.
     pub host: String,
 }
 
@@ -28,7 +28,7 @@ pub enum UrlError {
 }
 
 impl WebUrl {
-    /// Reads a URL.
+    /// Parses and validates a URL.
     pub fn parse(url: &[u8]) -> Result<Self, UrlError> {
         let uri = Uri::try_from(url).map_err(|_| UrlError::Malformed)?;
         let authority = uri.authority().map_or("", |authority| authority.as_str());
@@ -57,7 +57,8 @@ pub fn is_shortened(url: &Text) -> bool {
     url.as_bytes().ends_with(LEFT_OUT.as_bytes()) && *url == shortened(url)
 }
 
-/// A text without the words of a URL's path and query. A server may quote them in its answer.
+/// Removes the words of a URL's path and query from a text, since a server may quote them in its
+/// response.
 pub fn without_keys_of(url: &str, text: &str) -> String {
     let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
     let path = rest.find(['/', '?', '#']).and_then(|start| rest.get(start..)).unwrap_or_default();

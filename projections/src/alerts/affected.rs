@@ -1,4 +1,4 @@
-//! An alert as data for people: a short headline, and what becomes of each server that it affects.
+//! An alert prepared for display: a short headline, and what happens to each affected server.
 
 use std::time::Duration;
 
@@ -28,7 +28,7 @@ const OUTAGES: [AlertKind; 7] = [
 pub enum FailoverOutcome {
     /// The cluster fails the server over to this host.
     FailsOver(HostId),
-    /// A person has ordered a takeover by this host.
+    /// A user has ordered a takeover by this host.
     TakenOver(HostId),
     /// The server has moved to this host.
     HasLeft(HostId),
@@ -66,7 +66,7 @@ impl FailoverOutcome {
         }
     }
 
-    /// The words for this outcome, in the singular or plural according to `servers`.
+    /// Describes this outcome, in the singular or plural according to `servers`.
     pub const fn describe(self, servers: usize) -> &'static str {
         let (one, many) = match self {
             Self::FailsOver(_) => ("fails over", "fail over"),
@@ -81,7 +81,7 @@ impl FailoverOutcome {
     }
 }
 
-/// A row of an alert's table.
+/// A row in an alert's table of affected servers.
 #[derive(Debug, Clone, Copy)]
 pub struct Affected<'a> {
     pub server: &'a Subject,

@@ -1,5 +1,5 @@
-//! Alerts about persistently bad audio. They stay in the log, so they name no phone number and no
-//! address.
+//! Alerts about persistently bad audio. Alerts stay in the log permanently, so these name no phone
+//! number and no address.
 
 use log_format::outcomes::{AudioOutcomes, Outcome};
 

@@ -16,7 +16,7 @@ pub(super) fn no_leader(cluster: &ClusterView) -> Option<Alert> {
 }
 
 impl ClusterView {
-    /// The alert `no-leader` as this host sends it. It says which hosts are missing, since this
+    /// The alert `no-leader` as this host sends it. The alert lists the missing hosts, since this
     /// host may be the one that is cut off.
     pub fn no_leader_alert(&self) -> Option<Alert> {
         let alert = no_leader(self)?;

@@ -19,7 +19,7 @@ use crate::read::{Hosting, site_of};
 
 /// How long a new server may be without any copy, so that there is time to set a job up.
 const TIME_FOR_A_FIRST_COPY: Duration = DAY;
-/// How long after the return of a host a copy may still fail because that host was away.
+/// How long after a host's return a failed copy is still attributed to that host's outage.
 const AFTERMATH: Duration = Duration::from_secs(60);
 
 pub(super) fn find(
@@ -68,7 +68,8 @@ pub(super) fn find(
     }
 }
 
-/// The alert about the newest data that a server, which may be deleted, has left behind.
+/// The alert about the newest data that a takeover left on a server's former host. The server may
+/// have been deleted since.
 fn left_behind(shown: Hosting<'_>, point: &RecoveryPoint) -> Alert {
     let subject = shown.compute.subject_of(point);
     let id = format!("{:.8}", point.id.to_string());
@@ -192,7 +193,7 @@ fn failed_run(
     findings.add(with_servers(alert, failing()), is_explained);
 }
 
-/// Whether an alert that has ended says that a host or its engine service was down at this time.
+/// Whether an ended alert shows that a host or its engine service was down at this time.
 fn was_away(shown: Hosting<'_>, host: HostId, at: Timestamp) -> bool {
     let mut ended = shown.views.mail.alerts.ended().rev().take_while(|(_, end)| at <= end.after(AFTERMATH));
     ended.any(|(alert, _)| {

@@ -25,11 +25,11 @@ const MAX_RETRY_DELAY: Duration = Duration::from_secs(300);
 /// The maximum number of attempts for one message. Together they take about a day.
 const MAX_ATTEMPTS: u32 = 300;
 
-/// The result of one poll of a host.
+/// What a host has found in one poll.
 #[derive(Debug, Clone, Default)]
 pub struct DirectFindings {
     pub found: Vec<Alert>,
-    /// Whether this host is the sender among those that reach each other.
+    /// Whether this host sends the alerts on behalf of the hosts that can reach each other.
     pub is_sender: bool,
     /// The e-mail addresses that get alerts; `None` stands for the webhook.
     pub addressees: Vec<Option<String>>,
@@ -48,16 +48,16 @@ pub struct DirectMessage {
     due: Timestamp,
 }
 
-/// The part of the state that must outlast a restart, so that an alert is sent once and gets its
-/// end.
+/// The state that must survive a restart, so that an alert is sent only once and its end is sent
+/// too.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DirectOutbox {
     /// Each open alert with its addressees, by id. The list is empty if another host has sent the
     /// alert.
     open: BTreeMap<String, (Alert, Vec<Option<String>>)>,
-    /// The ids and the ends of the alerts of the last hour.
+    /// The ids and end times of the alerts that ended within the last hour.
     ended: Vec<(String, Timestamp)>,
-    /// At most one message for each alert and addressee.
+    /// The unsent messages, at most one for each alert and addressee.
     waiting: Vec<DirectMessage>,
 }
 
@@ -66,9 +66,9 @@ pub struct DirectOutbox {
 pub struct DirectAlerts {
     outbox: DirectOutbox,
     patience: Duration,
-    /// Since when each problem has been found without a break.
+    /// The time since which each problem has been found in every poll.
     found: BTreeMap<String, Timestamp>,
-    /// Since when the problem of each open alert has been gone.
+    /// The time since which the problem of each open alert has been gone.
     gone: BTreeMap<String, Timestamp>,
     /// The pause that the webhook has asked for.
     deferral: Range<Timestamp>,
@@ -118,8 +118,8 @@ impl DirectAlerts {
         }
     }
 
-    /// The messages for the next attempt: one for the webhook, or those that share a mail. A
-    /// beginning is sent only while its problem is found.
+    /// The messages for the next attempt: one for the webhook, or all that share one mail. The
+    /// beginning of an alert is sent only while its problem persists.
     pub fn next(&self, channel: Channel, now: Timestamp) -> Vec<DirectMessage> {
         if channel == Channel::Webhook && self.deferral.contains(&now) {
             return Vec::new();
@@ -163,8 +163,8 @@ impl DirectOutbox {
         !self.waiting.is_empty()
     }
 
-    /// An end cancels a beginning that still waits, and the reverse. Otherwise every host that was
-    /// cut off from the network would send both when it is back.
+    /// Queues the beginning or end of an alert. An end cancels an unsent beginning, and vice versa.
+    /// Otherwise every host that was cut off from the network would send both when it is back.
     fn queue(&mut self, alert: &Alert, addressees: &[Option<String>], is_end: bool, at: Timestamp) {
         for to in addressees {
             let count = self.waiting.len();

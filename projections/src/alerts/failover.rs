@@ -22,8 +22,8 @@ const MAX_CHARACTERS: usize = 600;
 /// The maximum length of one reason, so that a long error leaves space for other servers.
 const MAX_REASON_CHARACTERS: usize = 250;
 
-/// Adds each server's failover outcome, and the commands that a person needs, to the alert about a
-/// host that is down. The servers have been off the network since `since`.
+/// Adds each server's failover outcome, and the commands that an administrator needs, to the alert
+/// about a host that is down. The servers have been off the network since `since`.
 pub(super) fn with_outcomes(shown: Hosting<'_>, mut alert: Alert, host: HostId, since: Timestamp) -> Alert {
     let here = shown.compute.servers_by_priority(host).into_iter().filter(|server| server.is_on);
     let all = Vec::from_iter(here.chain(taken_over(shown, &alert, host)).take(Alert::MAX_SERVERS));
@@ -113,7 +113,7 @@ fn takeover_remedy(host: &str, needs_force: bool) -> String {
     format!("`palisade server takeover --all-of {host}` takes over the servers that wait{force}")
 }
 
-/// Joins groups of servers, each followed by its words, and names as many as fit.
+/// Joins groups of servers, each followed by its description. Names as many servers as fit.
 fn groups_text(groups: &[(Vec<String>, String)]) -> String {
     let naming = |most: usize| {
         let group = |(names, words): &(Vec<String>, String)| {
@@ -179,7 +179,7 @@ fn held(shown: Hosting<'_>, host: HostId) -> Option<Alert> {
     Some(with_reasons(AlertTarget::host(host, &name).alert(AlertKind::FailoverHeld, &text, &remedy), &reasons))
 }
 
-/// While a hook is still running, no person is needed and there is no alert.
+/// While a hook is still running, no manual action is needed and there is no alert.
 fn depended_on(shown: Hosting<'_>, host: HostId, name: &str) -> Option<Alert> {
     let mut all = shown.compute.dependents_of(host);
     all.retain(|(.., why)| *why != Dependence::HookPending);

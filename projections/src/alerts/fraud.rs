@@ -1,5 +1,6 @@
-//! The alerts about possible toll fraud, about what it has stopped, and about numbers that cannot
-//! be read. They are in the log for good, so they name no account and no caller.
+//! The alerts about possible toll fraud, about the calls that were stopped because of it, and about
+//! dialled numbers that cannot be read. Alerts stay in the log permanently, so these name no
+//! account and no caller.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -17,7 +18,7 @@ use crate::read::{Hosting, ReadModels};
 const MAX_SYSTEMS: usize = 256;
 const AFTERWARDS: &str = "change the password or close the hole, and tell the carrier";
 
-/// The notes about fraud of the last day, the newest first.
+/// The sensors' notes about toll fraud from the last day, the newest first.
 fn recent(views: &ReadModels, now: Timestamp) -> impl Iterator<Item = (Timestamp, &NoteObserved)> {
     let recent = views.notes.newest_first(now).take_while(move |row| now.since(row.at) < FRAUD_LASTS);
     recent.filter(|row| is_account_fraud(&row.noted)).map(|row| (row.at, &row.noted))
@@ -28,7 +29,7 @@ pub fn is_fraud_source(views: &ReadModels, source: IpAddr, system: &[IpAddr], no
     recent(views, now).any(|(_, noted)| noted.source == source && system.contains(&noted.victim))
 }
 
-/// Who has begun the calls of an open alert about toll fraud, for the end of its text.
+/// A sentence on the origin of the calls, to append to an open alert about toll fraud.
 pub fn origin_of_fraud(shown: Hosting<'_>, alert: &Alert) -> Option<String> {
     (AlertKind::of(alert) == Some(AlertKind::TollFraud)).then_some(())?;
     let is_its =
@@ -76,7 +77,7 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
     findings.found.extend(alerts.into_values());
 }
 
-/// What is stopped at a server, or why nothing is, for the end of the alert's text.
+/// A sentence on which calls of a server are stopped, or why none are, to append to the alert.
 fn outcome(shown: Hosting<'_>, server: &Server) -> String {
     if server.profile.is_home_only() {
         return "; it may now make only domestic calls".to_owned();

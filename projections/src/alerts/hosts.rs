@@ -1,4 +1,4 @@
-//! The problems of hosts: those that do not answer, and what the others report of themselves.
+//! The problems of hosts: hosts that do not answer, and faults that hosts report about themselves.
 
 use super::{AlertTarget, AlertKind, Findings, with_servers};
 use crate::alert_kinds::TEST_AGAIN;
@@ -103,7 +103,7 @@ fn down(shown: Hosting<'_>, host: &HostView, since: Timestamp) -> Alert {
     let long_lease = long_lease.filter(|until| *until <= shown.now);
     match shown.compute.down_since(host.id) {
         Some(_) => with_outcomes(shown, alert, host.id, since.max(long_lease.unwrap_or(since))),
-        // Until the log has the host as silent, no failover is planned.
+        // No failover is planned until the log records the host as inactive.
         None => with_servers(alert, running()),
     }
 }
@@ -193,7 +193,8 @@ fn countries(about: &AlertTarget, geo: &GeoStatus, now: Timestamp) -> Option<Ale
     Some(about.alert(AlertKind::Countries, &text, "`palisade geo update` fetches one"))
 }
 
-/// One alert for the systems that a host does not protect, and one for those without a good test.
+/// One alert for the systems that a host does not protect, and one for the systems without a recent
+/// passed self-test.
 fn tests(about: &AlertTarget, host: &HostView, now: Timestamp) -> impl Iterator<Item = Alert> {
     let mut unprotected = Vec::new();
     let mut untested = Vec::new();

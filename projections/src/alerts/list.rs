@@ -59,13 +59,13 @@ pub fn is_orphan(views: &ReadModels, alert: &Alert) -> bool {
     alert.reporter.is_some() && !responsible_host(views, alert).is_some_and(is_member)
 }
 
-/// The open alerts, the most severe first. One whose beginning is not known has the time zero.
+/// The open alerts, the most severe first. An alert with an unknown start has the time zero.
 pub fn open(views: &ReadModels, cluster: &ClusterView, background_tasks: &[FailingBackgroundTask], now: Timestamp) -> Vec<Alert> {
     open_about(views, cluster, background_tasks, None, now)
 }
 
-/// Like [`open`]. With `only` it is faster, and is complete only for hosts, pools and those
-/// servers.
+/// The open alerts, as from [`open`]. Passing `only` is faster, but the result is then complete
+/// only for hosts, pools and the given servers.
 pub fn open_about(
     views: &ReadModels,
     cluster: &ClusterView,

@@ -119,7 +119,7 @@ impl OffNetwork {
     }
 }
 
-/// Why a server is off the network, by the log and by what its host has seen of its port.
+/// Why a server is off the network, according to the log and to the host's view of its port.
 pub fn off_network(compute: &Compute, server: &Server, seen: Option<Connection>) -> Option<OffNetwork> {
     let may_be_there = || compute.answer_of(server.id).map_or(compute.is_kept_by_gateway(server), |entry| entry.0);
     let has_no_lease = compute.down_since(server.place.host).is_some()
@@ -167,7 +167,7 @@ pub fn own_findings(shown: Hosting<'_>, cluster: &ClusterView, facts: &OwnFacts)
         if responsible_host(shown.views, alert) == Some(this) {
             findings.adopted.insert(alert.id.clone());
         }
-        if is_out_of_sight(shown, this, facts, alert) {
+        if lacks_facts_about(shown, this, facts, alert) {
             findings.undecided.insert(alert.id.clone());
         }
     }
@@ -200,13 +200,13 @@ fn authority(shown: Hosting<'_>, cluster: &ClusterView, ends: Timestamp) -> Opti
     is_near.then(|| AlertTarget::host(first.id, &first.name).alert(AlertKind::AuthorityEnding, &text, remedy))
 }
 
-/// Whether this host has no facts about an alert's subject, although that may still be in problem.
-fn is_out_of_sight(shown: Hosting<'_>, this: HostId, facts: &OwnFacts, alert: &Alert) -> bool {
+/// Whether this host has no facts about an alert's subject, although the problem may persist.
+fn lacks_facts_about(shown: Hosting<'_>, this: HostId, facts: &OwnFacts, alert: &Alert) -> bool {
     match alert.subject.kind {
         SubjectKind::Pool => facts.pools.is_none(),
         SubjectKind::Server => {
             alert.servers.first().and_then(|subject| shown.compute.server(subject.id)).is_some_and(|server| {
-                // A task may start it again, with the same problems.
+                // A task may start the server again, with the same problems.
                 let may_run = server.is_on || shown.compute.open_tasks().any(|task| task.server() == Some(server.id));
                 server.place.host != this || (may_run && facts.servers.iter().all(|server_facts| server_facts.id != server.id))
             })
@@ -224,7 +224,7 @@ fn is_out_of_sight(shown: Hosting<'_>, this: HostId, facts: &OwnFacts, alert: &A
     }
 }
 
-/// The problems of the background tasks of the host that runs them.
+/// The alerts about this host's failing background tasks.
 pub(super) fn failing_background_tasks(cluster: &ClusterView, background_tasks: &[FailingBackgroundTask]) -> Vec<Alert> {
     let name = cluster.hosts.iter().find(|host| host.id == cluster.this).map_or("", |host| &host.name);
     // Feeds, countries and the outbox have alerts of their own, and a single host has no peer that

@@ -24,7 +24,7 @@ pub enum Side {
     Carrier,
     /// An office with its phones.
     Office,
-    /// A block or a list of Palisade.
+    /// One of Palisade's blocks or lists.
     Block,
 }
 
@@ -82,7 +82,7 @@ impl PhoneFacts {
     pub fn sides(&self) -> Vec<Side> {
         let Outcomes { responses, registrations, calls, carriers, trunks, offices } = &self.outcomes;
         let is_blocked = self.passage.failure().is_some();
-        // A blocked phone gets no response either, and a system passes its carrier's refusals on.
+        // A blocked phone gets no response either, and a system relays its carrier's refusals.
         let is_deaf = responses.failure().is_some() && !is_blocked;
         let refuses_phones = is_deaf || registrations.failure().is_some();
         let has_other_cause =
@@ -106,7 +106,7 @@ pub(super) struct System<'a> {
     pub(super) about: &'a AlertTarget,
     /// The hint in a remedy that says where the system's phones are listed.
     pub(super) listing: &'a str,
-    /// The hint in a remedy that says where to look for the system's own faults.
+    /// The hint in a remedy that says where to investigate the system's own faults.
     pub(super) advice: &'a str,
     /// Whether the system is out of service, which explains every other problem.
     pub(super) is_out: bool,
@@ -122,16 +122,16 @@ pub(super) fn find(system: System<'_>, facts: &PhoneFacts, findings: &mut Findin
         Outcome::Fails(text) if side == Side::Block || (sides.contains(&side) && !is_out) => {
             findings.found.push(about.alert(kind, &text, remedy));
         }
-        // A failure that another problem causes proves nothing, however long it lasts.
+        // A failure that another problem causes leaves this alert undecided, however long it lasts.
         Outcome::Fails(_) | Outcome::Unknown => drop(findings.undecided.insert(about.id(kind))),
     };
     let text =
-        worded(&facts.passage, |()| format!("{name}: an address from which its phones work is blocked"));
+        describe_failure(&facts.passage, |()| format!("{name}: an address from which its phones work is blocked"));
     let remedy = format!(
         "{listing}, and `palisade explain ADDRESS` says why; run `palisade unblock ADDRESS`, or take it off its list"
     );
     judge(AlertKind::PhonesBlocked, Side::Block, text, &remedy);
-    let text = worded(responses, |()| format!("{name} does not answer its phones"));
+    let text = describe_failure(responses, |()| format!("{name} does not answer its phones"));
     let text = if sides.contains(&Side::Block) { Outcome::Unknown } else { text };
     judge(
         AlertKind::SystemSilent,
@@ -139,7 +139,7 @@ pub(super) fn find(system: System<'_>, facts: &PhoneFacts, findings: &mut Findin
         text,
         &format!("check its own firewall, fail2ban and routes; {advice}"),
     );
-    let text = worded(registrations, |status| {
+    let text = describe_failure(registrations, |status| {
         format!("{name} refuses the registrations of its phones with {status}")
     });
     judge(
@@ -149,27 +149,27 @@ pub(super) fn find(system: System<'_>, facts: &PhoneFacts, findings: &mut Findin
         &format!("check its database and its accounts; {advice}"),
     );
     let refusal = calls.failure().and_then(|status| cause_of_refusal(*status));
-    let text = worded(calls, |status| match refusal {
+    let text = describe_failure(calls, |status| match refusal {
         Some((cause, _)) => format!("{name} refuses the calls of a carrier with {status}; probably {cause}"),
         None => format!("{name} fails its calls with {status}"),
     });
     let remedy = refusal.map_or("check its dial plan, its database and its disk", |(_, remedy)| remedy);
     judge(AlertKind::CallsFailing, Side::System, text, &format!("{remedy}; {advice}"));
-    let text = worded(trunks, |all| format!("{name}: a trunk does not register: {}", describe(all, "it")));
+    let text = describe_failure(trunks, |all| format!("{name}: a trunk does not register: {}", describe(all, "it")));
     judge(
         AlertKind::TrunkUnregistered,
         Side::Carrier,
         text,
         "check the trunk's account and password, or ask the carrier",
     );
-    let text = worded(carriers, |all| format!("{name}: a carrier fails: {}", describe(all, "its calls")));
+    let text = describe_failure(carriers, |all| format!("{name}: a carrier fails: {}", describe(all, "its calls")));
     judge(
         AlertKind::CarrierFailing,
         Side::Carrier,
         text,
         "check the credit and the account at the carrier, or ask there",
     );
-    let text = worded(offices, |gone| match gone.offices {
+    let text = describe_failure(offices, |gone| match gone.offices {
         1 => format!("{name}: all {} phones of an office are gone", gone.phones),
         offices => format!("{name}: all {} phones of {offices} offices are gone", gone.phones),
     });
@@ -182,8 +182,8 @@ pub(super) fn find(system: System<'_>, facts: &PhoneFacts, findings: &mut Findin
     find_not_back(system, facts, findings);
 }
 
-/// Why a system most likely refuses a carrier's calls with this status, and what to do; `None` for
-/// a fault, which the calls of its phones can have too.
+/// The most likely reason why a system refuses a carrier's calls with this status, and the remedy.
+/// `None` for a general fault, which can also affect the calls of the system's phones.
 const fn cause_of_refusal(status: u16) -> Option<(&'static str, &'static str)> {
     Some(match status {
         408 | 500..=599 => return None,
@@ -229,7 +229,7 @@ fn find_not_back(
     }
 }
 
-fn worded<Failure>(outcome: &Outcome<Failure>, words: impl Fn(&Failure) -> String) -> Outcome<String> {
+fn describe_failure<Failure>(outcome: &Outcome<Failure>, words: impl Fn(&Failure) -> String) -> Outcome<String> {
     match outcome {
         Outcome::Unknown => Outcome::Unknown,
         Outcome::Works => Outcome::Works,

@@ -7,7 +7,7 @@ use super::{AlertTarget, AlertKind, Findings};
 use crate::decide::Server;
 use crate::read::Hosting;
 
-/// The forwards that a server lacks, and the command that gives them back.
+/// The text about the forwards that a server lacks, and the command that restores them.
 pub fn forwards_lost_text(server: &Server) -> Option<(String, String)> {
     let name = &server.profile.name;
     let lost = server.lost.outside()?;

@@ -1,5 +1,5 @@
-//! The gaps in the answer to "would we survive?". What follows from a person's choice or from the
-//! cluster's size is a notice.
+//! Alerts about gaps in the cluster's readiness for a failure. A gap that follows from a user's
+//! choice or from the cluster's size is only a notice.
 
 use std::time::Duration;
 
@@ -56,7 +56,7 @@ pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Fin
     gaps.retain_mut(|gap| {
         let is_young = |server: &Server| shown.now.since(server.created_at) < TIME_FOR_FIRST_COPIES;
         gap.servers
-            .retain(|server| !(has_own_alert(shown, gap.kind, server) || (is_at_work(gap.kind) && is_young(server))));
+            .retain(|server| !(has_own_alert(shown, gap.kind, server) || (awaits_copy(gap.kind) && is_young(server))));
         !gap.servers.is_empty()
             || gap.kind == GapKind::NoRecipient
             || (gap.kind == GapKind::NoMailServer && has_servers)
@@ -75,7 +75,7 @@ pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Fin
     ] {
         let gaps_of_kind = Vec::from_iter(gaps.iter().filter(|gap| kind_of(gap.kind) == Some(kind)));
         if is_host_out && kind != AlertKind::AlertsReachNobody {
-            // The alert about that host says enough, and these cannot be judged without it.
+            // The alert about the host covers these gaps, which cannot be judged without that host.
             findings.undecided.insert(about.id(kind));
         } else if has_defaults || kind == AlertKind::WouldNotSurvive {
             findings.found.extend(alert(shown, kind, &gaps_of_kind));
@@ -83,11 +83,11 @@ pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Fin
     }
 }
 
-const fn is_at_work(gap: GapKind) -> bool {
+const fn awaits_copy(gap: GapKind) -> bool {
     matches!(gap, GapKind::NoReplica | GapKind::NoFreshBackup)
 }
 
-/// Whether an alert about the server itself, its job or its pool says the same.
+/// Whether an alert about the server itself, its job or its pool already reports this gap.
 fn has_own_alert(shown: Hosting<'_>, gap: GapKind, server: &Server) -> bool {
     if gap == GapKind::PoolNotShared
         || (gap == GapKind::StandbyUnreached && shown.compute.is_shared(&server.place))
@@ -96,7 +96,7 @@ fn has_own_alert(shown: Hosting<'_>, gap: GapKind, server: &Server) -> bool {
         return shown.compute.sharing_hosts(server).any(|recovery| has_fault(recovery.host));
     }
     let is_failing = || shown.compute.plans().any(|plan| plan.failing.contains(&server.id));
-    (is_at_work(gap) || gap == GapKind::OldReplica)
+    (awaits_copy(gap) || gap == GapKind::OldReplica)
         && (shown.compute.protection_gap(server).is_some()
             || shown.has_late_recovery_point(server)
             || shown.has_late_backup(server)

@@ -1,4 +1,4 @@
-//! The problems of what lies outside the cluster: sites and repositories.
+//! The problems of sites and repositories, which are outside the cluster.
 
 use std::time::Duration;
 
@@ -14,7 +14,8 @@ use crate::read::Hosting;
 
 /// Twice the longest interval of a job, plus two hours for the transfer.
 const MAX_SILENCE_OF_SOURCE: Duration = Duration::from_secs(50 * 3_600);
-/// How long a backup of the cluster's state may be due. It waits for the tasks of its dataset.
+/// How long a backup of the cluster's state may be overdue. The backup has to wait for the other
+/// tasks of its dataset.
 const MAX_DELAY_OF_STATE: Duration = Duration::from_secs(3_600);
 
 pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {

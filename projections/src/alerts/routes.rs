@@ -14,7 +14,7 @@ use crate::read::Hosting;
 /// How long after a server's start a hook may run without an alert.
 const TIME_FOR_HOOK: Duration = Duration::from_secs(90);
 
-/// Why an address does not lead to its server, in words.
+/// Describes why an address does not lead to its server.
 pub fn unreachable_text(server: &Server, address: IpAddr, cause: Unreachable) -> String {
     let why = match cause {
         Unreachable::HookPending => "the hook of its network has not switched it yet",
@@ -28,7 +28,7 @@ pub fn unreachable_text(server: &Server, address: IpAddr, cause: Unreachable) ->
     format!("{address} does not lead to {}: {why}", server.profile.name)
 }
 
-/// What a start on another host would mean, in words.
+/// Describes the consequences of starting a server on another host.
 pub fn move_warning_text(
     shown: Hosting<'_>,
     server: &Server,
@@ -86,8 +86,8 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
     find_exposed(shown, findings);
 }
 
-/// Why the tunnel between two hosts is not encrypted although it should be: the host to look at,
-/// the cause, and the remedy.
+/// Why the tunnel between two hosts is not encrypted although it should be. Returns the host to
+/// check, the cause, and the remedy.
 pub fn exposure_text(shown: Hosting<'_>, pair: [HostId; 2]) -> (HostId, String, &'static str) {
     let [first, _] = pair;
     let Some((host, obstacle)) = shown.compute.first_obstacle(pair) else {
@@ -99,7 +99,7 @@ pub fn exposure_text(shown: Hosting<'_>, pair: [HostId; 2]) -> (HostId, String, 
     (host, format!("{} {what}", shown.host_name(host)), remedy)
 }
 
-/// One alert for each host to look at.
+/// Adds one alert about unencrypted tunnels for each host that has to be checked.
 fn find_exposed(shown: Hosting<'_>, findings: &mut Findings) {
     let about = |host: HostId| AlertTarget::host(host, &shown.host_name(host));
     let mut exposed = BTreeMap::new();

@@ -43,7 +43,7 @@ pub(super) fn has_pool_fault(shown: Hosting<'_>, place: &PoolRef) -> bool {
 fn failure(shown: Hosting<'_>, server: &Server, about: &AlertTarget, findings: &mut Findings) {
     let state = shown.compute.state_of(server);
     let (Condition::Failed(problem), ServerPhase::Failed) = (&server.condition.0, state) else {
-        // A new attempt to start it is not yet a success.
+        // A new attempt to start the server does not end the alert yet.
         if state == ServerPhase::Starting {
             findings.undecided.insert(about.id(AlertKind::ServerFailed));
         }

@@ -11,10 +11,10 @@ use log_format::time::Timestamp;
 use super::{AlertKind, fits_an_event};
 use crate::decide::Alerts;
 
-/// How long a problem must outlast the alert that explained it. Servers need time to start once
-/// their host is back.
+/// How long a problem must persist after the end of the alert that named its cause. Servers need
+/// time to start once their host is back.
 const PATIENCE_AFTER_CAUSE: Duration = Duration::from_secs(90);
-/// How much sooner an alert begins if another of its kind does.
+/// How much earlier an alert may begin, so that it begins together with another of its kind.
 const TOGETHER: Duration = Duration::from_secs(30);
 /// An alert counts as flapping once it has ended this many times within this period.
 pub(super) const FLAPPING: (usize, Duration) = (4, Duration::from_secs(3_600));
@@ -23,7 +23,7 @@ pub(super) const CALM_AFTER_FLAPPING: Duration = Duration::from_secs(900);
 
 /// The usage of a limit, in percent, at which the warning begins, and below which it ends.
 const NEAR_LIMIT_PERCENT: (u8, u8) = (90, 85);
-/// The share from which a limit counts as reached.
+/// The usage, in percent, from which a limit counts as reached.
 pub(super) const AT_LIMIT_PERCENT: u8 = 98;
 
 /// The problems that a host has found in one poll.
@@ -32,7 +32,7 @@ pub struct Findings {
     pub found: Vec<Alert>,
     /// The ids of the problems that follow from another alert. They get no messages of their own.
     pub explained: BTreeSet<String>,
-    /// The ids of the problems that it cannot judge now. Their alerts neither begin nor end.
+    /// The ids of the problems that the host cannot judge now. Their alerts neither begin nor end.
     pub undecided: BTreeSet<String>,
     /// The ids of the alerts that another host has raised, and that this one has to end.
     pub adopted: BTreeSet<String>,
@@ -74,7 +74,7 @@ pub struct Changes {
 /// Remembers since when each problem has been found, or gone.
 #[derive(Debug)]
 pub struct Tracker {
-    /// The host whose own alerts these are; `None` for those of the leader.
+    /// The host that reports the tracked alerts; `None` for the leader's alerts.
     reporter: Option<HostId>,
     set_up_patience: Duration,
     /// When each problem was first found, and when its alert is due.

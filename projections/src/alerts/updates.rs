@@ -8,7 +8,7 @@ use super::{AlertTarget, AlertKind, Findings};
 use crate::read::Hosting;
 use crate::times::DAY;
 
-/// An alert lasts for a day, or until a later update of its server has come as far as its command.
+/// An alert stays open for a day, or until a later update of the server reaches its command.
 pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
     let compute = shown.compute;
     let mut judged = BTreeSet::new();

@@ -15,7 +15,7 @@ use crate::action::main_event;
 use crate::decide::Accounts;
 use crate::read::HostsView;
 
-/// An entry of a lost cluster that has a record.
+/// An entry of a lost cluster that has an audit record.
 pub(crate) struct Carried {
     pub(crate) envelope: Envelope,
     pub(super) host_name: String,
@@ -23,7 +23,7 @@ pub(crate) struct Carried {
 }
 
 impl Carried {
-    /// The entry that this one holds, if any.
+    /// The old entry that `outer` carries, if any.
     pub(super) fn within(outer: &Envelope) -> Option<Self> {
         let first = Self::part_in(&outer.events.first()?.event)?;
         let parts = outer.events.iter().filter_map(|recorded| Self::part_in(&recorded.event));
@@ -80,7 +80,7 @@ impl Carried {
     }
 }
 
-/// The entry whose events make up the record: the one within, or else the entry itself.
+/// The entry whose events make up the record: the carried entry if there is one, or else `entry`.
 pub(super) fn original(entry: &Envelope) -> Cow<'_, Envelope> {
     Carried::within(entry).map_or(Cow::Borrowed(entry), |carried| Cow::Owned(carried.envelope))
 }

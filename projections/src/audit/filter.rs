@@ -43,13 +43,13 @@ pub struct Filter {
     pub recovered_at: Timestamp,
 }
 
-/// A reader's customers, each with the time at which it was added. Earlier records with its name
-/// belong to a removed customer.
+/// A reader's customers, each with the time at which it was added. Earlier records with the same
+/// customer name belong to a removed customer.
 #[derive(Debug, Clone)]
 pub struct Reader(BTreeMap<String, Timestamp>);
 
 impl Reader {
-    /// `None` if the rights reach all customers.
+    /// Returns `None` if the rights cover all customers.
     pub fn of(rights: &Rights, accounts: &Accounts) -> Option<Self> {
         if rights.reaches_all() { return None; }
         let customers = accounts.customers().filter(|name| rights.reaches(name));
@@ -69,20 +69,20 @@ impl Reader {
 /// A word of a search.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SearchTerm {
-    /// A target or a source within this network, or a network around it.
+    /// Matches a target or a source within this network, or a network that contains it.
     Network(IpNet),
-    /// A part of an action, a target, a source or a token's name, in lower case.
+    /// Matches a substring of an action, a target, a source or a token's name. In lower case.
     Text(String),
 }
 
 impl SearchTerm {
-    /// Reads an address, a network, or any other text.
+    /// Parses an address, a network, or any other text.
     pub fn parse(text: &str) -> Self {
         parse_network(text).map_or_else(|| Self::Text(composed(&text.to_lowercase())), Self::Network)
     }
 }
 
-/// The time of the oldest record that is kept for so many days; `None`: for ever.
+/// The time of the oldest record within a retention of `days`. `None` keeps records for ever.
 pub fn kept_since(days: Option<u32>, now: Timestamp) -> Timestamp {
     days.map_or(Timestamp::ZERO, |days| now.before(Duration::from_secs(u64::from(days) * 86_400)))
 }

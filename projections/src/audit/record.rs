@@ -33,9 +33,9 @@ pub struct Record {
     pub seq: LogIndex,
     /// When the leader accepted the entry.
     pub at: Timestamp,
-    /// The host that took the request.
+    /// The host that received the request.
     pub host: HostId,
-    /// The current name of that host.
+    /// The current name of `host`.
     pub host_name: String,
     /// Such as `address.unblock`.
     pub action: &'static str,
@@ -51,7 +51,7 @@ pub struct Record {
     pub targets: Vec<Target>,
     pub changes: Vec<Change>,
     pub result: Outcome,
-    /// The answer's status, for a request that changed nothing in the cluster.
+    /// The response's status, for a request that changed nothing in the cluster.
     pub http_status: Option<u16>,
     /// The code of the problem.
     pub error_code: Option<String>,
@@ -101,7 +101,7 @@ impl Outcome {
             return Self::Error;
         }
         match (main.kind(), note(main).map(|noted| noted.status)) {
-            // Outside its customers a caller gets 404.
+            // A caller gets 404 for objects outside its customers, so 404 counts as denied.
             (Kind::SignInsFailed | Kind::TotpFailed, _) | (_, Some(401 | 403 | 404 | 409 | 429)) => {
                 Self::Denied
             }
@@ -114,13 +114,14 @@ impl Outcome {
 }
 
 impl Record {
-    /// The record of an entry; `None` if it holds only observations or bookkeeping. `values` has
-    /// noted the entries before it. The caller has hidden the texts that the reader may not read.
+    /// The record of an entry; `None` if the entry has only observations or bookkeeping. `values`
+    /// must include all earlier entries. The caller must already have hidden the texts that the
+    /// reader may not read.
     pub fn of(seq: LogIndex, envelope: &Envelope, values: &Values, hosts: &HostsView) -> Option<Self> {
         let Some(carried) = Carried::within(envelope) else {
             return Self::of_events(seq, envelope, values, hosts);
         };
-        // The ids of the lost hosts are those of other hosts here.
+        // The lost cluster's host ids belong to other hosts in this cluster.
         let record = Self::of_events(seq, &carried.envelope, values, &HostsView::default())?;
         Some(Self { host_name: carried.host_name, ..record })
     }
@@ -187,7 +188,7 @@ impl Record {
         }
     }
 
-    /// About as many bytes as it has in an answer.
+    /// The approximate size of the record in a response, in bytes.
     pub(super) fn size(&self) -> usize {
         let length = |text: &Option<String>| text.as_ref().map_or(0, String::len);
         let changes = self.changes.iter().map(|change| 96 + length(&change.before) + length(&change.after));
@@ -217,7 +218,8 @@ fn sentence(told: &[&Event], hosts: &HostsView) -> String {
     }
 }
 
-/// Changes that all events share are listed once; others name their target, if there are several.
+/// Changes that all events share are listed once. The other changes name their target if there are
+/// several targets.
 fn changes(seq: LogIndex, events: &[&Event], values: &Values) -> Vec<Change> {
     let by_event = events.iter().map(|event| (*event, values.changes(seq, event)));
     let mut by_event: Vec<_> = by_event.filter(|(_, changes)| !changes.is_empty()).collect();
@@ -236,12 +238,12 @@ fn changes(seq: LogIndex, events: &[&Event], values: &Values) -> Vec<Change> {
 /// The customers of an entry's record, which covers all changes of the entry.
 pub(super) fn customers(envelope: &Envelope, main: &Event, author: &Author<'_>) -> Vec<String> {
     let is_request = events(envelope).any(|event| event.kind() == Kind::ChangeRequested);
-    if is_request && tells_more_than_main(envelope) { Vec::new() } else { customers_of(main, author) }
+    if is_request && has_provider_only_part(envelope) { Vec::new() } else { customers_of(main, author) }
 }
 
 /// Whether a request has a part that the customer of its main change must not read: the provider's
 /// texts about that customer, or the next owner of the server whose settings it has changed.
-fn tells_more_than_main(envelope: &Envelope) -> bool {
+fn has_provider_only_part(envelope: &Envelope) -> bool {
     let mut changed_servers = BTreeSet::new();
     events(envelope).any(|event| {
         let Event::Compute(event) = event else { return false };

@@ -18,11 +18,12 @@ use super::summary::Summary;
 use super::values::Values;
 use crate::read::{HostsView, SortOrder};
 
-/// The maximum number of entries in a span. A usual chapter fits, although it is cut a little late.
+/// The maximum number of entries in a span. A usual chapter fits, even though chapters are closed a
+/// little late.
 const SPAN: u64 = 32_768;
-/// Once a call has read so many entries it begins no further span.
+/// A call starts no further span once it has read this many entries.
 const MAX_READ: u64 = 4 * SPAN;
-/// Opening a chapter's files costs as much as reading so many entries.
+/// Opening a chapter's files costs as much as reading this many entries.
 const OPENING: u64 = 256;
 /// A call ends once the records that it has found take this many bytes.
 const MAX_BYTES: usize = 2 << 20;
@@ -36,7 +37,7 @@ pub type Entry = (LogIndex, Envelope);
 pub trait Log {
     type Error;
 
-    /// The seals of its chapters, in order.
+    /// The seals of the log's chapters, in order.
     fn seals(&self) -> &[Seal];
 
     /// The index of the last entry.
@@ -60,7 +61,8 @@ impl<'a> Span<'a> {
         Self { first: seal.first.index, last: seal.last.index, seal: Some(seal) }
     }
 
-    /// The spans that hold these entries, in order. Sealed ones are the same for every range.
+    /// The spans that cover these entries, in order. The bounds of sealed spans do not depend on
+    /// the range.
     pub fn all(log: &'a impl Log, from: LogIndex, upto: LogIndex) -> Vec<Self> {
         let upto = upto.min(log.last());
         let unsealed = Self { first: sealed_upto(log).next().max(from), last: upto, seal: None };
@@ -95,7 +97,7 @@ pub struct Query {
 }
 
 impl Query {
-    /// The records from an entry on, the oldest first, as many as one call finds.
+    /// A query for the records from an entry on, the oldest first, as many as one call finds.
     pub fn onwards(from: LogIndex, filter: Filter) -> Self {
         Self { from, upto: LogIndex::new(u64::MAX), order: SortOrder::Ascending, most: usize::MAX, filter }
     }
@@ -109,11 +111,11 @@ impl Query {
 /// What one call found.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Found {
-    /// In the order of the query. There may be none although the search goes on.
+    /// The records in the query's order. The list may be empty although the search continues.
     pub records: Vec<Record>,
-    /// The entry at which the search goes on; `None`: it is complete.
+    /// The entry at which the search continues; `None` if the search is complete.
     pub next: Option<LogIndex>,
-    /// The last entry under a seal.
+    /// The last entry of the sealed chapters.
     pub sealed_upto: LogIndex,
     /// The last entry of the log.
     pub as_of: LogIndex,
@@ -122,10 +124,10 @@ pub struct Found {
 /// What searches have learnt about one log.
 #[derive(Debug)]
 pub struct Index {
-    /// By the span's first entry.
+    /// The summaries of spans, keyed by each span's first entry.
     summaries: BTreeMap<LogIndex, Summary>,
     values: Values,
-    /// `values` has noted all entries up to this one, and those of every span with a summary.
+    /// `values` includes all entries up to this one, and the entries of every span with a summary.
     noted: LogIndex,
 }
 
@@ -136,7 +138,7 @@ impl Default for Index {
 }
 
 impl Index {
-    /// Finds records. Every call makes progress, also one that ends where it began.
+    /// Finds records. Every call makes progress, even if it ends at the entry where it began.
     pub fn find<L: Log>(&mut self, log: &L, query: &Query, hosts: &HostsView) -> Result<Found, L::Error> {
         let mut found =
             Found { records: Vec::new(), next: None, sealed_upto: sealed_upto(log), as_of: log.last() };
@@ -147,7 +149,8 @@ impl Index {
         let wanted = query.from..=query.upto.min(log.last());
         for span in in_order(Span::all(log, query.from, query.upto), query.order) {
             let is_backwards = query.order == SortOrder::Descending;
-            // A client sends `next` in place of its time, so a call must not end before that time.
+            // A client's next request has `next` instead of its time limit, so a call must not end
+            // before it reaches that time.
             let is_late = is_backwards
                 && query.filter.until.is_some_and(|until| {
                     until < span.seal.map_or(reached, |seal| seal.last_accepted.min(reached))
@@ -239,7 +242,8 @@ impl Index {
         Ok(entries)
     }
 
-    /// Notes the values up to an entry, or as far as the call may read: one span at least.
+    /// Adds entries to `values` up to `upto`, or until the call's read limit. Reads at least one
+    /// span.
     fn note_upto<L: Log>(&mut self, log: &L, upto: LogIndex, read: &mut u64) -> Result<(), L::Error> {
         for span in Span::all(log, self.noted.next(), upto) {
             let part = span.seal.and_then(|seal| seal.parts.get(Part::Class(Class::Audit).place()));

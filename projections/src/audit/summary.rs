@@ -35,9 +35,9 @@ enum Key<'a> {
 #[derive(Debug)]
 pub(super) struct Summary {
     words: Vec<u64>,
-    /// The prefix lengths of its networks.
+    /// The prefix lengths of the networks in the filter.
     lengths: BTreeSet<u8>,
-    /// The times of its first and last record.
+    /// The times of the chapter's first and last record.
     first: Timestamp,
     last: Timestamp,
 }
@@ -107,7 +107,7 @@ fn hash(key: Key<'_>) -> u64 {
     hasher.finish()
 }
 
-/// The words and bits of a hash.
+/// The filter positions of a hash, each as a word and a bit in that word.
 fn probes(hash: u64, words: usize) -> impl Iterator<Item = (usize, u64)> {
     let bits = (0..PROBES).map(move |probe| hash.wrapping_add(probe * (hash >> 32 | 1)));
     bits.map(move |bit| ((bit / 64) as usize % words, 1 << (bit % 64)))

@@ -12,7 +12,7 @@ use super::*;
 use crate::decide::{Accounts, User};
 use crate::read::{HostsView, SortOrder};
 
-/// Entries of a full chapter.
+/// The number of entries in a full chapter.
 const CHAPTER: u64 = 16_384;
 
 #[test]

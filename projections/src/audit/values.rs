@@ -19,8 +19,8 @@ const MAX_CHANGES: usize = 100_000;
 /// The fields of a target, by name.
 type State = BTreeMap<String, String>;
 
-/// The states of settings, feeds, telephone systems and hosts after each change. The default knows
-/// no state: it suits a part of a log.
+/// The states of settings, feeds, telephone systems and hosts after each change. The default value
+/// has no initial state, and is meant for reading only a part of a log.
 #[derive(Debug, Clone, Default)]
 pub struct Values {
     states: BTreeMap<(Target, LogIndex), State>,
@@ -51,7 +51,7 @@ impl Values {
         values
     }
 
-    /// Remembers what an entry sets. Entries may come in any order, and again.
+    /// Remembers the values that an entry sets. Entries may come in any order, and more than once.
     pub fn note(&mut self, index: LogIndex, envelope: &Envelope) {
         let envelope = original(envelope);
         // A removal ends the quotas of a customer.
@@ -60,7 +60,8 @@ impl Values {
         for event in noted { self.note_event(index, event); }
     }
 
-    /// Like [`Self::note`], for an entry as it is stored. All readers of a search share the values.
+    /// Calls [`Self::note`] for an entry in its stored form. All readers of a search share the
+    /// values.
     pub(super) fn note_for_viewers(&mut self, index: LogIndex, envelope: &Envelope) {
         if Self::are_needed(envelope) {
             self.note(index, &Audience::Viewer.copy_of(envelope));
@@ -80,12 +81,12 @@ impl Values {
         state.extend(set.filter_map(|change| Some((change.field, change.after?))));
     }
 
-    /// Whether an entry's record needs all entries before it to be noted.
+    /// Whether an entry's record needs the values from all earlier entries.
     pub(super) fn are_needed(envelope: &Envelope) -> bool {
         events(&original(envelope)).any(is_followed)
     }
 
-    /// An event's changes with the values before.
+    /// An event's changes, each with its previous value.
     pub(super) fn changes(&self, index: LogIndex, event: &Event) -> Vec<Change> {
         let mut changes = changes(event);
         if !is_followed(event) || self.full_at.is_some_and(|full| full < index) {

@@ -1,4 +1,4 @@
-//! The author of an entry, as the entry itself names them.
+//! The author of a log entry, as recorded in that entry.
 
 use std::net::IpAddr;
 
@@ -46,17 +46,17 @@ impl WhoKind {
     }
 }
 
-/// The author at that time. All texts are safe to show.
+/// The author, as of the time of the entry. All texts are safe to show.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Who {
     pub kind: WhoKind,
     pub user_id: Option<String>,
-    /// The name; for a user without one the e-mail address.
+    /// The author's name, or the e-mail address of a user without a name.
     pub name: String,
     pub email: Option<String>,
     /// The public name of the API token.
     pub token_id: Option<String>,
-    /// The name that the token's owner gave it.
+    /// The token's name, as chosen by its owner.
     pub token_name: Option<String>,
 }
 
@@ -71,7 +71,7 @@ pub(super) struct Author<'a> {
 }
 
 impl<'a> Author<'a> {
-    /// Reads an entry and its main event.
+    /// Determines the author from an entry and its main event.
     pub(super) fn of(envelope: &'a Envelope, main: &'a Event) -> Self {
         let mut author = Self::of_event(main);
         for event in events(envelope) {
@@ -82,7 +82,7 @@ impl<'a> Author<'a> {
                     noted.requested.iter().for_each(|requested| author.show(requested));
                     author.identify(&noted.caller);
                 }
-                // The leader writes the entry, for the person who has asked for the batch.
+                // The leader writes the entry on behalf of the user who requested the batch.
                 _ if event.kind() == Kind::BatchAdvanced => author = Self::of_event(event),
                 _ => {}
             }
@@ -154,9 +154,9 @@ impl<'a> Author<'a> {
     }
 }
 
-/// The person that an event names as its author.
+/// The user that an event names as its author.
 fn named(event: &Event) -> Option<Text> {
-    // A search meets millions of these two events, and formatting their fields would dominate its
+    // A search reads millions of these two events, and formatting their fields would dominate its
     // time.
     if let Event::Denylist(
         DenylistEvent::AddressBlocked(AddressBlocked { reason: BlockReason::Attack { .. }, .. })

@@ -33,12 +33,11 @@ pub struct Command {
     /// A command that is submitted twice with the same id takes effect once, except for
     /// [`HOUSEKEEPING`].
     pub id: CommandId,
-    /// Where it entered the cluster. Observations are numbered from 1 in the order in which their
-    /// host submits them; all other commands have the sequence 0.
+    /// Where the command entered the cluster. Observations are numbered from 1 in the order in
+    /// which their host submits them; all other commands have the sequence 0.
     pub origin: Origin,
-    /// When the host of origin created it, by its own clock.
+    /// When the host of origin created the command, by its own clock.
     pub observed_at: Timestamp,
-    /// Who asks for it.
     pub by: Caller,
     pub body: CommandBody,
 }
@@ -51,7 +50,7 @@ pub const MAX_BATCH: usize = 64;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BlockItem {
     pub source: IpAddr,
-    /// For how long; `None`: as long as a first dynamic block.
+    /// The block's duration; `None` means the duration of a first dynamic block.
     pub seconds: Option<u64>,
     /// An administrator's note; may be empty.
     pub note: Text,
@@ -61,15 +60,15 @@ pub struct BlockItem {
 /// stays below 64 KiB, and even long ones are far from the limit of an entry.
 pub const MAX_LISTED: usize = 256;
 
-/// The maximum number of addresses of one [`CommandBody::UnblockAddresses`]: a page of the API.
+/// The maximum number of addresses of one [`CommandBody::UnblockAddresses`]. It is the API's page
+/// size.
 pub const MAX_UNBLOCKED: usize = 200;
 
-/// A network for one of the two lists.
+/// A network for the allowlist or the denylist.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ListItem {
     /// The network; a single address is a full-length prefix.
     pub network: IpNet,
-    /// When its entry ends.
     pub expiry: Expiry,
     /// An administrator's note; may be empty.
     pub note: Text,
@@ -78,18 +77,18 @@ pub struct ListItem {
 /// When a list entry ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Expiry {
-    /// Never: it stays until an administrator removes it.
+    /// The entry stays until an administrator removes it.
     Never,
     /// After this many seconds.
     After(u64),
-    /// At this time.
     At(Timestamp),
 }
 
 /// One of the changes that a request asks for together.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Part {
-    /// The member of the request that holds its fields, for a refusal; empty: the request itself.
+    /// The request's member that contains this part's fields, to name in a refusal. Empty if the
+    /// fields are at the top level.
     pub member: String,
     /// The change. It has no parts of its own.
     pub body: CommandBody,
@@ -118,7 +117,7 @@ pub enum CommandBody {
     /// Block an address for a time.
     BlockAddress {
         source: IpAddr,
-        /// For how long; `None`: as long as a first dynamic block.
+        /// The block's duration; `None` means the duration of a first dynamic block.
         seconds: Option<u64>,
         /// An administrator's note; may be empty.
         note: Text,
@@ -145,7 +144,7 @@ pub enum CommandBody {
     /// authentications.
     UnblockAddress {
         source: IpAddr,
-        /// Then allow it for this long.
+        /// If set, the address is then allowlisted for this long.
         allow_seconds: Option<u64>,
     },
     /// End all blocks of several addresses and networks, and their denials. Those that are not
@@ -175,25 +174,25 @@ pub enum CommandBody {
     /// Enrol a configured host, or correct its name and addresses. A member keeps its role.
     EnrolHost {
         host: HostId,
-        /// The name that people see.
+        /// The display name.
         name: Text,
-        /// Its own addresses, which are never blocked.
+        /// The host's own addresses, which are never blocked.
         addresses: Vec<IpAddr>,
-        /// The address for its peers; `None`: as before, or as in each host's start-up
-        /// configuration.
+        /// The address at which peers reach the host. `None` keeps the previous one, or the one in
+        /// each host's start-up configuration.
         peer: Option<SocketAddr>,
     },
     /// Enrol a host that proved a join token's secret. The cluster assigns its id.
     JoinHost {
         /// The token, which is used up.
         token: JoinTokenId,
-        /// The name that people see.
+        /// The display name.
         name: Text,
-        /// Its own addresses, which are never blocked.
+        /// The host's own addresses, which are never blocked.
         addresses: Vec<IpAddr>,
-        /// The address for its peers.
+        /// The address at which peers reach the host.
         peer: SocketAddr,
-        /// Whether it asks to be a witness, where its token would allow more.
+        /// Whether the host asks to be only a witness, even if its token allows more.
         is_witness: bool,
     },
     /// A host answers again.
@@ -221,24 +220,24 @@ pub enum CommandBody {
     IssueJoinToken {
         /// The token's public name.
         token: JoinTokenId,
-        /// Proves the secret without revealing it.
+        /// The value against which the secret is verified. It does not reveal the secret.
         verifier: [u8; 32],
-        /// The role that the host may take.
+        /// The role that the joining host is allowed to have.
         role: HostRole,
-        /// The token's life; `None`: the maximum.
+        /// The token's lifetime; `None` means the maximum.
         seconds: Option<u64>,
     },
     RevokeJoinToken {
         token: JoinTokenId,
     },
-    /// Trust certificates of this authority.
+    /// Trust certificates of this CA.
     AddAuthority {
-        /// The authority's certificate, DER.
+        /// The CA's certificate, DER.
         certificate: Vec<u8>,
     },
-    /// Stop trusting certificates of this authority.
+    /// Stop trusting certificates of this CA.
     RetireAuthority {
-        /// SHA-256 of the authority's public key (its SubjectPublicKeyInfo, DER).
+        /// SHA-256 of the CA's public key (its SubjectPublicKeyInfo, DER).
         key_hash: [u8; 32],
     },
     /// Announce the key with which a host signs. Only for the host itself.
@@ -297,7 +296,7 @@ pub enum CommandBody {
     Account(Box<AccountEvent>),
     /// Change the settings of mail, or move a message through the outbox.
     Mail(Box<MailEvent>),
-    /// Make, change, copy or move servers, or report on that.
+    /// Create, change, copy or move servers, or report on such operations.
     Compute(Box<ComputeCommand>),
     /// Allow newer kinds of events. Only the leader does so, once all members read them.
     RaiseLevel(LevelRaised),
@@ -354,9 +353,9 @@ impl CommandBody {
         }
     }
 
-    /// The event that the command asks for, if it names one in full. Such a command travels between
-    /// hosts as the log writes the event, so it needs no message of its own there. `None`: it has
-    /// one (`src/node/wire.rs`), or only the leader issues it.
+    /// The event that the command asks for, if the command contains a complete one. Hosts send such
+    /// a command in the event's log encoding, so it needs no wire message of its own. `None` if the
+    /// command has its own message (`src/node/wire.rs`), or only the leader issues it.
     pub fn event(&self) -> Option<Event> {
         Some(match self {
             Self::Observe(event) => Event::Attack(event.clone()),
@@ -442,7 +441,8 @@ impl CommandBody {
         })
     }
 
-    /// Its priority when the leader's disk is nearly full or too many commands are pending.
+    /// The command's priority when the leader's disk is nearly full or too many commands are
+    /// pending.
     pub fn priority(&self) -> CommandPriority {
         match self {
             Self::Observe(_) | Self::DropSpool(_) => CommandPriority::Observation,
@@ -460,7 +460,7 @@ impl CommandBody {
             {
                 CommandPriority::Ordinary
             }
-            Self::Mail(event) if is_about_an_attempt(event) || tells_of_a_full_disk(event) => {
+            Self::Mail(event) if is_about_an_attempt(event) || raises_full_disk_alert(event) => {
                 CommandPriority::Necessary
             }
             Self::Compute(asked) if asked.makes_a_server() => CommandPriority::Ordinary,
@@ -655,8 +655,9 @@ impl Command {
     }
 }
 
-/// Whether an event raises the alert about a full disk, which that disk must not hold back.
-fn tells_of_a_full_disk(event: &MailEvent) -> bool {
+/// Whether an event raises the alert about a full disk. It must be accepted even though the disk is
+/// nearly full.
+fn raises_full_disk_alert(event: &MailEvent) -> bool {
     let is_its = |alert| AlertKind::of(alert) == Some(AlertKind::HostDiskFull);
     matches!(event, MailEvent::AlertsRaised(raised) if raised.alerts.iter().any(is_its))
 }

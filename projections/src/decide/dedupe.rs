@@ -18,8 +18,8 @@ use serde::{Deserialize, Serialize};
 use super::command::HOUSEKEEPING;
 use crate::digest::{Canonical, CanonicalHasher};
 
-/// How long a command's id is remembered: a client that repeats a request after more than a day
-/// means a new one.
+/// How long a command's id is remembered. A request that is repeated after more than a day counts
+/// as a new one.
 pub const REMEMBERED_FOR: Duration = Duration::from_secs(86_400);
 /// The maximum number of remembered ids. Administrators send some thousands a day; a client in a
 /// loop must not fill the memory.
@@ -43,7 +43,7 @@ struct Acknowledged {
 #[serde(transparent)]
 struct ById(HashMap<CommandId, LogIndex, BuildHasherDefault<DefaultHasher>>);
 
-/// In the order of the ids, so that all hosts save the same bytes.
+/// Serialises in the order of the ids, so that all hosts save the same bytes.
 impl Serialize for ById {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         self.0.iter().collect::<BTreeMap<_, _>>().serialize(serializer)
@@ -94,7 +94,7 @@ impl Dedupe {
     pub(crate) fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {
         let Envelope { command, origin, accepted_at, events } = envelope;
         if *command == HOUSEKEEPING {
-            // Clients never repeat it, and an attack may cause any number of them.
+            // Clients never repeat such a command, and an attack may cause any number of them.
         } else if origin.sequence == OriginSequence::default() {
             self.remember(index, *command, *accepted_at);
         } else {

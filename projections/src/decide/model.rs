@@ -99,10 +99,10 @@ impl Verdict {
     }
 }
 
-/// Entries that were dropped because a limit was reached.
+/// Counts of the entries that were dropped because a limit was reached.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Overflows {
-    /// Blocks that were dropped for others.
+    /// Blocks that were evicted to make space for others.
     pub blocks_evicted: u64,
     /// Sources whose failed authentications were dropped or not recorded, since attack data was
     /// last erased.
@@ -206,14 +206,14 @@ impl Model {
         }
     }
 
-    /// Removes attack data from a state of the time before its erasure.
+    /// Removes erased attack data from a state that dates from before the erasure.
     pub(crate) fn erase(&mut self, erasure: Erasure) {
         self.auth_failures = AuthFailures::default();
         self.known_sources.erase_upto(erasure.last);
         self.forget_attackers(erasure);
     }
 
-    /// Removes the addresses of ended blocks, and those that mails were about.
+    /// Forgets the addresses of ended blocks, and the addresses that mails were about.
     fn forget_attackers(&mut self, erasure: Erasure) {
         self.addresses.forget_upto(erasure.until, self.last_accepted_at);
         self.mail.forget_attackers(erasure);
@@ -225,7 +225,7 @@ impl Model {
             MembershipEvent::JoinTokenRevoked(event) => self.join_tokens.revoke(event),
             MembershipEvent::AuthorityAdded(event) => self.authorities.add(event),
             MembershipEvent::AuthorityRetired(event) => self.authorities.retire(event),
-            // The new cluster has an authority of its own, which is in no event.
+            // The new cluster has a CA of its own, which is in no event.
             MembershipEvent::ClusterForced(forced) => {
                 self.authorities = Authorities::default();
                 self.hosts.promote(forced.host);
@@ -289,7 +289,7 @@ impl Model {
         self.level
     }
 
-    /// The log's time when a host's clock shows `clock`: the same, unless the log is ahead.
+    /// The log's time when a host's clock shows `clock`. The two are equal unless the log is ahead.
     pub fn log_time(&self, clock: Timestamp) -> Timestamp {
         self.log_time.now(Times { log: self.last_accepted_at, clock })
     }
@@ -318,7 +318,7 @@ impl Model {
         &self.known_sources
     }
 
-    /// Which customer has which telephone system.
+    /// The customer that owns each telephone system.
     pub const fn owners(&self) -> super::Owners<'_> {
         super::Owners { compute: &self.compute, endpoints: &self.endpoints, accounts: &self.accounts }
     }
@@ -372,7 +372,7 @@ impl Model {
         self.hosts.exclusion(host)
     }
 
-    /// A join token, used and void ones included.
+    /// Looks up a join token, even a used, revoked or expired one.
     pub fn join_token(&self, token: JoinTokenId) -> Option<JoinToken> {
         self.join_tokens.get(token)
     }
@@ -382,13 +382,13 @@ impl Model {
         self.join_tokens.iter()
     }
 
-    /// The trusted authorities in the log, in the order in which they were added. The cluster's
-    /// first one is not among them.
+    /// The trusted CAs in the log, in the order in which they were added. The cluster's first CA is
+    /// not among them.
     pub fn authorities(&self) -> impl Iterator<Item = Authority<'_>> {
         self.authorities.trusted()
     }
 
-    /// The key hashes of all retired authorities.
+    /// The key hashes of all retired CAs.
     pub fn retired_authorities(&self) -> impl Iterator<Item = [u8; 32]> {
         self.authorities.retired()
     }
@@ -398,7 +398,7 @@ impl Model {
         self.authorities.changes()
     }
 
-    /// Whether an authority was retired. This includes the cluster's first one.
+    /// Whether a CA was retired. This also works for the cluster's first CA.
     pub fn is_authority_retired(&self, key_hash: &[u8; 32]) -> bool {
         self.authorities.is_retired(key_hash)
     }
@@ -407,8 +407,8 @@ impl Model {
         &self.chapters
     }
 
-    /// The newest chapter on whose saved state the hosts agree. That takes two of them, unless only
-    /// one answers.
+    /// The newest chapter on whose saved state the hosts agree. Two hosts must agree, unless only
+    /// one is active.
     pub fn agreed_state(&self) -> Option<ChapterNumber> {
         let judges = self.members().filter(|member| member.is_active && member.role != HostRole::SensorOnly);
         self.chapters.states.agreed_upto(judges.count().clamp(1, 2))
@@ -441,12 +441,12 @@ impl Model {
         self.last_accepted_at
     }
 
-    /// Entries that were dropped because a limit was reached.
+    /// Counts of the entries that were dropped because a limit was reached.
     pub fn overflows(&self) -> Overflows {
         Overflows { blocks_evicted: self.addresses.blocks.evicted(), sources_evicted: self.auth_failures.evicted() }
     }
 
-    /// Adds the state's canonical bytes.
+    /// Feeds the state's canonical bytes to the hasher.
     pub(crate) fn digest_into(&self, out: &mut CanonicalHasher) {
         let Self {
             addresses,

@@ -6,7 +6,7 @@ use log_format::ids::{CommandId, Salt};
 use super::access::rights;
 use super::{Command, CommandBody, Model, Part, Refused, Rejection, Times, block_id};
 
-/// More parts than any request has. The largest one, for a new customer, has seven.
+/// The maximum number of parts. The largest request, for a new customer, has seven.
 const MAX_PARTS: usize = 16;
 
 /// The events of all parts, or the refusal of the first part that is refused.
@@ -22,7 +22,7 @@ pub(super) fn decide(
     let mut draft = model.clone();
     let mut all_events = Vec::new();
     for (place, Part { member, body }) in (0_u16..).zip(parts) {
-        // Rules derive the ids of new things from the command's, so each part needs another.
+        // Rules derive the ids of new objects from the command's id, so each part needs its own id.
         let id = CommandId::new(block_id(whole.id, place).get());
         let part = Command { id, body, ..whole.clone() };
         let events = decide_part(&draft, &part, now).map_err(|why| why.within(member))?;

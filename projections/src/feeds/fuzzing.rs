@@ -5,11 +5,11 @@ use log_format::event::AddressList;
 use crate::feeds;
 use crate::lists::{Wanted, read};
 
-/// Reads bytes for both lists and as a feed.
+/// Parses bytes as an allowlist, as a denylist and as a feed.
 ///
 /// # Panics
 ///
-/// If an entry has no line of the file, or a feed's stored form is read as something else.
+/// If an entry refers to no line of the file, or a feed's stored form reads back differently.
 pub fn list(bytes: &[u8]) {
     for list in [AddressList::Allow, AddressList::Deny] {
         let mut last = 0;

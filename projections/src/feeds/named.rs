@@ -11,15 +11,15 @@ use thiserror::Error;
 use crate::address::canonical_network;
 use crate::lists::{self, AddressRange, End, Entry, Skip, Summary, Unreadable, Wanted};
 
-/// The maximum number of single addresses of a family: the longest blocklists have some hundred
-/// thousand, and the kernel's set has room for this many.
+/// The maximum number of single addresses per address family. The longest blocklists have a few
+/// hundred thousand, and the kernel's set has space for this many.
 pub const MAX_ADDRESSES: usize = 1_048_576;
 /// The maximum number of networks. They go into an interval set, which gets slower with its size;
 /// lists of networks have a few thousand.
 pub const MAX_NETWORKS: usize = 16_384;
-/// The shortest prefix of IPv4: lists of hijacked networks have /11 and longer.
+/// The shortest IPv4 prefix that a feed may list. Lists of hijacked networks have /11 and longer.
 pub const SHORTEST_V4: u8 = 10;
-/// The shortest prefix of IPv6: registries give /29 and longer even to abusers.
+/// The shortest IPv6 prefix that a feed may list. Registries assign /29 and longer even to abusers.
 pub const SHORTEST_V6: u8 = 24;
 
 /// One feed's networks may cover at most a 32nd of an address family; this is that fraction as a
@@ -49,11 +49,11 @@ const GLOBAL_V6: ([u16; 8], u8) = ([0x2000, 0, 0, 0, 0, 0, 0, 0], 3);
 /// The entries of a feed, without overlaps: no network contains another entry.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct FeedEntries {
-    /// Sorted.
+    /// The single IPv4 addresses, sorted.
     pub(super) v4: Vec<u32>,
-    /// Sorted.
+    /// The single IPv6 addresses, sorted.
     pub(super) v6: Vec<u128>,
-    /// Sorted, each with more than one address.
+    /// The networks, sorted. Each has more than one address.
     pub(super) networks: Vec<IpNet>,
 }
 
@@ -61,7 +61,7 @@ pub struct FeedEntries {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Read {
     pub named: FeedEntries,
-    /// Lines without a usable entry.
+    /// The number of lines without a usable entry.
     pub left_out: usize,
 }
 
@@ -71,7 +71,7 @@ pub enum FeedFileError {
     /// The file is a list in a format that cannot be read.
     #[error(transparent)]
     Unreadable(Unreadable),
-    /// An error page, a login page, or something else.
+    /// The file is no list, but for example an error page or a login page.
     #[error("most of its lines contain no address; check the contents of the URL")]
     NoList,
     /// The file has no usable entry.
@@ -98,9 +98,9 @@ pub fn read(file: &[u8], spared: &[IpNet]) -> Result<Read, FeedFileError> {
 pub struct Pages {
     named: FeedEntries,
     taken: usize,
-    /// Lines that were not understood.
+    /// The number of lines that were not understood.
     unread: usize,
-    /// Entries that must not be blocked.
+    /// The number of entries that must not be blocked.
     refused: usize,
     /// The first line that was left out, and why.
     first_left_out: Option<String>,
@@ -122,7 +122,7 @@ impl Pages {
                     self.taken += 1;
                 }
                 Ok(_) => self.leave_out(line, None, "it is too wide, private or never blocked"),
-                // A provider's text may repeat the key, so none of it is kept.
+                // A provider's text may contain the API key, so none of it is kept.
                 Err(skip @ Skip::NoAddress(_)) => self.leave_out(line, Some(&skip), "it has no address"),
                 Err(skip) => self.leave_out(line, Some(&skip), &skip),
             }
@@ -148,14 +148,14 @@ impl Pages {
         if taken + refused < unread {
             return Err(FeedFileError::NoList);
         }
-        named.settle();
+        named.sort_and_remove_overlaps();
         if named.is_empty() {
             return Err(FeedFileError::Empty);
         }
         if MAX_ADDRESSES < named.v4.len().max(named.v6.len()) || MAX_NETWORKS < named.networks.len() {
             return Err(FeedFileError::TooLong);
         }
-        if named.holds_too_much() {
+        if named.covers_too_much() {
             return Err(FeedFileError::TooWide);
         }
         Ok(Read { named, left_out: unread + refused })
@@ -171,7 +171,7 @@ fn has_ended(entry: &Entry<'_>, now: Timestamp) -> bool {
     !entry.is_end_assumed && matches!(entry.end, End::At(end) | End::Local(end) if end < now)
 }
 
-/// Whether a feed may block a range: all of it, or nothing.
+/// Whether a feed may block a range. A range is accepted or refused as a whole.
 fn is_plausible(range: AddressRange, spared: &[IpNet]) -> bool {
     !range.is_wider_than(SHORTEST_V4, SHORTEST_V6)
         && range.networks().all(|network| is_network_plausible(&network, spared))
@@ -205,7 +205,7 @@ impl FeedEntries {
             .map(canonical_network)
             .filter(|network| is_network_plausible(network, &[]))
             .for_each(|network| named.push(network));
-        named.settle();
+        named.sort_and_remove_overlaps();
         named
     }
 
@@ -253,7 +253,7 @@ impl FeedEntries {
     }
 
     /// Sorts all entries and removes overlaps.
-    fn settle(&mut self) {
+    fn sort_and_remove_overlaps(&mut self) {
         self.networks.sort_unstable();
         let mut last: Option<IpNet> = None;
         self.networks.retain(|network| {
@@ -281,7 +281,7 @@ impl FeedEntries {
         before(&self.networks, network)
     }
 
-    fn holds_too_much(&self) -> bool {
+    fn covers_too_much(&self) -> bool {
         let held = |bits: u8, is_of: fn(&IpNet) -> bool| -> u128 {
             let of_family = self.networks.iter().filter(|network| is_of(network));
             of_family.map(|network| 1_u128 << bits.saturating_sub(network.prefix_len()).min(127)).sum()

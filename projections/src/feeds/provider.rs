@@ -1,4 +1,4 @@
-//! What the providers of feeds ask for: pauses, keys and pages.
+//! The requirements of feed providers: pauses between fetches, API keys and paging.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -15,7 +15,7 @@ const HOUR: Duration = Duration::from_secs(3_600);
 /// Providers that allow fewer fetches than one an hour. AbuseIPDB's free plan has five a day, which
 /// leaves one for a refresh.
 const SLOWER: [(&str, Duration); 1] = [("abuseipdb.com", Duration::from_secs(6 * 3_600))];
-/// The longest `Retry-After` that is followed: a mistaken one must not end a feed.
+/// The longest `Retry-After` that is followed, so that a mistaken one cannot disable a feed.
 const LONGEST_WAIT: Duration = Duration::from_secs(7 * 86_400);
 /// The text that precedes the requested time in the reason of a failure. That reason is in the log,
 /// so a new leader waits as well.
@@ -41,7 +41,7 @@ pub fn server(url: &str) -> Option<String> {
     WebUrl::parse(url.as_bytes()).ok().map(|url| url.host)
 }
 
-/// The time that a `Retry-After` header names, as seconds or as a date.
+/// Parses a `Retry-After` header, which has either seconds or a date.
 pub fn retry_after(header: &str, now: Timestamp) -> Option<Timestamp> {
     let date = || u64::try_from(DateTime::parse_from_rfc2822(header.trim()).ok()?.timestamp()).ok();
     let after = header.trim().parse().ok().map(|seconds| now.after(Duration::from_secs(seconds)));
@@ -53,12 +53,12 @@ pub fn with_wait(reason: &str, until: Timestamp) -> String {
     format!("{reason}{ASKS_TO_WAIT}{until}")
 }
 
-/// The time that [`with_wait`] wrote.
+/// Extracts the time that [`with_wait`] appended to a reason.
 pub fn wait_in(reason: &str) -> Option<Timestamp> {
     Timestamp::parse(reason.rsplit_once(ASKS_TO_WAIT)?.1)
 }
 
-/// The URL of APIBan's page behind this ID; `None` unless the URL is `…/banned` or `…/banned/ID`.
+/// The URL of APIBan's page after this ID; `None` unless the URL is `…/banned` or `…/banned/ID`.
 pub fn next_page(url: &str, id: &str) -> Option<String> {
     let (path, query) = url.split_at(url.find('?').unwrap_or(url.len()));
     let (front, last) = path.rsplit_once("/banned")?;

@@ -1,4 +1,4 @@
-//! Files as they are issued, as programs change them on the way, and as forgers change them.
+//! Tests with licence files as issued, as altered in transit, and as forged.
 
 use proptest::prelude::*;
 use ring::signature::KeyPair as _;

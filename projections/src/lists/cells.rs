@@ -25,13 +25,13 @@ pub(super) enum Cut {
 }
 
 impl Cut {
-    /// The columns that a line of names or of dashes marks; `gap` separates them.
+    /// The column positions that a line of names or of dashes marks; `gap` separates the columns.
     pub(super) fn below(line: &str, gap: &str) -> Self {
         let names = line.split(gap).map(str::trim).filter(|name| !name.is_empty()).take(MOST_COLUMNS);
         Self::Aligned(names.map(|name| span(line, name)).collect())
     }
 
-    /// The rows of a text, each with its own text.
+    /// The rows of a text, each with its source text.
     pub(super) fn rows<'a>(&self, text: &'a str) -> impl Iterator<Item = (&'a str, Row<'a>)> {
         let mut rest = text;
         std::iter::from_fn(move || {
@@ -48,7 +48,7 @@ impl Cut {
     }
 }
 
-/// The cells of the first row, and the text behind that row.
+/// The cells of the first row, and the text after that row.
 fn separated(text: &str, separator: char) -> (Row<'_>, &str) {
     let mut row = Vec::new();
     let mut rest = text;

@@ -58,7 +58,7 @@ pub(super) enum Role {
 }
 
 impl Role {
-    /// The role of a column with this name, which has addresses or not.
+    /// Infers a column's role from its name and from whether it contains addresses.
     pub(super) fn of(name: &str, has_addresses: bool) -> Self {
         let name: String = head(name, 96).to_lowercase().chars().filter(|c| c.is_alphanumeric()).collect();
         let is = |patterns: &str| patterns.split(' ').any(|pattern| fits(&name, pattern));
@@ -104,7 +104,7 @@ fn fits(name: &str, pattern: &str) -> bool {
     }
 }
 
-/// The filled cells of a column.
+/// The non-empty cells of a column.
 pub(super) fn cells<'a>(rows: &'a [Row<'_>], column: usize) -> impl Iterator<Item = &'a str> {
     rows.iter().filter_map(move |row| row.get(column)).map(|cell| &**cell).filter(|cell| !cell.is_empty())
 }
@@ -113,7 +113,7 @@ pub(super) fn cells<'a>(rows: &'a [Row<'_>], column: usize) -> impl Iterator<Ite
 #[derive(Debug, Clone, Default)]
 pub(super) struct Columns {
     roles: Vec<Role>,
-    /// The columns with addresses, and what their names say of them.
+    /// The columns with addresses, each with the verdict that its name suggests.
     addresses: Vec<(usize, Option<Verdict>)>,
     order: Option<Order>,
     /// Columns that may matter and are not read.
@@ -127,7 +127,7 @@ impl Columns {
         Self { roles, addresses: vec![(0, None)], order: order_of(cells(rows, 1)), doubts: Vec::new() }
     }
 
-    /// The meaning of columns with these names and first rows; `None` if none has addresses.
+    /// Infers the columns from their names and the first rows; `None` if no column has addresses.
     pub(super) fn named(names: &[Cow<'_, str>], rows: &[Row<'_>]) -> Result<Option<Self>, Unreadable> {
         let has_addresses = |column| cells(rows, column).any(|cell| AddressRange::parse(cell).is_some());
         let roles = names.iter().enumerate().map(|(column, name)| {
@@ -237,7 +237,7 @@ impl Columns {
         self.is_read(0)
     }
 
-    /// Reports the addresses of a row.
+    /// Passes the addresses of a row to the sink.
     pub(super) fn row(&self, at: &str, row: &Row<'_>, around: &Facts<'_>, sink: &mut Sink<'_>) {
         let cell = |role| self.find(role).map(|column| row.get(column).map_or("", |cell| &**cell));
         let present = |role| self.find(role).and_then(|column| row.get(column));
@@ -295,7 +295,7 @@ impl Columns {
         let column = notes.min_by_key(|column| row.get(*column).is_none_or(|cell| cell.is_empty()))?;
         let is_last_column = column + 1 == self.roles.len();
         let more = if is_last_column { row.get(self.roles.len()..).unwrap_or_default() } else { &[] };
-        let note = unguarded(row.get(column)?);
+        let note = strip_formula_guard(row.get(column)?);
         let more = more.iter().filter(|cell| !cell.is_empty());
         Some(more.fold(note.into(), |note, cell| format!("{note}, {cell}").into()))
     }
@@ -305,8 +305,8 @@ fn are_actions(rows: &[Row<'_>], column: usize) -> bool {
     cells(rows, column).next().is_some() && cells(rows, column).all(|cell| Verdict::of_action(cell).is_some())
 }
 
-/// Removes the apostrophe that an export puts before text that a spreadsheet would take for a
+/// Removes the apostrophe that an export puts before text that a spreadsheet would treat as a
 /// formula.
-fn unguarded(note: &str) -> &str {
+fn strip_formula_guard(note: &str) -> &str {
     note.strip_prefix('\'').filter(|rest| rest.starts_with(['=', '+', '-', '@', '\''])).unwrap_or(note)
 }

@@ -1,4 +1,4 @@
-//! The comment behind a network in a text file: when its entry ends, and its note. The end stands
+//! The comment after a network in a text file, with the entry's expiry and its note. The expiry is
 //! in the comment so that other programs still read the file as a plain list.
 
 use log_format::time::Timestamp;

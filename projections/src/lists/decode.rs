@@ -4,7 +4,7 @@ use user_text::Decoded;
 
 use super::Unreadable;
 
-/// The magic bytes of files that are not text, each with its advice.
+/// The magic bytes of file types that are not text, each with advice for the user.
 const NOT_TEXT: [(&[u8], &str); 8] = [
     (b"PK\x03\x04", "a workbook or a ZIP archive; save the sheet as CSV, or unpack the archive"),
     (b"\xd0\xcf\x11\xe0", "an Office document; save the sheet as CSV"),
@@ -15,7 +15,7 @@ const NOT_TEXT: [(&[u8], &str); 8] = [
     (b"{\\rtf", "rich text; save it as plain text"),
     (b"SQLite format", "a database; for fail2ban's, use `fail2ban-client banned`"),
 ];
-/// Characters at the start of a file among which control characters are counted.
+/// The number of characters at the start of a file that are checked for control characters.
 const PROBE: usize = 512;
 
 /// The text of a file. Invalid bytes are tolerated: they are usually in notes, and the addresses
@@ -35,14 +35,14 @@ pub(super) fn text(file: &[u8]) -> Result<Decoded<'_>, Unreadable> {
     Ok(decoded)
 }
 
-/// Whether this is an invisible character or a non-breaking space, as copied text has them. Joiners
+/// Whether this is an invisible character or a non-breaking space, as found in copied text. Joiners
 /// are kept, since notes need them.
 const fn needs_cleaning(character: char) -> bool {
     matches!(character, '\0' | '\u{1a}' | '\u{1b}' | '\u{a0}' | '\u{ad}' | '\u{200b}' | '\u{200e}' | '\u{200f}'
         | '\u{202a}'..='\u{202f}' | '\u{2060}' | '\u{2066}'..='\u{2069}' | '\u{feff}')
 }
 
-/// The text without those characters and without a terminal's colour codes.
+/// Removes the characters that [`needs_cleaning`] selects, and a terminal's colour codes.
 fn cleaned(text: &str) -> String {
     let mut clean = String::with_capacity(text.len());
     let mut characters = text.chars().peekable();

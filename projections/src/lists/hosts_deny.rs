@@ -13,7 +13,7 @@ pub(super) fn is_line(line: &str) -> bool {
 }
 
 pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
-    // Both files have one syntax; distributions name each in its first comment.
+    // Both files have the same syntax, but distributions put the file's name in its first comment.
     let named = head(text, 128).split_whitespace().find_map(|word| match word.trim_end_matches(':') {
         "/etc/hosts.allow" | "hosts.allow" => Some(Verdict::Allow),
         "/etc/hosts.deny" | "hosts.deny" => Some(Verdict::Deny),

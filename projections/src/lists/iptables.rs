@@ -58,9 +58,9 @@ fn rule(line: &str, words: &[&str], sink: &mut Sink<'_>) {
     for source in sources.split(',') { sink.word(line, source, facts.clone()); }
 }
 
-/// A row of a listing, from its target on.
+/// Reads a row of a listing. `words` begins at the target column.
 fn listed_rule(line: &str, chain: &str, words: &[&str], sink: &mut Sink<'_>) {
-    // Without `-n` a source may be a name, and the address behind it is still the destination.
+    // Without `-n` a source may be a name, and the address after it is still the destination.
     let is_name =
         |word: &str| word.rsplit_once('.').is_some_and(|(_, last)| last.starts_with(char::is_alphabetic));
     let is_place = |word: &&str| {

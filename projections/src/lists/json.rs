@@ -20,7 +20,7 @@ const PROVIDERS: [(&str, &str); 5] = [
     ("[{'", FAIL2BAN),
 ];
 const FAIL2BAN: &str = "fail2ban's bans";
-/// Keys of a list that say nothing about it.
+/// Generic keys for a list, which do not name a set.
 const LISTS: &str = "data items results entries list new";
 /// Members that describe a list, and are not part of it.
 const ABOUT: &str = "meta metadata links";
@@ -58,7 +58,7 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) -> Result<&'static str, Unre
     Ok(form)
 }
 
-/// The keys of an object, each with whether it has an address.
+/// The keys of an object, each with a flag for whether its value is an address.
 type Keys = Vec<(String, bool)>;
 
 struct Reader<'s, 'a> {

@@ -1,5 +1,5 @@
-//! JSON that is read in place. A tree would take thirty times the size of a file, lose the lines,
-//! and refuse the single quotes of fail2ban.
+//! A JSON reader that builds no tree. A tree would take thirty times the size of a file, lose the
+//! line numbers, and refuse the single quotes of fail2ban.
 
 use std::borrow::Cow;
 
@@ -10,7 +10,7 @@ const DEEPEST: usize = 16;
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Value<'a>(&'a str);
 
-/// The values side by side in a text. An error has the text from the damaged value on.
+/// The consecutive values in a text. An error contains the text from the damaged value on.
 pub(super) fn values(text: &str) -> impl Iterator<Item = Result<Value<'_>, &str>> {
     let mut rest = text;
     std::iter::from_fn(move || {
@@ -28,7 +28,7 @@ pub(super) fn values(text: &str) -> impl Iterator<Item = Result<Value<'_>, &str>
     })
 }
 
-/// Bytes of the value at the start of a text; `None` if it is damaged.
+/// The length in bytes of the value at the start of a text; `None` if it is damaged.
 fn length(text: &str) -> Option<usize> {
     if !text.starts_with(['{', '[', '"', '\'']) {
         let end = text.find(|character: char| character.is_whitespace() || ",:{}[]\"'".contains(character));
@@ -82,7 +82,7 @@ impl<'a> Value<'a> {
         self.members().find(|(key, _)| key == name).map(|(_, value)| value)
     }
 
-    /// A string, number or truth value as text; `null` is empty.
+    /// A string, number or boolean as text; `null` is empty.
     pub(super) fn text(self) -> Option<Cow<'a, str>> {
         let inner = || self.0.get(1..self.0.len() - 1).unwrap_or_default();
         match self.0.as_bytes().first()? {

@@ -21,17 +21,17 @@ use super::verdict::{Verdict, is_among};
 use super::words::{MOST_WORDS, before, behind, content};
 
 const SEPARATORS: &str = ",;|\"'`[]{}()<>=";
-/// More words than this in front of an address make a sentence, such as a line of a log.
+/// A line with more words than this before its address counts as a sentence, such as a log line.
 const MOST_IN_FRONT: usize = 4;
 
 /// The meaning of a second column, inferred from the first lines.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Second {
-    /// An address there ends a range.
+    /// An address in the second column ends a range.
     Last,
-    /// An address there is another entry.
+    /// An address in the second column is another entry.
     Entry,
-    /// A number there is a prefix length.
+    /// A number in the second column is a prefix length.
     Length,
     Unknown,
 }
@@ -74,7 +74,8 @@ pub(super) fn read(text: &str, head: &str, sink: &mut Sink<'_>) -> &'static str 
     if second == Second::Last { "text with ranges" } else { "plain text" }
 }
 
-/// A line such as `[whitelist]` or `IP address`, and what it says about the lines below.
+/// Recognises a heading such as `[whitelist]` or `IP address`, and returns its verdict for the
+/// lines below.
 fn heading(line: &str, place: usize) -> Option<Option<Verdict>> {
     if 3 < words(line).count() || line.contains(['.', '/']) {
         return None;
@@ -90,7 +91,8 @@ fn words(text: &str) -> impl Iterator<Item = &str> + Clone {
         .filter(|word| !word.is_empty())
 }
 
-/// The first word with a range. A mistyped address ends the search: a later one is not meant.
+/// The first word with a range. A mistyped address ends the search, so that a later address is not
+/// used by mistake.
 fn first_range(text: &str) -> Option<(&str, AddressRange)> {
     let is_mistyped =
         |word: &str| word.starts_with(|first: char| first.is_ascii_digit()) && 3 < word.split('.').count();
@@ -191,7 +193,8 @@ impl<'a> Line<'a> {
         !is_rule && (self.second == Second::Entry || are_networks)
     }
 
-    /// An address with the mask or the end that follows it, and the last word of them.
+    /// Combines an address with the mask or range end that follows it. Also returns the last word
+    /// used.
     fn joined(&self, range: AddressRange) -> Result<(AddressRange, &'a str), Skip> {
         let mut rest = words(behind(self.text, self.word));
         let (Some(first), Some(next)) = (range.single(), rest.next()) else { return Ok((range, self.word)) };
@@ -223,8 +226,8 @@ impl<'a> Line<'a> {
         }
     }
 
-    /// What the words around a range say about it. Behind a leading range only a lone action counts,
-    /// so that no note decides.
+    /// The verdict that the words around a range imply. After a leading range only a lone action
+    /// counts, so that a note cannot change the verdict.
     fn verdict(&self, range: AddressRange, rest: &str) -> Result<Option<Verdict>, Skip> {
         let front = before(self.text, self.word);
         let in_front: Vec<&str> = words(front).take(MOST_WORDS).collect();

@@ -57,7 +57,7 @@ fn unwrapped(record: &str) -> Cow<'_, str> {
     record.lines().map(part).collect::<String>().replace("\\_", " ").into()
 }
 
-/// The verdict of a row's flags, and the row behind its number and flags.
+/// The verdict of a row's flags, and the rest of the row after its number and flags.
 fn flags(row: &str) -> (Option<Verdict>, &str) {
     let mut rest = row.trim_start_matches(|character: char| character.is_ascii_digit()).trim_start();
     let mut verdict = None;

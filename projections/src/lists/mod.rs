@@ -38,7 +38,7 @@ use self::sink::Sink;
 pub use self::sink::Skip;
 pub use self::time::End;
 
-/// Bytes at the start of a file from which its form is recognised.
+/// The number of bytes at the start of a file from which its format is recognised.
 const HEAD: usize = 64 << 10;
 
 /// What the caller wants from a file.
@@ -46,9 +46,9 @@ const HEAD: usize = 64 << 10;
 pub struct Wanted<'a> {
     /// The list that gets the entries.
     pub list: AddressList,
-    /// Only this set, jail or address list.
+    /// If set, only this set, jail or address list is read.
     pub set: Option<&'a str>,
-    /// Each line is one address or network, and no other form is recognised.
+    /// Whether each line must be one address or network, so that no other format is recognised.
     pub is_plain: bool,
 }
 
@@ -60,7 +60,7 @@ pub struct Entry<'a> {
     pub end: End,
     /// Whether the end comes from an unnamed column, which might hold the start instead.
     pub is_end_assumed: bool,
-    /// Its note, which may be too long; `None` if the file has no place for one.
+    /// The entry's note, which may be too long; `None` if the file's format has no notes.
     pub note: Option<&'a str>,
 }
 
@@ -70,12 +70,12 @@ pub type Found<'a> = Result<Entry<'a>, Skip>;
 /// What is known about a file as a whole.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Summary {
-    /// Its form, such as `CSV with semicolons`.
+    /// The file's format, such as `CSV with semicolons`.
     pub form: String,
     pub lines: usize,
-    /// Assumptions that a person should check.
+    /// Assumptions that the user should check.
     pub remarks: Vec<String>,
-    /// Whether it is one line with words before its address, as a server's refusal is.
+    /// Whether the file is one line with words before its address, like a server's error message.
     pub is_sentence: bool,
     /// The `ID` with which APIBan gives the next page.
     pub next_page: Option<String>,
@@ -92,7 +92,7 @@ pub enum Unreadable {
     /// The file is a server's error message.
     #[error("the file is an error message, not a list; download it again")]
     Message,
-    /// No line has an address; this is the first of them.
+    /// No line has an address. Contains the number and the text of the first such line.
     #[error("the file has no IP address or network such as 192.0.2.0/24; line {0} has '{1}'")]
     NoAddress(usize, String),
     /// The JSON that begins in this line is damaged.
@@ -108,8 +108,8 @@ pub enum Unreadable {
     NoSuchSet(String, String),
 }
 
-/// Reads a file, and calls `take` for each entry and each skipped line, with its line from 1 on.
-/// After an error, the caller discards what it got.
+/// Reads a file, and calls `take` for each entry and each skipped line, with the line number
+/// counted from 1. After an error, the caller must discard what it got.
 pub fn read(
     file: &[u8],
     wanted: Wanted<'_>,
@@ -125,7 +125,7 @@ pub fn read(
     sink.finish(form.to_owned())
 }
 
-/// Reads a text with the first reader that recognises it, and returns the name of its form.
+/// Reads a text with the first reader that recognises it, and returns the name of its format.
 fn any_form(text: &str, sink: &mut Sink<'_>) -> Result<&'static str, Unreadable> {
     type Form = (fn(&str) -> bool, fn(&str, &mut Sink<'_>), &'static str);
     const TOOLS: [Form; 7] = [

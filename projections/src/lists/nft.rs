@@ -1,6 +1,7 @@
 //! `nft list set`, `nft list ruleset` and scripts for `nft -f`, as text and as JSON.
 //!
-//! A set means what the rules of the file do with it. Without such a rule its name decides.
+//! Whether a set allows or denies follows from the rules that use it. Without such a rule, the
+//! set's name decides.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -26,7 +27,7 @@ impl Uses {
     fn add(&mut self, operand: &str, verdict: Verdict) {
         if MOST_SETS <= self.0.len() { return; }
         let Some(set) = operand.strip_prefix(['@', '$']) else { return };
-        // "Drop all others" allows the set.
+        // A rule that drops everything outside a set makes that set an allowlist.
         let verdict = if verdict == Verdict::Excepted { Verdict::Allow } else { verdict };
         if verdict != Verdict::Neither {
             let held = self.0.entry(set.to_owned()).or_insert(verdict);
@@ -130,7 +131,7 @@ fn rule(statement: &str) -> Option<(&str, Facts<'_>)> {
     let find = |name: &str| words.clone().find(|word| *word == name);
     let field = find("saddr").or_else(|| find("daddr"))?;
     let mut rest = split(behind(statement, field), SIGNS).peekable();
-    // The other fields of `ip saddr . udp dport`.
+    // Skip the other fields of `ip saddr . udp dport`.
     while rest.next_if_eq(&".").is_some() {
         rest.nth(1);
     }
@@ -221,7 +222,7 @@ fn json_element<'a>(element: Value<'a>, mut facts: Facts<'a>, sink: &mut Sink<'_
     }
     if let Some(options) = address.get("elem") {
         let end = options.get("expires").or_else(|| options.get("timeout")).and_then(Value::text);
-        // A last fraction of a second is shown as 0, which elsewhere means no end.
+        // nft shows a last fraction of a second as 0, which elsewhere means no expiry.
         facts.end = end.map_or(End::Unsaid, |end| End::parse(&format!("{end} s"), None));
         facts.note = options.get("comment").and_then(Value::text);
         address = options.get("val").unwrap_or(address);

@@ -27,7 +27,7 @@ pub struct AddressRange {
 }
 
 impl AddressRange {
-    /// `None` if the addresses are in the wrong order or of two families.
+    /// Returns `None` if the addresses are in the wrong order or of different families.
     pub(super) fn new(first: IpAddr, last: IpAddr) -> Option<Self> {
         (first.is_ipv4() == last.is_ipv4() && first <= last).then_some(Self { first, last, host: None })
     }
@@ -39,11 +39,11 @@ impl AddressRange {
         Self { first: network.network(), last: network.broadcast(), host }
     }
 
-    /// Reads a word or a cell.
+    /// Parses a word or a cell.
     pub(super) fn parse(text: &str) -> Option<Self> {
         let text = Some(text.trim()).filter(|text| text.len() <= LONGEST)?;
         let read = |text: &str| whole(text).or_else(|| whole(without_scope(text)?));
-        read(text).or_else(|| read(&narrowed(text)?))
+        read(text).or_else(|| read(&full_width_to_ascii(text)?))
     }
 
     /// The smallest set of networks with exactly these addresses: at most two for each bit of an
@@ -106,14 +106,14 @@ fn whole(text: &str) -> Option<AddressRange> {
     with_length(address_as_written(first.trim())?, length.trim())
 }
 
-/// The address behind CrowdSec's `Ip:` and `Range:`.
+/// The address after CrowdSec's `Ip:` and `Range:`.
 fn without_scope(text: &str) -> Option<&str> {
     let (scope, rest) = text.split_once(':')?;
     ["ip", "range"].iter().any(|known| scope.eq_ignore_ascii_case(known)).then_some(rest.trim())
 }
 
 /// The text with ASCII for full-width digits and signs, and without joiners.
-fn narrowed(text: &str) -> Option<String> {
+fn full_width_to_ascii(text: &str) -> Option<String> {
     let narrow = |character: char| match character {
         '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(character) - 0xfee0),
         '\u{200c}' | '\u{200d}' => None,

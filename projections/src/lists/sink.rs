@@ -74,16 +74,16 @@ pub(super) struct Facts<'a> {
     pub(super) end: End,
     pub(super) note: Option<Cow<'a, str>>,
     pub(super) verdict: Option<Verdict>,
-    /// The set, jail or address list; the note of an entry without one.
+    /// The set, jail or address list. It also serves as the note of an entry that has none.
     pub(super) set: Option<&'a str>,
 }
 
-/// Receives what the reader of a form finds. Each `at` is a slice of the file's text.
+/// Receives what the reader of a format finds. Each `at` is a slice of the file's text.
 pub(super) struct Sink<'a> {
     text: &'a str,
     wanted: Wanted<'a>,
     take: &'a mut dyn FnMut(usize, Found<'_>),
-    /// The last offset whose line is known, and that line.
+    /// The last offset whose line number was computed, and that line number.
     place: (usize, usize),
     /// The first sets: their number of entries, and what their names suggest.
     sets: BTreeMap<String, (usize, Option<Verdict>)>,
@@ -91,7 +91,7 @@ pub(super) struct Sink<'a> {
     has_wanted_set: bool,
     first_unread: Option<(usize, String)>,
     remarks: Vec<String>,
-    /// Whether a column is taken for the entries' ends only because of its position.
+    /// Whether a column is assumed to contain expiry times only because of its position.
     pub(super) are_ends_assumed: bool,
     pub(super) is_sentence: bool,
     pub(super) next_page: Option<String>,
@@ -138,7 +138,7 @@ impl<'a> Sink<'a> {
         (self.take)(line, Ok(Entry { range, end: facts.end, is_end_assumed: self.are_ends_assumed, note }));
     }
 
-    /// Reports a text that is no address.
+    /// Reports a text that is not an address.
     pub(super) fn unread(&mut self, at: &str, text: &str) {
         let line = self.line(at);
         let text = quoted(text);
@@ -146,7 +146,7 @@ impl<'a> Sink<'a> {
         (self.take)(line, Err(Skip::NoAddress(text)));
     }
 
-    /// Reports a line with an address that is not taken.
+    /// Reports a line whose address is skipped.
     pub(super) fn skip(&mut self, at: &str, skip: Skip) {
         self.has_address = true;
         let line = self.line(at);
@@ -160,14 +160,14 @@ impl<'a> Sink<'a> {
         }
     }
 
-    /// Notes an assumption, once.
+    /// Adds a remark about an assumption, unless the summary already has it.
     pub(super) fn remark(&mut self, remark: &str) {
         if self.remarks.len() < MOST_REMARKS && !self.remarks.iter().any(|made| made == remark) {
             self.remarks.push(remark.to_owned());
         }
     }
 
-    /// The line of a slice, from 1 on.
+    /// The line number of a slice, counted from 1.
     pub(super) fn line(&mut self, at: &str) -> usize {
         let (known, line) = self.place;
         let offset = offset(self.text, at);

@@ -87,7 +87,7 @@ fn heading<'a>(text: &'a str, cut: &Cut) -> Option<Heading<'a>> {
             Cut::At(_) if is_comment(line) => {
                 is_first && names_address && is_as_wide && 1 < known.len() && fits(text, cut)
             }
-            // Details above the names may have an address, such as the server's.
+            // Lines above the header may contain an address, such as the server's.
             Cut::At(_) if !is_first => {
                 names_address && 1 < known.len() && data.iter().take_while(|row| **row < place).count() < 3
             }
@@ -104,7 +104,8 @@ fn heading<'a>(text: &'a str, cut: &Cut) -> Option<Heading<'a>> {
     Some(Heading { known, line, names, below })
 }
 
-/// A table without names whose second column has ends, or is left empty for them.
+/// Recognises a table without a header whose second column has expiry times, or is left empty for
+/// them.
 fn unnamed(text: &str) -> Option<Table> {
     SEPARATORS.into_iter().take(3).find_map(|(separator, form)| {
         let cut = Some(Cut::At(separator)).filter(|cut| fits(text, cut))?;
@@ -136,7 +137,7 @@ fn fits(text: &str, cut: &Cut) -> bool {
 }
 
 impl Table {
-    /// Reads the rows, and returns the name of the form.
+    /// Reads the rows, and returns the name of the format.
     pub(super) fn read(&self, text: &str, sink: &mut Sink<'_>) -> &'static str {
         let (above, rows) = text.split_at_checked(self.start).unwrap_or_default();
         for line in content(above).filter(|line| has_address(line)) { sink.skip(line, Skip::Sentence); }

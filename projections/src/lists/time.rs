@@ -31,13 +31,12 @@ pub enum End {
     #[default]
     Unsaid,
     Never,
-    /// At this time.
     At(Timestamp),
     /// At this time, which had no zone and is read as UTC.
     Local(Timestamp),
     /// After this duration, counted from now.
     After(Duration),
-    /// The text is no time, for this reason.
+    /// The text is not a valid time, for this reason.
     Unreadable(String),
 }
 
@@ -49,7 +48,7 @@ pub(super) enum Order {
 }
 
 impl End {
-    /// Reads a point in time, or a duration with units.
+    /// Parses a point in time, or a duration with units.
     pub(super) fn parse(text: &str, order: Option<Order>) -> Self {
         let text = text.trim();
         if text.is_empty() || is_among(text, NEVER) || text.starts_with("9999-") {
@@ -70,7 +69,7 @@ impl End {
         }
     }
 
-    /// Like [`Self::parse`], but a bare number counts seconds, as after `timeout`.
+    /// Parses as [`Self::parse`] does, but reads a bare number as seconds, as after `timeout`.
     pub(super) fn lasting(text: &str, order: Option<Order>) -> Self {
         let seconds = text.trim().parse().ok().filter(|seconds| 0 < *seconds);
         seconds.map_or_else(|| Self::parse(text, order), |seconds| Self::After(Duration::from_secs(seconds)))
@@ -82,7 +81,7 @@ pub(super) fn is_time(text: &str) -> bool {
     !matches!(End::parse(text, Some(Order::DayFirst)), End::Never | End::Unreadable(_))
 }
 
-/// The order of day and month that these dates prove, such as `12/31/2026` does.
+/// The order of day and month, if an unambiguous date such as `12/31/2026` shows it.
 pub(super) fn order_of<'a>(cells: impl Iterator<Item = &'a str>) -> Option<Order> {
     let mut proven = cells.filter(|cell| cell.len() <= LONGEST).filter_map(|cell| {
         match (moment(cell, Order::DayFirst), moment(cell, Order::MonthFirst)) {

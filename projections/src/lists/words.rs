@@ -27,7 +27,7 @@ pub(super) fn before<'a>(text: &'a str, slice: &str) -> &'a str {
     text.get(..offset(text, slice)).unwrap_or_default()
 }
 
-/// The text behind one of its slices.
+/// The text after one of its slices.
 pub(super) fn behind<'a>(text: &'a str, slice: &str) -> &'a str {
     text.get(offset(text, slice) + slice.len()..).unwrap_or_default()
 }
@@ -47,7 +47,7 @@ pub(super) fn content(text: &str) -> impl Iterator<Item = &str> {
     text.lines().map(str::trim).filter(|line| !line.is_empty() && !is_comment(line))
 }
 
-/// The lines of a text; one that `continues` after the line before is joined with it.
+/// The lines of a text. A line is joined to the previous one if `continues` returns true.
 pub(super) fn joined(text: &str, continues: fn(&str, &str) -> bool) -> impl Iterator<Item = &str> {
     let mut lines = text.lines().peekable();
     std::iter::from_fn(move || {
@@ -83,7 +83,7 @@ pub(super) fn split<'a>(text: &'a str, signs: &'static str) -> impl Iterator<Ite
     })
 }
 
-/// The word behind the first of these names.
+/// The word that follows the first of these names.
 pub(super) fn value<'a>(words: &[&'a str], names: &[&str]) -> Option<&'a str> {
     words.iter().skip_while(|word| !names.contains(word)).nth(1).copied()
 }

@@ -141,7 +141,7 @@ fn alerts_in(event: &Event) -> Option<(&[Alert], bool)> {
 }
 
 /// The title of an alert's mail. Mail filters match the titles of the mails about failed copies, so
-/// the ends of those alerts have different titles.
+/// the mails about the end of those alerts have different titles.
 fn title(alert: &Alert, is_over: bool) -> String {
     let kind = AlertKind::of(alert);
     let title = kind.map_or("Alert", AlertKind::title);

@@ -94,7 +94,7 @@ impl Writer<'_> {
         Some(if is_watching { mail.note(warning) } else { mail })
     }
 
-    /// The mail to a customer. It names no host, no server of others and no earlier attack.
+    /// The mail to a customer. It names no host, no other customer's server and no earlier attack.
     pub(super) fn attack_for_customer(&self, entry: &Envelope) -> Option<RenderedMail> {
         let Event::Attack(AttackEvent::Observed(observed)) = &entry.events.first()?.event else {
             return None;

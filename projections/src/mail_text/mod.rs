@@ -117,7 +117,7 @@ impl<'a> Writer<'a> {
         format!("{}{path}", self.console)
     }
 
-    /// The name of the host at which an entry's command came in.
+    /// The name of the host that received an entry's command.
     fn host_of(&self, entry: &Envelope) -> String {
         self.host_name(entry.origin.host)
     }

@@ -10,8 +10,8 @@ use log_format::ids::HostId;
 use super::servers::run_config;
 use crate::decide::{Compute, DEFAULT_GRACE, FencingReport, Task, Report, SYSTEM, Server};
 
-/// The servers that should run, and whose data a host has. One that is being made, moved, rolled
-/// back or deleted is left out: only the log knows which of its volumes counts.
+/// The servers that should run and whose data is on a host. A server that is being created, moved,
+/// rolled back or deleted is left out, since only the log knows which of its volumes is valid.
 pub fn startable(compute: &Compute, host: HostId) -> Vec<Startable> {
     // A failover may wait for ever, as when the majority is lost in the meantime.
     let is_waiting = |task: &Task| task.is_failover() && task.result_of(Step::Stop).is_none();
@@ -37,8 +37,8 @@ pub fn startable(compute: &Compute, host: HostId) -> Vec<Startable> {
     compute.servers().filter_map(entry).collect()
 }
 
-/// The report about a server that a person has started on a host from a recovery point; `None` if
-/// the log already has that volume.
+/// The report about a server that an administrator has started on a host from a recovery point;
+/// `None` if the log already has that volume.
 pub fn report(compute: &Compute, host: HostId, started: &Startable) -> Option<Report> {
     let (Exclusivity::Standby(holder, _), server) = (started.exclusivity, started.epoch_token.server) else { return None };
     let pool = started.definition.pool.clone();

@@ -7,7 +7,7 @@ use log_format::ids::{RunId, ServerId};
 
 use crate::decide::{MAX_RESULTS, Report, RoutineResult};
 
-/// How long a report waits for others at most.
+/// The longest time for which a report waits for others.
 pub(super) const LONGEST_WAIT: Duration = Duration::from_secs(15);
 
 #[derive(Debug, Clone)]
@@ -35,7 +35,8 @@ impl<T> Batch<T> {
     }
 }
 
-/// The reports that wait. An action adds one item, and is not repeated before that is sent.
+/// The reports that wait to be sent. An action adds one item, and is not repeated until that item
+/// is sent.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Batches {
     results: Batch<(ServerId, RunId, RoutineResult)>,

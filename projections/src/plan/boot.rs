@@ -26,13 +26,13 @@ enum SiteQuery {
     Answered(Duration, Vec<ServerId>),
 }
 
-/// What a host's process has learnt since its start.
+/// What a host's process has learnt since it started, from the cluster and from sites.
 #[derive(Debug, Clone)]
 pub(super) struct Boot {
     started: Duration,
     /// The query to each site that keeps replicas; `None` if the process has not asked yet.
     sites: Option<BTreeMap<String, SiteQuery>>,
-    /// Whether another host has said that this one was removed from the cluster.
+    /// Whether another host has reported that this one was removed from the cluster.
     pub(super) is_removed: bool,
 }
 
@@ -61,7 +61,8 @@ impl Boot {
         }
     }
 
-    /// Whether an action has to wait. `is_confirmed`: a majority has confirmed the host's state.
+    /// Whether an action has to wait. `is_confirmed` says whether a majority has confirmed the
+    /// host's state.
     pub(super) fn holds(
         &mut self,
         planned: &PlannedAction,
@@ -81,8 +82,8 @@ impl Boot {
             (ActionKey::Step(task, ..), Action::StartLeased(_)) => {
                 at.compute.task(*task).and_then(Task::server).is_some_and(|server| self.awaits_site(server, at, effects))
             }
-            // The snapshot of a copy would have outdated data and the present time. A host with an
-            // old disk would also repeat the copies in the log that it catches up with.
+            // A snapshot for a copy would label outdated data with the current time. A host with an
+            // old disk would also repeat the copies that it finds in the log while it catches up.
             (_, Action::Probed(server, ..)) | (ActionKey::DetectChanges(server, _) | ActionKey::Routine(server, _), _) => {
                 self.awaits_site(*server, at, effects) || !is_confirmed || is_over(&planned.name, at.compute)
             }
@@ -109,7 +110,7 @@ impl Boot {
     }
 }
 
-/// Whether the log has gone past a part of a copy that was planned from an older state.
+/// Whether the log shows that a step of a copy, planned from an older state, is already over.
 fn is_over(name: &ActionKey, compute: &Compute) -> bool {
     match name {
         ActionKey::Step(task, step, _) => compute.task(*task).and_then(Task::step) != Some(*step),

@@ -21,7 +21,8 @@ pub fn health_probe_of(compute: &Compute, server: &Server, check: HealthCheckSet
     HealthProbe::of(check, run_config(compute, &server.profile, &server.place.pool).nic)
 }
 
-/// The probe whether a server has the gateway of its first NIC; `None` if it has no NIC.
+/// The probe that checks whether a server has the gateway of its first NIC; `None` if it has no
+/// NIC.
 pub fn gateway_probe(compute: &Compute, server: &Server) -> Option<HealthProbe> {
     nic_of(compute, server).map(HealthProbe::Gateway)
 }

@@ -1,4 +1,4 @@
-//! What the customers have decided for their own systems, as the kernel and the sensors need it.
+//! The customers' rules for their own systems, in the form that the kernel and the sensors need.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -15,10 +15,9 @@ use crate::spans::{AddressRange, flatten};
 /// The rules for the packets to one customer's systems. No two ranges of sources overlap.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CustomerRules {
-    /// The customer's name.
     #[serde(rename = "partition")]
     pub customer: String,
-    /// The addresses of its systems.
+    /// The addresses of the customer's systems.
     pub systems: Vec<AddressRange>,
     /// Sources that pass whatever they do, unless the provider denies them.
     pub allowed: Vec<AddressRange>,
@@ -69,7 +68,7 @@ impl CustomerRules {
     }
 }
 
-/// The known sources of these systems that a denied network holds.
+/// The known sources of these systems that are inside a denied network.
 fn spared(
     systems: &[AddressRange],
     lists: &CustomerLists,
@@ -92,7 +91,7 @@ fn spared(
     spared
 }
 
-/// The rules of all customers that have any, and systems for which they hold.
+/// The rules of all customers that have both rules and systems.
 pub fn rules(owners: Owners<'_>, known_sources: &KnownSources, now: Timestamp) -> Vec<CustomerRules> {
     if !owners.compute.has_customer_lists() {
         return Vec::new();
@@ -105,7 +104,7 @@ pub fn rules(owners: Owners<'_>, known_sources: &KnownSources, now: Timestamp) -
     rules.filter(|rules| !rules.is_empty()).collect()
 }
 
-/// What an entry of the log changes of these rules.
+/// How a log entry changes the customers' rules.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct CustomersChange {
     /// Whether the rules have to be planned again. Planning walks all systems, so it is left to the
@@ -117,7 +116,7 @@ pub struct CustomersChange {
 }
 
 impl CustomersChange {
-    /// Adds what an event has changed. `compute` has folded it.
+    /// Adds an event's changes. `compute` must already have applied the event.
     #[expect(clippy::wildcard_enum_match_arm, reason = "few events are about lists or addresses")]
     pub(super) fn note(&mut self, event: &Event, compute: &Compute) {
         let has_lists = compute.has_customer_lists();

@@ -47,15 +47,15 @@ pub struct FirewallPlan {
     pub pairs: BTreeMap<Pair, Timestamp>,
     /// IPv6 networks that are blocked for a time, until the plan removes them.
     pub blocked_nets: BTreeSet<IpNet>,
-    /// Blocked until the plan removes them.
+    /// The denylist. Its networks are blocked until the plan removes them.
     pub denied: BTreeSet<IpNet>,
-    /// Known sources that the denied networks around them do not drop.
+    /// The known sources that are exempt from the denied networks that contain them.
     pub spared: BTreeSet<IpAddr>,
-    /// Never blocked, unless a longer prefix is denied.
+    /// The allowlist. Its networks are never blocked, unless a longer prefix is denied.
     pub allowed: BTreeSet<IpNet>,
-    /// Never blocked: the cluster's own hosts.
+    /// The addresses of the cluster's own hosts, which are never blocked.
     pub never_block: BTreeSet<IpNet>,
-    /// What customers have decided for their own systems.
+    /// The customers' rules for their own systems.
     pub customers: Vec<CustomerRules>,
     /// The cluster's settings for this host's kernel.
     pub settings: KernelSettings,
@@ -66,9 +66,9 @@ pub struct FirewallPlan {
 pub struct KernelSettings {
     /// Whether this host blocks anything at all.
     pub mode: EnforcementMode,
-    /// The order that excludes this host from protection; then it only watches.
+    /// The order that excludes this host from protection. An excluded host only watches.
     pub exclusion: Option<Exclusion>,
-    /// Where soft blocks apply.
+    /// The ports on which soft blocks apply.
     pub sip_ports: Vec<PortRange>,
     /// Which ports a block closes.
     pub block_scope: BlockScope,
@@ -87,7 +87,8 @@ impl KernelSettings {
             mode: if exclusion.is_some() { EnforcementMode::Watch } else { settings.mode },
             exclusion,
             sip_ports: settings.sip_ports.clone(),
-            // The kernel needs a module to tell servers from hosts, which only hosts of servers must have.
+            // The kernel needs a module to distinguish servers from hosts, and only hosts that run
+            // servers must have it.
             block_scope: match settings.block_scope {
                 BlockScope::Servers if model.compute.networks().next().is_none() => BlockScope::Signalling,
                 scope @ (BlockScope::Signalling | BlockScope::Everything | BlockScope::Servers) => scope,
@@ -129,7 +130,8 @@ impl Membership {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct FirewallChange {
     /// Addresses with their wanted state. The kernel first deletes all its entries for such an
-    /// address, including a denial; one that stays is in `denied` again.
+    /// address, including a denial. A denial that should stay is therefore listed in `denied`
+    /// again.
     pub addresses: BTreeMap<IpAddr, AddressPlan>,
     /// Addresses with their blocked ports; all other ports are not blocked.
     pub port_blocks: BTreeMap<IpAddr, BTreeMap<u16, Timestamp>>,
@@ -144,7 +146,7 @@ pub struct FirewallChange {
     pub blocked_nets: BTreeMap<IpNet, Membership>,
     /// Networks to add to the denied ones or remove from them.
     pub denied: BTreeMap<IpNet, Membership>,
-    /// All spared sources, if a denial concerns one. Other changes of them wait for the next whole
+    /// All spared sources, if a denial concerns one. Other changes to them wait for the next full
     /// plan.
     pub spared: Option<BTreeSet<IpAddr>>,
     /// Networks to add to the allowed ones or remove from them.
@@ -158,7 +160,6 @@ pub struct FirewallChange {
 }
 
 impl FirewallChange {
-    /// Whether nothing changes.
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
     }
@@ -195,7 +196,6 @@ impl FirewallChange {
 }
 
 impl FirewallPlan {
-    /// Applies a change.
     pub fn apply(&mut self, change: &FirewallChange) {
         let FirewallChange {
             addresses,
@@ -257,7 +257,7 @@ impl FirewallPlan {
     }
 }
 
-/// The whole plan of a host at `now`. It walks all lists, so it is only for the start and for
+/// The full plan of a host at `now`. It walks all lists, so it is only used at start-up and for
 /// convergence.
 pub fn desired(model: &Model, host: HostId, now: Timestamp) -> FirewallPlan {
     let mut plan = FirewallPlan {
@@ -465,7 +465,7 @@ impl FirewallChange {
         self.at_systems.insert(source, at_systems::of_source(model, source, now));
     }
 
-    /// A list entry hides the blocks of its addresses, so they change with it.
+    /// Updates the addresses within a network, since a list entry overrides their blocks.
     fn note_within(&mut self, network: IpNet, model: &Model, now: Timestamp) {
         // A sensor may have blocked a single address for a minute; that ends as well.
         let single = (network.prefix_len() == network.max_prefix_len()).then_some(network.addr());
@@ -476,7 +476,7 @@ impl FirewallChange {
         }
     }
 
-    /// An allowance hides denials and blocks, so they change with it.
+    /// Updates an allowed network, and the denials and blocks that it overrides.
     fn note_allowed(&mut self, network: IpNet, model: &Model, now: Timestamp) {
         let is_listed = model.addresses.allowed.get(&network, now).is_some();
         self.allowed.insert(network, Membership::of(is_listed));
@@ -495,7 +495,8 @@ impl FirewallChange {
         self.denied.insert(network, Membership::of(is_listed));
     }
 
-    /// The model has folded the whole entry, so one walk through the sources serves all of it.
+    /// Updates the spared sources. The model has already applied the whole entry, so one pass over
+    /// the sources covers all its events.
     fn note_spared(&mut self, network: IpNet, model: &Model, now: Timestamp) {
         if self.spared.is_none() && model.known_sources.within(network, now).next().is_some() {
             self.spared = Some(spared_sources(model, now));
@@ -507,7 +508,7 @@ impl FirewallChange {
     }
 }
 
-/// The wanted state of an address, apart from the networks around it.
+/// The wanted state of an address, ignoring the networks that contain it.
 fn address_plan(model: &Model, address: IpAddr, now: Timestamp) -> AddressPlan {
     let strongest = model.addresses.blocks.strongest(address, now);
     // Only an administrator can cut a server off.
@@ -551,8 +552,8 @@ fn is_blocked(model: &Model, network: &IpNet, now: Timestamp) -> bool {
         && blocks.any(|block| block.scope == Scope::Prefix(network.prefix_len()) && block.is_live(now))
 }
 
-/// Whether no allowance overrides a denial regardless of prefix lengths. The threshold denies
-/// single addresses.
+/// Whether a denial is in force. An automatic denial, which is always of a single address, is
+/// overridden by any allowlist entry, regardless of prefix length.
 fn is_in_force(model: &Model, network: IpNet, by: DeniedBy, now: Timestamp) -> bool {
     match by {
         DeniedBy::Person => true,
@@ -560,7 +561,7 @@ fn is_in_force(model: &Model, network: IpNet, by: DeniedBy, now: Timestamp) -> b
     }
 }
 
-/// The known sources that a denied network holds, and that no entry names.
+/// The known sources that are inside a denied network and have no list entry of their own.
 fn spared_sources(model: &Model, now: Timestamp) -> BTreeSet<IpAddr> {
     let is_in_denied_network = |source: &IpAddr| {
         let denial = model.addresses.denial(*source, DeniedBy::Person, now);

@@ -90,7 +90,7 @@ fn submit(model: &mut Model, body: CommandBody) -> bool {
     true
 }
 
-/// Returns the number of servers and snapshots, none of which may have a loose guard.
+/// Returns the number of servers and snapshots, and asserts that none has a loosened guard.
 fn count_guarded(model: &Model) -> usize {
     let compute = model.compute();
     let all = compute.servers().map(|server| &server.profile).chain(compute.points().map(|point| &point.profile));
@@ -125,8 +125,8 @@ pub fn manifest(bytes: &[u8]) -> usize {
     count_guarded(&model)
 }
 
-/// Takes each line as a request of the source, and takes its servers over. Returns the number of
-/// new servers and recovery points.
+/// Submits each line as a request of the source cluster, and takes over its servers. Returns the
+/// number of new servers and recovery points.
 ///
 /// # Panics
 ///

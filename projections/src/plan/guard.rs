@@ -1,4 +1,5 @@
-//! What keeps guests from the hosts and from private networks, as an engine service needs it.
+//! The rules that keep guests away from the hosts and from private networks, for the engine
+//! service.
 
 use std::collections::BTreeSet;
 

@@ -10,7 +10,7 @@ use log_format::time::Timestamp;
 
 use crate::decide::{KnownSourceState, Server};
 
-/// A forward of these ports leads to SIP, whichever port that has at the server.
+/// A forward of these ports counts as SIP, whatever its target port at the server.
 const FORWARDED_SIP: PortRange = PortRange { first: 5_060, last: 5_061 };
 /// Sensors treat an IPv6 network of this prefix length as one source.
 const IPV6_SOURCE_BITS: u8 = 64;
@@ -78,9 +78,9 @@ pub fn inbound(
     Inbound { sip_ports: unusual(sip_ports), servers: admitted }
 }
 
-/// The log says which sources have proven their return path, and the host says which of them are
-/// still registered. While the host does not know, all sources count that are newer than the
-/// server: an older one may belong to the address's former owner.
+/// Selects a server's phones. The log says which sources have proven their return path, and the
+/// host says which of them are still registered. While the host does not know, all sources that are
+/// newer than the server count; an older one may belong to the address's former owner.
 fn phones_among(proven: &[KnownSourceState], seen: SeenPhones, created_at: Timestamp) -> Vec<IpAddr> {
     let sources = BTreeSet::from_iter(proven.iter().map(|pair| source_of(pair.source)));
     let mut phones = seen.addresses;

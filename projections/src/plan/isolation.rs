@@ -1,4 +1,4 @@
-//! What the guests of a host must not reach, as its engine service needs to know it.
+//! The destinations that a host's guests must not reach, for the engine service.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;

@@ -14,8 +14,8 @@ use log_format::time::Timestamp;
 
 use crate::decide::{Compute, Task, OutageReason, Report, Server};
 
-/// How long a lost uplink or a broken pool must last before servers leave. By then the other hosts
-/// have reported the fault too, if they share it.
+/// How long a lost uplink or a broken pool must persist before servers fail over. By then the other
+/// hosts have reported the fault too, if they share it.
 pub(crate) const FAULT_SETTLES: Duration = Duration::from_secs(8);
 
 /// A host that leads the cluster, at one moment. The durations are times of its monotonic clock.
@@ -40,7 +40,7 @@ pub struct Lapses {
 }
 
 impl Lapses {
-    /// Notes a message of consensus from a host.
+    /// Records that a consensus message has arrived from a host.
     pub fn heard(&mut self, host: HostId, now: Duration) {
         self.heard.insert(host, now);
     }
@@ -92,8 +92,8 @@ impl Lapses {
         lapsed.chain(failing.map(|server| Report::FailOver(server.id))).collect()
     }
 
-    /// If a server's gateway may renew its lease, it fails over only once it is silent. Its
-    /// takeover then claims it.
+    /// Whether a server is off the network. If its gateway may renew its lease, the server fails
+    /// over only once it is silent. Its takeover then claims it.
     fn is_off_network(&self, compute: &Compute, server: &Server, leader: Leader) -> bool {
         #[cfg(bug = "answering_server_fails_over")]
         if log_format::planted::is_on("answering_server_fails_over") && compute.needs_claims(server) {
@@ -128,8 +128,8 @@ impl Lapses {
         wait.is_zero() || seen.is_some_and(|(_, at)| *at + wait <= leader.now)
     }
 
-    /// Whether a server is likely off the network since its host has stalled, or its engine service
-    /// is down. That is no proof, so its takeover waits for the lease once more.
+    /// Whether a server is probably off the network because its host has stalled or its engine
+    /// service is down. That is not certain, so the takeover waits for the lease once more.
     fn is_unplugged(&self, compute: &Compute, server: &Server, leader: Leader) -> bool {
         let host = server.place.host;
         let has_passed = |wait, since| wait <= leader.log_now.since(since);

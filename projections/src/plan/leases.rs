@@ -31,7 +31,7 @@ use crate::decide::{Compute, FencingReport, HostLeases, Report};
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(2);
 /// How long after its last renewal a host reports that it misses renewals.
 pub(super) const MISSED_AFTER: Duration = Duration::from_secs(5);
-/// How often a host that stops asks for a majority before it gives up its long lease.
+/// How many times a stopping host asks for a majority before it gives up its long lease.
 const MAX_ATTEMPTS_TO_LEAVE: u8 = 2;
 /// How often a stopping host sends the long lease to an engine service that does not confirm it,
 /// and the pause between two attempts. A restart of that service takes a second or two.
@@ -72,7 +72,7 @@ enum Phase {
     Granting(Sent),
 }
 
-/// A grant on its way to the engine service.
+/// A grant that was sent to the engine service and is not answered yet.
 #[derive(Debug, Clone)]
 struct Sent {
     purpose: Purpose,
@@ -129,7 +129,7 @@ pub struct Leases {
     phase: Phase,
     /// When the last attempt began, and the log time of the policy that it saw.
     began: Option<(Duration, Timestamp)>,
-    /// When the first attempt began that has not led to a renewal.
+    /// The start of the first attempt that has not led to a renewal.
     unrenewed_since: Option<Duration>,
     /// An action waits for a renewal that begins at this time or later.
     wanted: Option<Duration>,
@@ -165,8 +165,8 @@ impl Leases {
         }
     }
 
-    /// The outcome of a renewal that began at `since` or later; `None`: there is none yet, and one
-    /// begins soon.
+    /// The outcome of a renewal that began at `since` or later. `None` if there is none yet; a
+    /// renewal then begins soon.
     pub fn renewal_since(&mut self, since: Duration) -> Option<Result<(), Problem>> {
         let outcome = self.outcome.as_ref().filter(|(asked, _)| since <= *asked);
         if outcome.is_none() {
@@ -215,7 +215,7 @@ impl Leases {
         self.leaving.as_ref().is_some_and(|leaving| leaving.has_long_lease)
     }
 
-    /// When there is something to do, unless the state changes or an answer comes before.
+    /// When the next step is due, unless the state changes or an answer arrives first.
     pub(super) fn next_time(&self) -> Option<Duration> {
         let is_resting = matches!(self.phase, Phase::Resting) && !self.has_left();
         let renewal = self.began.map_or(Duration::ZERO, |(at, _)| at + RENEWAL_INTERVAL);
@@ -270,8 +270,8 @@ impl Leases {
         self.inherited.is_some_and(|inherited| inherited != compute.leases_of(self.host).since)
     }
 
-    /// The length of a lease. Leases are held as soon as they are wanted, and until the log records
-    /// that they have ended.
+    /// The length of a lease, in seconds. A host holds leases from the moment it wants them until
+    /// the log records that they have ended.
     fn seconds(&self, at: HostContext<'_>) -> u32 {
         match (at.compute.host(self.host).map_or(0, |known| known.lease_seconds), at.lease_seconds) {
             (0, seconds) | (seconds, 0) => seconds,
@@ -283,7 +283,7 @@ impl Leases {
         Lists::of(at.compute, self.host, self.seconds(at), &self.spent)
     }
 
-    /// A majority has confirmed the state in `at`, or has not answered.
+    /// Handles the result of asking a majority to confirm the state in `at`.
     pub fn confirmed(&mut self, at: HostContext<'_>, is_confirmed: bool, effects: &mut Vec<Effect>) {
         let Phase::Confirming(asked) = self.phase else { return };
         self.phase = Phase::Resting;
@@ -338,8 +338,8 @@ impl Leases {
         let seconds = self.seconds(at);
         let mut lists = self.lists(at);
         let promised = if known.policy.seconds == 0 { seconds } else { seconds.min(known.policy.seconds) };
-        // The lease counts from before the confirmation, so it ends before any later takeover has
-        // waited.
+        // The lease counts from before the confirmation, so it ends before the wait of any later
+        // takeover is over.
         let begin = asked;
         #[cfg(bug = "lease_counts_from_answer")]
         let begin = if log_format::planted::is_on("lease_counts_from_answer") { at.now } else { begin };
@@ -376,7 +376,7 @@ impl Leases {
         }
     }
 
-    /// The standbys have answered [`Effect::AskStandbys`], or the time for that is over.
+    /// Handles the standbys' answers to [`Effect::AskStandbys`], or its timeout.
     pub fn promised(&mut self, at: HostContext<'_>, promised: &Promised, effects: &mut Vec<Effect>) {
         if let Phase::Asking(asked, seconds) = self.phase {
             self.phase = Phase::Resting;
@@ -403,7 +403,7 @@ impl Leases {
     }
 
     /// Takes the long lease once the log has this process's own report of its stop. The lease
-    /// counts from before that report, so it ends before any host has waited for it.
+    /// counts from before that report, so it ends before any other host's wait for it is over.
     fn finish_leaving(&mut self, at: HostContext<'_>, effects: &mut Vec<Effect>) -> bool {
         let known = at.compute.leases_of(self.host);
         let lists = || self.lists(at);
@@ -448,7 +448,7 @@ impl Leases {
         effects.push(Effect::Lease(EngineRequest::LeaseFrom(grant)));
     }
 
-    /// The engine service has answered the request of [`Effect::Lease`].
+    /// Handles the engine service's answer to [`Effect::Lease`].
     pub fn granted(
         &mut self,
         at: HostContext<'_>,

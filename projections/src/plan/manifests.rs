@@ -60,8 +60,8 @@ impl Manifests<'_> {
         servers.map(move |server| (server.place.pool.clone(), server.epoch, self.of_server(server)))
     }
 
-    /// The manifests of the copies that are on their way to a host, each with its pool. So a copy
-    /// describes itself before it counts as made.
+    /// The manifests of the copies that are being transferred to a host, each with its pool. A copy
+    /// thus has its manifest before it counts as complete.
     pub fn of_copies_to(self, host: HostId) -> impl Iterator<Item = (String, Manifest)> {
         self.compute.open_tasks().filter_map(move |task| {
             let TaskKind::Copy { to, .. } = &task.work else { return None };
@@ -93,8 +93,8 @@ impl Manifests<'_> {
         let ports = ServerOption::ports(&spec.options).cloned();
         let trunk_prefixes = spec.trunk_prefixes().to_vec();
         spec.options.retain(|option| !matches!(option, ServerOption::Ports(_) | ServerOption::TrunkPrefixes(_)));
-        // A stop of calls for toll fraud belongs to an alert of this cluster, so it is not
-        // exported.
+        // A call restriction because of toll fraud belongs to an alert of this cluster, so it is
+        // not exported.
         spec.options.retain(|option| !matches!(option, ServerOption::TollStop(_)));
         Manifest {
             format: Manifest::FORMAT,

@@ -1,10 +1,10 @@
-//! Adds up what the servers of one host use on each day, from readings of the kernel's counters.
+//! Adds up the daily usage of one host's servers, from readings of the kernel's counters.
 //!
-//! The counters only grow within a run of a server. So a time without readings loses nothing of a
-//! server that goes on running: the next reading covers it, and is shared among its days.
+//! The counters only grow while a server runs. So a gap in the readings loses nothing of a server
+//! that keeps running: the next reading covers the gap, and is split among the days in it.
 //!
-//! The wall clock only says on which day time has passed. How much has passed comes from the
-//! kernel's boot clock, which nobody sets.
+//! The wall clock only determines the day to which usage belongs. The elapsed time comes from the
+//! kernel's boot clock, which cannot be set.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,7 +19,8 @@ use crate::decide::{CLOCK_TOLERANCE, Calendar, Day, UsageBook, UsageReport};
 
 /// The usual time between two readings. At most this much usage is lost when a host dies.
 pub const READ_EVERY: Duration = Duration::from_secs(5);
-/// The maximum number of days that wait for the log. Older days are added to the oldest of these.
+/// The maximum number of days that are not in the log yet. The usage of older days is added to the
+/// oldest day that is kept.
 const MAX_DAYS: u32 = 40;
 /// A wall clock that has jumped ahead is trusted once as much time has passed as it jumped, and
 /// after this time at the latest.
@@ -56,22 +57,22 @@ pub struct Reading {
 pub struct OpenDays {
     /// The time of the last reading; zero before the first.
     pub until: Timestamp,
-    /// By day, each in order of the servers' ids and customers.
+    /// The usage by day. Each day's rows are sorted by server id and customer.
     days: BTreeMap<u32, Vec<ServerUsage>>,
 }
 
 impl OpenDays {
-    /// Drops the days that the log has.
+    /// Drops the days that are already in the log.
     pub fn forget_recorded(&mut self, host: HostId, book: &UsageBook) {
         self.days = self.days.split_off(&book.next_day(host).0);
     }
 
-    /// Whether no day waits for the log.
+    /// Whether all days are in the log.
     pub fn is_empty(&self) -> bool {
         self.days.is_empty()
     }
 
-    /// The days, each with those of its servers that the log lacks.
+    /// The days, each with the servers whose usage is not in the log yet.
     pub fn unrecorded<'a>(
         &'a self,
         host: HostId,
@@ -94,7 +95,7 @@ impl OpenDays {
         })
     }
 
-    /// Moves usage back to today that a clock which was ahead has put into later days.
+    /// Moves usage from later days back to today. A clock that was ahead has put it there.
     fn take_back_after(&mut self, today: u32, now: Timestamp) {
         for row in self.days.split_off(&today.saturating_add(1)).into_values().flatten() {
             self.add(today, ServerUsage { until: now, ..row });
@@ -113,7 +114,7 @@ impl OpenDays {
     }
 }
 
-/// The open days of this host, and the counters from which it goes on.
+/// This host's usage that is not in the log yet, and the counters of the last reading.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Meter {
     /// The usage that has been added up so far.
@@ -122,19 +123,19 @@ pub struct Meter {
     /// The boot and the uptime of the last reading.
     #[serde(default)]
     read_at: Option<(String, Duration)>,
-    /// How far the wall clock has jumped ahead, and for how long it is still doubted.
+    /// How far the wall clock has jumped ahead, and for how much longer that jump is distrusted.
     #[serde(default)]
     doubt: (Duration, Duration),
 }
 
 impl Meter {
-    /// The time of the last reading, less a jump of the clock that is still doubted. Only a day
-    /// that is over by this time may go into the log, where it stays for ever.
+    /// The time of the last reading, minus any clock jump that is still distrusted. Only a day that
+    /// is over by this time may go into the log, where it stays for ever.
     pub fn proven_time(&self) -> Timestamp {
         self.open.until.before(self.doubt.0)
     }
 
-    /// The time that has passed since the last reading. Of a reboot, only the uptime is certain.
+    /// The time that has passed since the last reading. After a reboot, only the uptime is certain.
     fn follow(&mut self, clocks: Clocks<'_>) -> Duration {
         let last = self.read_at.replace((clocks.boot.to_owned(), clocks.uptime));
         let passed = match last {
@@ -151,8 +152,9 @@ impl Meter {
         passed
     }
 
-    /// Adds what was used since the last call. The first call only notes the counters, whose past is
-    /// unknown. What was used before `first_open` counts for that day: the log has the earlier ones.
+    /// Adds the usage since the last call. The first call only stores the counters, whose history
+    /// is unknown. Usage from before `first_open` counts for that day, since earlier days are
+    /// already in the log.
     pub fn advance(
         &mut self,
         readings: &[Reading],
@@ -218,7 +220,7 @@ fn used_since(before: Counters, reading: &Reading, elapsed: Duration) -> (Usage,
     (usage, counters)
 }
 
-/// The part of a time that lies in one day: from and until so many nanoseconds of the whole.
+/// The part of a period that falls on one day, as offsets in nanoseconds from the period's start.
 #[derive(Debug, Clone, Copy)]
 struct Share {
     from: u128,

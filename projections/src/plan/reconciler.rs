@@ -28,8 +28,8 @@ const SHORT_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The maximum number of actions of one kind at once, so that a booting host starts its servers in
 /// batches.
 const MAX_ACTIONS_PER_KIND: usize = 16;
-/// The maximum number of routine copies at once. No request of a person waits for them, and the
-/// servers need the disk.
+/// The maximum number of routine copies at once. No user's request waits for them, and the servers
+/// need the disk.
 const MAX_ROUTINES: usize = 3;
 
 /// What the reconciler asks the runtime or the simulator to do.
@@ -49,7 +49,7 @@ pub enum Effect {
     Report(Report),
     /// Ask the site with this name which servers it runs, and call [`Reconciler::site_answered`].
     AskSite(String),
-    /// Ask these hosts to call [`Reconciler::promise`] for so many seconds, and call
+    /// Ask these hosts to call [`Reconciler::promise`] with this number of seconds, and call
     /// [`Leases::promised`].
     AskStandbys(u32, Promised),
 }
@@ -72,8 +72,8 @@ enum Stage {
     /// The action needs a renewal that begins at this time or later.
     AwaitsRenewal(Duration),
     Runs,
-    /// The action's effect may be missing from the last list of running servers. It then rests for
-    /// this long.
+    /// The action has ended, but the last list of running servers may not show its effect yet.
+    /// Afterwards it is not repeated for this long.
     Ended(Duration),
     /// The action is not repeated for the same generation until this time.
     Rests(Duration),
@@ -86,7 +86,7 @@ pub struct Reconciler {
     boot: Boot,
     pub leases: Leases,
     promises: Promises,
-    /// At most one entry for each action that is planned, or was a moment ago.
+    /// At most one entry for each action that is planned, or was planned a moment ago.
     actions: BTreeMap<ActionKey, (PlannedAction, Stage)>,
     /// The revision of the state that was last planned for, and when the engine service was last
     /// asked.
@@ -96,7 +96,7 @@ pub struct Reconciler {
     is_observing: bool,
     /// Whether the process stops, and so begins no further action.
     is_stopping: bool,
-    /// Whether its servers have stopped for a shutdown, so that it only copies them.
+    /// Whether the host's servers have stopped for a shutdown, so that only copies still run.
     copies_last_writes: bool,
     batches: Batches,
 }
@@ -136,7 +136,7 @@ impl Reconciler {
         self.leases.advance(at, effects);
     }
 
-    /// When there is something to do, unless the state changes or a result comes before.
+    /// When the next step is due, unless the state changes or a result arrives first.
     pub fn next_time(&self) -> Option<Duration> {
         if self.is_stopping { return self.leases.next_time(); }
         let ends = self.actions.values().filter_map(|(_, stage)| match stage {
@@ -152,13 +152,14 @@ impl Reconciler {
         self.is_stopping = true;
     }
 
-    /// Goes on with copies alone, after the servers have stopped for a shutdown.
+    /// Continues with copies only, after the servers have stopped for a shutdown.
     pub fn copy_last_writes(&mut self) {
         self.is_stopping = false;
         self.copies_last_writes = true;
     }
 
-    /// Tells the cluster why the process stops. It may end once [`Leases::has_left`] holds.
+    /// Reports to the cluster why the process stops. The process may exit once [`Leases::has_left`]
+    /// is true.
     pub fn leave(&mut self, absence: LeaseAbsence) {
         self.stop();
         self.leases.leave(absence);
@@ -185,7 +186,8 @@ impl Reconciler {
         }
     }
 
-    /// Another host has said that this one was removed from the cluster. It runs no server any more.
+    /// Records that another host has reported this one as removed from the cluster. This host then
+    /// runs no server any more.
     pub fn removed(&mut self) {
         self.boot.is_removed = true;
     }
@@ -233,7 +235,7 @@ impl Reconciler {
             .all(|(planned, stage)| matches!(stage, Stage::Rests(_)) || is_part_of_copy(&planned.action))
     }
 
-    /// The engine service runs these servers; `None`: it does not answer.
+    /// Handles the engine service's list of running servers; `None` if the service does not answer.
     pub fn observed(&mut self, at: HostContext<'_>, running: Option<&[Running]>, effects: &mut Vec<Effect>) {
         self.running = if self.only_copies() { running.map(<[Running]>::to_vec) } else { None };
         self.is_observing = false;
@@ -334,7 +336,7 @@ impl Reconciler {
                 continue;
             }
             if self.boot.holds(planned, at, self.leases.is_confirmed(), effects) {
-                // A renewal from before the wait may be over by its end.
+                // A lease that was renewed before the wait may have expired by its end.
                 *stage = Stage::AwaitsRenewal(at.now);
                 continue;
             }
@@ -358,7 +360,7 @@ impl Reconciler {
         }
     }
 
-    /// An action has ended, with this report to the cluster.
+    /// Records that an action has ended, with its report to the cluster.
     pub fn ended(&mut self, name: &ActionKey, report: Option<&Report>) {
         let Some((planned, stage @ Stage::Runs)) = self.actions.get_mut(name) else { return };
         if name.is_batched() && let Some(report) = report {
@@ -413,8 +415,8 @@ fn needs_renewal(action: &Action, host: HostId) -> bool {
     }
 }
 
-/// What an action becomes after this renewal; `None`: it is tried again later. `is_alone`: the host
-/// has waited long enough for a majority.
+/// The action to run after this renewal; `None` if it has to be retried later. `is_alone` says
+/// whether the host has waited long enough for a majority.
 fn action_after_renewal(
     planned: &PlannedAction,
     renewal: Result<(), Problem>,

@@ -22,7 +22,7 @@ pub enum RemoteStep {
         manifest: Box<Manifest>,
         /// The kind of store that holds the snapshot.
         store: StoreKind,
-        /// How many of the server's newest points the site is asked to keep.
+        /// How many of the server's newest recovery points the site is asked to keep.
         keep: u16,
     },
     /// A copy from a site that runs the server.

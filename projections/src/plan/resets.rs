@@ -35,8 +35,9 @@ pub fn before(
     }
 }
 
-/// Whether phones may hold connections to a server that boots. The connections of a restored server
-/// were made to another one, so its host knows neither them nor that it speaks SIP.
+/// Whether phones may have open connections to a server that boots. The connections of a restored
+/// server were made to another server, so its host does not know them, nor that the server speaks
+/// SIP.
 pub fn hides_boot(compute: &Compute, server: &Server, has_connections: bool) -> bool {
     has_connections || server.is_restored() || compute.is_telephone_system(server)
 }

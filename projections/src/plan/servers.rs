@@ -19,7 +19,8 @@ use engine_protocol::{
 
 /// Seconds before the second, third and fourth attempt at a step.
 const RETRY_DELAYS_SECONDS: [u64; 3] = [2, 5, 10];
-/// Seconds before each retry of a step of a scheduled copy; longer, since no person is waiting.
+/// Seconds before each retry of a step of a scheduled copy. They are longer, since no user is
+/// waiting.
 const SCHEDULED_RETRY_DELAYS_SECONDS: [u64; 3] = [30, 120, 300];
 /// How long a copy waits after its server has moved, so that the boot has the disk and the CPUs.
 const HEAD_START_SECONDS: u64 = 5;
@@ -29,8 +30,8 @@ const HEAD_START_SECONDS: u64 = 5;
 pub enum ActionKey {
     /// An attempt at a step of a task, with the number of earlier failed attempts.
     Step(TaskId, Step, u8),
-    /// Starting, stopping or reconfiguring a server. Its answer says how a stop went, so only a
-    /// stop with less grace cancels it.
+    /// Starting, stopping or reconfiguring a server. The engine's answer says how a stop went, so
+    /// only a stop with a shorter grace period cancels this action.
     Power(ServerId),
     /// Removing a volume or snapshot that is marked for removal.
     Clear(Leftover),
@@ -82,20 +83,21 @@ pub enum Action {
     Report(Report),
     /// Carry out this task's step with a repository or a site, which needs their secrets.
     Remote(TaskId),
-    /// Fetch the description of a running machine, and ask whether this host could continue it.
+    /// Fetch the description of a running VM, and check whether this host could continue running
+    /// it.
     CheckHardware(LiveMove),
-    /// Bring a running machine to this host, once its lease here is renewed.
+    /// Migrate a running VM to this host, once its lease here is renewed.
     Migrate(LiveMove),
 }
 
 /// What the target of a live move needs to know.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LiveMove {
-    /// The host that runs the machine.
+    /// The host that runs the VM.
     pub from: HostId,
-    /// The machine, and the epoch of its move.
+    /// The VM, and the epoch of its move.
     pub epoch_token: EpochToken,
-    /// The machine's settings, with its pool at the target.
+    /// The VM's settings, with its pool at the target.
     pub definition: RunConfig,
 }
 
@@ -119,7 +121,8 @@ impl PlannedAction {
         Self { name, after: Duration::ZERO, action, generation: 0, is_restart: false, is_start: false }
     }
 
-    /// Turns the engine's answer into a report to the cluster; `None`: the action is retried later.
+    /// Turns the engine's answer into a report to the cluster. `None` means that the action is
+    /// retried later.
     pub fn report(&self, answer: Result<EngineResponse, Problem>) -> Option<Report> {
         match &self.name {
             ActionKey::Step(..) => self.report_step(answer.map(|answer| {
@@ -202,8 +205,8 @@ impl PlannedAction {
     }
 }
 
-/// The actions that a host has to perform now. `running` lists the servers that its engines run;
-/// `None`: that is not known.
+/// The actions that a host has to perform now. `running` lists the servers that its engines run, or
+/// is `None` if that is unknown.
 pub fn planned_actions(compute: &Compute, host: HostId, running: Option<&[Running]>) -> Vec<PlannedAction> {
     let steps = compute.open_tasks().filter_map(|task| plan_task_step(compute, task, host));
     let servers = compute.servers_by_priority(host).into_iter();
@@ -239,7 +242,7 @@ pub fn may_start(compute: &Compute, start: &EngineRequest) -> bool {
     compute.server(given.server).is_some_and(|server| server.is_on && server.epoch == given.epoch)
 }
 
-/// Whether a start that was planned from an older state is the one that this state asks of a host.
+/// Whether the current state still asks a host for a start that was planned from an older state.
 pub(super) fn is_still_wanted(compute: &Compute, host: HostId, start: &PlannedAction) -> bool {
     let ActionKey::Power(id) = start.name else { return true };
     let server_here = compute.server(id).filter(|server| server.place.host == host);
@@ -329,7 +332,7 @@ pub fn transfer_request(compute: &Compute, task: &Task) -> Option<TransferReques
     })
 }
 
-/// The transfer that copies the point of a rollback to the pool of the server.
+/// The transfer that copies a rollback's recovery point to the server's pool.
 fn returning_transfer(compute: &Compute, task: &Task) -> Option<TransferRequest> {
     let (TaskKind::Rollback { point, from, .. }, Some(Step::Send)) = (&task.work, task.step()) else {
         return None;
@@ -369,7 +372,7 @@ fn plan_task_step(compute: &Compute, task: &Task, host: HostId) -> Option<Planne
         let lapsed = Report::Step { task: task.id, step, failures: 0, result: Ok(Output::Lapsed) };
         return Some(PlannedAction { after, ..PlannedAction::new(name, Action::Report(lapsed)) });
     }
-    // A source that is back keeps its server, and the leader cancels the failover.
+    // A source host that is back keeps its server, and the leader cancels the failover.
     let gives_way = step == Step::Stop && compute.gives_way(task);
     #[cfg(bug = "returning_source_loses")]
     let gives_way = gives_way && !log_format::planted::is_on("returning_source_loses");
@@ -377,7 +380,7 @@ fn plan_task_step(compute: &Compute, task: &Task, host: HostId) -> Option<Planne
         return None;
     }
     if task.host() != host && compute.may_outwait_target(task) {
-        // The machine runs at the target under a lease there, which is not renewed from now on.
+        // The VM runs at the target under a lease there, which is not renewed from now on.
         let mut there = compute.server(task.server()?)?.clone();
         there.place = task.work.target()?.clone();
         there.is_on = true;
@@ -430,7 +433,7 @@ fn shared_step(compute: &Compute, task: &Task, step: Step) -> Option<Action> {
             let make = SharedRequest::MakePool(task.at.pool.clone(), ceph.0.clone(), Password(String::new()));
             return Some(Action::Request(EngineRequest::Shared(make), Some(ceph.1.clone())));
         }
-        // A source that answers needs no fence.
+        // A source host that answers needs no fence.
         (Step::Stop, TaskKind::Takeover { .. }) if task.keeps_volume() => {
             let stop = EngineRequest::Stop(token()?, grace_in(compute, task, server()?));
             return Some(Action::Both(stop, shared::detach(token()?, &task.at)));
@@ -444,7 +447,7 @@ fn shared_step(compute: &Compute, task: &Task, step: Step) -> Option<Action> {
             let stop = EngineRequest::Stop(token()?, grace_in(compute, task, server()?));
             return Some(Action::Both(shared::attach_again(server()?), stop));
         }
-        // A machine that is switched off during its live move gets no start that would attach it.
+        // A VM that is switched off during its live move gets no start that would attach its image.
         (Step::Start, _) if task.is_live() && task.keeps_volume() && !server()?.is_on => {
             shared::attach_again(server()?)
         }
@@ -562,7 +565,7 @@ fn grace_in(compute: &Compute, task: &Task, server: &Server) -> u32 {
     if task.is_switched_off { usual.min(server.stop_grace) } else { usual }
 }
 
-/// What a live move brings to its target. The source sends a machine only for such a move.
+/// The data of a task's live move. The source host sends a VM only for such a move.
 pub fn live_move(compute: &Compute, task: &Task) -> Option<LiveMove> {
     let server = compute.server(task.server()?)?;
     let to = task.work.target()?;
@@ -570,8 +573,8 @@ pub fn live_move(compute: &Compute, task: &Task) -> Option<LiveMove> {
     Some(LiveMove { from: task.at.host, epoch_token, definition: run_config(compute, &server.profile, &to.pool) })
 }
 
-/// The requirements for the host on which a task starts its server. A takeover goes on with too
-/// little memory, since the alternative may be no server at all.
+/// The requirements for the host on which a task starts its server. A takeover proceeds even with
+/// too little memory, since the alternative may be no server at all.
 fn target_requirements(compute: &Compute, task: &Task, server: &Server) -> TargetRequirements {
     TargetRequirements {
         server: server.id,
@@ -721,7 +724,8 @@ fn plan_power_action(compute: &Compute, server: &Server, running: Option<&Runnin
             Action::Request(start_request(compute, server), None)
         }
         (true, Some(running), _) => tell(Condition::Running(running.mac)),
-        // The renewal also releases a lease from an earlier stay, which would refuse the start.
+        // The renewal also releases a lease from an earlier stay on this host, which would block
+        // the start.
         (true, None, _) if compute.is_leased(server) || is_arriving(server) => {
             Action::StartLeased(start_request(compute, server))
         }

@@ -66,7 +66,8 @@ pub(super) fn inherit(compute: &Compute, image: &Leftover, epoch: Epoch) -> Opti
     })
 }
 
-/// Whether a host may lack the image with this leftover for a moment, and so would not find it.
+/// Whether the image with this leftover may be briefly detached from its host, so that the host
+/// would not find the leftover.
 pub(super) fn may_be_detached(compute: &Compute, leftover: &Leftover) -> bool {
     let is_moving = || compute.open_tasks().any(|task| task.server() == Some(leftover.server) && task.keeps_volume());
     let is_abandoned = || {
@@ -83,8 +84,8 @@ pub(super) const fn is_unconfirmed(server: &Server) -> bool {
     !server.is_reconciled || matches!(server.condition.0, Condition::Failed(_))
 }
 
-/// Whether a machine has arrived live, and its move has ended before the start that attaches its
-/// image.
+/// Whether a VM has arrived by live migration, and its move has ended before the start that
+/// attaches its image.
 pub(super) fn may_run_unattached(compute: &Compute, server: &Server) -> bool {
     let has_only_arrived = |task: &Task| task.arrival().is_some() && task.output_of(Step::Start).is_none();
     compute.last_move_of(server.id).is_some_and(has_only_arrived)
@@ -98,15 +99,15 @@ pub(super) fn has_second_volume(compute: &Compute, server: ServerId, host: HostI
 }
 
 /// Whether a snapshot might be taken of a volume that a move has left behind. The engine learns
-/// which volume counts only at a start.
+/// which volume is the current one only at a start.
 pub(super) fn is_volume_in_doubt(compute: &Compute, id: ServerId) -> bool {
     compute.server(id).is_some_and(|server| {
         (!server.is_on || is_unconfirmed(server)) && has_second_volume(compute, id, server.place.host)
     })
 }
 
-/// Whether a step must wait until its host has only one volume of the server. A detach would forget
-/// the other.
+/// Whether a step must wait until its host has only one volume of the server. A detach would lose
+/// track of the second volume.
 pub(super) fn awaits_single_volume(compute: &Compute, task: &Task, step: Step) -> bool {
     task.reads().is_some_and(|server| match task.keeps_volume() {
         true => has_second_volume(compute, server, task.host()),

@@ -1,5 +1,5 @@
-//! The requests of a source to its site, which travel as JSON. Servers have the ids that they have
-//! at the source.
+//! The requests that a source cluster sends to its site, as JSON. Servers have the ids that they
+//! have at the source.
 
 use engine_protocol::Manifest;
 use ipnet::IpNet;
@@ -28,14 +28,13 @@ pub enum SiteRequest {
         manifest: Box<Manifest>,
         /// The kind of store that the recovery point needs.
         store: StoreKind,
-        /// How many of the server's newest points the site is asked to keep.
+        /// How many of the server's newest recovery points the site is asked to keep.
         keep: u16,
     },
-    /// Gives the source's lists.
+    /// Sends the source's blocklist and allowlist.
     Lists {
         /// The blocked networks, one in each line.
         blocked: String,
-        /// The allowlist.
         allowed: Vec<IpNet>,
     },
     /// Asks for a snapshot of a server that the site runs, whose transfer follows the answer.
@@ -47,7 +46,7 @@ pub enum SiteRequest {
         /// Whether the server is stopped first.
         is_last: bool,
     },
-    /// Test data follows the answer.
+    /// Measures the link. Test data follows the answer.
     Measure,
     /// Reports the states of some servers. The answer lists the servers that the site has taken
     /// over, each with whether it is switched on. A site of version 0.1.0 refuses this request.

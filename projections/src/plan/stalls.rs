@@ -1,5 +1,5 @@
-//! How the leader knows that a host has stalled: it answers, and does not apply the log or renews
-//! no leases.
+//! How the leader detects a stalled host: one that answers, but does not apply the log or renews no
+//! leases.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use crate::decide::{Compute, Report};
 
 /// A host counts as stalled after this time, which is the length of the usual lease.
 const STALLED_AFTER: Duration = Duration::from_secs(15);
-/// A host that is behind keeps up if it has applied something within this time.
+/// A host that is behind still counts as working if it has applied an entry within this time.
 const KEEPS_UP_WITHIN: Duration = Duration::from_secs(2);
 
 /// What a host's last ping says of its progress.
@@ -20,7 +20,7 @@ const KEEPS_UP_WITHIN: Duration = Duration::from_secs(2);
 pub struct Progress {
     /// The last entry that the host has applied.
     pub applied: LogIndex,
-    /// Whether the cluster has committed more.
+    /// Whether the cluster has committed entries that the host has not applied.
     pub is_behind: bool,
     /// Whether the renewal of the host's leases has been overdue for some seconds.
     pub misses_renewals: bool,
@@ -31,7 +31,7 @@ struct Seen {
     applied: LogIndex,
     /// Since when the host has been behind without applying anything.
     stuck_since: Option<Duration>,
-    /// Whether that index was seen to rise.
+    /// Whether the host's applied index was seen to rise.
     has_risen: bool,
     missing_since: Option<Duration>,
 }
@@ -42,7 +42,7 @@ impl Seen {
         self.stuck_since.map(|since| now.saturating_sub(since)).max(missing).unwrap_or_default()
     }
 
-    fn works(&self, now: Duration) -> bool {
+    fn is_keeping_up(&self, now: Duration) -> bool {
         self.missing_since.is_none()
             && self.stuck_since.is_none_or(|since| self.has_risen && now < since + KEEPS_UP_WITHIN)
     }
@@ -80,7 +80,7 @@ impl Stalls {
             #[cfg(bug = "stall_untold")]
             let is_expected = is_expected && !log_format::planted::is_on("stall_untold");
             let seconds = match compute.fault_since(*host, &HostFault::Stalled) {
-                Some(_) => seen.works(now).then_some(None)?,
+                Some(_) => seen.is_keeping_up(now).then_some(None)?,
                 None if STALLED_AFTER <= lasted && is_expected => u32::try_from(lasted.as_secs()).ok(),
                 None => return None,
             };

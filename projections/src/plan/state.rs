@@ -25,7 +25,7 @@ use crate::audit::{Carried, kept_since};
 use crate::decide::{Accounts, CustomerStage, KeptCustomer, SITE_FEED_SCHEME};
 use crate::read::{HostsView, ReadModels};
 
-/// What a backup of the state does not contain, as text for people.
+/// What a backup of the state does not contain, as texts for display.
 pub const LACKS: [&str; 6] = [
     "the servers' data, which only their backups have",
     "hosts and their palisade.toml",
@@ -41,8 +41,8 @@ pub const EVENTS_AT_ONCE: usize = 64;
 /// always be made.
 const MAX_AUDIT_BYTES: usize = 256 << 20;
 
-/// Builds a state from a log's entries. It holds no read model, so the host keeps working while its
-/// log is read.
+/// Builds a state backup from a log's entries. It borrows no read model, so the host keeps working
+/// while its log is read.
 pub struct Collector {
     saved_at: Timestamp,
     accounts: Accounts,
@@ -53,13 +53,13 @@ pub struct Collector {
     recovered_at: Timestamp,
     present: Vec<Event>,
     history: Vec<Recorded>,
-    /// The parts of each audit record, with their bytes.
+    /// The parts of each audit record, with their size in bytes.
     records: VecDeque<(usize, Vec<Event>)>,
     record_bytes: usize,
 }
 
 impl Collector {
-    /// Begins a state. `views` are those at the end of the log.
+    /// Starts a state backup. `views` are the read models at the end of the log.
     pub fn new(views: &ReadModels, saved_at: Timestamp) -> Self {
         let compute = &views.compute;
         Self {
@@ -82,9 +82,9 @@ impl Collector {
         !kind.is_routine()
     }
 
-    /// Takes the next entry of the log.
+    /// Processes the next entry of the log.
     pub fn take(&mut self, mut envelope: Envelope) -> Result<(), EnvelopeError> {
-        // What expires in the log must not last in a state.
+        // Events that expire in the log must not survive in a state backup.
         envelope.events.retain(|old| !old.event.expires() && !matches!(old.event, Event::Erased(_)));
         self.take_record(&envelope)?;
         for old in envelope.events {
@@ -124,8 +124,8 @@ impl Collector {
         Ok(())
     }
 
-    /// Takes the event with which a customer's removal began. Its `observed_at` becomes the time by
-    /// which later events name that removal.
+    /// Adds the event with which a customer's removal began. Its `observed_at` becomes the time by
+    /// which later events refer to that removal.
     fn take_removal(&mut self, kept: Event, removed_at: Timestamp) {
         let customer = self.removed_customers.get(&removed_at);
         if customer.is_some_and(|customer| customer.stage == CustomerStage::Removing) {
@@ -140,9 +140,9 @@ impl Collector {
         self.history.extend(events.map(|event| recorded(event, removed_at)));
     }
 
-    /// What an event of the log adds to the history.
+    /// The event as the state backup's history keeps it; `None` if it is left out.
     fn kept(&self, mut event: Event) -> Option<Event> {
-        // The name would keep the address from the server when that is restored.
+        // The name would prevent the server from getting its address back when it is restored.
         if let Event::Settings(SettingsEvent::EndpointNamed(named)) = &event
             && self.server_addresses.contains(&named.network)
         {
@@ -153,14 +153,15 @@ impl Collector {
         {
             return None;
         }
-        // A restored cluster must not go on to delete the backups that it is made for.
+        // A restored cluster must not continue to delete the backups that it is meant to restore.
         if let Event::Account(account) = &mut event
             && let AccountEvent::CustomerSuspended(suspended) = &mut **account
             && self.customers_in_removal.contains(&suspended.customer)
         {
             suspended.is_removed = false;
         }
-        // Sign-ins are left out, so the codes that they have spent must not come back.
+        // Sign-ins are left out of the backup, but the codes that they used up must not become
+        // valid again.
         if let Event::Account(account) = &mut event
             && let AccountEvent::TotpEnrolled(enrolled) = &mut **account
             && let Some(now) = self.accounts.user(enrolled.user.id).and_then(|user| user.totp.as_ref())
@@ -182,12 +183,14 @@ fn recorded(event: Event, observed_at: Timestamp) -> Recorded {
 pub enum NotRestorable {
     /// This dataset needs a pool, and the host has none.
     NoPool(String),
-    /// This job copies to that site, whose pairing is not part of the state.
+    /// The job (first field) copies to a site (second field) whose pairing is not part of the
+    /// state.
     ToSite(String, String),
 }
 
-/// Fits an event of a state to the only host of a new cluster. Only jobs that copy to a named host
-/// are switched off. The others have nothing to copy or to erase until a server is restored.
+/// Adapts an event of a state backup to the only host of a new cluster. Only jobs that copy to a
+/// named host are switched off. The others have nothing to copy or to erase until a server is
+/// restored.
 pub fn fit(event: &mut Event, host: HostId, pools: &[Pool]) -> Result<(), NotRestorable> {
     let Event::Compute(event) = event else { return Ok(()) };
     if let ComputeEvent::DatasetDefined(DatasetDefined { dataset }) = &mut **event {
@@ -207,8 +210,9 @@ pub fn fit(event: &mut Event, host: HostId, pools: &[Pool]) -> Result<(), NotRes
     Ok(())
 }
 
-/// Divides events of a state into entries of the new log, each with its time from `first` on. A
-/// removal is known by the time of its entry, so the events that name one get its new time.
+/// Divides the events of a state backup into entries of the new log, with times from `first` on. A
+/// removal is identified by the time of its entry, so the events that refer to one get its new
+/// time.
 pub fn entries(events: Vec<Recorded>, first: Timestamp) -> Vec<(Timestamp, Vec<Recorded>)> {
     let mut entries: Vec<(Timestamp, Vec<Recorded>)> = Vec::new();
     let mut removals = BTreeMap::new();
@@ -229,7 +233,8 @@ pub fn entries(events: Vec<Recorded>, first: Timestamp) -> Vec<(Timestamp, Vec<R
     entries
 }
 
-/// Whether an event goes into the entry of those before it. An audit record has one to itself.
+/// Whether an event goes into the same entry as the events before it. An audit record gets an entry
+/// of its own.
 fn joins(open: &[Recorded], event: &Event) -> bool {
     if let Some(carried) = Carried::part_in(event) {
         return carried.part != 0;

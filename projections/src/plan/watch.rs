@@ -29,23 +29,23 @@ pub const VANISHED_AFTER: Duration = Duration::from_secs(3);
 /// it.
 const ORDERLY_STOP: Duration = Duration::from_secs(8);
 
-/// The watch of one host's process.
+/// The state that one host's process keeps for its fence agent.
 #[derive(Debug, Clone)]
 pub struct Watch {
     host: HostId,
-    /// When this process first saw each takeover to its host wait for the source.
+    /// When this process first saw each takeover to this host waiting for the source host.
     waiting: BTreeMap<TaskId, Duration>,
     /// The agent's last verdict about each network of the orders, by name.
     verdicts: BTreeMap<String, ProbeVerdict>,
 }
 
 impl Watch {
-    /// The watch of a process that starts now.
     pub const fn new(host: HostId) -> Self {
         Self { host, waiting: BTreeMap::new(), verdicts: BTreeMap::new() }
     }
 
-    /// The orders, without their key. `unheard` has the hosts whose pings are overdue.
+    /// The orders for the fence agent, without their key. `unheard` lists the hosts whose pings are
+    /// overdue.
     pub fn orders(&mut self, compute: &Compute, unheard: &[HostId], now: Duration) -> Orders {
         let is_own =
             |task: &&Task| task.ends_lease() && task.work.target().is_some_and(|to| to.host == self.host);
@@ -77,7 +77,7 @@ impl Watch {
         Orders { host: self.host, key: FenceKey::default(), networks, watched, sip_targets }
     }
 
-    /// The servers to probe with SIP: only those that are known to speak it.
+    /// The servers to probe with SIP. Only those that are known to speak SIP are probed.
     fn sip_targets(&self, compute: &Compute) -> Vec<SipTarget> {
         let target = |server: &Server| {
             let fence = compute.fence_of(server.id)?;
@@ -118,8 +118,8 @@ impl Watch {
         compute.fence_of(server.id).is_some() && compute.standbys(server).any(|host| host == self.host)
     }
 
-    /// The claims go on until the former host has stopped its instance, so that an overlap ends as
-    /// soon as any frame passes.
+    /// The servers that this host has taken over and still claims. The claims continue until the
+    /// former host has stopped its instance, so that an overlap ends as soon as any frame passes.
     fn replaced<'a>(&'a self, compute: &'a Compute) -> impl Iterator<Item = WatchedServer> {
         compute.leftovers().filter_map(move |(left, task)| {
             let (LeftoverKind::Diverged(epoch, _) | LeftoverKind::Attachment(epoch)) = left.remains else {
@@ -196,9 +196,9 @@ impl Watch {
             let known = logged.get(&server.id).copied();
             let is_down = compute.down_since(server.place.host).is_some();
             let answer = match watch_status(server) {
-                // An answer during a short pause of the pings is not worth an entry.
+                // An answer during a short gap in the pings is not worth a log entry.
                 Some(message) => message.answers.filter(|answers| !answers || is_down || known.is_some()),
-                // The findings are from before the last change of its epoch.
+                // The findings predate the last change of the server's epoch.
                 None if seen.contains_key(&server.id) => known,
                 None => None,
             };
@@ -226,8 +226,8 @@ impl Watch {
     /// A host about which the agent has no current finding keeps its state in the log.
     fn path_report(&self, compute: &Compute, network: &str, found: &GuestPath) -> Option<(String, GuestPath)> {
         let is_lost = compute.is_loss(compute.network(network)?, *self.verdicts.get(network)?);
-        // The fault must be reported first. Without it the log would take the loss for a dropped
-        // probe, and give up fencing the servers for which this host stands by.
+        // The fault must be reported first. Otherwise the cluster would mistake the loss for a
+        // dropped probe, and stop fencing the servers for which this host is a standby.
         if is_lost && compute.fault_since(self.host, &HostFault::Uplink(network.to_owned())).is_none() {
             return None;
         }

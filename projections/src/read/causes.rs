@@ -38,7 +38,7 @@ pub struct Causes {
 }
 
 impl Causes {
-    /// The entry that has caused this one; `None` if a person did, or a schedule, or an observation.
+    /// The entry that has caused this one; `None` if a user, a schedule or an observation did.
     pub fn of(&self, entry: LogIndex) -> Option<LogIndex> {
         self.of_entries.get(&entry).copied()
     }
@@ -65,7 +65,7 @@ impl Causes {
     }
 }
 
-/// What an event can cause later.
+/// The sources in an event that can cause later entries.
 #[expect(clippy::wildcard_enum_match_arm, reason = "few events make the cluster act")]
 fn sources_in(event: &Event) -> Vec<Source> {
     let source = match event {

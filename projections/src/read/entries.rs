@@ -12,7 +12,8 @@ use crate::decide::{plain_email, short_name};
 use crate::subjects::WantedSubject;
 
 impl WantedSubject {
-    /// Reads an address, or a kind and a name such as `server:pbx1`. The subject may be gone.
+    /// Parses an address, or a kind and a name such as `server:pbx1`. The subject need not exist
+    /// any more.
     pub fn parse(text: &str) -> Option<Self> {
         let address = |text: &str| text.parse().or_else(|_| text.parse::<IpAddr>().map(IpNet::from)).ok();
         match text.split_once(':') {
@@ -47,7 +48,7 @@ pub struct EntryFilter {
     pub is_without_routine: bool,
 }
 
-/// Bookkeeping that says nothing of what happened to its subjects.
+/// The kinds of bookkeeping events, which say nothing about what happened to their subjects.
 const BOOKKEEPING: [Kind; 12] = [
     Kind::UsageRecorded,
     Kind::RunClaimed,

@@ -325,7 +325,7 @@ fn note(NoteObserved { kind, source, victim, account, rule, count, .. }: &NoteOb
     }
 }
 
-/// The attack on one target, after the number of sources or packets.
+/// Describes an attack on one target. The text follows the number of sources or packets.
 const fn target_attack(rule: Rule) -> &'static str {
     if matches!(rule, Rule::Flood) {
         "requests from unproven sources within a minute"

@@ -11,7 +11,7 @@ use crate::address::{canonical, canonical_network};
 /// The maximum number of characters of a search text; no stored address or User-Agent is longer.
 const MAX_NEEDLE: usize = Text::MAX_LENGTH;
 
-/// A search text: part of an address or of a User-Agent in any case, or a network such as
+/// A search text: a case-insensitive part of an address or of a User-Agent, or a network such as
 /// `192.0.2.0/24`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TextFilter {
@@ -28,7 +28,7 @@ pub struct TextFilter {
 struct Dotted(Vec<[bool; 256]>);
 
 impl TextFilter {
-    /// Reads a search text; `None` if it is blank.
+    /// Parses a search text; `None` if it is blank.
     pub fn new(text: &str) -> Option<Self> {
         let text: String = text.trim().chars().take(MAX_NEEDLE).collect();
         if text.is_empty() {
@@ -160,9 +160,9 @@ impl Dotted {
 /// A page of a list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Page {
-    /// Number of items before it.
+    /// The number of items before the page.
     pub skip: usize,
-    /// Maximum number of items on it.
+    /// The maximum number of items on the page.
     pub take: usize,
 }
 

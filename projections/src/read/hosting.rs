@@ -54,17 +54,17 @@ impl<'a> Hosting<'a> {
             .filter(|point| matches!(point.purpose, SnapshotPurpose::Backup(_)))
     }
 
-    /// Whether a point's timestamp lies in the future, because a host's clock was ahead.
+    /// Whether a recovery point's timestamp is in the future, because a host's clock was ahead.
     pub fn is_in_the_future(self, point: &event::RecoveryPoint) -> bool {
         CLOCK_TOLERANCE < point.taken_at.since(self.now)
     }
 
-    /// Whether a point is older than this, or of an unknown age.
+    /// Whether a recovery point is older than `goal`, or of an unknown age.
     pub fn is_late(self, point: &event::RecoveryPoint, goal: Duration) -> bool {
         goal < self.now.since(point.taken_at) || self.is_in_the_future(point)
     }
 
-    /// The newest recovery point of each server of a source.
+    /// The newest recovery point of each server of a source cluster.
     pub fn newest_points_of<'b>(self, source: &'b str) -> impl Iterator<Item = &'b event::RecoveryPoint>
     where
         'a: 'b,

@@ -82,21 +82,21 @@ use crate::digest::{Canonical, CanonicalHasher};
 pub struct ReadModels {
     /// Blocked and allowed addresses.
     pub denylist: DenylistView,
-    /// The attacks. They are saved separately.
+    /// The attack log, which is saved separately.
     #[serde(skip)]
     pub attacks: AttackLog,
     /// The sensors' notes.
     pub notes: NoteLog,
     pub hosts: HostsView,
     pub settings: SettingsView,
-    /// Counts that remain of erased attacks.
+    /// The counts that remain after attacks are erased.
     pub history: AttackHistory,
-    /// The versions and the geo protection of the time of each attack.
+    /// The versions and the geo protection at the time of each attack.
     #[serde(rename = "circumstances")]
     pub attack_context: AttackContext,
     /// The join tokens that are open.
     pub join_tokens: JoinTokensView,
-    /// The feeds that the cluster follows.
+    /// The blocklist feeds to which the cluster subscribes.
     pub feeds: Feeds,
     pub license: Licensing,
     /// The names of telephone systems.
@@ -227,7 +227,7 @@ impl ReadModels {
         }
     }
 
-    /// Removes attack data, also from a state of the time before its erasure.
+    /// Removes erased attack data, even from a state that dates from before the erasure.
     pub fn erase(&mut self, Erasure { last, until }: Erasure) {
         self.attacks.erase_upto(last);
         self.notes.erase_upto(last);
@@ -236,7 +236,7 @@ impl ReadModels {
         self.summary.erase_upto(until);
     }
 
-    /// Removes the addresses of ended blocks, and those that mails were about.
+    /// Forgets the addresses of ended blocks, and the addresses that mails were about.
     pub(crate) fn forget_attackers(&mut self, erasure: Erasure) {
         self.summary.forget_ended(&self.denylist, self.last_accepted_at);
         self.mail.forget_attackers(erasure);
@@ -251,7 +251,7 @@ impl ReadModels {
         std::mem::replace(&mut self.attacks, AttackLog::closed())
     }
 
-    /// Gives a state of the past its attacks, from the attack log of a later one.
+    /// Fills in the attacks of a past state from the attack log of a later state.
     pub fn share_attacks(&mut self, later: &AttackLog) {
         self.attacks = later.until(self.applied);
         self.attacks.forget_before(self.last_accepted_at);
@@ -281,7 +281,7 @@ impl ReadModels {
         }
     }
 
-    /// Which customer has which telephone system.
+    /// The customer that owns each telephone system.
     pub const fn owners(&self) -> crate::decide::Owners<'_> {
         crate::decide::Owners { compute: &self.compute, endpoints: &self.endpoints, accounts: &self.accounts }
     }
@@ -302,7 +302,7 @@ impl ReadModels {
         self.level
     }
 
-    /// The log's time when a host's clock shows `clock`: the same, unless the log is ahead.
+    /// The log's time when a host's clock shows `clock`. The two are equal unless the log is ahead.
     pub fn log_time(&self, clock: Timestamp) -> Timestamp {
         self.log_time.now(Times { log: self.last_accepted_at, clock })
     }
@@ -322,7 +322,7 @@ impl ReadModels {
         codec::encode_state(&(self, self.attacks.outline()))
     }
 
-    /// Reads [`ReadModels::encode`]; the inner error names a missing part.
+    /// Decodes the output of [`ReadModels::encode`]; the inner error names a missing part.
     pub(crate) fn decode(
         bytes: &[u8],
         find: &mut dyn FnMut(PartName) -> Option<Part>,
@@ -337,7 +337,7 @@ impl ReadModels {
         self.denylist.put_in_order(self.applied, self.last_accepted_at);
     }
 
-    /// Adds the state's canonical bytes.
+    /// Feeds the state's canonical bytes to the hasher.
     pub(crate) fn digest_into(&self, out: &mut CanonicalHasher) {
         let Self {
             denylist,
@@ -388,8 +388,8 @@ impl ReadModels {
     }
 }
 
-/// The attacker's User-Agent, from the attack beside a block in its entry. The block does not
-/// repeat it, so that it disappears when the attack's data is erased.
+/// The attacker's User-Agent, from the attack event in the same entry as a block. The block does
+/// not repeat it, so that it disappears when the attack's data is erased.
 pub fn attacker_user_agent<'a>(envelope: &'a Envelope, blocked: &IpNet) -> Option<&'a Text> {
     let mut attacks = envelope.events.iter().filter_map(|recorded| match &recorded.event {
         Event::Attack(AttackEvent::Observed(observed)) if blocked.contains(&observed.source) => {

@@ -12,11 +12,11 @@ use crate::decide::Survival;
 /// The memory that a host has last measured.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostMemory {
-    /// All of its memory, in bytes.
+    /// The host's total memory.
     pub total_bytes: u64,
-    /// The part that is not available to new programs.
+    /// The memory that is not available to new programs.
     pub used_bytes: u64,
-    /// The bytes that each of its running servers uses, with the cache of its files.
+    /// The bytes that each of the host's running servers uses, including its file cache.
     pub servers: Vec<(ServerId, u64)>,
 }
 
@@ -24,7 +24,7 @@ pub struct HostMemory {
 pub type MemoryInUse = BTreeMap<HostId, HostMemory>;
 
 /// The servers that would start on a host whose memory has run out, in the order of the failover.
-/// What is not measured is not judged.
+/// Servers and hosts without measurements are not judged.
 pub(super) fn short_of_memory(death: &HostForecast<'_>, memory: &MemoryInUse) -> Vec<ServerId> {
     let Some(source) = memory.get(&death.host) else { return Vec::new() };
     let uses = BTreeMap::from_iter(source.servers.iter().copied());
@@ -36,7 +36,7 @@ pub(super) fn short_of_memory(death: &HostForecast<'_>, memory: &MemoryInUse) ->
         let Some(bytes) = uses.get(&server.id) else { continue };
         let sum = arrived.entry(at.host).or_default();
         *sum = sum.saturating_add(*bytes);
-        // Caches can be dropped, and only the host's total leaves them out.
+        // Caches can be dropped, and only the host's `used_bytes` leaves them out.
         let needed = source.used_bytes.min(*sum);
         if target.total_bytes.saturating_sub(target.used_bytes) < needed {
             short.push(server.id);

@@ -1,4 +1,4 @@
-//! A gap in words, and the command that closes it.
+//! The description of a readiness gap, and the command that closes it.
 
 use std::collections::BTreeMap;
 
@@ -62,8 +62,8 @@ impl Gap<'_> {
         reason.to_owned() + &String::from_iter(causes)
     }
 
-    /// The command that closes the gap. `NAME` stands for each of several servers, and other words
-    /// in capitals for what a person has to choose.
+    /// The command that closes the gap. `NAME` is a placeholder for each of several servers, and
+    /// other words in capitals are values that the user has to choose.
     pub fn command(&self, compute: &Compute) -> String {
         let name = if let [only] = self.servers.as_slice() { &only.profile.name } else { "NAME" };
         let defaults = compute.defaults().cloned().unwrap_or_default();

@@ -6,17 +6,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::de::value::Error;
 use serde::de::{self, DeserializeOwned, DeserializeSeed, IntoDeserializer, Visitor};
 
-/// More than the deepest nesting of choices needs.
+/// The maximum number of rounds. The deepest nesting of enums needs fewer.
 const MAX_ROUNDS: usize = 2_000;
 
 type Names = &'static [&'static str];
 
-/// What was seen so far.
+/// The description of the format, as far as it has been traced.
 #[derive(Default)]
 pub(super) struct Form {
-    /// One for each structure and each variant.
+    /// One line for each struct and each variant.
     pub(super) lines: BTreeSet<String>,
-    /// How often each choice was met.
+    /// How often each enum was encountered.
     turns: BTreeMap<(&'static str, Names), usize>,
 }
 
@@ -40,13 +40,13 @@ impl Form {
 
 struct Tracer<'a> {
     form: &'a mut Form,
-    /// Gets the name of the type that is read.
+    /// Receives the name of the type that is read.
     name: &'a mut String,
     byte: u8,
 }
 
 impl Tracer<'_> {
-    /// Has the visitor read so many items, and returns their names.
+    /// Lets the visitor read this many items, and returns their type names.
     fn items<'de, V: Visitor<'de>>(
         &mut self,
         left: usize,
@@ -225,7 +225,8 @@ impl<'de, 'a> de::EnumAccess<'de> for Variant<'a> {
     type Variant = Tracer<'a>;
 
     fn variant_seed<S: DeserializeSeed<'de>>(self, seed: S) -> Result<(S::Value, Tracer<'a>), Error> {
-        // A number that also passes for a choice without fields, as networks read their kind.
+        // A plain number also works for an enum without fields, which is how networks read their
+        // kind.
         let number = IntoDeserializer::<Error>::into_deserializer(u32::try_from(self.0).unwrap());
         Ok((seed.deserialize(number)?, self.1))
     }

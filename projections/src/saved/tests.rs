@@ -51,7 +51,7 @@ fn the_form_changes_only_with_its_number_and_every_earlier_form_opens() {
 #[test]
 fn a_state_is_read_back_as_it_was() {
     let (text, folded) = traced();
-    // MessagePack has one nil for all of these.
+    // MessagePack encodes all of these as the same nil.
     let unclear =
         text.lines().find(|line| line.contains("optional optional") || line.contains("optional nil"));
     assert_eq!(unclear, None);

@@ -20,7 +20,7 @@ use crate::digest::{Canonical, CanonicalHasher};
 /// After this many wrong codes in a row, only a recovery code is accepted.
 const MAX_WRONG_CODES: u8 = 8;
 
-/// Everything that decides who may do what.
+/// All state that access control depends on.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Accounts {
     pub(super) users: BTreeMap<UserId, User>,
@@ -55,7 +55,7 @@ pub struct User {
     pub signed_in: Option<(Timestamp, IpAddr)>,
     /// Whether the user has signed in with the present e-mail address.
     pub(in crate::decide) has_used_address: bool,
-    /// Includes expired tokens, until a new one needs the slot.
+    /// The user's API tokens. An expired token stays until a new one needs its slot.
     pub(super) tokens: BTreeSet<ApiTokenId>,
 }
 
@@ -94,7 +94,7 @@ impl User {
         self.profile.status == UserStatus::Active
     }
 
-    /// The user as events name them.
+    /// The user in the form in which events refer to users.
     pub fn person(&self) -> Person {
         self.profile.person(self.id)
     }
@@ -134,7 +134,7 @@ impl Accounts {
         self.users.get(&id)
     }
 
-    /// The user with an e-mail address, however it is typed.
+    /// Finds a user by e-mail address, after normalising the typed address.
     pub fn user_by_email(&self, email: &str) -> Option<&User> {
         let forms = unicode_forms(&email.trim().to_lowercase());
         self.users.get(forms.iter().find_map(|form| self.by_email.get(form))?)
@@ -169,27 +169,28 @@ impl Accounts {
         name == SYSTEM || self.customers.contains_key(name)
     }
 
-    /// The number of users that name a customer.
+    /// The number of users that belong to a customer.
     pub fn member_count(&self, customer: &str) -> usize {
         self.members.get(customer).copied().unwrap_or_default()
     }
 
-    /// When a customer was added. Earlier audit records with its name belong to a removed one.
+    /// When a customer was added. Earlier audit records with the same name belong to a removed
+    /// customer.
     pub fn customer_since(&self, name: &str) -> Timestamp {
         self.customers.get(name).copied().unwrap_or_default()
     }
 
-    /// Gives a customer that has come back the time at which it was first added.
+    /// Resets the creation time of a restored customer to the time at which it was first added.
     pub(crate) fn backdate_customer(&mut self, name: &str, since: Timestamp) {
         self.customers.entry(name.to_owned()).and_modify(|added_at| *added_at = since);
     }
 
-    /// One token, which may be expired.
+    /// Looks up a token, which may be expired.
     pub fn token(&self, id: ApiTokenId) -> Option<&ApiToken> {
         self.tokens.get(&id)
     }
 
-    /// The active tokens that are narrowed to a customer, alone or with others.
+    /// The active tokens that are restricted to a list of customers that includes this one.
     pub fn tokens_naming(&self, customer: &str, now: Timestamp) -> impl Iterator<Item = &ApiToken> {
         let names_it =
             move |token: &ApiToken| token.restrictions.customers.iter().any(|name| name == customer);
@@ -215,7 +216,7 @@ impl Accounts {
         self.audit_days
     }
 
-    /// Whether the routine and the automatic blocks that earlier versions wrote expire.
+    /// Whether routine events and automatic blocks that earlier versions wrote expire.
     pub const fn do_old_events_expire(&self) -> bool {
         self.do_old_events_expire
     }
@@ -287,7 +288,8 @@ impl Accounts {
 
     fn set_profile(&mut self, id: UserId, profile: Profile) {
         let Some(user) = self.users.get_mut(&id) else { return };
-        // The link may have gone to the wrong address, and its maker must not gain the new rights.
+        // Cancel the link: it may have gone to the wrong address, and its creator must not gain the
+        // new rights.
         if profile.differs_in_access(&user.profile) {
             user.link = None;
         }
@@ -312,8 +314,8 @@ impl Accounts {
 
     fn add_token(&mut self, created: ApiTokenCreated, created_at: Timestamp) {
         let ApiTokenCreated { user, token: id, name, hash, restrictions } = created;
-        // The leader has accepted a new token, so if the set is full, the one that ends first has
-        // expired.
+        // The leader has accepted a new token, so if the set is full, the token with the earliest
+        // expiry has already expired.
         let full = self.users.get(&user.id).filter(|user| MAX_API_TOKENS <= user.tokens.len());
         let held = full.into_iter().flat_map(|user| &user.tokens);
         if let Some((_, expired)) = held.filter_map(|id| Some((self.token(*id)?.restrictions.until?, *id))).min()

@@ -12,7 +12,7 @@ use super::roles::{OF_OWN_SYSTEMS, SYSTEM, is_of_system, only_reads, privileges_
 #[derive(Debug, Clone, Copy)]
 pub struct AccessQuestion<'a> {
     pub user: &'a User,
-    /// One of the user's tokens; `None`: a session.
+    /// One of the user's tokens; `None` for a session.
     pub token: Option<&'a ApiToken>,
     pub privilege: Privilege,
     /// The customer that owns the object.
@@ -47,7 +47,7 @@ impl AccessFinding {
         )
     }
 
-    /// The finding, for people.
+    /// The finding as a sentence.
     pub fn sentence(self, question: AccessQuestion<'_>) -> String {
         let AccessQuestion { user, token, privilege, customer } = question;
         let email = &user.profile.email;
@@ -76,7 +76,7 @@ impl AccessFinding {
 }
 
 impl Accounts {
-    /// The conditions in the order in which a request meets them.
+    /// Checks each condition, in the order in which a request is checked.
     pub fn explain(&self, question: AccessQuestion<'_>, now: Timestamp) -> Vec<AccessFinding> {
         use AccessFinding as Found;
         let AccessQuestion { user, token, privilege, customer } = question;

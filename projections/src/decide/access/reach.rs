@@ -1,7 +1,8 @@
-//! What a caller may do: role, customers and token together. Nothing is allowed by default.
+//! What a caller may do, given its role, customers and token. Nothing is allowed by default.
 //!
-//! The host that takes a request and the leader ask the same functions. An object outside the
-//! caller's customers is not found; one inside them is forbidden without the privilege.
+//! The host that receives a request and the leader call the same functions. An object outside the
+//! caller's customers is reported as not found. An object inside them is forbidden if the caller
+//! lacks the privilege.
 
 use std::collections::BTreeSet;
 
@@ -21,16 +22,16 @@ use crate::decide::Rejection;
 pub struct Rights {
     /// The user; `None` for the cluster itself and for a host's own administrator.
     pub user: Option<UserId>,
-    /// The API token, if the caller showed one.
+    /// The API token, if the caller presented one.
     pub token: Option<ApiTokenId>,
     /// Whether the role needs a second factor that the user has not set up. Then no privilege
     /// applies.
     pub lacks_second_factor: bool,
-    /// Whether the role needs a second factor, which also binds the user's tokens.
+    /// Whether the role needs a second factor. This requirement also applies to the user's tokens.
     needs_second_factor: bool,
     is_read_only: bool,
     privileges: BTreeSet<Privilege>,
-    /// `None`: all.
+    /// The customers to which the caller has access; `None` means all.
     customers: Option<BTreeSet<String>>,
 }
 
@@ -46,8 +47,8 @@ impl Accounts {
         let active = |id| self.user(id).filter(|user| user.is_active());
         match kind {
             CredentialKind::Session if sessions.has_ended(id) => Err(Rejection::SessionEnded),
-            // An unknown session passes: a one-time password needs no leader, so its report may
-            // come later.
+            // An unknown session is accepted: a sign-in with a one-time password needs no leader,
+            // so it may be recorded later.
             CredentialKind::Session | CredentialKind::LocalToken => Ok(Rights::all()),
             CredentialKind::UserSession => {
                 let user = sessions.user_of(id).and_then(active).ok_or(Rejection::SessionEnded)?;
@@ -95,7 +96,7 @@ impl Accounts {
 }
 
 impl Rights {
-    /// Every right: those of a host's own administrator.
+    /// All rights, as a host's own administrator has them.
     pub fn all() -> Self {
         let privileges = Privilege::ALL.into();
         Self {
@@ -109,7 +110,7 @@ impl Rights {
         }
     }
 
-    /// Whether the caller reaches every customer, also future ones.
+    /// Whether the caller has access to every customer, including future ones.
     pub const fn reaches_all(&self) -> bool {
         self.customers.is_none()
     }
@@ -135,18 +136,19 @@ impl Rights {
         }
     }
 
-    /// These rights, restricted to one customer; `None` if the caller does not reach it.
+    /// These rights, restricted to one customer; `None` if the caller has no access to that
+    /// customer.
     pub fn within(&self, customer: &str) -> Option<Self> {
         self.reaches(customer)
             .then(|| Self { customers: Some([customer.to_owned()].into()), ..self.clone() })
     }
 
-    /// Whether the caller reaches a customer.
+    /// Whether the caller has access to a customer's objects.
     pub fn reaches(&self, customer: &str) -> bool {
         self.customers.as_ref().is_none_or(|items| items.contains(customer))
     }
 
-    /// Whether the caller reaches all of these customers; an empty list means all that there are.
+    /// Whether the caller has access to all of these customers. An empty list means every customer.
     pub fn covers(&self, customers: &[String]) -> bool {
         self.reaches_all() || (!customers.is_empty() && customers.iter().all(|name| self.reaches(name)))
     }
@@ -172,7 +174,7 @@ impl Rights {
         self.require_in_own(privilege)
     }
 
-    /// Like [`Self::require_in`], for all of the caller's customers.
+    /// Refuses a caller who cannot use a privilege for the systems of all its own customers.
     pub fn require_in_own(&self, privilege: Privilege) -> Result<(), Refused> {
         if self.privileges.contains(&privilege) {
             return Ok(());
@@ -217,15 +219,15 @@ impl Rights {
     }
 
     /// Refuses a caller who may not act on a user. The user must have no right that the caller
-    /// lacks: a new password or token would hand it over.
+    /// lacks, or the caller could gain that right through a new password or token.
     pub fn require_over(&self, accounts: &Accounts, user: &User, privilege: Privilege) -> Result<(), Refused> {
         self.require(privilege)?;
         self.require_customers(&user.profile.customers)?;
         accounts.role(&user.profile.role).map_or(Ok(()), |role| self.require_privileges_of(role))
     }
 
-    /// Whether the caller may see and end a session of this user. `None`: a one-time password
-    /// opened it, so it has every right.
+    /// Whether the caller may see and end a session of this user. `user` is `None` for a session
+    /// that a one-time password opened, which has every right.
     pub fn rules_session_of(&self, accounts: &Accounts, user: Option<UserId>) -> bool {
         match user.and_then(|id| accounts.user(id)) {
             Some(user) => self.is_wholly(user) || self.require_over(accounts, user, Privilege::UserEdit).is_ok(),
@@ -237,8 +239,8 @@ impl Rights {
         allow(self.covers(customers), "this concerns customers that are not yours; ask an administrator")
     }
 
-    /// Refuses a caller who needs a second factor to give access under a role that needs none: the
-    /// caller could use that access.
+    /// Prevents a caller who needs a second factor from granting a role that needs none. The caller
+    /// could otherwise use that access to avoid the second factor.
     pub(super) fn require_as_strict(&self, role: &Role) -> Result<(), Refused> {
         let advice = format!(
             "your role needs a second factor, so you can give access only under roles that do, and {} does \
@@ -259,8 +261,8 @@ impl Rights {
     }
 }
 
-/// The customers whose rate limits apply to a user of these. The provider, who is in [`SYSTEM`]
-/// or in all customers, has none.
+/// The customers whose rate limits apply to a user of `customers`. No limits apply to the
+/// provider's users, who are in [`SYSTEM`] or in all customers.
 pub fn rate_limited_customers(customers: &[String]) -> &[String] {
     if customers.iter().any(|name| name == SYSTEM) { &[] } else { customers }
 }

@@ -1,5 +1,5 @@
-//! The leader's check of rights. The host that takes a request checks its caller too, but that host
-//! may be behind or compromised.
+//! The leader's check of rights. The host that receives a request checks its caller too, but that
+//! host may be behind or compromised.
 
 use log_format::event::{
     AccountEvent, Actor, CallerIdentified, ChangeRequested, Credential, Event, HttpRequest, MailEvent,
@@ -12,7 +12,7 @@ use super::reach::{Rights, allow};
 use super::refused::Refused;
 use crate::decide::{Command, CommandBody, Model, Rejection};
 
-/// Who asks for a command.
+/// The issuer of a command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Caller {
     /// The author that events name.
@@ -99,7 +99,8 @@ fn check_privilege(model: &Model, rights: &Rights, body: &CommandBody) -> Result
     }
 }
 
-/// Ends a decision with the events that name its caller, so that no change is without its record.
+/// Appends the events that identify the caller to a decision, so that every change has an audit
+/// record.
 pub(in crate::decide) fn name_caller(
     model: &Model,
     command: &Command,
@@ -120,8 +121,9 @@ pub(in crate::decide) fn name_caller(
     events.extend([ChangeRequested { by: actor, credential }.into(), identified.into()]);
 }
 
-/// Whether a host only reports on itself; the command's rule checks that it does. Every command
-/// that is not named here, a new one too, counts as a change of the cluster.
+/// Whether a command is only a host's report about itself. The command's rule checks that the
+/// report is about its sender. Every command that is not listed here, including any new one, counts
+/// as a change of the cluster.
 fn is_own_report(body: &CommandBody) -> bool {
     if let CommandBody::Account(event) = body {
         return matches!(

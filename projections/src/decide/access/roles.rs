@@ -14,7 +14,7 @@ use super::refused::Refused;
 use super::rules::{Decided, Rules};
 use super::values::check_name;
 
-/// The customer of hosts, protection and the cluster's settings.
+/// The built-in customer that owns the hosts, protection and the cluster's settings.
 pub const SYSTEM: &str = "system";
 /// The role with every privilege in every customer.
 pub const ADMINISTRATOR: &str = "administrator";
@@ -47,7 +47,6 @@ pub(super) static BUILT_IN: LazyLock<[Role; 6]> = LazyLock::new(|| {
     ]
 });
 
-/// Whether a role comes with Palisade.
 pub fn is_built_in(name: &str) -> bool {
     BUILT_IN.iter().any(|role| role.name == name)
 }
@@ -56,8 +55,8 @@ pub fn is_built_in(name: &str) -> bool {
 pub(super) fn privileges_of(role: &Role) -> impl Iterator<Item = Privilege> {
     let named = || role.privileges.iter().filter_map(|name| Privilege::from_name(name));
     let has = |wanted: &Privilege| named().any(|privilege| privilege == *wanted);
-    // A role from before `calls.read` must still be able to manage operators. It could create one
-    // who reads calls, so it gets that privilege too.
+    // A role that predates `calls.read` must still be able to manage operators. It could create an
+    // operator who reads calls, so it gets that privilege too.
     let manages_operators = [UserEdit, TokenAdmin].iter().any(has) && VIEW.iter().chain(&OPERATE).all(has);
     named().chain((manages_operators && !has(&CallsRead)).then_some(CallsRead))
 }
@@ -128,7 +127,7 @@ impl Rules<'_> {
         Ok(vec![RoleRemoved { role }.into()])
     }
 
-    /// A role that the caller may change.
+    /// Looks up a custom role that the caller may change.
     fn custom_role(&self, name: &str) -> Result<&Role, Refused> {
         if is_built_in(name) {
             return Err(Refused::BuiltIn(name.to_owned()));

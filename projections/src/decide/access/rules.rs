@@ -1,5 +1,5 @@
-//! Finds the rule for a change of users, roles, customers or tokens. The command names the event
-//! that it wants; the rule checks the caller's rights, and completes the event.
+//! Dispatches a change of users, roles, customers or tokens to its rule. The command contains the
+//! requested event; the rule checks the caller's rights, and completes the event.
 
 use log_format::event::{
     AccountEvent, AuditRetentionSet, Event, OldEventsExpire, Privilege, SessionEnd, SessionsEnded,
@@ -18,18 +18,18 @@ const FEWEST_AUDIT_DAYS: u32 = 90;
 
 pub(super) type Decided = Result<Vec<Event>, Refused>;
 
-/// What the rules decide on.
+/// The inputs of the rules.
 pub(super) struct Rules<'a> {
     pub(super) accounts: &'a Accounts,
     sessions: &'a Sessions,
     pub(super) by: &'a Caller,
     pub(super) rights: Rights,
-    /// The leader's clock: tokens, links and codes do not follow a log that is ahead.
+    /// The leader's clock. Tokens, links and codes use it because the log's time may be ahead.
     pub(super) now: Timestamp,
 }
 
 impl Accounts {
-    /// The events that add a customer, for a caller whose right to that is checked.
+    /// The events that add a customer. The caller's right to do so must already be checked.
     pub(in crate::decide) fn new_customer(
         &self,
         sessions: &Sessions,
@@ -40,7 +40,7 @@ impl Accounts {
             .create_customer(name)
     }
 
-    /// The events that follow from a wanted one, or why it is refused.
+    /// Turns a requested event into the events to log, or refuses it.
     pub fn decide(
         &self,
         sessions: &Sessions,
@@ -82,13 +82,13 @@ impl Accounts {
 }
 
 impl Rules<'_> {
-    /// A user that the caller sees.
+    /// Looks up a user that is visible to the caller.
     pub(super) fn user(&self, id: UserId) -> Result<&User, Refused> {
         let found = self.accounts.user(id).filter(|user| self.rights.sees(user));
         found.ok_or_else(|| Refused::NotFound("user", id.to_string()))
     }
 
-    /// A user that the caller may act on with a privilege.
+    /// Looks up a user that the caller may act on with this privilege.
     pub(super) fn managed(&self, id: UserId, privilege: Privilege) -> Result<&User, Refused> {
         let user = self.user(id)?;
         self.rights.require_over(self.accounts, user, privilege).map(|()| user)

@@ -1,5 +1,5 @@
 //! The sessions of all hosts. A session's public name is a hash of its cookie, so every host can
-//! check a cookie against the log. The host that opened a session ends it when its time is over.
+//! check a cookie against the log. The host that opened a session ends it when it expires.
 
 use std::collections::BTreeMap;
 
@@ -30,12 +30,12 @@ pub struct Sessions {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct Session {
     began: SignedIn,
-    /// `None`: a one-time password opened it.
+    /// `None` if a one-time password opened the session.
     user: Option<UserId>,
     is_open: bool,
     /// The last use that a host has reported.
     used_at: Timestamp,
-    /// The entry that opened or ended it.
+    /// The entry that opened or ended the session.
     changed: LogIndex,
 }
 
@@ -51,8 +51,8 @@ impl Sessions {
         Some((&session.began, session.used_at))
     }
 
-    /// Records the use of those of the sessions that are open. A time in the future would keep
-    /// them open for longer.
+    /// Records the use of sessions, ignoring those that are not open. Times in the future are not
+    /// accepted, since they would keep a session open for longer.
     pub(super) fn note_uses(
         &self,
         SessionsUsed { mut sessions, at }: SessionsUsed,
@@ -99,7 +99,7 @@ impl Sessions {
     }
 
     fn add(&mut self, began: &SignedIn, user: Option<UserId>, changed: LogIndex) {
-        self.make_room(began.host);
+        self.evict_if_full(began.host);
         self.by_id.insert(
             began.session,
             Session { began: began.clone(), user, is_open: true, used_at: began.at, changed },
@@ -114,7 +114,7 @@ impl Sessions {
     }
 
     /// Forgets the host's session that ended first, or else its oldest one.
-    fn make_room(&mut self, host: HostId) {
+    fn evict_if_full(&mut self, host: HostId) {
         let of_host = || self.by_id.values().filter(|session| session.began.host == host);
         if REMEMBERED <= of_host().count()
             && let Some(first) = of_host().min_by_key(|session| (session.is_open, session.changed))
@@ -146,8 +146,8 @@ pub(in crate::decide) fn fail(
     Ok(vec![failed.into()])
 }
 
-/// Ends those of the sessions that are open. A sensor-only host may end only its own, so it
-/// accepts no others.
+/// Ends the given sessions if they are open. A sensor-only host may end only its own sessions, and
+/// therefore accepts no sessions of other hosts.
 pub(in crate::decide) fn end(
     model: &Model,
     host: HostId,

@@ -16,11 +16,11 @@ use super::rules::{Decided, Rules};
 
 /// How long one code of an authenticator is shown.
 const STEP_SECONDS: u64 = 30;
-/// Steps by which a code may differ from the leader's clock: one for the phone, one for the host.
-/// A step far ahead would lock the user out until then.
+/// The number of TOTP time steps by which a code may differ from the leader's clock: one for the
+/// phone, one for the host. Accepting a step far ahead would lock the user out until then.
 const MOST_STEPS_OFF: u64 = 2;
 
-/// The authenticator's step at a time.
+/// The TOTP time step at a time.
 pub const fn totp_step(now: Timestamp) -> u64 {
     Duration::from_nanos(now.nanos()).as_secs() / STEP_SECONDS
 }
@@ -61,7 +61,7 @@ impl Rules<'_> {
         Ok([PasswordSet { user: user.person(), ..set }.into()].into_iter().chain(ended).collect())
     }
 
-    /// The user's other sessions end: they were opened without the second factor.
+    /// Sets up a second factor. The user's other sessions end, since they were opened without it.
     pub(super) fn enrol(&self, enrolled: TotpEnrolled) -> Decided {
         let user = self.own_account(enrolled.user.id)?;
         if user.totp.is_some() {

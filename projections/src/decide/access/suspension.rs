@@ -14,9 +14,9 @@ pub struct Suspension {
     pub since: Timestamp,
     /// The provider's reason; may be empty.
     pub reason: String,
-    /// The servers that start when it ends.
+    /// The servers to start when the suspension ends.
     pub running: Vec<ServerId>,
-    /// Whether the cluster is removing the customer with all that it has.
+    /// Whether the cluster is removing the customer and everything that it owns.
     pub is_removed: bool,
 }
 

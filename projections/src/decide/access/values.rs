@@ -1,4 +1,4 @@
-//! The forms of names, e-mail addresses and free text.
+//! Normalisation and validation of names, e-mail addresses and free text.
 
 use log_format::event::Text;
 use log_format::seal::hex;
@@ -33,8 +33,9 @@ pub fn plain_name(typed: &str) -> String {
     typed.trim().to_ascii_lowercase().replace(char::is_whitespace, "-")
 }
 
-/// The short name for a company's name: `Bäckerei Süd` gets `backerei-sud`. What is a name already
-/// stays as [`plain_name`] makes it. A name without Latin letters gets one from its hash.
+/// The short name for a company's name: `Bäckerei Süd` gets `backerei-sud`. A text that is already
+/// a valid name only goes through [`plain_name`]. A name without Latin letters gets a short name
+/// from its hash.
 pub fn short_name(typed: &str) -> String {
     let plain = plain_name(typed);
     if check_name(&plain).is_ok() || !typed.contains(char::is_alphanumeric) || !is_visible_line(typed.trim())
@@ -105,7 +106,7 @@ pub(in crate::decide) fn check_email(email: &str) -> Result<(), Refused> {
 }
 
 pub(in crate::decide) fn check_text(field: &'static str, text: &str) -> Result<(), Refused> {
-    if text.len() <= LONGEST_TEXT && is_written(text) {
+    if text.len() <= LONGEST_TEXT && is_visible_except_joiners(text) {
         return Ok(());
     }
     Err(Refused::invalid(
@@ -115,15 +116,16 @@ pub(in crate::decide) fn check_text(field: &'static str, text: &str) -> Result<(
     ))
 }
 
-/// Whether a text is visible but for the joiners that shape Persian and Indic words and emoji.
-/// After an ASCII letter a joiner shapes nothing, and would only make two names look the same.
-fn is_written(text: &str) -> bool {
+/// Whether a text has only visible characters, apart from the joiners that shape Persian and Indic
+/// words and emoji. After an ASCII letter a joiner has no effect, and would only make two names
+/// look the same.
+fn is_visible_except_joiners(text: &str) -> bool {
     let mut words = text.split(|letter: char| letter.is_ascii()).filter(|word| !word.is_empty());
     Text::new(text.as_bytes()).as_note() == text
         && words.all(|word| word.split_inclusive(|_| true).take(1).all(is_visible))
 }
 
-/// Whether a text of any length is visible but for joiners.
+/// Whether a text of any length has only visible characters, apart from joiners.
 pub(in crate::decide) fn is_visible_line(text: &str) -> bool {
     text.split_inclusive(|_| true).all(|letter| Text::new(letter.as_bytes()).as_note() == letter)
 }

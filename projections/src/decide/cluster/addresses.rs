@@ -1,4 +1,4 @@
-//! The rule with which the log follows the addresses that a host reports.
+//! The rule that records the addresses that a host reports.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -11,8 +11,9 @@ use super::hosts::{MAX_ADDRESSES_OF_HOST, is_member_itself, released};
 use crate::address::{canonical, special};
 use crate::decide::{Model, Rejection};
 
-/// A report is repeated, so one that cannot be followed yet is no error. An address of another host
-/// or of a server is left out, and a sensor-only host gets none that would exempt it from blocks.
+/// Decides on a host's report of its addresses. Hosts repeat reports, so one that cannot be applied
+/// yet is no error. An address of another host or of a server is left out, and a sensor-only host
+/// gets no address that would exempt it from blocks.
 pub(in crate::decide) fn report(
     model: &Model,
     origin: &Origin,
@@ -32,7 +33,7 @@ pub(in crate::decide) fn report(
     let mut addresses = BTreeSet::from_iter(wanted.take(MAX_ADDRESSES_OF_HOST));
     let mut new = Vec::from_iter(addresses.difference(&had).copied().filter(IpAddr::is_ipv4));
     let mut changed = Vec::new();
-    // An address with forwards stays until another one takes its place.
+    // An address with forwards stays until another one replaces it.
     for old in Vec::from_iter(had.difference(&addresses).copied()) {
         if compute.servers_behind(old).next().is_some() {
             new.sort_by_key(|new| is_private(*new) == is_private(old));

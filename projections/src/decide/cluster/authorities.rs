@@ -1,7 +1,7 @@
-//! Certificate authorities that hosts trust besides the cluster's first one.
+//! The certificate authorities (CAs) that hosts trust besides the cluster's first CA.
 //!
-//! The first one is in each host's files and in no event. It can be retired like the others once
-//! another one is trusted.
+//! The first CA is in each host's files and in no event. It can be retired like the others once
+//! another CA is trusted.
 
 use std::collections::BTreeSet;
 
@@ -12,13 +12,13 @@ use sha2::{Digest, Sha256};
 use crate::decide::{Model, Rejection};
 use crate::digest::{Canonical, CanonicalHasher};
 
-/// The maximum number of authorities trusted at one time, the first one included: a rotation needs
-/// two, and a third key would sign nothing.
+/// The maximum number of CAs trusted at one time, including the first one. A rotation needs two,
+/// and a third key would sign nothing.
 pub const MAX_AUTHORITIES: usize = 2;
-/// The maximum number of authorities in the log, retired ones included: a rotation a month for
+/// The maximum number of CAs in the log, including retired ones. It allows a rotation a month for
 /// twenty years.
 pub const MAX_AUTHORITIES_EVER: usize = 256;
-/// The maximum number of bytes of a certificate; an authority's has some hundreds.
+/// The maximum size of a certificate. A CA's certificate has a few hundred bytes.
 pub const MAX_CERTIFICATE_BYTES: usize = 4_096;
 
 /// The tag of an ASN.1 SEQUENCE in DER.
@@ -29,16 +29,16 @@ const VERSION: u8 = 0xa0;
 /// subject.
 const FIELDS_BEFORE_KEY: usize = 5;
 
-/// A trusted authority.
+/// A trusted CA.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Authority<'a> {
-    /// SHA-256 of its public key (its SubjectPublicKeyInfo, DER).
+    /// SHA-256 of the CA's public key (its SubjectPublicKeyInfo, DER).
     pub key_hash: [u8; 32],
-    /// Its certificate, DER.
+    /// The CA's certificate, DER.
     pub certificate: &'a [u8],
 }
 
-/// The authorities in the log.
+/// The CAs in the log.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Authorities {
     /// Key hash and certificate, in the order in which they were added.
@@ -81,7 +81,7 @@ impl Authorities {
     }
 }
 
-/// Decides on a new authority.
+/// Decides on a new CA.
 pub(in crate::decide) fn add(model: &Model, added: AuthorityAdded) -> Result<Vec<Event>, Rejection> {
     let field = "certificate";
     let count = added.certificate.len();
@@ -96,7 +96,7 @@ pub(in crate::decide) fn add(model: &Model, added: AuthorityAdded) -> Result<Vec
     if model.authorities.certificate(&key_hash) == Some(&added.certificate) {
         return Ok(Vec::new());
     }
-    // The first authority, which is in no event, is always the first to be retired.
+    // The first CA, which is in no event, is always the first to be retired.
     let unnamed = usize::from(retired.is_empty());
     if MAX_AUTHORITIES <= unnamed + trusted.len() {
         return Err(Rejection::ListFull { list: "authorities", limit: MAX_AUTHORITIES });
@@ -107,7 +107,7 @@ pub(in crate::decide) fn add(model: &Model, added: AuthorityAdded) -> Result<Vec
     Ok(vec![added.into()])
 }
 
-/// Decides on retiring an authority. The newest one in the log must stay, because it signs.
+/// Decides on retiring a CA. The newest CA in the log must stay, because it signs certificates.
 pub(in crate::decide) fn retire(model: &Model, retired: AuthorityRetired) -> Result<Vec<Event>, Rejection> {
     let authorities = &model.authorities;
     if authorities.is_retired(&retired.key_hash) {
@@ -193,7 +193,7 @@ mod tests {
         301680149dab1e421d786602e4a96104a48dc1ac4cba4182300f0603551d130101ff040530030101ff300a06082a8648\
         ce3d0403020348003045022100f61cb2b021983fc64fa07f9785303e3a7c3f04120a56b19e2e3a333e96973cbd022013\
         f882d1c3aa41ee5518bc25eb826622b2d642f1a54867ab8aadb44b6f1fc4f5";
-    /// SHA-256 of its public key as `openssl ec -pubout -outform DER` writes it.
+    /// SHA-256 of the public key in `CERTIFICATE`, as `openssl ec -pubout -outform DER` writes it.
     const KEY_HASH: &str = "bcd68207e43e156057b2e58b6e0664b07c0d44dec1d98065d131fff94ef9f820";
 
     fn bytes(hex: &str) -> Vec<u8> {
@@ -266,7 +266,7 @@ mod tests {
         };
         model.evolve_membership(&MembershipEvent::ClusterForced(forced), Timestamp::ZERO);
         assert_eq!((model.authorities().count(), model.retired_authorities().count()), (0, 0));
-        // Its own authority is trusted and in no event, so there is room for one more, which then
+        // The cluster's own CA is trusted and in no event, so one more CA is allowed, which then
         // signs.
         model.authorities.add(&added(another(1)));
         let full = Rejection::ListFull { list: "authorities", limit: MAX_AUTHORITIES };

@@ -22,12 +22,12 @@ pub use super::states::States;
 use crate::decide::{CommandBody, Model, Rejection};
 use crate::digest::{Canonical, CanonicalHasher};
 
-/// The maximum number of chapters in the model, some ten megabytes: three months at one chapter
-/// every two minutes. A dropped chapter accepts no more witnesses, and its attack data is erased
-/// with a later one.
+/// The maximum number of chapters in the model. That is about ten megabytes, or three months at one
+/// chapter every two minutes. A dropped chapter accepts no more witnesses, and its attack data is
+/// erased with that of a later chapter.
 pub const MAX_CHAPTERS: usize = 65_536;
-/// The maximum number of counts of one roll-up: a chapter's days, hosts and kinds of attack, far
-/// below the codec's limit.
+/// The maximum number of attack counts in a chapter's roll-up, which has one per day, host and kind
+/// of attack. It is far below the codec's limit.
 pub const MAX_ROLLED_UP: usize = 1_024;
 /// Minimum age of a chapter before its attack data is erased. Failed authentications count for a
 /// minute, and which ones count depends on events of the minute before. After this time no state
@@ -37,7 +37,7 @@ pub const KEPT_AT_LEAST: Duration = Duration::from_secs(180);
 const SIGNATURE_BYTES: usize = 64;
 const NANOS_PER_DAY: u64 = 86_400_000_000_000;
 
-/// When the leader cuts a chapter, besides every midnight (UTC).
+/// The limits at which the leader cuts a chapter. It also cuts one every midnight (UTC).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ChapterLimits {
     /// The maximum number of entries in a chapter.
@@ -62,14 +62,14 @@ pub struct LogStats {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Chapter {
-    /// Its last entry.
+    /// The chapter's last entry.
     pub last: LogIndex,
     pub cut_at: Timestamp,
-    /// Its seal's hash, once it is sealed.
+    /// The hash of the chapter's seal, once it is sealed.
     pub seal: Option<[u8; 32]>,
     /// The hosts that signed the seal.
     pub witnesses: BTreeSet<HostId>,
-    /// Whether the counts of its attacks are in the log.
+    /// Whether the counts of the chapter's attacks are in the log.
     pub is_rolled_up: bool,
 }
 
@@ -119,7 +119,7 @@ impl Chapters {
         self.erased_upto
     }
 
-    /// Every entry belongs to a chapter, even without events.
+    /// Counts an entry towards the open chapter, even an entry without events.
     pub(crate) fn note_entry(&mut self, at: Timestamp) {
         self.open_since.get_or_insert(at);
     }
@@ -259,7 +259,8 @@ pub(in crate::decide) fn erase(
     Ok(vec![RetentionCut { chapter, last, by }.into()])
 }
 
-/// Decides on the counts that remain of a chapter's attacks: once, and before they are erased.
+/// Decides on a roll-up: the attack counts that remain after a chapter's attacks are erased. It is
+/// recorded once, before the erasure.
 pub(in crate::decide) fn roll_up(
     model: &Model,
     chapter: ChapterNumber,

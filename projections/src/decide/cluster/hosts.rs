@@ -310,7 +310,7 @@ pub(in crate::decide) fn enrol(
         return Ok(Vec::new());
     }
     let addresses = addresses.into_iter().collect();
-    Ok(take_in(model, HostEnrolled { host, name, addresses, peer, role, token: None }, now))
+    Ok(enrol_and_release(model, HostEnrolled { host, name, addresses, peer, role, token: None }, now))
 }
 
 /// A host that asks to join.
@@ -328,7 +328,7 @@ pub(in crate::decide) fn join(model: &Model, joining: Joining, now: Times) -> Re
     let Joining { token, name, addresses, peer, is_witness } = joining;
     let addresses: BTreeSet<IpAddr> = addresses.into_iter().map(canonical).collect();
     let allowed = model.join_tokens.usable(token, now)?.role;
-    let former = former_self(model, &name, &addresses, peer);
+    let former = former_identity(model, &name, &addresses, peer);
     let role = role_of_joiner(model, allowed, is_witness, former)?;
     model.license.admit(model.hosts.members().count() - usize::from(former.is_some()), now.log)?;
     let host = free_id(model)?;
@@ -353,14 +353,14 @@ pub(in crate::decide) fn join(model: &Model, joining: Joining, now: Times) -> Re
     let addresses = addresses.into_iter().collect();
     let peer = Some(peer);
     let token = Some(token);
-    let joined = take_in(model, HostEnrolled { host, name, addresses, peer, role, token }, now.log);
+    let joined = enrol_and_release(model, HostEnrolled { host, name, addresses, peer, role, token }, now.log);
     Ok([joined, former.map(|former| replace(model, former, host, role)).transpose()?.unwrap_or_default()]
         .concat())
 }
 
 /// Finds the identity that a joining host had before its reinstallation: an inactive host with the
 /// same name, and with an address from which the joining host has connected.
-fn former_self(model: &Model, name: &Text, proven: &BTreeSet<IpAddr>, peer: SocketAddr) -> Option<HostId> {
+fn former_identity(model: &Model, name: &Text, proven: &BTreeSet<IpAddr>, peer: SocketAddr) -> Option<HostId> {
     let is_it = |(_, host): &(HostId, &Host)| {
         let is_own =
             |address: &IpAddr| special(*address).is_none() || host.peer.is_none_or(|address| address == peer);
@@ -421,7 +421,7 @@ fn free_id(model: &Model) -> Result<HostId, Rejection> {
 }
 
 /// Enrols a host and releases its addresses, which may have been blocked before.
-fn take_in(model: &Model, enrolled: HostEnrolled, now: Timestamp) -> Vec<Event> {
+fn enrol_and_release(model: &Model, enrolled: HostEnrolled, now: Timestamp) -> Vec<Event> {
     let released = released(model, &enrolled.addresses, now);
     [vec![Event::Host(HostEvent::Enrolled(enrolled))], released].concat()
 }

@@ -26,30 +26,30 @@ use crate::digest::{Canonical, CanonicalHasher};
 /// The maximum and default lifetime of a token: long enough to type it on another machine.
 pub const MAX_JOIN_TOKEN_SECONDS: u64 = 900;
 const LONGEST: Duration = Duration::from_secs(MAX_JOIN_TOKEN_SECONDS);
-/// The maximum number of tokens, used and void ones included until they are forgotten: more than
-/// hosts that join within an hour.
+/// The maximum number of tokens, including used, revoked and expired ones that are still
+/// remembered. Fewer hosts than this join within an hour.
 pub const MAX_JOIN_TOKENS: usize = 256;
-/// How long a token is kept after it expires: a late host gets the reason for its refusal, and one
-/// that missed the answer can still learn its id.
+/// How long a token is kept after it expires. A late host then gets the reason for its refusal, and
+/// a host that missed the response can still learn its id.
 const REMEMBERED_FOR: Duration = Duration::from_secs(3_600);
 
 /// A join token in the decision model.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JoinToken {
-    /// Proves the secret without revealing it.
+    /// The value against which the secret is verified. It does not reveal the secret.
     pub verifier: [u8; 32],
-    /// The role that the host may take.
+    /// The role that the joining host is allowed to have.
     pub role: HostRole,
-    /// When it expires by the clock.
+    /// When the token expires by the clock.
     pub expires: Timestamp,
-    /// When it expires by the log's time; later than `expires` if the log was ahead.
+    /// When the token expires by the log's time; later than `expires` if the log was ahead.
     void_at: Timestamp,
     pub state: JoinTokenState,
 }
 
 impl JoinToken {
-    /// Whether its time is over by the log or by the clock. A token that would still last longer
-    /// than any may was issued by a wrong clock, and counts as expired.
+    /// Whether the token has expired by the log's time or by the clock. A token with more than the
+    /// maximum lifetime left was issued with a wrong clock, and counts as expired.
     pub fn has_expired(&self, now: Times) -> bool {
         let left = self.expires.since(now.clock);
         self.void_at <= now.log || left.is_zero() || LONGEST + CLOCK_TOLERANCE < left

@@ -26,7 +26,7 @@ use crate::license::{LicenseFile, LicenseRefused};
 
 /// How long before its expiry a licence is reported, which leaves time to order another one.
 const WARNING: Duration = Duration::from_secs(30 * 86_400);
-/// How long after its end hosts may still join.
+/// How long after a licence's expiry hosts may still join.
 const GRACE: Duration = Duration::from_secs(14 * 86_400);
 
 /// The licence in force, if there is one.
@@ -39,7 +39,7 @@ pub struct License {
     /// The contents of the licence file.
     pub terms: LicenseTerms,
     pub applied_at: Timestamp,
-    /// Who applied it.
+    /// Who applied the licence.
     pub by: Actor,
 }
 
@@ -68,12 +68,12 @@ impl LicenseState {
 }
 
 impl License {
-    /// From when no host may join.
+    /// The end of the grace period, after which no host may join.
     pub fn grace_until(&self) -> Timestamp {
         self.terms.expires_at.after(GRACE)
     }
 
-    /// Its state at a time of the log.
+    /// The licence's state at a time of the log.
     pub fn state(&self, now: Timestamp) -> LicenseState {
         if now < self.terms.expires_at.before(WARNING) {
             LicenseState::Valid
@@ -105,7 +105,7 @@ impl Licensing {
         }
     }
 
-    /// Decides on a new licence or a removal. Of the request only `file` and `forced` count.
+    /// Decides on a new licence or a removal. Only `file` and `forced` are read from the request.
     pub(in crate::decide) fn decide(
         &self,
         wanted: LicenseEvent,
@@ -121,7 +121,7 @@ impl Licensing {
         }
     }
 
-    /// Refuses one more host for a cluster of so many members.
+    /// Checks that the licence allows one more host in a cluster with `members` hosts.
     pub(in crate::decide) fn admit(&self, members: usize, now: Timestamp) -> Result<(), LicenseRefused> {
         let Some(license) = self.current() else { return Ok(()) };
         if license.state(now) == LicenseState::Expired {
@@ -132,7 +132,8 @@ impl Licensing {
         if has_room { Ok(()) } else { Err(LicenseRefused::HostLimit(limit)) }
     }
 
-    /// A limit below the present hosts is accepted: it removes none of them.
+    /// Decides on a new licence. A limit below the current number of hosts is accepted, and removes
+    /// none of them.
     fn apply(&self, wanted: LicenseApplied, now: Timestamp) -> Result<Vec<Event>, LicenseRefused> {
         let (file, terms) = self.verify(&wanted.file)?;
         if terms.expires_at <= now {

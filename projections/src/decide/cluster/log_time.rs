@@ -19,7 +19,7 @@ pub const CLOCK_TOLERANCE: Duration = Duration::from_secs(120);
 /// catches up soon, because reports of failed authentications count as late until then.
 const SLOWER: u32 = 2;
 
-/// One moment in the log and on a host's clock.
+/// One moment, as the log's time and as a host's clock time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Times {
     pub log: Timestamp,
@@ -32,7 +32,7 @@ impl Times {
         CLOCK_TOLERANCE < self.log.since(self.clock)
     }
 
-    /// How far a log that is ahead has come when so much real time has passed.
+    /// The time of a log that is ahead, after `passed` of real time.
     pub fn slowed(log: Timestamp, passed: Duration) -> Timestamp {
         log.after(passed / SLOWER)
     }
@@ -43,8 +43,8 @@ impl Times {
     }
 }
 
-/// The last moment at which a leader found the log ahead. With it, time that passes while no host
-/// leads is counted too.
+/// The last moment at which a leader found the log ahead. It lets the log also count time that
+/// passes without a leader.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
 pub(crate) struct LogTime {
     ahead: Option<Times>,
@@ -57,13 +57,14 @@ impl LogTime {
         }
     }
 
-    /// The log's time, from that of its last entry and the clock. A clock that has reached the last
-    /// entry needs no conversion: it may be the clock that was wrong.
+    /// The log's time, computed from the time of its last entry and the clock. A clock that has
+    /// reached the last entry needs no conversion: it may be the clock that was wrong.
     pub(crate) fn now(self, last: Times) -> Timestamp {
         if last.is_log_ahead() && let Some(ahead) = self.ahead { ahead.log_at(last.clock) } else { last.clock }
     }
 
-    /// Moves the ends in a decision's events so that they last as long as was asked, by the clock.
+    /// Adjusts the end times in a decision's events, so that the requested durations hold in real
+    /// time.
     pub(in crate::decide) fn fit(self, events: &mut [Event], asked: &CommandBody, now: Times) {
         if self.ahead.is_none() || !now.is_log_ahead() {
             return;

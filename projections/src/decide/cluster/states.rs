@@ -27,7 +27,7 @@ impl States {
         }
     }
 
-    /// Whether announcing this would change anything.
+    /// Whether recording this announcement would change anything.
     pub fn is_unrecorded(&self, saved: &StateSaved) -> bool {
         match self.0.get(&saved.chapter) {
             Some(hosts) => hosts.get(&saved.host) != Some(&(saved.form, saved.hash)),
@@ -37,7 +37,8 @@ impl States {
         }
     }
 
-    /// The hash in this form that at least so many hosts have announced, and more than any other.
+    /// The most often announced hash for this chapter and format version. It needs at least
+    /// `at_least` hosts, and more hosts than any other hash.
     pub fn agreed(&self, chapter: ChapterNumber, form: u32, at_least: usize) -> Option<[u8; 32]> {
         let mut votes = BTreeMap::<_, usize>::new();
         for (_, hash) in self.0.get(&chapter)?.values().filter(|(candidate, _)| *candidate == form) {
@@ -49,7 +50,7 @@ impl States {
         votes.is_empty().then_some(hash)
     }
 
-    /// The newest chapter with such a hash.
+    /// The newest chapter with a hash on which at least `at_least` hosts agree.
     pub(crate) fn agreed_upto(&self, at_least: usize) -> Option<ChapterNumber> {
         let newest = self.0.iter().rfind(|(chapter, hosts)| {
             hosts.values().any(|(form, _)| self.agreed(**chapter, *form, at_least).is_some())

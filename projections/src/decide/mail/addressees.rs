@@ -1,4 +1,5 @@
-//! Who gets mails about alerts: the recipients, administrators, and users who chose them.
+//! Who gets mails about alerts: the configured recipients, administrators, and users who
+//! subscribed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,7 +44,8 @@ fn concerns_customer(
         && customer_servers.filter_map(|server| compute.server(server.id)).any(stays_down)
 }
 
-/// Whether a user may get mails about alerts: about all of them, or about those of own servers.
+/// Whether a user may get mails about alerts, either all alerts or those about the user's own
+/// servers.
 pub fn may_get_alerts(accounts: &Accounts, user: &User) -> bool {
     let rights = accounts.rights_of(user, None);
     let is_customer = !rate_limited_customers(&user.profile.customers).is_empty();
@@ -84,14 +86,14 @@ impl Mail {
             && self.last_success().is_none()
     }
 
-    /// The event for a refused test mail, if the log still has the mail server as working.
+    /// The event for a refused test mail, if the log still records the mail server as working.
     pub(super) fn refusal_event(&self, refused: MailTestRefused) -> Option<Event> {
         let is_current = self.server.as_ref().is_some_and(|server| server.host == refused.server);
         (is_current && self.accepted_at.is_some()).then(|| refused.into())
     }
 
-    /// Whether a user wants mails about alerts. Without a choice, a recipient does, and so does an
-    /// administrator once the cluster has defaults.
+    /// Whether a user wants mails about alerts. For a user who has not chosen, this is true of a
+    /// configured recipient, and of an administrator once the cluster has defaults.
     pub fn wants_alerts(&self, user: &User, compute: &Compute) -> bool {
         let is_listed = || {
             self.notifications
@@ -171,7 +173,7 @@ impl Model {
         })
     }
 
-    /// The mail that tells a customer of an unplanned outage.
+    /// The mail that notifies a customer of an unplanned outage.
     pub(in crate::decide) fn outage_mail_for_customer(
         &self,
         ended: &OutageEnded,

@@ -17,14 +17,13 @@ const QUARTER_HOUR: Duration = Duration::from_secs(900);
 pub struct Day(pub u32);
 
 impl Day {
-    /// Reads a date such as `2026-03-29`.
+    /// Parses a date such as `2026-03-29`.
     pub fn parse(text: &str) -> Option<Self> {
         if text.len() != "YYYY-MM-DD".len() { return None; }
         let date = NaiveDate::parse_from_str(text, "%Y-%m-%d").ok()?;
         u16::try_from(date.to_epoch_days()).ok().map(|days| Self(days.into()))
     }
 
-    /// The day after.
     #[must_use]
     pub const fn next(self) -> Self {
         Self(self.0.saturating_add(1))
@@ -90,7 +89,8 @@ impl Calendar {
         Day(u32::try_from(self.local(at).date_naive().to_epoch_days()).unwrap_or_default())
     }
 
-    /// The first moment of a day. It is searched, since some zones skip or repeat midnight.
+    /// The first moment of a day. It is found by searching, since some zones skip or repeat
+    /// midnight.
     pub fn start_of(self, day: Day) -> Timestamp {
         let early = Timestamp::from_seconds(u64::from(day.before(1).0) * SECONDS_A_DAY);
         let mut moments = (0..2 * 96).map(|quarters| early.after(QUARTER_HOUR * quarters));
@@ -106,7 +106,7 @@ impl Calendar {
         Timestamp::from_seconds(first.and_then(|at| u64::try_from(at.timestamp()).ok()).unwrap_or(0))
     }
 
-    /// The minute of the day that the clocks show at a moment.
+    /// The local minute of the day at a moment.
     pub fn minute_at(self, at: Timestamp) -> u16 {
         u16::try_from(self.local(at).num_seconds_from_midnight() / 60).unwrap_or_default()
     }

@@ -25,10 +25,10 @@ const MAX_A_DAY: usize = 20;
 /// outsider.
 const MAX_TO_UNUSED_ADDRESS: usize = 5;
 const DAY: Duration = Duration::from_secs(86_400);
-/// How long after a mail about an address no second one about it is sent.
+/// The minimum time between two mails about the same address.
 const REPEAT_AFTER: Duration = Duration::from_secs(3_600);
-/// No such mail is queued while this many mails wait. The rest of the queue is reserved for mails
-/// about accounts and for the provider.
+/// No attack mail to a customer is queued while this many mails wait. The rest of the queue is
+/// reserved for mails about accounts and for the provider.
 const MAX_WAITING_BEFORE: usize = MAX_WAITING / 4;
 
 /// The users of a customer who get mails, and the mails that the customer was sent.
@@ -73,7 +73,8 @@ impl Subscriptions {
 }
 
 impl Mail {
-    /// Follows a user's choice and customers. The first summary of a customer is the next one.
+    /// Updates the subscriptions from a user's choice and customers. A newly subscribed customer
+    /// gets no past summaries.
     pub(super) fn subscribe(&mut self, user: UserId, customers: &[String], at: Timestamp) {
         for subscription in self.subscriptions.0.values_mut() { subscription.users.remove(&user); }
         let wants_any = self.choices.get(&user).is_some_and(|choice| *choice != MailChoice::default());
@@ -110,7 +111,7 @@ impl Mail {
         Calendar::of(&self.notifications).last_due(self.notifications.daily_minute, now)
     }
 
-    /// The users of a customer who want a kind of mail and may have it now.
+    /// The users of a customer who want a kind of mail and may receive it now.
     pub(super) fn subscribers(
         &self,
         accounts: &Accounts,

@@ -79,7 +79,7 @@ pub struct Message {
     pub to: Option<String>,
     /// The user whose account the mail is about.
     pub user: Option<UserId>,
-    /// Whether that user was a customer's when the mail was queued.
+    /// Whether `user` belonged to a customer when the mail was queued.
     pub is_for_customer: bool,
     /// The log entry that queued the message. It also holds the event that caused it.
     pub index: LogIndex,
@@ -88,7 +88,8 @@ pub struct Message {
     pub attempts: u32,
     /// The host that is sending the message now, and since when.
     pub claim: Option<Claim>,
-    /// The earliest time of the next attempt; for a sent or failed message, when that happened.
+    /// The earliest time of the next attempt. For a sent or failed message, the time at which it
+    /// was sent or given up.
     pub due: Timestamp,
     /// Why the last attempt failed.
     pub error: Option<Text>,
@@ -348,7 +349,7 @@ impl Outbox {
         self.queue_mut(channel).end_retry_delays(at);
     }
 
-    /// Queues failed messages again, as far as there is room, and ends all pauses.
+    /// Queues failed messages again, as many as fit, and ends all retry delays.
     pub(super) fn retry(&mut self, at: Timestamp) {
         for queue in [&mut self.mail, &mut self.webhook] {
             let count = queue.failed.len().min(MAX_WAITING.saturating_sub(queue.waiting.len()));
@@ -369,7 +370,7 @@ impl Outbox {
         self.webhook = Queue::default();
     }
 
-    /// Forgets the attackers in the messages of the entries up to this one.
+    /// Removes the attackers' addresses from the messages that entries up to `last` have queued.
     pub(super) fn forget_attackers(&mut self, last: LogIndex) {
         for Queue { waiting, failed, sent, .. } in [&mut self.mail, &mut self.webhook] {
             let all = waiting.values_mut().chain(failed).chain(sent);

@@ -126,7 +126,7 @@ fn choose_notifications(
     if wants_any(choice) {
         let may_know = model.accounts.rights_of(user, None).require_in_own(Privilege::SipRead).is_ok();
         allow(may_know, "mails about attacks need the privilege sip.read")?;
-        check_room(model, user)?;
+        check_subscriber_limit(model, user)?;
     }
     let is_new = model.mail.choices.get(&user.id) != Some(choice);
     Ok(is_new.then(|| MailChosen { user: user.person(), choice: *choice }.into()))
@@ -150,7 +150,7 @@ fn choose_alerts(
 
 /// Refuses another subscriber if the provider, or one of the user's customers, has reached its
 /// limit.
-fn check_room(model: &Model, user: &User) -> Result<(), Refused> {
+fn check_subscriber_limit(model: &Model, user: &User) -> Result<(), Refused> {
     use super::customers::MAX_SUBSCRIBERS as MAX_OF_CUSTOMER;
     let customers = crate::decide::rate_limited_customers(&user.profile.customers);
     if let Some(full) =

@@ -11,13 +11,13 @@ use crate::decide::access::values::{check_email, check_text};
 use crate::decide::{Caller, Refused};
 use crate::url::WebUrl;
 
-/// The maximum number of recipients; for more, name a mailing list.
+/// The maximum number of recipients. A mailing list can reach more.
 const MAX_RECIPIENTS: usize = 32;
 /// The longest DNS name, in bytes.
 const MAX_HOST_NAME_BYTES: usize = 253;
 const MINUTES_A_DAY: u16 = 24 * 60;
 
-/// Refuses a text that is no e-mail address.
+/// Refuses a text that is not an e-mail address.
 pub fn check_address(field: &'static str, address: &str) -> Result<(), Refused> {
     let advice = "is not an e-mail address such as ana@example.net";
     check_email(&address.to_lowercase()).map_err(|_| Refused::invalid(field, address, advice))

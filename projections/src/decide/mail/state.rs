@@ -23,7 +23,7 @@ use crate::digest::{Canonical, CanonicalHasher};
 /// The rate limits for mails about attacks: a number of mails and its time window.
 const RATE_LIMITS: [(usize, Duration); 2] = [(10, Duration::from_secs(600)), (MAX_ATTACK_MAILS_A_DAY, DAY)];
 const MAX_ATTACK_MAILS_A_DAY: usize = 100;
-/// How long after a mail about an address no second one about it is sent.
+/// The minimum time between two mails about the same address.
 const REPEAT_MAIL_INTERVAL: Duration = Duration::from_secs(3_600);
 /// The maximum number of mails a day about each kind of abuse. Mails about attacks do not count, so
 /// that a flood of them cannot hide a stolen account.
@@ -47,9 +47,9 @@ pub struct Mail {
     /// The open and the recently ended alerts.
     pub alerts: Alerts,
     pub(super) choices: BTreeMap<UserId, MailChoice>,
-    /// Whether each user who has chosen wants mails about alerts.
+    /// Each user's explicit choice whether to get mails about alerts.
     pub(super) alert_choices: BTreeMap<UserId, bool>,
-    /// When the mail server last accepted a mail, or first a test mail, since it was set.
+    /// When the current mail server last accepted a mail. Of test mails, only the first one counts.
     pub(super) accepted_at: Option<Timestamp>,
     /// When the webhook last accepted a message, unless one has failed since.
     pub(super) webhook_accepted_at: Option<Timestamp>,
@@ -182,7 +182,7 @@ impl Mail {
             && let log_format::event::ComputeEvent::OutageEnded(ended) = &**event
             && ended.outage.host != log_format::event::LOST_HOST
         {
-            // A guest can crash at will, and too briefly for an alert.
+            // A guest can crash at will, and be back too soon for an alert.
             let is_crash = ended.outage.cause == log_format::event::OutageCause::Crash;
             let customer = Some(ended.outage.subject.customer.as_str());
             self.alerts

@@ -34,17 +34,17 @@ pub const HISTORY: Duration = Duration::from_secs(30 * 86_400);
 /// one whose last block is oldest is dropped.
 pub const MAX_HISTORIES: usize = crate::block_table::MAX_BLOCKED_ADDRESSES;
 
-/// While the denylist is full, automatic denials of this age end. Addresses change their owners.
+/// While the denylist is full, automatic denials of this age end, since addresses change owners.
 pub(crate) const DENIED_AT_LEAST: Duration = Duration::from_secs(365 * 86_400);
 
 /// The maximum number of dynamic blocks in one address's history: enough for the highest threshold.
 const MAX_BLOCKS_REMEMBERED: usize = MAX_BLOCK_THRESHOLD as usize;
 
 /// Manual releases are remembered for a day, so that late reports of earlier attacks do not block
-/// the address again. The number exceeds what administrators release in that time.
+/// the address again. The maximum count exceeds what administrators release in a day.
 const RELEASES: Bound = Bound { kept_for: Duration::from_secs(86_400), most: 65_536 };
-/// Blocks of single ports are remembered for a day, so that the next one is longer. As many as
-/// there are sources with failed authentications.
+/// Blocks of single ports are remembered for a day, so that the next one is longer. The maximum
+/// count equals that of sources with failed authentications.
 const PORT_BLOCKS: Bound = Bound { kept_for: Duration::from_secs(86_400), most: 65_536 };
 
 /// A source, a system, and the one port that is blocked there.
@@ -58,7 +58,7 @@ pub(crate) struct BlockDetail {
     pub(crate) length: Duration,
     #[serde(rename = "strikes")]
     pub(crate) block_count: u32,
-    /// Whether an attack was the reason, not an administrator.
+    /// Whether an attack caused the block, rather than an administrator.
     pub(crate) is_dynamic: bool,
 }
 
@@ -66,13 +66,13 @@ pub(crate) struct BlockDetail {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 struct History {
     blocks: VecDeque<Timestamp>,
-    /// The victims of its proven attacks, and the hosts that saw them.
+    /// The victims of the address's proven attacks, and the hosts that saw them.
     victims: Seen<IpAddr>,
     hosts: Seen<HostId>,
 }
 
-/// Who put a network on the denylist. An administrator's entry competes with allowances by prefix
-/// length; an entry of the threshold yields to every allowance.
+/// Who put a network on the denylist. An administrator's entry competes with allowlist entries by
+/// prefix length. An automatic entry, made at the block threshold, loses to every allowlist entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum DeniedBy {
     Threshold,
@@ -194,12 +194,12 @@ impl Default for Addresses {
 }
 
 impl Addresses {
-    /// The live allowance with the longest prefix around the address.
+    /// The live allowlist entry with the longest prefix that contains the address.
     pub(crate) fn allowance(&self, address: IpAddr, now: Timestamp) -> Option<(IpNet, Option<Timestamp>)> {
         self.allowed.covering(address, now).next().map(|(network, allowance)| (network, allowance.until))
     }
 
-    /// The live denial by `by` with the longest prefix around the address.
+    /// The live denylist entry made by `by` with the longest prefix that contains the address.
     pub(crate) fn denial(
         &self,
         address: IpAddr,
@@ -249,7 +249,7 @@ impl Addresses {
             || self.blocks.blocks(address).iter().any(|block| block.is_live(now))
     }
 
-    /// Dynamic blocks of an address that still count.
+    /// The number of an address's dynamic blocks that still count towards the denylist.
     pub(crate) fn blocks_counted(&self, source: IpAddr, now: Timestamp) -> u32 {
         self.histories.within(source, now)
     }
@@ -314,7 +314,7 @@ impl Addresses {
         }
     }
 
-    /// Notes the victim of a block whose source is a server.
+    /// Records the victim of a block whose source is a server.
     pub(crate) fn block_pair(&mut self, event: &AddressBlocked, at: Timestamp) {
         if let BlockReason::Attack { victim, .. } = event.reason
             && !event.scope.is_at_system()
@@ -352,7 +352,7 @@ impl Addresses {
         self.released.insert(source, (), RELEASES, at);
     }
 
-    /// Adds a denial. Blocks stay behind it, and apply again when it is removed.
+    /// Adds a denylist entry. Existing blocks are kept, and apply again when the entry is removed.
     pub(crate) fn deny(&mut self, event: &AddressDenied, at: Timestamp) {
         let AddressDenied { network, until, .. } = event;
         let by = DeniedBy::of(&event.reason);
@@ -367,7 +367,8 @@ impl Addresses {
         Some(denial)
     }
 
-    /// Adds an allowance. Blocks stay behind it, and apply again when it is removed.
+    /// Adds an allowlist entry. Existing blocks are kept, and apply again when the entry is
+    /// removed.
     pub(crate) fn allow(&mut self, event: &AddressAllowed) {
         let AddressAllowed { network, until, by: _, note: _ } = event;
         self.allowed.insert(*network, Allowance { until: *until });

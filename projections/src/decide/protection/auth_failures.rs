@@ -19,8 +19,8 @@ use crate::digest::{Canonical, CanonicalHasher};
 
 /// How long a failed authentication counts.
 pub const AUTH_FAILURE_WINDOW: Duration = Duration::from_secs(60);
-/// The maximum number of sources. Proven ones cannot be forged, so they are real machines; of the
-/// others, the one that has been quiet longest is evicted.
+/// The maximum number of sources. Proven sources cannot be forged, so they are real machines. Among
+/// the unproven sources, the one that has been quiet longest is evicted.
 pub const MAX_FAILING_SOURCES: usize = 65_536;
 
 const WINDOW_SECONDS: u64 = AUTH_FAILURE_WINDOW.as_secs();
@@ -112,10 +112,12 @@ impl Window {
 #[serde(rename = "Strikes")]
 pub(crate) struct AuthFailures {
     sources: BTreeMap<IpAddr, Window>,
-    /// Both derived from `sources`: by the second of the last failed authentication.
+    /// The sources, ordered by the second of their last failed authentication. Both sets are
+    /// derived from `sources`.
     weak_ages: BTreeSet<(u64, IpAddr)>,
     proven_ages: BTreeSet<(u64, IpAddr)>,
-    /// Sources whose failed authentications were dropped or not recorded while they still counted.
+    /// The number of sources whose failed authentications were dropped or not recorded while they
+    /// still counted.
     evicted: u64,
 }
 
@@ -154,7 +156,7 @@ impl AuthFailures {
         }
     }
 
-    /// Adds a new source, if there is room.
+    /// Adds a new source, if the limit allows it.
     fn insert(&mut self, source: IpAddr, window: Window) {
         if MAX_FAILING_SOURCES <= self.sources.len() {
             self.evicted = self.evicted.saturating_add(1);

@@ -260,7 +260,8 @@ pub(in crate::decide) fn block(
         Verdict::Blocked { until: held } if until <= held => {
             return Err(Rejection::AlreadyBlocked { source_address, until: held });
         }
-        // The kernel holds one end for each address: a short block would end the longer soft one.
+        // The kernel stores one end time per address, so a short block would cut the longer soft
+        // block short.
         Verdict::SoftBlocked { until: held } if until < held => {
             return Err(Rejection::AlreadyBlocked { source_address, until: held });
         }
@@ -290,8 +291,8 @@ pub(in crate::decide) fn expire(model: &Model, at: Timestamp) -> Vec<Event> {
     released.chain(lists::ended(model, at)).take(MAX_RELEASES).map(Event::Denylist).collect()
 }
 
-/// The block for an attack: what the sensor suggests, limited by the evidence. Only the threshold
-/// denies an address for good.
+/// The block for an attack: what the sensor suggests, limited by the evidence. An address is
+/// denylisted permanently only when it reaches the block threshold.
 const fn due(sanction: Sanction, evidence: Evidence) -> Option<DueBlock> {
     match (sanction, evidence) {
         (Sanction::Observe | Sanction::Shape, _) => None,
@@ -408,8 +409,8 @@ fn extend_block(model: &Model, offence: Offence, at: Timestamp) -> Option<Denyli
     dynamic_block(model, Offence { block: id, ..offence }, Sanction::Block, until, block_count)
 }
 
-/// The next step: a longer block, or the denylist if the threshold is reached and the list has
-/// room.
+/// Escalates to a longer block, or to the denylist if the threshold is reached and the list is not
+/// full.
 fn escalate(model: &Model, offence: Offence, at: Timestamp) -> Option<DenylistEvent> {
     let source = offence.source;
     let blocks = model.addresses.blocks_counted(source, at);
@@ -429,13 +430,13 @@ fn next_block(model: &Model, offence: Offence, at: Timestamp) -> Option<Denylist
     let source = offence.source;
     let block_count = model.addresses.blocks_counted(source, at).saturating_add(1);
     let until = escalation::firm_until(&model.settings, block_count, offence.block, source, at);
-    // The kernel holds one end for each address: a block must not end before the soft block that it
-    // replaces.
+    // The kernel stores one end time per address, so a block must not end before the soft block
+    // that it replaces.
     let soft = model.addresses.blocks.strongest(source, at).map(|held| held.until);
     dynamic_block(model, offence, Sanction::Block, until.max(soft.unwrap_or_default()), block_count)
 }
 
-/// The block, if the table has room for it.
+/// The event for a dynamic block; `None` if the block table is full.
 fn dynamic_block(
     model: &Model,
     offence: Offence,

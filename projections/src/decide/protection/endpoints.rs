@@ -18,13 +18,13 @@ use crate::decide::Rejection;
 use crate::digest::{Canonical, CanonicalHasher};
 use crate::networks::{Listed, NetworkList};
 
-/// The maximum number of named systems: some megabytes on every host, and more than one cluster
-/// protects.
+/// The maximum number of named systems. They take a few megabytes on every host, and no cluster
+/// protects that many.
 pub const MAX_ENDPOINTS: usize = 10_000;
 /// The maximum number of characters of a name: it is shown in tables.
 pub const MAX_ENDPOINT_NAME: usize = 100;
 
-/// Names have no end, so any time serves to look them up.
+/// Names do not expire, so a lookup can use any time.
 const ANY_TIME: Timestamp = Timestamp::ZERO;
 
 /// A named telephone system.
@@ -34,16 +34,16 @@ pub struct Endpoint {
     /// The name of the system's customer as it was typed; may be empty.
     #[serde(rename = "customer")]
     pub customer_label: Text,
-    /// Who named it last.
+    /// Who named the system last.
     pub by: Actor,
-    /// When it was first named.
+    /// When the system was first named.
     pub since: Timestamp,
-    /// The entry that named it last.
+    /// The entry that named the system last.
     pub log_index: LogIndex,
-    /// That name in the form of a customer's short name. No such customer needs to exist.
+    /// `customer_label` as a customer's short name. That customer does not have to exist.
     #[serde(rename = "partition")]
     pub(crate) customer: String,
-    /// Since when the system has that customer.
+    /// Since when the system has belonged to `customer`.
     #[serde(rename = "partition_since")]
     pub(crate) customer_since: Timestamp,
 }
@@ -90,7 +90,6 @@ impl Endpoints {
         Self(Arc::new(list))
     }
 
-    /// Folds one event.
     pub(crate) fn evolve(&mut self, event: &SettingsEvent, log_index: LogIndex, at: Timestamp) {
         match event {
             SettingsEvent::EndpointNamed(EndpointNamed { network, name, customer: customer_label, by }) => {
@@ -115,7 +114,7 @@ impl Endpoints {
     }
 }
 
-/// Decides on a name. One that the system already has is not recorded again.
+/// Decides on naming a system. A name that the system already has is not recorded again.
 pub(in crate::decide) fn name(endpoints: &Endpoints, wished: EndpointNamed) -> Result<Vec<Event>, Rejection> {
     let network = canonical_network(wished.network);
     if let Some(shortest) = too_wide(&network) {

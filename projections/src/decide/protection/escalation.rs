@@ -13,8 +13,8 @@ use log_format::time::Timestamp;
 use super::settings::Settings;
 use crate::digest::{Canonical, CanonicalHasher};
 
-/// Seconds of a soft block before its jitter, which keeps it below the five minutes allowed for
-/// unproven evidence.
+/// The length of a soft block before jitter. With jitter it stays below the five minutes allowed
+/// for unproven evidence.
 pub const SOFT_BLOCK_SECONDS: u64 = 270;
 /// Maximum jitter, in thousandths of the block's length.
 pub const JITTER_PERMILLE: u64 = 100;
@@ -23,7 +23,8 @@ pub const JITTER_PERMILLE: u64 = 100;
 /// with an old password behind a NAT does not affect its neighbours, and the phone is back soon
 /// once it is fixed.
 pub const PORT_BLOCK_SECONDS: [u64; 3] = [300, 900, 3_600];
-/// Maximum extension of a block by an attack during it. Longer blocks need the next step.
+/// The maximum extension of a block by an attack during that block. Longer blocks need the next
+/// escalation step.
 pub const LONGEST_SLIDE: Duration = Duration::from_secs(86_400);
 
 /// When a soft block made at `at` ends.
@@ -45,27 +46,27 @@ pub(in crate::decide) fn firm_until(
     at.after(jittered(seconds, block, source))
 }
 
-/// When the `repetition`th block of one port within a day ends, from 1.
+/// The end of a port's block number `repetition` within a day, counted from 1.
 pub(in crate::decide) fn port_block_until(repetition: u32, at: Timestamp) -> Timestamp {
     let step = usize::try_from(repetition.saturating_sub(1)).unwrap_or(usize::MAX);
     let [.., last] = PORT_BLOCK_SECONDS;
     at.after(Duration::from_secs(PORT_BLOCK_SECONDS.get(step).copied().unwrap_or(last)))
 }
 
-/// The new end of a block whose source attacks at `at`. `None` while half of its length remains: a
-/// busy attacker then causes two entries for each length, not thousands.
+/// The new end of a block whose source attacks at `at`. `None` while at least half of the block
+/// remains, so that a busy attacker causes two log entries per block length, not thousands.
 pub(in crate::decide) fn extended_until(length: Duration, until: Timestamp, at: Timestamp) -> Option<Timestamp> {
     let length = length.min(LONGEST_SLIDE);
     (until.since(at) < length / 2).then(|| at.after(length))
 }
 
 fn jittered(seconds: u64, block: BlockId, source: IpAddr) -> Duration {
-    let thousandths = 1_000 - JITTER_PERMILLE + draw(block, source) % (2 * JITTER_PERMILLE + 1);
+    let thousandths = 1_000 - JITTER_PERMILLE + pseudo_random(block, source) % (2 * JITTER_PERMILLE + 1);
     Duration::from_millis(seconds.saturating_mul(thousandths))
 }
 
 /// A pseudo-random number derived from the block's id and the address.
-fn draw(block: BlockId, source: IpAddr) -> u64 {
+fn pseudo_random(block: BlockId, source: IpAddr) -> u64 {
     let hash = CanonicalHasher::of(|out| {
         block.put(out);
         source.put(out);

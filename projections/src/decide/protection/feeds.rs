@@ -1,4 +1,4 @@
-//! The feeds that the cluster follows: their state, and the rules for them.
+//! The blocklist feeds to which the cluster subscribes: their state, and the rules for them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -23,9 +23,9 @@ pub const MAX_FEEDS: usize = 16;
 pub const MAX_FEED_NAME: usize = 32;
 /// Minimum time for which a file is valid; a shorter one would end before the next fetch.
 pub const MIN_FEED_SECONDS: u64 = 60;
-/// Maximum time: a month. Addresses have other owners by then.
+/// The maximum validity of a file: a month. Addresses have other owners by then.
 pub const MAX_FEED_SECONDS: u64 = 30 * 86_400;
-/// Default time: a list that is unavailable for a day is not maintained.
+/// The default validity of a file. A list that is unavailable for a day is not maintained.
 pub const USUAL_FEED_SECONDS: u64 = 86_400;
 
 /// The number of fetches during the validity of one file, so that a few failures do no harm.
@@ -35,7 +35,7 @@ const FETCHES_A_FILE: u32 = 24;
 const LEAST_BETWEEN: Duration = Duration::from_secs(300);
 /// The pause after a first failure, for feeds that are fetched more rarely than this.
 const FIRST_RETRY: Duration = Duration::from_secs(3_600);
-/// The pause after failures doubles up to this.
+/// The longest pause after failures. Pauses double up to this value.
 const LAST_RETRY: Duration = Duration::from_secs(86_400);
 /// Maximum factor by which a feed may grow or shrink between two files. A larger change is probably
 /// a mistake or a takeover.
@@ -43,7 +43,7 @@ const MOST_CHANGE: u32 = 5;
 /// A feed with fewer entries may change by any factor.
 const FEW: u32 = 100;
 
-/// A feed that the cluster follows.
+/// A feed to which the cluster subscribes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Feed {
     /// The feed's URL. Only a shortened form is kept here once the URL is sealed (encrypted).
@@ -53,7 +53,7 @@ pub struct Feed {
     pub sealed_url: Option<Sealed>,
     /// How long each fetched file is valid.
     pub lasts: Duration,
-    /// What happens to the addresses that it lists.
+    /// What happens to the addresses that the feed lists.
     pub mode: RuleMode,
     /// The author of the subscription.
     pub by: Actor,
@@ -69,9 +69,9 @@ pub struct Feed {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FeedFile {
     pub file: SharedFile,
-    /// Addresses and networks in it.
+    /// The number of addresses and networks in the file.
     pub entries: u32,
-    /// Lines of the feed that are not in the file.
+    /// The number of the feed's lines that were left out of the file.
     pub left_out: u32,
     pub at: Timestamp,
 }
@@ -83,7 +83,8 @@ impl Feed {
         self.file.as_ref().filter(|file| now < self.until(file))
     }
 
-    /// When a file expires. It outlasts two pauses, also if the subscription says less.
+    /// When a file expires. It stays valid for two fetch intervals, even if the subscription says
+    /// less.
     pub fn until(&self, file: &FeedFile) -> Timestamp {
         file.at.after(self.lasts.max(self.least_pause() * 2))
     }
@@ -142,7 +143,7 @@ fn next_retry(failed: Timestamp, mut pause: Duration, last: Timestamp) -> Timest
     next.after(Duration::from_secs(missed * LAST_RETRY.as_secs()))
 }
 
-/// The feeds that the cluster follows, by name.
+/// The feeds to which the cluster subscribes, by name.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Feeds(BTreeMap<Text, Feed>);
 
@@ -161,7 +162,7 @@ impl Feeds {
         self.0.values().filter_map(|feed| feed.file.as_ref()).map(|held| &held.file)
     }
 
-    /// Folds the sealing of a feed's URL. It is the same list, so its file stays.
+    /// Applies the encryption of a feed's URL. The feed itself is unchanged, so its file is kept.
     pub(crate) fn take_sealed_url(&mut self, event: &SettingsEvent) {
         if let SettingsEvent::UrlSealed(UrlSealed { feed: Some(feed), shortened, url, by: _ }) = event
             && let Some(held) = self.0.get_mut(feed)
@@ -171,7 +172,6 @@ impl Feeds {
         }
     }
 
-    /// Folds one event.
     pub(crate) fn evolve(&mut self, event: &FeedEvent, at: Timestamp) {
         match event {
             FeedEvent::Subscribed(FeedSubscribed { feed, url, lasts_seconds, mode, by }) => {
@@ -212,7 +212,8 @@ impl Feeds {
 pub(in crate::decide) fn judge(feeds: &Feeds, wished: FeedEvent) -> Result<Vec<Event>, Rejection> {
     let held = feeds.get(wished.feed());
     let judged = match (wished, held) {
-        // A feed that a source sends has no URL to check, and can still be switched on and off.
+        // A feed that a source cluster sends has no URL to check, and can still be switched on and
+        // off.
         (FeedEvent::Subscribed(subscribed), Some(held))
             if held.url == subscribed.url && held.url.as_bytes().starts_with(SITE_FEED_SCHEME.as_bytes()) =>
         {

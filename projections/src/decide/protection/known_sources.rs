@@ -2,8 +2,8 @@
 //! telephone system, and the rule for removing them.
 //!
 //! A pair of source and system keeps only its last report. Reports are attack data, and a host that
-//! folds the log after their erasure must reach the same state, which it could not with the time of
-//! a first report.
+//! folds the log after their erasure must reach the same state. That would be impossible if the
+//! state kept the time of a first report.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -33,9 +33,10 @@ pub const MAX_KNOWN_SOURCE_REMOVALS: usize = MAX_PARTNERS;
 /// The maximum number of phones in all lists of spared phones, and of lists. The oldest list is
 /// evicted first, and its block then drops nothing.
 pub const MAX_SPARED: usize = 65_536;
-/// How long a list of spared phones is kept at least: longer than any block around them.
+/// The minimum time for which a list of spared phones is kept. It exceeds any block that spares
+/// them.
 const SPARED_LASTS: Duration = Duration::from_secs(2 * 3_600);
-/// How long a business partner stays one after its last note.
+/// How long a source remains a business partner after a sensor last noted it.
 pub const PARTNER_LASTS: Duration = Duration::from_secs(30 * 86_400);
 /// How long a removed address cannot become a business partner.
 pub const REMOVAL_LASTS: Duration = Duration::from_secs(30 * 86_400);
@@ -53,7 +54,7 @@ pub struct KnownSources {
     phones: Reports<Phones>,
     partners: Reports<()>,
     spared: Reports<Vec<SocketAddr>>,
-    /// Derived from `spared`: the phones of all lists.
+    /// The total number of phones in all lists, derived from `spared`.
     spared_count: usize,
     removals: BTreeMap<IpAddr, KnownSourceRemoval>,
     revision: LogIndex,
@@ -73,11 +74,11 @@ pub struct KnownSourceState {
     pub is_trunk: bool,
     /// Whether the system registers at the source, calls it or sends it OPTIONS.
     pub is_partner: bool,
-    /// When accounts, shared port and trunk end; `None` if the pair has none of them.
+    /// When `accounts`, `shared_port` and `is_trunk` expire; `None` if the pair has none of them.
     pub phones_until: Option<Timestamp>,
     /// When the partnership ends; `None` if there is none.
     pub partner_until: Option<Timestamp>,
-    /// The last report or note.
+    /// The time of the last report or note.
     pub seen_at: Timestamp,
 }
 
@@ -181,7 +182,6 @@ impl KnownSources {
         })
     }
 
-    /// Folds one event.
     #[expect(clippy::wildcard_enum_match_arm, reason = "few events are about standing")]
     pub(crate) fn evolve(&mut self, event: &Event, index: LogIndex, at: Timestamp) {
         let is_changed = match event {
@@ -243,7 +243,8 @@ impl KnownSources {
         self.spared.insert(pair, Report { index, at, what }, usize::MAX);
     }
 
-    /// Drops the oldest list as long as `is_over` holds for it and the number of all phones.
+    /// Drops the oldest list as long as `is_over` returns true for it and the total number of
+    /// phones.
     fn forget_spared_while(&mut self, is_over: impl Fn(&Report<Vec<SocketAddr>>, usize) -> bool) {
         while let Some((_, pair)) = self.spared.by_age.first().copied()
             && self.spared.by_pair.get(&pair).is_some_and(|list| is_over(list, self.spared_count))
@@ -258,7 +259,7 @@ impl KnownSources {
         self.spared.remove(pair);
     }
 
-    /// Replaces the report of one pair, and says whether that changed anything.
+    /// Replaces the report of one pair, and returns whether that changed anything.
     fn report(&mut self, reported: &KnownSource, index: LogIndex, at: Timestamp) -> bool {
         let KnownSource { source, system, accounts, shared_port, is_trunk } = *reported;
         if accounts == 0 && !is_trunk {
@@ -275,8 +276,8 @@ fn slots_used(phones: &[SocketAddr]) -> usize {
     phones.len().max(1)
 }
 
-/// A sensor's list of spared phones as the log records it. One that is too long is not cut: it
-/// becomes an empty report, which changes nothing.
+/// A sensor's list of spared phones as the log records it. A list that is too long is not
+/// truncated: it becomes an empty report, which changes nothing.
 pub(in crate::decide) fn spared(list: &PhonesSpared) -> Event {
     let phones = Vec::from_iter(list.addresses());
     let spared = PhonesSpared::new(list.source, list.system, &phones);
@@ -325,8 +326,8 @@ struct Report<T> {
     what: T,
 }
 
-/// The last report of each pair. The oldest always goes first, so reports that are later erased
-/// never displace one that is kept.
+/// The last report of each pair. The oldest is always evicted first, so reports that are later
+/// erased never displace one that is kept.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 struct Reports<T> {
     by_pair: BTreeMap<Pair, Report<T>>,
@@ -356,7 +357,7 @@ impl<T> Reports<T> {
         }
     }
 
-    /// Drops the oldest reports as long as `is_over` holds, and says whether it dropped any.
+    /// Drops the oldest reports as long as `is_over` returns true. Returns whether it dropped any.
     fn forget_while(&mut self, is_over: impl Fn(&Report<T>) -> bool) -> bool {
         let before = self.by_age.len();
         while let Some((_, pair)) = self.by_age.first()

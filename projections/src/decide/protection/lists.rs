@@ -20,7 +20,8 @@ use crate::decide::{Model, Rejection};
 /// Shortest prefixes that an administrator may list: a /8 is the largest block ever given to one
 /// owner, so wider ones are typing mistakes.
 pub const SHORTEST_V4_PREFIX: u8 = 8;
-/// The shortest IPv6 prefix that may be listed. Registries hold a /12, and owners a /20 or longer.
+/// The shortest IPv6 prefix that may be listed. Registries get a /12, and their members a /20 or
+/// longer.
 pub const SHORTEST_V6_PREFIX: u8 = 16;
 
 /// Adds networks to a list, or changes their entries: all or none. The items are independent,
@@ -141,7 +142,7 @@ fn deny(model: &Model, item: ListItem, by: Actor, at: Timestamp) -> Result<Denyl
     let ListItem { network, expiry, note } = item;
     check_width(network)?;
     check_blockable(model, network)?;
-    // Of equal prefixes the allowance wins, so a denial would have no effect.
+    // With equal prefixes the allowlist wins, so a denylist entry would have no effect.
     if model.addresses.allowed.get(&network, at).is_some() {
         return Err(Rejection::Allowlisted { network, allowed: network });
     }

@@ -38,7 +38,7 @@ impl Systems {
         range.contains(address).then_some(*since)
     }
 
-    /// Whether these customers own the address, and already did at this time.
+    /// Whether these customers own the address, and already owned it at this time.
     pub fn had(&self, address: IpAddr, at: Timestamp) -> bool {
         self.since(address).is_some_and(|since| since <= at)
     }

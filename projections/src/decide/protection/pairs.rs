@@ -24,7 +24,7 @@ pub struct Pair {
     pub closed: Closed,
 }
 
-/// The packets that the block of a pair drops, the fewest first.
+/// Which packets the block of a pair drops, from the narrowest to the widest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Closed {
     /// Packets from this port to SIP ports.
@@ -45,7 +45,7 @@ impl Closed {
         }
     }
 
-    /// Whether one port of the source is meant, and not its whole address.
+    /// Whether only one port of the source is blocked, rather than its whole address.
     pub(crate) const fn is_port(self) -> bool {
         matches!(self, Self::SourcePort(_))
     }
@@ -61,7 +61,7 @@ impl AttackedPairs {
         self.0.is_empty()
     }
 
-    /// Whether the blocks of this address for attacks are those of a server.
+    /// Whether this address belongs to a server that is blocked for attacks on other servers.
     pub(crate) fn has(&self, source: IpAddr) -> bool {
         self.0.contains_key(&source)
     }
@@ -106,7 +106,7 @@ impl Canonical for AttackedPairs {
 }
 
 impl Compute {
-    /// The server that sends with this address: as its own, or else as a floating one.
+    /// The server that has this address as its own, or else as a floating address.
     pub fn sender_of(&self, address: IpAddr) -> Option<&Server> {
         // Nearly all addresses that are looked up are outside the servers' networks.
         if !self.networks().any(|network| network.range.contains(&address)) {
@@ -123,7 +123,7 @@ impl Compute {
         server.profile.addresses().map(|address| address.address).chain(floating_addresses(server).filter(is_its))
     }
 
-    /// Whether a server has attacked an address that is no server's.
+    /// Whether a server has attacked an address that belongs to no server.
     pub(crate) fn is_outgoing(&self, source: IpAddr, victim: IpAddr) -> bool {
         self.sender_of(source).is_some() && self.sender_of(victim).is_none()
     }

@@ -4,13 +4,13 @@
 //!  never-block ─> lists ─> narrow-block ─> block ─> permanent ─> feeds ─> countries ─> accept
 //! ```
 //!
-//! It is one pure function. [`crate::decide::Model::verdict`] uses it for the decision model, and
-//! the firewall's plan follows that verdict. An explanation uses it for the read models and also
-//! shows the skipped steps. The first step that decides wins, except that a soft block and a
-//! block of one port yield to a permanent one.
+//! The order is one pure function. [`crate::decide::Model::verdict`] uses it for the decision
+//! model, and the firewall's plan follows that verdict. An explanation uses it for the read models
+//! and also shows the skipped steps. The first step that decides wins, except that a permanent
+//! block overrides a soft block and a block of one port.
 //!
-//! No list cuts off working phones or a trunk: denied networks, feeds and countries spare them.
-//! Only an entry for their very address drops them, see [`names_one_address`].
+//! No list cuts off working phones or a trunk: they are exempt from denied networks, feeds and
+//! countries. Only an entry for their exact address drops them, see [`names_one_address`].
 
 use std::fmt;
 
@@ -22,12 +22,12 @@ use crate::address::NeverBlocked;
 pub use crate::block_table::{LiveBlock, BlockedPorts};
 use crate::decide::Verdict;
 
-/// A step of the order.
+/// A step in the order of decision.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Step {
     /// Addresses that are never blocked: special ones, and those of the cluster's hosts.
     NeverBlock,
-    /// The lists of administrators: the longest prefix wins; of equals, the allowance.
+    /// The allowlist and the denylist. The longest prefix wins, and the allowlist wins a tie.
     Lists,
     /// A block of one port of the address.
     PortBlock,
@@ -80,7 +80,7 @@ pub struct AddressRules {
     pub allowed: Option<(IpNet, Option<Timestamp>)>,
     /// An administrator's live denial with the longest prefix, and its end.
     pub denied: Option<(IpNet, Option<Timestamp>)>,
-    /// Blocks of its ports.
+    /// The blocks of the address's ports.
     pub ports: BlockedPorts,
     /// The strongest live block of the address, or of a network around it.
     pub block: Option<LiveBlock>,
@@ -89,7 +89,7 @@ pub struct AddressRules {
     /// The network that enough feeds list. It is not in the log: only hosts that have read the
     /// feeds' files know it.
     pub feeds: Option<IpNet>,
-    /// Whether its country is blocked. This is not in the log either.
+    /// Whether the address's country is blocked. This is not in the log.
     pub country_access: CountryAccess,
     /// Whether the log knows the address as a source of working phones, a trunk or a business
     /// partner.
@@ -99,13 +99,14 @@ pub struct AddressRules {
     pub is_known_here: bool,
 }
 
-/// Whether an entry of a denylist is about one address. Any other one spares known sources.
+/// Whether a denylist entry is for a single address. Entries for networks do not apply to known
+/// sources.
 pub fn names_one_address(network: &IpNet) -> bool {
     network.prefix_len() == network.max_prefix_len()
 }
 
 impl AddressRules {
-    /// Whether a denied network holds the address and spares it.
+    /// Whether the address is in a denied network, but exempt as a known source.
     pub fn is_spared_by_denial(&self) -> bool {
         self.is_known_source && self.denied.is_some_and(|(network, _)| !names_one_address(&network))
     }
@@ -123,14 +124,14 @@ pub enum CountryAccess {
     Exempt,
 }
 
-/// Why a step does not decide.
+/// Why a step does not decide, so that the next step is tried.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Passed {
     /// The address is not among those that are never blocked.
     NotProtected,
     /// The address is on no list of an administrator.
     OnNoList,
-    /// None of its ports is blocked.
+    /// None of the address's ports is blocked.
     NoPortBlock,
     /// This many other ports of the address are blocked.
     OtherPorts(usize),
@@ -138,15 +139,15 @@ pub enum Passed {
     AroundPhones,
     /// Neither the address nor a network around it is blocked for a time.
     NoBlock,
-    /// A permanent block is stronger than its soft block, or that of one port.
+    /// The address has a soft block or a port block, which its permanent block overrides.
     WeakerThanPermanent,
     /// The address has not been blocked often enough for a permanent block.
     NotPermanent,
     /// Too few feeds list the address.
     OnNoFeed,
-    /// Its country may connect, or is unknown.
+    /// The address's country may connect, or is unknown.
     OpenCountry,
-    /// Its country is blocked, except for phones and carriers that the host knows.
+    /// The address's country is blocked, except for phones and carriers that the host knows.
     LocalFacts,
     /// A denied network or a feed contains the address, but spares it as a phone or a carrier.
     Spared,
@@ -180,7 +181,7 @@ pub struct Ruling {
     pub verdict: Verdict,
     /// The step that decided.
     pub step: Step,
-    /// The skipped steps before it, in order, each with its reason.
+    /// The steps that were skipped before `step`, in order, each with its reason.
     pub passed: Vec<(Step, Passed)>,
 }
 
@@ -189,7 +190,7 @@ pub fn verdict(held: &AddressRules) -> Verdict {
     walk(held, |_, _| {}).1
 }
 
-/// What applies, and how it was decided.
+/// The verdict for an address, with the steps that led to it.
 pub fn ruling(held: &AddressRules) -> Ruling {
     let mut passed = Vec::new();
     let (step, verdict) = walk(held, |step, why| passed.push((step, why)));
@@ -198,7 +199,7 @@ pub fn ruling(held: &AddressRules) -> Ruling {
 
 fn walk(held: &AddressRules, mut pass: impl FnMut(Step, Passed)) -> (Step, Verdict) {
     for step in Step::ALL {
-        match weigh(step, held) {
+        match evaluate_step(step, held) {
             Ok(verdict) => return (step, verdict),
             Err(why) => pass(step, why),
         }
@@ -206,7 +207,7 @@ fn walk(held: &AddressRules, mut pass: impl FnMut(Step, Passed)) -> (Step, Verdi
     (Step::Accept, Verdict::Free)
 }
 
-fn weigh(step: Step, held: &AddressRules) -> Result<Verdict, Passed> {
+fn evaluate_step(step: Step, held: &AddressRules) -> Result<Verdict, Passed> {
     match step {
         Step::NeverBlock => held.never.map(Verdict::NeverBlocked).ok_or(Passed::NotProtected),
         Step::Lists if held.is_spared_by_denial() => {

@@ -31,7 +31,7 @@ impl Preset {
         }
     }
 
-    /// Reads [`Preset::name`].
+    /// The preset with this [`Preset::name`].
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|preset| preset.name() == name)
     }

@@ -29,10 +29,10 @@ pub(in crate::decide) fn unblock(
     }
     let network = IpNet::from(source_address);
     let released = releases(model, source_address, &ReleaseCause::Manual { by: by.clone() }, at);
-    // Without a block to end, only the end of its allowance changes.
+    // If there is no block to end, only the expiry of the address's allowlist entry changes.
     let is_allowed = allow_seconds.is_some() && model.addresses.allowed.get(&network, at).is_some();
     match wider_denial(model, source_address, &BTreeSet::new(), at) {
-        // The wider denial would still block it.
+        // The denylist entry of the wider network would still block the address.
         Some(network) if allow_seconds.is_none() => {
             return Err(Rejection::DeniedByNetwork { source_address, network });
         }
@@ -49,7 +49,7 @@ pub(in crate::decide) fn unblock(
     Ok(released.into_iter().map(Event::Denylist).chain(allowed).collect())
 }
 
-/// Releases several addresses and networks, without those that are not blocked any more.
+/// Releases several addresses and networks, skipping those that are not blocked any more.
 pub(in crate::decide) fn unblock_all(
     model: &Model,
     networks: Vec<IpNet>,
@@ -74,7 +74,7 @@ pub(in crate::decide) fn unblock_all(
         } else {
             network_releases(model, *network, &cause, at)
         };
-        // Two addresses of a blocked network end its block once.
+        // If two addresses are in one blocked network, its block ends only once.
         let new: Vec<DenylistEvent> = released.into_iter().filter(|event| !events.contains(event)).collect();
         events.extend(new);
     }
@@ -84,7 +84,7 @@ pub(in crate::decide) fn unblock_all(
     Ok(events.into_iter().map(Event::Denylist).collect())
 }
 
-/// A denied network around an address, other than these and the address itself.
+/// A denied network that contains an address, apart from `others` and the address itself.
 fn wider_denial(model: &Model, address: IpAddr, others: &BTreeSet<IpNet>, at: Timestamp) -> Option<IpNet> {
     let single = IpNet::from(address);
     let mut around = model.addresses.denied.covering(address, at).map(|(denied, _)| denied);
@@ -103,7 +103,7 @@ fn releases(model: &Model, source: IpAddr, cause: &ReleaseCause, at: Timestamp) 
     is_listed.then_some(released).into_iter().chain(around).collect()
 }
 
-/// The networks around an address that are blocked for a time.
+/// The temporarily blocked networks that contain an address.
 fn live_around(model: &Model, address: IpAddr, at: Timestamp) -> impl Iterator<Item = IpNet> {
     let around = model.addresses.blocks.around(address).filter(move |(_, block)| block.is_live(at));
     around.map(|(base, block)| block.network(base))

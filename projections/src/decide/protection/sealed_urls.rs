@@ -14,9 +14,9 @@ use super::settings::Settings;
 use crate::decide::Model;
 use crate::url::shortened;
 
-/// A URL as the state has it.
+/// A URL as the state stores it.
 struct StoredUrl<'a> {
-    /// `None`: the webhook.
+    /// The feed's name; `None` for the webhook.
     feed: Option<&'a Text>,
     url: &'a Text,
     sealed: Option<&'a Sealed>,
@@ -44,7 +44,7 @@ pub fn clear_url(settings: &Settings, feeds: &Feeds) -> Option<(Option<Text>, Te
     Some((clear.feed.cloned(), clear.url.clone()))
 }
 
-/// Seals a URL, unless another one has taken its place since the command was made.
+/// Seals a URL, unless it was replaced since the command was created.
 pub(in crate::decide) fn seal(model: &Model, sealed: UrlSealed) -> Vec<Event> {
     let is_awaited = held(&model.settings, &model.feeds).any(|held| {
         held.feed == sealed.feed.as_ref() && held.sealed.is_none() && shortened(held.url) == sealed.shortened

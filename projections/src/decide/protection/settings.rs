@@ -39,11 +39,12 @@ pub const MAX_USER_AGENTS: usize = 128;
 
 /// The maximum number of countries: ISO 3166-1 has 249, and GeoIP databases add a few.
 pub const MAX_COUNTRIES: usize = 300;
-/// How long new countries are on trial: enough to notice that one is still connected, and to
-/// confirm them.
+/// How long new country settings are on trial. It is long enough for an administrator to see that
+/// the connection still works, and to confirm them.
 pub const GEO_TRIAL: Duration = Duration::from_secs(120);
-/// The end of a trial that is not needed: the host that received the request found no address that
-/// these countries would cut off. A leader of an older version treats it like any other trial.
+/// A special end time that means that no trial is needed: the host that received the request found
+/// no address that these countries would cut off. A leader of an older version treats it like any
+/// other trial.
 pub const NO_TRIAL_NEEDED: Timestamp = Timestamp::ZERO;
 
 /// The settings of the whole cluster.
@@ -58,13 +59,14 @@ pub struct Settings {
     /// Seconds of the first, second, third, … dynamic block; the last value applies to all further
     /// ones.
     pub block_seconds: Vec<u64>,
-    /// Dynamic blocks after which the next is permanent; 0: never.
+    /// The number of dynamic blocks after which the next one is permanent; 0 means never.
     pub block_threshold: u32,
-    /// User agents that are blocked: whole words at the start of the header, case as written.
+    /// The blocked user agents. Each matches whole words at the start of the header,
+    /// case-sensitively.
     pub blocked_user_agents: Vec<Text>,
     /// Whether blocks reach the kernel.
     pub mode: EnforcementMode,
-    /// Rules with a mode other than their standard one.
+    /// The rules whose mode differs from their default.
     pub rule_modes: BTreeMap<Rule, RuleMode>,
     /// Which ports a block closes.
     pub block_scope: BlockScope,
@@ -74,9 +76,9 @@ pub struct Settings {
     pub geo_trial: Option<GeoTrial>,
     /// How many feeds must list an address before it is blocked.
     pub feed_quorum: u32,
-    /// The GeoIP database; `None`: each host has its own.
+    /// The GeoIP database; `None` if each host has its own.
     pub geo_database: Option<GeoDatabaseChosen>,
-    /// The URL that receives incidents; empty: none. It is shortened once it is sealed.
+    /// The URL that receives incidents, or empty. It is shortened once it is sealed (encrypted).
     pub webhook: Text,
     /// The whole URL, encrypted; `None` if `webhook` is complete.
     #[serde(default)]
@@ -88,7 +90,7 @@ pub struct Settings {
 pub struct GeoTrial {
     /// The last confirmed setting.
     pub before: GeoProtection,
-    /// When that setting is restored.
+    /// When `before` is restored.
     pub until: Timestamp,
 }
 
@@ -137,7 +139,6 @@ impl Settings {
         Cow::Owned(meant)
     }
 
-    /// Folds one change.
     pub fn evolve(&mut self, event: &SettingsEvent) {
         if let SettingsEvent::GeoDatabaseChosen(chosen) = event {
             self.geo_database = Some(chosen.clone());
@@ -184,7 +185,7 @@ impl Settings {
 
     /// Accepts countries at once if they were confirmed before or block no further address;
     /// otherwise on trial.
-    fn judged(&self, geo: GeoProtection, at: Timestamp) -> SettingChange {
+    fn geo_change_with_trial(&self, geo: GeoProtection, at: Timestamp) -> SettingChange {
         let confirmed = self.geo_trial.as_ref().map_or(&self.geo, |trial| &trial.before);
         if geo == self.geo || blocks_no_further_address(&geo, confirmed) {
             SettingChange::Geo(geo)
@@ -276,7 +277,7 @@ pub(in crate::decide) fn change(
             geo.countries.dedup();
             *change = match is_harmless {
                 true => SettingChange::Geo(geo.clone()),
-                false => settings.judged(geo.clone(), at),
+                false => settings.geo_change_with_trial(geo.clone(), at),
             };
         }
     }

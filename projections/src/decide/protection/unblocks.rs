@@ -1,4 +1,4 @@
-//! When a customer's unblock of an address ends before its time.
+//! The rules that end a customer's unblock of an address early.
 
 use std::net::IpAddr;
 
@@ -17,8 +17,8 @@ pub(super) fn is_allowed_at(model: &Model, source: IpAddr, victim: IpAddr, now: 
         && model.owners().of(victim).is_some_and(|owner| model.compute.lists_of(owner).allows(source, now))
 }
 
-/// Ends the unblock that let a source attack again. An attack without a victim is the sum of
-/// several hosts, and ends the source's unblocks in all customers.
+/// Ends the unblock that let a source attack again. An attack without a victim was summed over
+/// several hosts, and ends the source's unblocks for all customers.
 pub(super) fn end_for_attack(
     model: &Model,
     source: IpAddr,

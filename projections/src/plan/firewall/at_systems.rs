@@ -1,4 +1,4 @@
-//! Blocks that hold at one telephone system: those of a source from which phones work.
+//! Blocks that apply at only one telephone system. They are used for sources with working phones.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -13,16 +13,16 @@ use crate::decide::Model;
 /// What a source may not send to the SIP ports of one system.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct AtSystem {
-    /// The address. Without a port, an IPv6 address is the first of a /64 and stands for all of it.
+    /// The source's address. Without a port, an IPv6 address is the first of a /64 and means the
+    /// whole /64.
     pub source: IpAddr,
-    /// The telephone system.
     pub system: IpAddr,
-    /// The one port that is dropped; `None`: all but those of the spared phones.
+    /// The one port that is dropped. `None` drops all ports except those of the spared phones.
     pub port: Option<u16>,
 }
 
 impl AtSystem {
-    /// The block with this scope; `None` if the scope holds at all systems.
+    /// The block with this scope; `None` if the scope applies at all systems.
     pub fn of(source: IpAddr, system: IpAddr, scope: Scope) -> Option<Self> {
         let source = source.to_canonical();
         let system = system.to_canonical();
@@ -32,7 +32,7 @@ impl AtSystem {
     }
 }
 
-/// How long a block at a system holds, and the phones that it lets through.
+/// The end of a block at a system, and the phones that it lets through.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sparing {
     pub until: Timestamp,

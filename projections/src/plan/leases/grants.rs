@@ -31,7 +31,7 @@ pub(super) struct Lists {
 }
 
 impl Lists {
-    /// The lists for leases of so many seconds. No lease is released under a waiver in `spent`.
+    /// The lists for leases of `seconds`. No lease is released under a waiver in `spent`.
     pub(super) fn of(
         compute: &Compute,
         host: HostId,
@@ -57,7 +57,7 @@ impl Lists {
             let changing = compute.fence_of(server.id).filter(|fence| fence.stage != FenceStage::Armed);
             lists.staged.extend(changing.map(|fence| (server.id, fence.since)));
         }
-        // A machine that arrives live has a lease here before this host owns it.
+        // A VM that arrives by live migration has a lease here before this host owns it.
         let arriving = || compute.open_tasks().filter(|task| task.may_have_arrived() && task.host() == host);
         for (task, server) in arriving().filter_map(|task| Some((task, compute.server(task.server()?)?))) {
             match task.step() {
@@ -127,13 +127,13 @@ impl Lists {
 pub(super) struct ConfirmedReleases(Option<Vec<ServerId>>);
 
 impl ConfirmedReleases {
-    /// The state once the engine service has confirmed this grant. From then on it refuses the
-    /// renewals that were made before.
+    /// The state once the engine service has confirmed this grant. From then on the service refuses
+    /// earlier renewals.
     pub(super) fn after(grant: &LeaseGrant) -> Self {
         Self(grant.renewed.is_empty().then(|| grant.released.clone()))
     }
 
-    /// Whether a grant with these lists would only repeat a release that is certain.
+    /// Whether a grant with these lists would only repeat a confirmed release.
     pub(super) fn cover(&self, lists: &Lists) -> bool {
         lists.renewed.is_empty() && self.0 == Some(lists.released())
     }

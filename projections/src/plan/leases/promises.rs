@@ -1,5 +1,6 @@
-//! Leases without a majority. A standby promises to start no successor for the length of a lease,
-//! and the promises of all its standbys renew a server's lease as a majority does.
+//! Leases without a majority. A standby, which is a host that could take a server over, promises
+//! not to do so for the length of a lease. The promises of all its standbys renew a server's lease
+//! as a majority does.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -59,7 +60,7 @@ impl Promises {
         Self { started: now, until: BTreeMap::new() }
     }
 
-    /// Makes promises for those of these servers that belong to `holder` and are not being taken
+    /// Makes a promise for each of these servers that belongs to `holder` and is not being taken
     /// over.
     pub(in crate::plan) fn give(
         &mut self,

@@ -7,13 +7,14 @@ use log_format::event::{
 
 use crate::read::ReadModels;
 
-/// Makes the events that say what holds now. Those of other kinds among them are ignored.
+/// Builds the events that describe the current values. Events of other kinds among them are
+/// ignored.
 type PresentValue = fn(&ReadModels) -> Vec<Event>;
 
-/// What a state keeps of a kind. Apart from this, the audit log keeps its records.
+/// What a state backup keeps of a kind of event. The audit records are kept regardless.
 #[derive(Debug, Clone, Copy)]
 pub enum BackupRule {
-    /// All its events that never expire, in the order of the log.
+    /// All events of the kind that never expire, in the order of the log.
     History,
     /// The present value. Such events follow the history, in the order of their kinds' codes.
     Present(PresentValue),
@@ -22,7 +23,8 @@ pub enum BackupRule {
     Not(&'static str),
 }
 
-/// What a state keeps of a kind. The match has no wildcard, so that each new kind needs a decision.
+/// What a state backup keeps of a kind of event. The match has no wildcard, so that each new kind
+/// needs a decision.
 pub fn backup_rule(kind: Kind) -> BackupRule {
     match kind {
         // Lists and settings.
@@ -57,7 +59,7 @@ pub fn backup_rule(kind: Kind) -> BackupRule {
         | Kind::TotpRemoved
         | Kind::ApiTokenCreated
         | Kind::ApiTokensRevoked => BackupRule::History,
-        // Customers. The fold of a removal keeps what they have at that point of the history.
+        // Customers. Applying a removal keeps what the customer owns at that point of the history.
         Kind::CustomerCreated
         | Kind::CustomerRemoved
         | Kind::CustomerSuspended
@@ -87,7 +89,8 @@ pub fn backup_rule(kind: Kind) -> BackupRule {
         Kind::UsageRecorded | Kind::OutageEnded => BackupRule::History,
         // Automatic denials expire in the log.
         Kind::AddressDenied => BackupRule::HistoryAndPresent(automatic_denials),
-        // A cluster from before call records keeps none until a person chooses; no event says so.
+        // A cluster that predates call records keeps none until a user chooses, and no event
+        // records that.
         Kind::CallRecordsSet => BackupRule::HistoryAndPresent(call_choices),
         Kind::DatasetDefined => BackupRule::Present(datasets),
         Kind::RepositoryDefined => BackupRule::Present(repositories),

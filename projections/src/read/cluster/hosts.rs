@@ -1,4 +1,4 @@
-//! The hosts according to the log, which does not know whether one answers at this moment.
+//! The hosts according to the log, which does not know whether a host answers at this moment.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -19,8 +19,7 @@ use crate::digest::{Canonical, CanonicalHasher};
 /// The maximum number of telephone systems of one host with test results; the oldest result is
 /// dropped first.
 pub const MAX_TESTED_SYSTEMS: usize = 256;
-/// How long the result of a system that is not tested any more is shown. Hosts test themselves once
-/// a day.
+/// How long a system's result is still shown after its last test. Hosts test themselves once a day.
 const TESTS_KEPT_FOR: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
 /// The last protection test of a telephone system.
@@ -40,24 +39,25 @@ pub struct SystemTest {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostRow {
     pub host: HostId,
-    /// The name that people see.
+    /// The display name.
     pub name: Text,
-    /// Its own addresses.
+    /// The host's own addresses.
     pub addresses: Vec<IpAddr>,
-    /// The address for its peers; `None`: as in the start-up configuration.
+    /// The address at which peers reach the host; `None` means the one in the start-up
+    /// configuration.
     pub peer: Option<SocketAddr>,
-    /// The role that it may take.
+    /// The role that the host is allowed to have.
     pub role: HostRole,
-    /// The join token that it used.
+    /// The join token with which the host joined.
     pub token: Option<JoinTokenId>,
     pub state: HostState,
     /// Since when the host has had this state.
     pub since: Timestamp,
     /// The entry that last changed the row.
     pub log_index: LogIndex,
-    /// The telephone systems behind it with their last test; at most [`MAX_TESTED_SYSTEMS`].
+    /// The last test of each telephone system behind the host; at most [`MAX_TESTED_SYSTEMS`].
     pub tests: BTreeMap<SocketAddr, SystemTest>,
-    /// The order that excludes it from protection.
+    /// The administrator's order that excludes the host from protection.
     pub exclusion: Option<Exclusion>,
 }
 

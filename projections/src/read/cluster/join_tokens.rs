@@ -15,7 +15,7 @@ pub struct JoinTokensView {
 }
 
 impl JoinTokensView {
-    /// A token, used and void ones included.
+    /// Looks up a token, even a used, revoked or expired one.
     pub fn get(&self, token: JoinTokenId) -> Option<JoinToken> {
         self.tokens.get(token)
     }

@@ -1,4 +1,4 @@
-//! Explanations of a server's fence, for people.
+//! Texts that explain how a server is fenced.
 
 use super::Hosting;
 use crate::decide::{FenceGap, Server};
@@ -10,7 +10,7 @@ pub struct MajorityReason {
     pub name: &'static str,
     /// The end of a sentence that names no server.
     pub detail: String,
-    /// The command that changes it, or says more.
+    /// The command that fixes the cause, or shows more details.
     pub command: Option<String>,
 }
 
@@ -25,8 +25,8 @@ impl Hosting<'_> {
         self.compute.is_kept_by_gateway(server) && self.compute.unanswered_since(server.id).is_some()
     }
 
-    /// Why a server leaves the network when its host loses the majority and its standbys. `None`:
-    /// it does not, since its gateway fences it or it has no lease.
+    /// Why a server leaves the network when its host loses the majority and its standbys. `None` if
+    /// it stays, because its gateway fences it or it has no lease.
     pub fn majority_reason(self, server: &Server) -> Option<MajorityReason> {
         let compute = self.compute;
         if compute.is_armed(server.id) || !compute.is_leased(server) || !compute.has_lease(server) {

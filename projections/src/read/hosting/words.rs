@@ -1,4 +1,4 @@
-//! Why a server does not fail over, leave a drained host or have a copy, in words.
+//! Texts that explain why a server does not fail over, leave a drained host or have a copy.
 
 use std::time::Duration;
 
@@ -87,7 +87,8 @@ impl<'a> Hosting<'a> {
         }
     }
 
-    /// Why phones need a host to reach a server of another, and what ends that.
+    /// Why phones depend on one host to reach a server of another host, and how to end that
+    /// dependence.
     pub fn dependence_text(
         self,
         host: HostId,
@@ -165,7 +166,7 @@ pub fn actor_name(actor: &Actor) -> String {
     }
 }
 
-/// The packets that a filter has met.
+/// Describes the packets that a filter has caught.
 pub fn filtered_text(packet: Filtered) -> String {
     match packet {
         Filtered::Mac(mac) => format!("frames from the MAC address {mac}"),

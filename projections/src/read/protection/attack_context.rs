@@ -1,5 +1,5 @@
-//! What held when an attack was seen: the versions of its host, and whether countries were blocked.
-//! Both change seldom, so their changes are kept, and no attack repeats them.
+//! The circumstances of each attack: the versions of its host, and whether countries were blocked.
+//! Both change seldom, so only their changes are stored, rather than a copy with each attack.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::digest::{Canonical, CanonicalHasher};
 
-/// The maximum number of changes that are kept of one value, far more than three months bring.
+/// The maximum number of changes that are kept of one value. Far fewer occur in three months.
 const MAX_CHANGES: usize = 64;
 
 /// The changes of the hosts' versions and of geo protection.

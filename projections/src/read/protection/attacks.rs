@@ -48,9 +48,9 @@ pub const ATTACKS_KEPT_FOR: Duration = Duration::from_secs(90 * 86_400);
 /// The maximum number of attacks, in some 700 megabytes: more than two a second for three months.
 /// The oldest are dropped first, and counted.
 pub const MAX_ATTACKS: usize = 1 << 24;
-/// The maximum number of bytes of their texts, 64 for each attack. Each occurrence counts, although
-/// equal texts are stored once. Otherwise long first lines, or control characters that are shown as
-/// six letters, could fill the memory.
+/// The maximum total size of the attacks' texts, 64 bytes for each attack. Each occurrence counts,
+/// although equal texts are stored once. Otherwise long first lines, or control characters that are
+/// shown as six letters, could fill the memory.
 const MAX_TEXT_BYTES: u64 = 1 << 30;
 /// The number of attacks that are collected before they become a segment. A copy of the log copies
 /// only the pointer to each.
@@ -64,9 +64,9 @@ pub struct AttackRow {
     pub id: Position,
     /// When the leader accepted the entry.
     pub at: Timestamp,
-    /// When the host saw it, by its own clock.
+    /// When the host saw the attack, by its own clock.
     pub observed_at: Timestamp,
-    /// The host that saw it.
+    /// The host that saw the attack.
     pub host: HostId,
     /// The attacker's address.
     pub source: IpAddr,
@@ -102,11 +102,11 @@ pub struct AttackRow {
 /// Folds attacks; at most [`MAX_ATTACKS`], none older than [`ATTACKS_KEPT_FOR`].
 #[derive(Clone)]
 pub struct AttackLog {
-    /// Oldest first.
+    /// The segments, oldest first.
     segments: Vec<Arc<Segment>>,
     /// Number of dropped rows at the start of the first segment.
     gone: usize,
-    /// Newer than all segments, oldest first.
+    /// The attacks that are newer than all segments, oldest first.
     tail: Vec<Arc<AttackRow>>,
     /// Number of all rows, without the dropped ones.
     rows: usize,
@@ -139,7 +139,7 @@ impl AttackLog {
         Self::with_limit(Limit { rows: 0, text_bytes: 0 })
     }
 
-    /// The attacks up to an entry. It shares all segments but the last.
+    /// A copy with the attacks up to an entry. It shares all segments but the last.
     pub(in crate::read) fn until(&self, last: LogIndex) -> Self {
         let mut log = Self { dropped: self.dropped, ..Self::with_limit(self.limit) };
         for (place, segment) in self.segments.iter().enumerate() {
@@ -359,7 +359,8 @@ impl AttackRow {
     }
 }
 
-/// Bytes of User-Agent, account and first line. The first two are also stored as displayed.
+/// The total size of User-Agent, account and first line. The first two are also stored in their
+/// displayed form.
 fn text_bytes([agent, account, line]: [&[u8]; 3]) -> u64 {
     let searched = TextFilter::bytes_shown(agent) + TextFilter::bytes_shown(account);
     (agent.len() + account.len() + line.len() + searched) as u64

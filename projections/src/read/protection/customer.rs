@@ -18,7 +18,7 @@ use crate::decide::{KnownSourceState, CustomerLists, Systems, Verdict};
 use crate::moment::moment;
 use crate::read::ReadModels;
 
-/// What becomes of an address's packets to the systems of a customer.
+/// What happens to an address's packets to the systems of a customer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outcome {
     /// The packets arrive, and no rule applies to them.
@@ -34,14 +34,14 @@ pub enum Outcome {
     CountryDenied(Country),
     /// The provider's denylist has the address.
     DeniedByProvider,
-    /// The address is blocked until then.
+    /// The address is blocked until this time.
     Blocked(Timestamp),
-    /// Some of its ports are blocked, the last one until then.
+    /// Some of the address's ports are blocked, the last one until this time.
     PortsBlocked(Timestamp),
     /// The address is blocked until this time at a system that it attacked, except for its working
     /// phones.
     AroundPhones(Timestamp),
-    /// A feed that the provider follows lists the address.
+    /// A feed to which the provider subscribes lists the address.
     OnBlocklist,
     /// The provider blocks the address's country.
     CountryDeniedByProvider(Country),
@@ -69,7 +69,7 @@ impl Outcome {
         !matches!(self, Self::Open | Self::Allowed(_) | Self::Unblocked(_))
     }
 
-    /// Whether the customer's unblock would let them through.
+    /// Whether an unblock by the customer would let the packets through.
     pub const fn yields_to_unblock(self) -> bool {
         matches!(self, Self::Blocked(_) | Self::PortsBlocked(_) | Self::AroundPhones(_))
     }
@@ -94,7 +94,7 @@ pub enum Cause {
     /// The address attacked this system of the customer.
     Attack {
         rule: Rule,
-        /// How often within the rule's window.
+        /// How often the rule's condition was met within its window.
         count: u32,
         victim: IpAddr,
     },
@@ -139,7 +139,7 @@ const fn is_about_passwords(rule: Rule) -> bool {
 pub struct Ruling {
     /// The address, in its canonical form.
     pub address: IpAddr,
-    /// What becomes of its packets.
+    /// What happens to the address's packets.
     pub outcome: Outcome,
     /// Why the cluster blocks the address, even if the customer lets it through.
     pub cause: Option<Cause>,
@@ -193,11 +193,11 @@ impl Ruling {
 pub struct CustomerBlock<'a> {
     /// The block as the provider sees it.
     pub row: DenylistRow<'a>,
-    /// Why, as far as the customer may know.
+    /// The cause of the block, as far as the customer may know it.
     pub cause: Cause,
     /// Whether phones or a trunk of the customer have worked from the address.
     pub has_phones: bool,
-    /// What becomes of its packets at the customer's systems.
+    /// What happens to the address's packets at the customer's systems.
     pub outcome: Outcome,
 }
 
@@ -207,13 +207,12 @@ pub struct CustomerView<'a> {
     views: &'a ReadModels,
     customer: &'a str,
     lists: &'a CustomerLists,
-    /// Computed on first use, since finding them walks all systems.
+    /// The customer's systems. They are computed on first use, since that walks all systems.
     systems: OnceCell<Systems>,
     now: Timestamp,
 }
 
 impl<'a> CustomerView<'a> {
-    /// The protection of this customer.
     pub fn new(views: &'a ReadModels, customer: &'a str, now: Timestamp) -> Self {
         Self { views, customer, lists: views.compute.lists_of(customer), systems: OnceCell::new(), now }
     }
@@ -237,7 +236,7 @@ impl<'a> CustomerView<'a> {
         !only_watches && self.outcome(address, &Vec::from_iter(rows), here).drops()
     }
 
-    /// What applies to an address, with what only the answering host knows of it.
+    /// What applies to an address. `here` adds the facts that only the answering host knows.
     pub fn ruling(&self, address: IpAddr, here: &LocalFacts) -> Ruling {
         let address = canonical(address);
         let rows =
@@ -261,8 +260,9 @@ impl<'a> CustomerView<'a> {
         pairs.map(|pair| pair.source).collect()
     }
 
-    /// The blocks that came from attacks on the customer's systems, those of addresses from which
-    /// its phones have worked, and those that it has unblocked; its phones first, then the newest.
+    /// The blocks that concern the customer: those for attacks on its systems, those of addresses
+    /// from which its phones have worked, and those that it has unblocked. Blocks of its phones
+    /// come first, then the newest.
     pub fn blocks(&self) -> Vec<CustomerBlock<'a>> {
         let denylist = &self.views.denylist;
         let now = self.now;

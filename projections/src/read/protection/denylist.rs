@@ -24,7 +24,7 @@ use crate::read::{Found, Page, TextFilter};
 /// A block or denial in force. Borrowed from the view, so that a query copies nothing large.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DenylistRow<'a> {
-    /// The id of the block: that of its command.
+    /// The id of the block, which is the id of its command.
     pub block: BlockId,
     /// The address, or the first address of a network.
     pub address: IpAddr,
@@ -32,16 +32,16 @@ pub struct DenylistRow<'a> {
     pub scope: Scope,
     /// [`Sanction::SoftBlock`], [`Sanction::Block`] or [`Sanction::Permanent`].
     pub sanction: Sanction,
-    /// When it was accepted.
+    /// When the block was accepted.
     pub since: Timestamp,
-    /// Its end; `None`: until an administrator removes it.
+    /// When the block expires; `None` if it stays until an administrator removes it.
     pub until: Option<Timestamp>,
     /// The number of this dynamic block within the threshold's time, from 1; 0 if it does not
     /// count. For a denial by the threshold, the number of earlier blocks.
     pub block_count: u32,
     pub reason: &'a Reason,
     pub by: &'a Actor,
-    /// The entry of its event.
+    /// The log entry that contains the block's event.
     pub log_index: LogIndex,
 }
 
@@ -50,7 +50,7 @@ pub struct DenylistRow<'a> {
 pub enum Reason {
     /// A rule was triggered.
     Attack(AttackReason),
-    /// An administrator blocked it.
+    /// An administrator blocked the address.
     Manual {
         /// A note; may be empty.
         note: Text,
@@ -64,7 +64,7 @@ pub struct AttackReason {
     /// SIP method or protocol.
     pub attack: AttackKind,
     pub evidence: Evidence,
-    /// How often within the rule's window, over all hosts.
+    /// How often the rule's condition was met within its window, over all hosts.
     pub count: u32,
     /// The victim of the packet that triggered the rule; `None` if only the sum over hosts did.
     pub victim: Option<IpAddr>,
@@ -78,13 +78,13 @@ pub struct AttackReason {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AllowedRow {
     pub since: Timestamp,
-    /// Its end; `None`: until an administrator removes it.
+    /// When the entry expires; `None` if it stays until an administrator removes it.
     pub until: Option<Timestamp>,
-    /// Who allowed it.
+    /// Who allowed the network.
     pub by: Actor,
     /// A note; may be empty.
     pub note: Text,
-    /// The entry of its event.
+    /// The log entry that contains the row's event.
     pub log_index: LogIndex,
 }
 
@@ -107,7 +107,7 @@ pub struct DenylistQuery<'a> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DenylistSort {
     Since,
-    /// The end; denials last.
+    /// By end time, with denials last.
     Until,
     Address,
     /// The number of earlier blocks.
@@ -126,11 +126,11 @@ pub enum SortOrder {
 /// Number of blocked addresses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct DenylistCounts {
-    /// On SIP ports, for minutes.
+    /// Addresses that are blocked on SIP ports for some minutes.
     pub soft_blocked: usize,
-    /// For a time.
+    /// Addresses that are blocked temporarily.
     pub blocked: usize,
-    /// On the denylist; a network counts once.
+    /// Entries of the denylist; a network counts once.
     pub denied: usize,
 }
 
@@ -302,7 +302,7 @@ impl DenylistView {
         self.rows_of_keys(&found)
     }
 
-    /// A page that needs no search; `None` for any other.
+    /// The page, if the query can be answered without a search.
     pub fn find_newest(&self, query: &DenylistQuery<'_>, now: Timestamp) -> Option<Found<BlockKey>> {
         let DenylistQuery { text, attack, sanction, as_of, sort, order, page } = *query;
         let is_all = text.is_none() && attack.is_none() && sanction.is_none();
@@ -310,7 +310,7 @@ impl DenylistView {
         (is_all && is_newest).then(|| self.newest(page, as_of, now))?
     }
 
-    /// The rows of a page. One that was removed meanwhile is missing.
+    /// The rows of a page. A row that was removed meanwhile is left out.
     pub fn rows_of_keys(&self, found: &Found<BlockKey>) -> Found<DenylistRow<'_>> {
         let rows = found.items.iter().filter_map(|key| self.row(*key));
         Found { items: rows.collect(), total: found.total }
@@ -371,8 +371,8 @@ impl DenylistView {
         self.allowed.iter(now)
     }
 
-    /// Whether no allowance overrides a denial. An administrator's denial yields to an allowance of
-    /// the same network, one by the threshold to any allowance.
+    /// Whether no allowlist entry overrides a denial. An administrator's denial is overridden by an
+    /// entry for the same network, and an automatic denial by any entry.
     pub(super) fn is_in_force(&self, network: IpNet, by: DeniedBy, now: Timestamp) -> bool {
         let mut allowances = self.allowed.covering(network.addr(), now);
         match by {

@@ -26,12 +26,12 @@ pub struct EndpointQuery<'a> {
 /// The sort key of the named systems. Equal rows are in order of their network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum EndpointSort {
-    /// The name, in any case.
+    /// By name, ignoring case.
     Name,
-    /// The customer, in any case.
+    /// By customer, ignoring case.
     Customer,
     Network,
-    /// When it was first named.
+    /// By the time at which the system was first named.
     Since,
 }
 
@@ -74,7 +74,8 @@ impl Endpoints {
         Found { items: rows.into_iter().map(|(_, row)| row).skip(page.skip).take(page.take).collect(), total }
     }
 
-    /// Sums counts of attacked addresses by customer, most first. `None`: systems without one.
+    /// Sums the counts of attacked addresses by customer, the highest first. `None` collects the
+    /// systems without a customer.
     pub fn by_customer(&self, counts: impl Iterator<Item = (IpAddr, usize)>) -> Vec<(Option<Text>, usize)> {
         let mut sums: BTreeMap<Option<&Text>, usize> = BTreeMap::new();
         for (address, count) in counts {
@@ -116,7 +117,7 @@ impl Endpoints {
     }
 }
 
-/// An address in the order of its family.
+/// An address as a sort key: its family, and then its number.
 type AddressKey = (Family, u128);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

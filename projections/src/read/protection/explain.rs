@@ -17,8 +17,8 @@ use crate::decide::precedence::{self, CountryAccess, AddressRules, LiveBlock, Pa
 use crate::decide::{Endpoint, Exclusion, Verdict, Server};
 use crate::read::{Page, ReadModels};
 
-/// The maximum number of attacks and notes of an explanation: the newest, enough to see what an
-/// address does.
+/// The maximum number of attacks and notes in an explanation. The newest are shown, which is enough
+/// to see what an address does.
 pub const MAX_SHOWN: usize = 16;
 
 /// Data that only the answering host has.
@@ -27,7 +27,8 @@ pub struct LocalFacts {
     /// The network around the address that enough feeds list.
     pub feeds: Option<IpNet>,
     pub country: Option<Country>,
-    /// Whether the address is a phone or a carrier of this host, which feeds and countries spare.
+    /// Whether the address is a phone or a carrier of this host, and so exempt from feeds and
+    /// countries.
     pub is_known_source: bool,
     /// An operator's order at the host's own shell to stop blocking.
     pub opened: Option<PanicOpened>,
@@ -38,7 +39,7 @@ pub struct LocalFacts {
 /// An operator's order at a host's own shell to stop blocking.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PanicOpened {
-    /// Its time; `None` if an older version recorded it.
+    /// When the order was given; `None` if an older version recorded it.
     pub since: Option<Timestamp>,
     /// The operator's user name.
     pub by: Text,
@@ -61,22 +62,22 @@ pub struct Explanation<'a> {
     pub mode: EnforcementMode,
     /// Data that only the answering host has.
     pub here: LocalFacts,
-    /// Whether its country is blocked.
+    /// Whether the address's country is blocked.
     pub country_access: CountryAccess,
     /// Blocks and denials in force, including those of single ports and of networks around it.
     pub blocks: Vec<DenylistRow<'a>>,
     /// The allowance that decided.
     pub allowed: Option<(IpNet, &'a AllowedRow)>,
-    /// Its newest attacks, at most [`MAX_SHOWN`].
+    /// The address's newest attacks, at most [`MAX_SHOWN`].
     pub attacks: Vec<AttackRow>,
-    /// The number of all its attacks.
+    /// The total number of the address's attacks.
     pub attacks_total: usize,
-    /// The hosts that saw them.
+    /// The hosts that saw the attacks.
     pub hosts: BTreeSet<HostId>,
     pub victims: BTreeSet<IpAddr>,
-    /// The newest notes about it, at most [`MAX_SHOWN`].
+    /// The newest notes about the address, at most [`MAX_SHOWN`].
     pub notes: Vec<&'a NoteRow>,
-    /// The number of all its notes.
+    /// The total number of notes about the address.
     pub notes_total: usize,
     /// The cluster's server that has the address.
     pub server: Option<&'a Server>,
@@ -95,7 +96,8 @@ impl ReadModels {
         self.explain_with(address, port, LocalFacts::default(), now)
     }
 
-    /// Like [`Self::explain`], with the data that only the answering host has.
+    /// Explains an address as [`Self::explain`] does, adding the data that only the answering host
+    /// has.
     pub fn explain_with(
         &self,
         address: IpAddr, port: Option<u16>,
@@ -152,8 +154,8 @@ impl ReadModels {
         }
     }
 
-    /// The ruling with the blocks around phones: they count like a block of each port that they
-    /// drop.
+    /// The ruling, including the blocks that spare an address's working phones. Such a block counts
+    /// as a block of each port that it drops.
     fn ruling_with(&self, mut held: AddressRules, blocks: &[DenylistRow<'_>], asked: Option<SocketAddr>) -> Ruling {
         let around = || blocks.iter().filter(|row| self.spared_by(row).is_some());
         let dropping = around().filter(|row| asked.is_some_and(|phone| self.is_hit_by(row, phone)));
@@ -170,14 +172,15 @@ impl ReadModels {
         ruling
     }
 
-    /// The phones that a block around phones lets through. `None` for any other block, and for one
-    /// that drops nothing because its list is gone.
+    /// The working phones that a block lets through. `None` for a block that spares no phones, and
+    /// for one that drops nothing because its list is gone.
     pub fn spared_by(&self, row: &DenylistRow<'_>) -> Option<&[SocketAddr]> {
         if row.scope != Scope::AroundPhones { return None; }
         self.known_sources.spared(row.address, row.system()?)
     }
 
-    /// Whether a block of a phone's address drops that phone, at the systems where it holds.
+    /// Whether a block of a phone's address drops that phone, at the systems where the block
+    /// applies.
     pub(super) fn is_hit_by(&self, row: &DenylistRow<'_>, phone: SocketAddr) -> bool {
         match row.scope {
             Scope::Address | Scope::Prefix(_) => true,

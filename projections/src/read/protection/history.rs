@@ -19,7 +19,7 @@ pub const MAX_ATTACK_COUNTS: usize = 262_144;
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct AttackHistory {
     counts: BTreeMap<(Timestamp, HostId, AttackKind), u64>,
-    /// When each chapter was cut whose attack data is not erased.
+    /// The time of the cut of each chapter whose attack data is not erased yet.
     cuts: BTreeMap<ChapterNumber, Timestamp>,
     /// The last erasure.
     erased: Option<Erasure>,

@@ -19,24 +19,24 @@ pub struct ListRow<'a> {
     /// The network; a single address is a full-length prefix.
     pub network: IpNet,
     pub since: Timestamp,
-    /// Its end; `None`: until an administrator removes it.
+    /// When the entry expires; `None` if it stays until an administrator removes it.
     pub until: Option<Timestamp>,
-    /// How it was added.
+    /// How the entry was added.
     pub source: ListSource,
     /// The author of the last change.
     pub by: &'a Actor,
     /// An administrator's note; may be empty.
     pub note: Option<&'a Text>,
-    /// The entry of its event.
+    /// The log entry that contains the row's event.
     pub log_index: LogIndex,
 }
 
 /// How a list entry was added.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ListSource {
-    /// By an administrator, alone or from a file.
+    /// An administrator added the entry, alone or from a file.
     Manual,
-    /// After too many blocks.
+    /// The entry was added automatically after too many blocks.
     Threshold,
 }
 
@@ -55,16 +55,15 @@ impl ListSource {
 pub struct Shadow {
     /// The other list's network.
     pub network: IpNet,
-    /// How much of this entry it overrides.
+    /// How much of this entry is overridden.
     pub extent: Extent,
 }
 
 /// How much of a list entry another one overrides.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Extent {
-    /// All of it.
     Whole,
-    /// A part of it. Further entries may override other parts.
+    /// A part of the entry is overridden. Further entries may override other parts.
     Part,
 }
 
@@ -93,7 +92,7 @@ pub struct ListQuery<'a> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ListSort {
     Since,
-    /// The end; entries without one are last.
+    /// By expiry; entries without one come last.
     Expires,
     Network,
 }
@@ -142,7 +141,7 @@ impl DenylistView {
         self.rows_of_networks(list, &found, now)
     }
 
-    /// A page that needs no search; `None` for any other.
+    /// The page, if the query can be answered without a search.
     pub fn find_newest_listed(
         &self,
         list: AddressList,
@@ -157,7 +156,7 @@ impl DenylistView {
         })?
     }
 
-    /// The rows of a page. One that was removed meanwhile is missing.
+    /// The rows of a page. A row that was removed meanwhile is left out.
     pub fn rows_of_networks(
         &self,
         list: AddressList,
@@ -168,8 +167,8 @@ impl DenylistView {
         Found { items: rows.collect(), total: found.total }
     }
 
-    /// The entry of the other list that overrides a row or a part of it. The longest prefix wins;
-    /// of equals, the allowance. An entry of the threshold yields to every allowance.
+    /// The entry of the other list that overrides a row or a part of it. The longest prefix wins,
+    /// and the allowlist wins a tie. An automatic denial is overridden by every allowlist entry.
     pub fn shadow(&self, list: AddressList, row: &ListRow<'_>, now: Timestamp) -> Option<Shadow> {
         let of = |network: IpNet| Shadow {
             network,

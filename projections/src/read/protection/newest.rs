@@ -15,7 +15,7 @@ use crate::read::{Found, Page};
 /// list is cheaper.
 const MAX_HIDDEN: usize = 4_096;
 
-/// Rows of the same start are in order of their key.
+/// The rows, newest first. Rows with the same start time are in order of their key.
 #[derive(Clone)]
 pub(super) struct Newest<K> {
     rows: Ranked<(Reverse<Timestamp>, K)>,
@@ -32,7 +32,7 @@ impl<K> Default for Newest<K> {
 }
 
 impl<K: Ord + Copy> Newest<K> {
-    /// The order of these rows after the last entry.
+    /// Builds the order of these rows, as of the entry `applied`.
     pub(super) fn of(rows: impl Iterator<Item = (Timestamp, K)>, applied: LogIndex) -> Self {
         let rows = rows.map(|(since, key)| (Reverse(since), key)).collect();
         Self { rows, added: VecDeque::new(), forgotten: applied }
@@ -54,7 +54,7 @@ impl<K: Ord + Copy> Newest<K> {
         self.rows.remove(&(Reverse(since), key));
     }
 
-    /// What was added after an entry; `None` if that is too long ago.
+    /// The rows that were added after an entry; `None` if that entry is too old.
     pub(super) fn added_after(&self, index: LogIndex) -> Option<impl Iterator<Item = (Timestamp, K)>> {
         let added = self.added.iter().rev().take_while(move |(added, ..)| index < *added);
         (self.forgotten <= index).then(|| added.map(|(_, since, key)| (*since, *key)))
@@ -117,12 +117,12 @@ mod tests {
         }
     }
 
-    /// Rows of one start, as of an imported file.
+    /// Rows with the same start time, as after the import of a file.
     fn list(rows: u32) -> Newest<Counted> {
         Newest::of((0..rows).map(|row| (Timestamp::ZERO, Counted(row))), LogIndex::new(1))
     }
 
-    /// Comparisons for reading the whole list, and for its last page.
+    /// The number of comparisons for reading the whole list, and for its last page.
     fn cost(rows: u32, per: usize) -> (usize, usize) {
         let list = list(rows);
         let hidden = || (0..4).map(|row| (Timestamp::ZERO, Counted(row * rows / 4)));

@@ -17,13 +17,13 @@ pub const MAX_NOTES: usize = 32_768;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NoteRow {
-    /// Its position in the log, which identifies it.
+    /// The note's position in the log, which identifies it.
     pub id: Position,
-    /// When it was accepted.
+    /// When the leader accepted the entry.
     pub at: Timestamp,
-    /// When the host saw it, by its own clock.
+    /// When the host made the observation, by its own clock.
     pub observed_at: Timestamp,
-    /// The host that saw it.
+    /// The host that made the observation.
     pub host: HostId,
     pub noted: NoteObserved,
 }
@@ -31,7 +31,7 @@ pub struct NoteRow {
 /// Folds notes: at most [`MAX_NOTES`], kept as long as attacks.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct NoteLog {
-    /// Oldest first.
+    /// The notes, oldest first.
     rows: VecDeque<NoteRow>,
     /// The number of notes that were evicted early since attack data was last erased.
     dropped: u64,

@@ -1,7 +1,7 @@
-//! Keeps the rows of blocks and lists in order of their start, and knows which of them allowances
-//! override, so that neither a page nor a count goes through a whole list.
+//! Keeps the rows of blocks and lists in order of their start, and tracks which of them the
+//! allowlist overrides, so that neither a page nor a count goes through a whole list.
 //!
-//! All of it follows from the blocks and lists; no checkpoint holds it.
+//! All of this is derived from the blocks and lists, and is not stored in checkpoints.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -32,7 +32,7 @@ pub struct BlockKey {
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct RowOrder {
-    /// Blocks and denials that last beyond the latest entry.
+    /// The blocks and denials that had not ended by the time of the latest entry.
     rows: Newest<BlockKey>,
     ends: BTreeSet<(Timestamp, BlockKey)>,
     denied: Newest<IpNet>,
@@ -221,7 +221,7 @@ impl DenylistView {
     }
 
     /// A page of the rows in force at `now`, newest first, without those of entries after `as_of`.
-    /// `None` if that takes a search.
+    /// `None` if that needs a search.
     pub(super) fn newest(&self, page: Page, as_of: LogIndex, now: Timestamp) -> Option<Found<BlockKey>> {
         let order = &self.order;
         let ended = order.ends.iter().take_while(|(until, _)| *until <= now).map(|(_, key)| *key);

@@ -1,5 +1,5 @@
-//! Searches through a whole list in chunks. Between them the caller can release the read models, so
-//! that a long search does not delay new entries.
+//! Searches through a whole list in chunks. Between chunks the caller can release the read models,
+//! so that a long search does not delay new entries.
 
 use std::net::IpAddr;
 
@@ -14,7 +14,7 @@ use super::lists::{ListQuery, ListRow, ListSort};
 use super::order::BlockKey;
 use crate::read::{Found, Page};
 
-/// The rows of a chunk, which take well below a millisecond.
+/// The number of rows in a chunk. Searching one takes well below a millisecond.
 const CHUNK_ROWS: usize = 1_024;
 
 /// The value by which a row is sorted.
@@ -63,7 +63,7 @@ pub fn page_of<K: Copy>(sorted: &[K], page: Page) -> Found<K> {
 /// A search through blocks and denials.
 #[derive(Debug, Clone)]
 pub struct BlockSearch {
-    /// What it has found so far.
+    /// The rows found so far.
     pub hits: Hits<BlockKey>,
     place: Cursor,
 }
@@ -85,7 +85,7 @@ impl Default for BlockSearch {
 /// A search through the allowlist or the denylist.
 #[derive(Debug, Clone)]
 pub struct ListSearch {
-    /// What it has found so far.
+    /// The rows found so far.
     pub hits: Hits<IpNet>,
     last: Option<IpNet>,
 }
@@ -112,7 +112,7 @@ impl DenylistView {
                 for (address, blocks) in self.blocks.after(behind).take(CHUNK_ROWS) {
                     let in_force = blocks.iter().filter(|block| self.drops(address, block, now));
                     for block in in_force { add(block_row(address, block)); }
-                    count = count + 1;
+                    count += 1;
                     last = Cursor::Blocks(Some(address));
                 }
             }
@@ -121,7 +121,7 @@ impl DenylistView {
                     if self.is_in_force(network, denied.by, now) {
                         add(denied_row(network, denied));
                     }
-                    count = count + 1;
+                    count += 1;
                     last = Cursor::Denied(Some(network));
                 }
             }
@@ -148,7 +148,7 @@ impl DenylistView {
             if row.fits(query) {
                 search.hits.0.push((list_value(&row, query.sort), row.network));
             }
-            count = count + 1;
+            count += 1;
             search.last = Some(row.network);
         }
         count == CHUNK_ROWS

@@ -89,8 +89,8 @@ impl Explanation<'_> {
         sentences
     }
 
-    /// Why nothing is blocked at all, if so: by an order at this host or about it, or by the
-    /// cluster's settings.
+    /// Why nothing is blocked at all, if that is the case: an order at this host or about it, or
+    /// the cluster's settings.
     fn nothing_dropped(&self) -> Option<String> {
         if let Some(PanicOpened { since, by, note }) = &self.here.opened {
             let since = since.map(|since| format!(" since {}", moment(since))).unwrap_or_default();
@@ -149,7 +149,7 @@ impl Explanation<'_> {
         )
     }
 
-    /// `is blocked because of its country`.
+    /// A phrase such as `is blocked because of its country`.
     fn by_country(&self, verb: &str) -> String {
         let country = self.here.country.map(|country| country.to_string()).unwrap_or_default();
         let geo = &self.views.settings.current().geo;
@@ -188,7 +188,7 @@ impl Explanation<'_> {
         }
     }
 
-    /// `blocked until … because …`.
+    /// A phrase of the form `blocked until … because …`.
     fn block(&self, row: &DenylistRow<'_>) -> String {
         let on_ports = if row.sanction == Sanction::SoftBlock { " on SIP ports" } else { "" };
         let until = match row.until {
@@ -226,7 +226,7 @@ impl Explanation<'_> {
             }
             Reason::Attack(reason) => reason,
         };
-        let text = self.accused(reason);
+        let text = self.describe_reason(reason);
         match row.sanction {
             Sanction::Permanent => {
                 format!("it was blocked {} within 30 days; the last time it {text}", times(row.block_count))
@@ -238,7 +238,7 @@ impl Explanation<'_> {
 
     /// `tried 10 wrong passwords within a minute on 198.51.100.10 (bad-registrations, proven, 2
     /// hosts)`.
-    fn accused(&self, reason: &AttackReason) -> String {
+    fn describe_reason(&self, reason: &AttackReason) -> String {
         let at = reason.victim.map(|victim| format!(" on {victim}")).unwrap_or_default();
         let evidence = reason.evidence.name();
         let hosts = match self.hosts.len() {
@@ -253,7 +253,8 @@ impl Explanation<'_> {
         )
     }
 
-    /// Describes the blocks around phones of an address that no other block drops as a whole.
+    /// Describes the blocks that spare an address's working phones, if no other block drops the
+    /// whole address.
     fn around_phones(&self) -> Option<String> {
         let rows = || self.blocks.iter().filter(|row| self.views.spared_by(row).is_some());
         let block = self.block(rows().max_by_key(|row| row.until)?);
@@ -315,7 +316,7 @@ impl Explanation<'_> {
     }
 }
 
-/// What a source did to trigger a rule this often.
+/// Describes what a source did to trigger a rule `count` times.
 pub(crate) fn describe_attack(rule: Rule, count: u32) -> String {
     match rule {
         Rule::BadRegistrations => format!("tried {count} wrong passwords within a minute"),

@@ -12,7 +12,7 @@ use crate::digest::{Canonical, CanonicalHasher};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LastChange {
     pub by: Actor,
-    /// When it was accepted.
+    /// When the change was accepted.
     pub at: Timestamp,
     pub log_index: LogIndex,
 }
@@ -24,7 +24,7 @@ pub struct SettingsView {
     last_change: Option<LastChange>,
     /// The change since which the cluster blocks nothing.
     watching: Option<LastChange>,
-    /// Whether a person is the author of any change; `None` until the log's level records that.
+    /// Whether a user has made any change; `None` until the log's level records that.
     #[serde(default)]
     is_chosen: Option<bool>,
 }
@@ -40,13 +40,13 @@ impl SettingsView {
         self.watching.as_ref()
     }
 
-    /// Whether a person has changed or confirmed the settings, and not only the cluster itself.
+    /// Whether a user, and not only the cluster itself, has changed or confirmed the settings.
     pub fn is_chosen(&self) -> bool {
         self.is_chosen.unwrap_or_else(|| self.was_chosen_below_level_18())
     }
 
     /// Saved states below level 18 have only the last author. That is enough, since the cluster
-    /// made at most one change of its own before a person's first.
+    /// made at most one change of its own before a user's first.
     fn was_chosen_below_level_18(&self) -> bool {
         let is_by_person = self.last_change.as_ref().is_some_and(|change| change.by != Actor::System);
         is_by_person || 1 < self.current.version

@@ -19,17 +19,17 @@ const GATHERED_FOR: Duration = Duration::from_secs(60);
 /// An account that keeps failing at a telephone system.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StaleDevice<'a> {
-    /// The customer that has the system, or `system`.
+    /// The customer that owns the telephone system, or `system`.
     pub customer: &'a str,
     /// The account, as `user@host`.
     pub account: &'a Text,
-    /// The address of the equipment.
+    /// The device's address.
     pub source: IpAddr,
-    /// The telephone system.
+    /// The address of the telephone system.
     pub system: IpAddr,
-    /// The equipment's User-Agent; may be empty.
+    /// The device's User-Agent; may be empty.
     pub user_agent: &'a Text,
-    /// When it was noted.
+    /// When a sensor noted the device.
     pub at: Timestamp,
 }
 
@@ -57,15 +57,15 @@ impl ReadModels {
         topics.filter(|topic| self.mail.addressees_of_stale_devices(&self.accounts, topic, now).is_some()).collect()
     }
 
-    /// The devices whose account was first noted between two times, on the day of the first one. So
-    /// no account is in two mails of one day of UTC.
+    /// The devices whose account's first note of the day (UTC) falls between two times. The day is
+    /// that of the first time. So no account is in two mails of one day.
     pub(crate) fn first_devices_of_day(
         &self,
         since: Timestamp,
         until: Timestamp,
     ) -> impl Iterator<Item = StaleDevice<'_>> {
         let day = start_of_day(since);
-        // The notes come newest first, so each account's first one stays.
+        // The notes come newest first, so each account's oldest note is the one that is kept.
         let mut first = BTreeMap::new();
         for row in self.stale_notes(day, until).filter(|row| row.at < day.after(DAY)) {
             first.insert((row.noted.victim, row.noted.account.as_bytes()), row);
@@ -78,7 +78,7 @@ impl ReadModels {
         notes.filter(move |row| row.noted.kind == NoteKind::StaleCredential && row.at <= until)
     }
 
-    /// `None` if the note is older than the system's present owner.
+    /// The device that a note reports; `None` if the note predates the system's current owner.
     fn device_of<'a>(&'a self, row: &'a NoteRow) -> Option<StaleDevice<'a>> {
         let noted = &row.noted;
         let at = row.at;

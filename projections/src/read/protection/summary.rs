@@ -25,7 +25,7 @@ const NANOS_PER_MINUTE: u64 = 60_000_000_000;
 pub struct SummaryView {
     /// Attacks by minute of log time, for a day.
     minutes: BTreeMap<u64, BTreeMap<AttackKind, u32>>,
-    /// Newest last.
+    /// The latest blocks, the newest last.
     latest: VecDeque<(IpAddr, BlockId)>,
 }
 
@@ -54,11 +54,11 @@ pub struct Summary<'a> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct KindCount {
     pub attack: AttackKind,
-    /// Within the last 60 minutes.
+    /// Attacks within the last 60 minutes.
     pub last_hour: u64,
-    /// Within the last 1,440 minutes.
+    /// Attacks within the last 1,440 minutes.
     pub last_day: u64,
-    /// In the attack log.
+    /// Attacks in the attack log.
     pub kept: u64,
 }
 
@@ -87,7 +87,7 @@ impl SummaryView {
         self.latest.retain(|(address, block)| denylist.rows_of(*address, now).any(|row| row.block == *block));
     }
 
-    /// An extended block is recorded once, where it began.
+    /// Records a block among the latest. An extended block is recorded only once, at its beginning.
     pub(in crate::read) fn note_block(&mut self, address: IpAddr, block: BlockId) {
         if self.latest.contains(&(address, block)) {
             return;

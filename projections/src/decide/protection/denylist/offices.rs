@@ -13,8 +13,8 @@ use crate::block_table::{SITE_PREFIX, network_of};
 use crate::decide::Model;
 use crate::decide::protection::escalation;
 
-/// How long after a list of spared phones a block may begin with it. A sensor sends the list just
-/// before the attack; an older one may lack phones.
+/// The maximum age of a list of spared phones for use by a new block. A sensor sends the list just
+/// before it reports the attack; an older list may lack phones.
 const LIST_IS_FRESH: Duration = Duration::from_secs(60);
 
 /// Narrows the offence of an address, so that its block cuts off no phone that the log knows of.

@@ -9,7 +9,7 @@ use super::codes::short;
 use super::column::Dictionary;
 use crate::read::TextFilter;
 
-/// IPv4 first, four bytes each.
+/// The sorted addresses. IPv4 addresses come first, and take four bytes each.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(super) struct Addresses {
     #[serde(with = "super::packed")]

@@ -14,7 +14,7 @@ use crate::digest::{Canonical, CanonicalHasher};
 /// than three megabytes.
 const APART_FROM: usize = MOST_ROWS / 2;
 
-/// A part's name. It determines the attacks in it, and no other part has it.
+/// A part's unique name, which determines the attacks in the part.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct PartName(pub [u8; 32]);
 
@@ -35,13 +35,13 @@ impl Part {
         codec::encode_state(self.0.as_ref())
     }
 
-    /// Reads [`Part::encode`].
+    /// Decodes the output of [`Part::encode`].
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, StateError> {
         codec::decode_state(bytes).map(|segment| Self(Arc::new(segment)))
     }
 }
 
-/// A log without its parts.
+/// An attack log without its separately saved parts.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Outline(OutlineData<Segment, AttackRow>);
 
@@ -79,7 +79,7 @@ impl AttackLog {
         std::iter::once(codec::encode_named(&self.outline())).chain(parts)
     }
 
-    /// Reads [`AttackLog::frames`]. Parts in `held` are shared instead of decoded.
+    /// Decodes the output of [`AttackLog::frames`]. Parts in `held` are shared instead of decoded.
     pub(crate) fn from_frames<E: From<StateError>>(
         held: &[Part],
         mut next: impl FnMut() -> Result<Vec<u8>, E>,
@@ -115,7 +115,7 @@ fn is_apart(segment: &Arc<Segment>) -> bool {
 }
 
 impl Outline {
-    /// Restores the log. It asks for its parts in order.
+    /// Restores the attack log, requesting its parts in order.
     pub(in crate::read) fn fill<E>(
         self,
         mut find: impl FnMut(PartName) -> Result<Part, E>,

@@ -7,7 +7,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 use super::segment::MOST_ROWS;
 
-/// The codes of every column that has one value only.
+/// The codes that all columns with only one value share.
 static ZEROS: [u8; MOST_ROWS] = [0; MOST_ROWS];
 
 /// One byte for each row, or two if there are more than 256 values.
@@ -17,7 +17,7 @@ pub(super) enum Codes {
     Many(#[serde(with = "super::packed")] Vec<u16>),
 }
 
-/// An index in a segment, which always fits.
+/// Converts an index in a segment to `u16`, into which it always fits.
 #[inline]
 pub(super) fn short(place: usize) -> u16 {
     u16::try_from(place).unwrap_or(u16::MAX)
@@ -102,7 +102,7 @@ impl Codes {
     }
 }
 
-/// Reads codes of one byte. Zeros are shared, as they were before they were written.
+/// Deserialises one-byte codes. All-zero codes are shared again, as they were before saving.
 fn few<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Cow<'static, [u8]>, D::Error> {
     let codes: Vec<u8> = super::packed::deserialize(deserializer)?;
     Ok(ZEROS.get(..codes.len()).filter(|zeros| *zeros == codes).map_or(Cow::Owned(codes), Cow::Borrowed))

@@ -48,7 +48,8 @@ impl<T: Hash + Ord + Copy> Dictionary for Vec<T> {
     }
 }
 
-/// A field with few or often repeated values. Its dictionary has each once, in rising order.
+/// A field with few or often repeated values. Its dictionary has each value once, in ascending
+/// order.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct Column<D> {
     pub(super) values: D,
@@ -118,7 +119,7 @@ pub(super) fn list_used<'a, D: Dictionary>(
     rows.iter().enumerate().map(place).collect()
 }
 
-/// The codes of several parts in one piece. Each part has a table of its new codes.
+/// Concatenates the codes of several parts, translating each part's codes by its own table.
 pub(super) fn recoded<'a>(
     parts: impl Iterator<Item = (&'a Codes, Range<usize>)> + Clone,
     new: &[Vec<u16>],

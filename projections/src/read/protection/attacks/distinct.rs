@@ -20,7 +20,7 @@ pub(super) struct Distinct<T> {
 }
 
 impl<T: Hash + Ord + Copy> Distinct<T> {
-    /// An empty list with room for this many values. It grows if there are more.
+    /// An empty list with capacity for this many values. It grows if there are more.
     pub(super) fn with_capacity(values: usize) -> Self {
         Self { slots: vec![0; (SLOTS_PER_VALUE * values).next_power_of_two()], values: Vec::with_capacity(values) }
     }
@@ -68,7 +68,8 @@ impl<T: Hash + Ord + Copy> Distinct<T> {
         self.values
     }
 
-    /// Each value once in rising order, and for each index of the list its index among those.
+    /// The distinct values in ascending order, and a map from each index of the list to its index
+    /// among them.
     pub(super) fn into_sorted(self) -> (Vec<T>, Vec<usize>) {
         let mut listed: Vec<(T, usize)> = self.values.into_iter().zip(0..).collect();
         // Sorted dictionaries leave sorted runs, on which a stable sort is fastest.

@@ -19,7 +19,7 @@ use crate::decide::{Endpoint, Endpoints};
 use crate::read::TextFilter;
 use crate::read::protection::endpoints::AddressRanges;
 
-/// The maximum number of terms of a search: each may cost a walk through the log.
+/// The maximum number of terms of a search, since each may cost a pass over the log.
 pub const MAX_TERMS: usize = 16;
 
 /// The search value that matches a missing field: an unknown country, or a system without name or
@@ -50,7 +50,7 @@ pub struct AttackFilter {
     pub(super) range: Range,
 }
 
-/// A part of the log.
+/// A range of the log, by time and entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Range {
     /// The inclusive start.
@@ -70,7 +70,7 @@ pub(super) struct Term {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Condition {
-    /// Source, victim, user agent, account or the name of one of these hosts.
+    /// Matches the source, victim, user agent or account, or one of these hosts by its name.
     Anywhere(TextFilter, Vec<HostId>),
     Source(TextFilter),
     Victim(TextFilter),
@@ -90,7 +90,7 @@ pub(super) enum Condition {
 }
 
 impl Default for AttackFilter {
-    /// Every attack that is held.
+    /// Matches every stored attack.
     fn default() -> Self {
         let range = Range { since: Timestamp::ZERO, until: None, last: LogIndex::new(u64::MAX) };
         Self { terms: Vec::new(), range }
@@ -98,16 +98,17 @@ impl Default for AttackFilter {
 }
 
 impl AttackFilter {
-    /// Every attack that is kept at `now`.
+    /// Matches every attack that is still kept at `now`.
     pub fn kept_at(now: Timestamp) -> Self {
         let oldest = now.before(ATTACKS_KEPT_FOR);
-        // Attacks are kept for less than that time, unless the epoch is nearer.
+        // Attacks are kept for less than `ATTACKS_KEPT_FOR`, a limit that cannot apply close to the
+        // epoch.
         let is_near = now < Timestamp::ZERO.after(ATTACKS_KEPT_FOR);
         let since = if is_near { oldest } else { Timestamp::from_nanos(oldest.nanos().saturating_add(1)) };
         Self::default().within(Some(since), None)
     }
 
-    /// Only what was accepted within `[since, until)`.
+    /// Only attacks that were accepted within `[since, until)`.
     #[must_use]
     pub fn within(mut self, since: Option<Timestamp>, until: Option<Timestamp>) -> Self {
         self.range.since = self.range.since.max(since.unwrap_or_default());
@@ -134,7 +135,7 @@ impl AttackFilter {
         self.and(Condition::Source(TextFilter::address(address)))
     }
 
-    /// Only attacks on these systems, since their customer has had them.
+    /// Only attacks on these systems, from the time at which their customer got them.
     #[must_use]
     pub fn on(self, systems: crate::decide::Systems) -> Self {
         self.and(Condition::Owned(systems))
@@ -213,7 +214,7 @@ const MAX_SHOWN: usize = 64;
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Word {
     text: String,
-    /// Position of its first colon outside of quotes.
+    /// The position of the word's first colon outside of quotes.
     colon: Option<usize>,
     is_excluded: bool,
 }
@@ -250,7 +251,8 @@ fn words(text: &str) -> Vec<Word> {
     words
 }
 
-/// The condition of a word, or a hint. A field without a value is no condition yet.
+/// The condition for a word, or a hint if the word is invalid. A field without a value gives no
+/// condition yet.
 fn condition(
     word: &str,
     colon: Option<usize>,
@@ -325,7 +327,8 @@ fn host(value: &str, hosts: &[(HostId, String)]) -> Result<Vec<HostId>, String> 
     Ok(named)
 }
 
-/// The telephone systems with this name or customer; if there are none, those with a part of it.
+/// The telephone systems with exactly this name or customer. If there are none, those whose name or
+/// customer contains the text.
 fn system(
     text: &TextFilter, value: &str,
     endpoints: &Endpoints,

@@ -61,7 +61,7 @@ impl Numbers {
         }
     }
 
-    /// The first index within a range of rising numbers whose number is at least this.
+    /// The first index in a range of ascending numbers whose number is at least `number`.
     pub(super) fn first_from(&self, number: u64, within: Range<usize>) -> usize {
         let Range { mut start, mut end } = within;
         // Most segments are wholly before a time or wholly after it.

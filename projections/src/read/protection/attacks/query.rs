@@ -16,7 +16,7 @@ use super::select::{Selected, Selector};
 use super::{AttackFilter, AttackLog, AttackRow};
 use crate::read::Page;
 
-/// The maximum number of buckets of a rate: more than a screen has columns.
+/// The maximum number of buckets of a rate. It is more than a screen has columns.
 pub const MAX_BUCKETS: u64 = 4_096;
 /// The initial capacity of a count: enough for all countries, or the addresses of a cluster.
 const USUAL_VALUES: usize = 1_024;
@@ -36,7 +36,7 @@ pub enum Dimension {
     Endpoint,
     /// SIP method or protocol.
     Kind,
-    /// The host that saw it.
+    /// The host that saw the attack.
     Host,
     /// The rule that was triggered.
     Rule,
@@ -53,7 +53,7 @@ pub enum Shared {
     Endpoint(IpAddr),
     /// SIP method or protocol.
     Kind(AttackKind),
-    /// The host that saw them.
+    /// The host that saw the attacks.
     Host(HostId),
     /// The rule that was triggered.
     Rule(Rule),
@@ -147,7 +147,8 @@ impl AttackLog {
         })
     }
 
-    /// Counts the matching attacks by the values of a field: the most frequent values, most first.
+    /// Counts the matching attacks by the values of a field. Returns the most frequent values, in
+    /// descending order of count.
     pub fn count_by(&self, filter: &AttackFilter, by: Dimension, most: usize) -> Vec<(Shared, usize)> {
         match by {
             Dimension::Country => {
@@ -295,7 +296,7 @@ fn skipping<T>(skip: &mut usize, items: impl Iterator<Item = T>) -> impl Iterato
     })
 }
 
-/// The most frequent values, most first.
+/// The most frequent values, in descending order of count.
 fn first<T: Copy>(
     mut counts: Vec<(T, usize)>,
     most: usize,
@@ -305,8 +306,8 @@ fn first<T: Copy>(
     counts.into_iter().take(most).map(|(item, count)| (shared(item), count)).collect()
 }
 
-/// Nanoseconds of a bucket, such that this span does not need too many. A span that begins within a
-/// bucket touches one more.
+/// The width of a bucket in nanoseconds, widened so that this span does not need too many buckets.
+/// A span that begins within a bucket touches one more.
 fn width(bucket: Duration, span: u64) -> u64 {
     let asked = u64::try_from(bucket.as_nanos()).unwrap_or(u64::MAX).max(1);
     asked.saturating_mul((span / asked).div_ceil(MAX_BUCKETS - 2).max(1))

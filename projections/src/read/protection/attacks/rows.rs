@@ -10,7 +10,8 @@ use super::codes::{Codes, short};
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct CodedRows {
     pub(super) codes: Codes,
-    /// For each value, the number of rows with lower values; at the end the number of rows.
+    /// For each value, the number of rows with lower values. A last item has the total number of
+    /// rows.
     #[serde(with = "super::packed")]
     starts: Vec<u32>,
     /// The rows sorted by value, to find those of a rare value quickly; empty if the column has no
@@ -143,7 +144,7 @@ impl CodedRows {
 
 /// Rows that have one of some values.
 pub(super) struct MatchingRows<'a> {
-    /// The number of such rows.
+    /// The number of matching rows.
     pub(super) count: usize,
     access_path: AccessPath<'a>,
 }
@@ -155,7 +156,7 @@ enum AccessPath<'a> {
     /// The values form few runs, such as those with a common beginning: many rows are compared at
     /// once.
     Runs(&'a Codes, Vec<RangeInclusive<u16>>),
-    /// A table lookup of each row's value: one if it matches.
+    /// Each row's value is looked up in a table, which has a 1 for each matching value.
     Table(&'a Codes, Vec<u8>),
 }
 

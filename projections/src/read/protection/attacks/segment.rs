@@ -90,7 +90,7 @@ impl Segment {
             ordinals: numbers(rows.clone().map(|row| u64::from(row.id.ordinal))),
             times: numbers(rows.clone().map(|row| row.at.nanos())),
             delays: numbers(
-                rows.clone().map(|row| folded(row.at.nanos().wrapping_sub(row.observed_at.nanos()))),
+                rows.clone().map(|row| zigzag_encode(row.at.nanos().wrapping_sub(row.observed_at.nanos()))),
             ),
             source_ports: numbers(rows.clone().map(|row| u64::from(row.source_port))),
             counts: numbers(rows.clone().map(|row| u64::from(row.count))),
@@ -149,7 +149,7 @@ impl Segment {
         Some(AttackRow {
             id: self.id(place),
             at: Timestamp::from_nanos(at),
-            observed_at: Timestamp::from_nanos(at.wrapping_sub(unfolded(self.delays.get(place)))),
+            observed_at: Timestamp::from_nanos(at.wrapping_sub(zigzag_decode(self.delays.get(place)))),
             host: self.hosts.get(place)?,
             source: self.sources.get(place)?,
             source_port: u16::try_from(self.source_ports.get(place)).ok()?,
@@ -270,12 +270,12 @@ fn join_numbers(parts: &[(&Segment, Range<usize>)], column: fn(&Segment) -> &Num
 
 /// Zigzag encoding: maps a signed difference to a number that is small if the difference is near
 /// zero.
-fn folded(difference: u64) -> u64 {
+fn zigzag_encode(difference: u64) -> u64 {
     let signed = difference.cast_signed();
     ((signed << 1) ^ (signed >> 63)).cast_unsigned()
 }
 
-fn unfolded(number: u64) -> u64 {
+fn zigzag_decode(number: u64) -> u64 {
     (number >> 1) ^ (number & 1).wrapping_neg()
 }
 

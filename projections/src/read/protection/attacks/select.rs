@@ -1,5 +1,5 @@
-//! Selects the rows of a segment that match a filter. The dictionaries answer most of it: a term
-//! that matches all values or none needs no look at the rows.
+//! Selects the rows of a segment that match a filter. The dictionaries answer most of a filter: a
+//! term that matches all values or none needs no access to the rows.
 
 use std::hash::Hash;
 use std::ops::Range;
@@ -33,7 +33,7 @@ pub(super) struct Selected<'a> {
 
 /// Rows that match in at least one column; or, if excluded, those that match in none.
 struct Marking<'a> {
-    /// Each with the first row for which it counts.
+    /// The matching rows of each column, with the first row from which they count.
     columns: Vec<(usize, MatchingRows<'a>)>,
     is_excluded: bool,
 }
@@ -195,7 +195,7 @@ impl<'a> Selected<'a> {
         (start..).zip(marks).filter(|(_, mark)| *mark != 0).map(|(place, _)| place).collect()
     }
 
-    /// One for each row of the block that matches all terms, zero for the others.
+    /// A byte for each row of the block: 1 if the row matches all terms, otherwise 0.
     fn marks(&self, block: Range<usize>) -> Vec<u8> {
         let mut terms = self.terms.iter().map(|term| term.marks(block.clone()));
         let mut fitting = terms.next().unwrap_or_else(|| vec![1; block.len()]);
@@ -207,7 +207,7 @@ impl<'a> Selected<'a> {
 }
 
 impl Marking<'_> {
-    /// One for each row of the block that matches, zero for the others.
+    /// A byte for each row of the block: 1 if the row matches, otherwise 0.
     fn marks(&self, block: Range<usize>) -> Vec<u8> {
         let mut marks = vec![0_u8; block.len()];
         for (first, having) in self.columns.iter().filter(|(first, _)| *first < block.end) {

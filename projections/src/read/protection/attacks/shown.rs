@@ -32,7 +32,7 @@ impl ShownTexts {
         let mut distinct = Distinct::with_capacity(parts.iter().map(|(part, _)| part.values.len()).sum());
         let mut places = Vec::with_capacity(parts.len());
         for (Self { values, codes }, range) in parts {
-            // All rows together use every text.
+            // The full range of rows uses every text.
             let used = match range.len() == codes.len() {
                 true => vec![1; values.len()],
                 false => codes.counts(range.clone(), values.len()),

@@ -13,20 +13,20 @@ use super::select::{Selected, Selector};
 use super::{AttackFilter, AttackLog, AttackOrder, AttackRow};
 use crate::read::{Found, Page};
 
-/// The maximum number of sources that are grouped at once, counted in every segment that has them:
-/// some 200 megabytes. More sources take several rounds.
+/// The maximum number of sources that are grouped at once, which take about 200 megabytes. A source
+/// counts once for each segment that has it. More sources take several rounds.
 const GROUPED: usize = 1 << 22;
 
 /// The attacks of one source.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SourceRow {
     pub source: IpAddr,
-    /// Its country at the last attack, if known.
+    /// The source's country at its last attack, if known.
     pub country: Option<Country>,
     pub attacks: usize,
-    /// When the first one was accepted.
+    /// When the first attack was accepted.
     pub first: Timestamp,
-    /// When the last one was accepted.
+    /// When the last attack was accepted.
     pub last: Timestamp,
     pub kinds: BTreeSet<AttackKind>,
 }
@@ -56,7 +56,8 @@ impl AttackLog {
     }
 
     fn sources(&self, filter: &AttackFilter, is_meant: impl Fn(IpAddr) -> bool) -> Vec<SourceGroup> {
-        // Most sources return. Those are counted in place, and only new ones are sorted.
+        // Most sources attack repeatedly. Those are counted in place, and only new sources are
+        // sorted.
         let mut groups = Vec::new();
         let mut new = Vec::new();
         for selected in self.selected(&Selector::new(filter)) {

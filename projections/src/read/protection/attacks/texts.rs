@@ -8,7 +8,7 @@ use super::column::Dictionary;
 use crate::read::TextFilter;
 use crate::read::filter::is_printable;
 
-/// Terminates each text. Searched texts are UTF-8, which never contains it.
+/// The byte that terminates each text. Searched texts are UTF-8, which never contains it.
 const END: u8 = 0xff;
 
 /// The size from which a trigram filter is kept. Smaller texts are searched faster than the filter
@@ -21,15 +21,15 @@ const MOST_BITS: usize = 1 << 16;
 /// Texts that are searched.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(super) struct Texts {
-    /// As received.
+    /// The texts as they were received.
     kept: Lines,
-    /// As displayed, in lower case; empty if that is the same.
+    /// The texts as displayed, in lower case; empty if they equal `kept`.
     searched: Lines,
     #[serde(rename = "sieve")]
     trigrams: TrigramFilter,
 }
 
-/// Texts in one piece, each with its terminator.
+/// Texts in one buffer, each with its terminator.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(super) struct Lines {
     #[serde(with = "super::packed")]
@@ -101,7 +101,7 @@ impl Dictionary for Texts {
 }
 
 impl Texts {
-    /// Indexes of the texts that contain this lower-case one.
+    /// The indexes of the texts that contain `part`, which is in lower case.
     pub(super) fn containing(&self, part: &memmem::Finder<'_>) -> Vec<u16> {
         if !self.trigrams.may_have(part.needle()) {
             return Vec::new();
@@ -174,7 +174,8 @@ fn triples(bytes: &[u8]) -> impl Iterator<Item = u32> {
     bytes.windows(3).map(triple)
 }
 
-/// Word and bit of a triple, for a power of two of bits. The multiplier spreads similar triples.
+/// The word and bit of a trigram in a filter of `bits` bits, a power of two. The multiplier spreads
+/// similar trigrams.
 fn place(triple: u32, bits: usize) -> (usize, u64) {
     let spread = triple.wrapping_mul(0x9e37_79b1) >> 8;
     let bit = spread as usize & bits.wrapping_sub(1);
