@@ -99,11 +99,11 @@ impl Iterator for Events {
                 self.ask_for_output("output");
             }
             let room = MAX_LINE.saturating_sub(self.line.len() as u64);
-            match (&mut self.stream).handle_message(room).read_until(b'\n', &mut self.line) {
+            match (&mut self.stream).take(room).read_until(b'\n', &mut self.line) {
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {}
                 Ok(0) | Err(_) => return None,
                 Ok(_) => {
-                    let message = serde_json::from_slice(&std::mem::handle_message(&mut self.line)).ok()?;
+                    let message = serde_json::from_slice(&std::mem::take(&mut self.line)).ok()?;
                     self.handle_message(&message);
                 }
             }

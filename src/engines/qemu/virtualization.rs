@@ -59,7 +59,7 @@ impl Facts {
             (Err(Errno::ACCESS | Errno::PERM), _) => Virtualization::KvmPermissionDenied,
             (Err(_), _) => Virtualization::KvmDeviceMissing,
             (Ok(()), _) if !has_hardware_module => Virtualization::SoftwareKvm("unknown".to_owned()),
-            (Ok(()), Some(Err(errno_of))) => Virtualization::KvmRunFailed(errno_of),
+            (Ok(()), Some(Err(number))) => Virtualization::KvmRunFailed(number),
             (Ok(()), Some(Ok(())) | None) => Virtualization::Active,
         }
     }
@@ -143,8 +143,8 @@ pub fn run_guest(accelerator: &str) -> Result<(), i32> {
 
 /// Finds the errno in QEMU's error output, whose lines end with the `strerror` text.
 fn errno_in_output(said: &str) -> Option<i32> {
-    (1..=Errno::HWPOISON.raw_os_error()).find(|errno_of| {
-        let text = io::Error::from_raw_os_error(*errno_of).to_string();
+    (1..=Errno::HWPOISON.raw_os_error()).find(|number| {
+        let text = io::Error::from_raw_os_error(*number).to_string();
         text.split_once(" (").is_some_and(|(text, _)| said.lines().any(|line| line.ends_with(text)))
     })
 }
