@@ -120,7 +120,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(15);
 /// The pause after a connection could not be accepted.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 const SWEEP_INTERVAL: Duration = Duration::from_secs(3_600);
-/// How often the service checks that no other program has removed its rules for NAT, or ended its
+/// How often the service checks that no other program has removed its NAT rules, or stopped its
 /// DHCP servers.
 const NAT_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 /// The grace period for stopping a server at the host's shutdown, unless its lease sets one.
@@ -186,7 +186,7 @@ struct Activity {
     last: Instant,
 }
 
-/// Raises the limit of open files, as far as the hard limit allows. Each server takes a few.
+/// Raises the limit of open files up to the hard limit. Each server needs a few descriptors.
 fn allow_open_files() {
     use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
     const OPEN_FILES: u64 = 16_384;
@@ -284,7 +284,7 @@ fn start_threads(service: &Arc<Service>) -> Result<(), Problem> {
     spawn_background(service, |service| service.filters.watch())
 }
 
-/// Ends the service of this folder, and stops all its servers gracefully and at the same time.
+/// Terminates the service in `directory`, and stops all its servers gracefully and in parallel.
 pub fn stop_servers(directory: &Path) -> Result<(), Problem> {
     if !directory.exists() {
         return Ok(());
@@ -308,7 +308,7 @@ pub fn stop_servers(directory: &Path) -> Result<(), Problem> {
         stops.into_iter().filter_map(|stop| stop.join().ok()).collect()
     });
     let stopped = stopped.and(Pools::disconnect_images(&directory)).and(crate::fence_agent::end(&directory));
-    // Remove NAT last, since a telephone system signs off from its carrier while it stops.
+    // Remove NAT last, since a telephone system unregisters from its carrier while it stops.
     let nat_removed = Nat::new(&directory, &server_dirs.tag).remove().and(Router::open(&server_dirs).remove());
     // A server that could not be stopped keeps its filter.
     let stopped = stopped.and_then(|()| GuardTables::open(&directory, &server_dirs.tag).remove());
@@ -399,8 +399,8 @@ impl ServerDirs {
         dhcp::follow(&self.directory, || self.all().iter().filter_map(qemu::hardware::started_with).collect())
     }
 
-    /// Updates DHCP after a server has started or ended. Most machines know their address without
-    /// DHCP, so a failure keeps none from running.
+    /// Updates DHCP after a server has started or stopped. A failure is not fatal, since most
+    /// machines know their address without DHCP.
     fn update_dhcp(&self, server_dir: &ServerDir) {
         if qemu::hardware::is_recorded(server_dir)
             && let Err(problem) = self.serve_dhcp()

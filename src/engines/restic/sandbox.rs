@@ -1,8 +1,8 @@
-//! Starts restic in a root folder and a user namespace of its own.
+//! Starts restic with its own root folder and user namespace.
 //!
-//! The root holds only the system's programs, one server's files and the repository, so no link in
-//! a backup leads to a file of the host. It is in memory, and takes the keys with it when restic
-//! ends. In the namespace a container's files have the owners that the container sees.
+//! The root contains only the system's programs, one server's files and the repository, so no link
+//! in a backup leads to a file of the host. It is in memory, so the keys in it vanish when restic
+//! exits. In the namespace, a container's files have the owners that the container sees.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -53,7 +53,7 @@ umount -n -c -l /old /proc
 exec unshare --user --keep-caps setpriv --pdeathsig KILL \
     sh -c 'echo ready && read -r go && exec "$@"' sh "$@""#;
 
-/// What a sandbox holds of the host.
+/// The parts of the host that are visible in a sandbox.
 pub(super) struct Mounts<'a> {
     /// An empty folder, on which the sandbox's root is mounted.
     pub(super) root: &'a Path,
@@ -87,15 +87,15 @@ pub(super) fn command(mounts: &Mounts<'_>) -> Command {
     command
 }
 
-/// Gives a sandbox that is ready its ids and these files, and lets restic start. Returns its
+/// Writes a waiting sandbox's id maps and these files, and lets restic start. Returns restic's
 /// standard input.
 pub(super) fn release<'a>(
     child: &mut Child,
     files: impl Iterator<Item = (&'a str, &'a [u8])>,
 ) -> io::Result<ChildStdin> {
     let process = PathBuf::from(format!("/proc/{}", child.id()));
-    // restic stays the host's root, which owns the repository, under the first id after the
-    // container's.
+    // Map the host's root, which owns the repository, to the first id after the container's range.
+    // restic runs as that user.
     for map in ["uid_map", "gid_map"] {
         fs::write(process.join(map), format!("0 {FIRST_ID} {IDS}\n{IDS} 0 1\n"))?;
     }

@@ -1,4 +1,4 @@
-//! How restic's snapshots are labelled as backups, and which of them count. It does no IO.
+//! Labels restic's snapshots as backups, and decides which of them are valid. It does no IO.
 
 use std::collections::BTreeSet;
 
@@ -9,10 +9,10 @@ use serde::Deserialize;
 
 /// The tag of every backup of a server.
 pub(super) const TAG: &str = "palisade";
-/// The start of the tag by which one snapshot voids another.
+/// The prefix of the tag by which one snapshot marks another as incomplete.
 pub(super) const VOIDS: &str = "incomplete=";
-/// The start of an exclude pattern that matches no file, and carries the manifest. The list of
-/// snapshots has it in JSON, so one call lists all backups; as a tag it would flood restic's table.
+/// The prefix of an exclude pattern that matches no file, and carries the manifest. The JSON list
+/// of snapshots includes it, so one call lists all backups. A tag would flood restic's table.
 const MANIFEST_PATTERN: &str = "/palisade-manifest/";
 
 /// A snapshot in the output of `restic snapshots --json`.
@@ -36,8 +36,8 @@ pub(crate) struct Backup {
     pub(crate) stored: StoredBackup,
 }
 
-/// Palisade's snapshots in a repository. One whose manifest cannot be read is in neither list: a
-/// later version may have made it.
+/// Palisade's snapshots in a repository. A snapshot with an unreadable manifest is in neither list,
+/// since a later version may have made it.
 #[derive(Default)]
 pub(super) struct Listing {
     pub(super) backups: Vec<Backup>,
@@ -49,7 +49,7 @@ pub(super) fn point_tag(point: RecoveryPointId) -> String {
     format!("point={point}")
 }
 
-/// The arguments with which `restic backup` labels a backup. `json` is the manifest's.
+/// The arguments with which `restic backup` labels a backup. `json` is the serialised manifest.
 pub(super) fn labels(manifest: &Manifest, point: RecoveryPointId, json: &[u8]) -> Vec<String> {
     let time: String = manifest.taken_at.to_string().replace('T', " ").chars().take(19).collect();
     vec![

@@ -17,15 +17,15 @@ use crate::problem::{IoContext, invalid};
 
 /// The tag and the host name of every state of a cluster.
 const STATE_TAG: &str = "palisade-state";
-/// Which states of one cluster are kept.
+/// The options of `restic forget` that select which saved states of a cluster are kept.
 const RETENTION: [&str; 2] = ["--keep-last=3", "--keep-within=14d"];
 /// The maximum size of a state's first line, whose last word is the cluster's id.
 const MAX_HEADING_BYTES: u64 = 128;
 
 impl Repository<'_> {
-    /// Stores a state as the file `state`, and forgets that cluster's older ones unless it
-    /// `keeps_all`. A new cluster never displaces the states of a lost one. `interrupt` makes a
-    /// read of `state` fail.
+    /// Stores a cluster's state as the file `state`, and removes that cluster's older states unless
+    /// `keeps_all` is set. A new cluster never displaces the states of a lost one. `interrupt`
+    /// makes a read of `state` fail.
     pub(crate) fn store_state(
         &self,
         state: impl Read + Send,
@@ -41,8 +41,8 @@ impl Repository<'_> {
         let host = format!("--host={STATE_TAG}");
         let tags = format!("--tag={STATE_TAG},cluster={cluster}");
         let (sender, started) = mpsc::channel::<ChildStdin>();
-        // restic saves what it has when its input ends. So after a failure the input stays open
-        // until restic is ended.
+        // restic would save a partial state at the end of its input. After a failure, keep the
+        // input open until restic is terminated.
         let feed = move || {
             let mut input = started.recv().ok()?;
             let fed = input.write_all(heading.as_bytes()).and_then(|()| io::copy(&mut state, &mut input));

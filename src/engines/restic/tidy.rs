@@ -1,4 +1,4 @@
-//! Lists a repository, and removes what has expired. The list needs no right to write.
+//! Lists a repository's backups, and removes the expired ones. Listing needs no write access.
 
 use engine_protocol::{RepositoryMaintenance, RepositoryFindings, StoredBackup};
 use log_format::event::{Integrity, Problem};
@@ -13,8 +13,8 @@ use super::snapshots::{Backup, Listing, TAG};
 const MAX_FORGOTTEN_PER_CALL: usize = 4_096;
 
 impl Repository<'_> {
-    /// Removes these backups, and lists those that are there afterwards. It makes the repository
-    /// only if the server says that there is none.
+    /// Removes these backups, and lists the remaining ones. Creates the repository only if the
+    /// server says that there is none.
     pub(crate) fn tidy(
         &self,
         expired: &[RecoveryPointId],

@@ -1,5 +1,5 @@
-//! Commands in a virtual machine, through its guest agent. The agent takes a command's input before
-//! its start, and gives its output after its end.
+//! Runs commands in a virtual machine, through its guest agent. The agent needs a command's whole
+//! input before the start, and returns the output only after the exit.
 
 pub(super) mod files;
 
@@ -20,7 +20,7 @@ use crate::volume::password;
 
 /// The maximum input of a command. The agent keeps the same amount of its output.
 const MAX_INPUT_BYTES: usize = 16 << 20;
-/// A command gets no input if none has come within this time.
+/// How long to wait for input. If none arrives, the command runs without any.
 const INPUT_TIMEOUT: Duration = Duration::from_secs(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The exit code of a shell for a program that it cannot find.
@@ -87,7 +87,7 @@ fn read_input(session: &Session) -> Result<Vec<u8>, Problem> {
     }
 }
 
-/// Runs a program to its end. The program is signalled to end if the session is cut.
+/// Runs a program to completion. The program is sent a signal if the session disconnects.
 fn run(agent: &Agent, words: &[&str], input: &[u8], session: &Session) -> Result<CommandExit, Problem> {
     let (program, arguments) = words.split_first().ok_or_else(|| invalid("no program is named"))?;
     let mut command = json!({"path": program, "arg": arguments, "capture-output": true});

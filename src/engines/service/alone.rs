@@ -1,7 +1,8 @@
-//! Starts servers without the cluster. Those that no other host could be running start
-//! automatically, and the others only on a person's command.
+//! Starts servers without the cluster. Servers that no other host could be running start
+//! automatically, and the others only on an administrator's command.
 //!
-//! A server is *borrowed* if it was started here from a recovery point without the log's knowledge.
+//! A server is *borrowed* if it was started here from a recovery point, and the cluster's log has
+//! no record of that.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -23,13 +24,13 @@ use crate::process::since_boot;
 use crate::records::{self, held};
 
 const FILE: &str = "alone.json";
-/// How long a service that has started waits for its host, before it starts servers by itself.
+/// How long a new service waits for the host process before it starts servers by itself.
 const HOST_WAIT: Duration = Duration::from_secs(20);
-/// The pause between two attempts to start servers. A pool or a bridge may come late.
+/// The pause between two attempts to start servers. A pool or a bridge may appear late.
 const RETRY_DELAY: Duration = Duration::from_secs(15);
 /// How long the host's report that another host answers stays valid.
 const PEER_REPORT_VALIDITY: Duration = Duration::from_secs(10);
-/// The maximum number of servers in the list: all of a cluster.
+/// The maximum number of servers in the list, which is as many as a cluster can have.
 const MAX_SERVERS: usize = 4_096;
 /// The maximum number of servers that start at once.
 const MAX_STARTS: usize = 8;
@@ -37,7 +38,7 @@ const MAX_STARTS: usize = 8;
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Saved {
     startable: Vec<Startable>,
-    /// The servers that were started from a recovery point, of whose volumes the log knows nothing.
+    /// The servers that were started from a recovery point. The log has no record of their volumes.
     borrowed: Vec<Startable>,
 }
 
@@ -45,7 +46,7 @@ pub(super) struct Alone {
     path: PathBuf,
     /// Mirrors the file on disk. The lock is held during a write.
     saved: Mutex<Saved>,
-    /// When the host last showed that it is running, and which other hosts answered it.
+    /// When the host process was last seen running, and which other hosts it could reach then.
     host: Mutex<Option<(Duration, Vec<HostId>)>>,
 }
 
@@ -108,7 +109,7 @@ impl Service {
             AloneRequest::Borrowed => Ok(EngineResponse::Borrowed(held(&self.alone.saved).borrowed.clone())),
             AloneRequest::Run { with_copies, is_trial } => {
                 let Saved { mut startable, borrowed } = held(&self.alone.saved).clone();
-                // A server that was borrowed before goes on with the volume that it has here.
+                // A server that was borrowed before keeps using its existing volume here.
                 startable.retain(|candidate| borrowed.iter().all(|borrowed_server| borrowed_server.epoch_token.server != candidate.epoch_token.server));
                 startable.retain(|candidate| with_copies || !matches!(candidate.exclusivity, Exclusivity::Standby(..)));
                 startable.extend(borrowed);
@@ -150,8 +151,7 @@ impl Service {
         let Startable { epoch_token, definition, exclusivity } = server.clone();
         let execute = |request| self.execute_request(request, &CallContext::default()).map(drop);
         if let Exclusivity::Standby(_, point) = exclusivity {
-            // An existing volume is left from an earlier stay of the server here, and must not be
-            // started.
+            // An existing volume dates from an earlier time on this host, and must not be started.
             if !self.alone.is_borrowed(epoch_token.server) && self.find_volume(epoch_token.server)?.is_some() {
                 return Err(invalid("this host still has an earlier volume of it"));
             }
@@ -172,7 +172,7 @@ impl Service {
         execute(EngineRequest::Start(epoch_token, definition))
     }
 
-    /// Starts the servers that no other host could have, for as long as the host does not come up.
+    /// Starts the servers that no other host could be running, while the host process stays down.
     pub(super) fn start_without_host(self: &Arc<Self>) {
         thread::sleep(HOST_WAIT);
         while held(&self.alone.host).is_none() {

@@ -1,5 +1,5 @@
-//! Announces the addresses of servers that have come onto the network, within the budget for ARP.
-//! No start waits for that.
+//! Announces the addresses of servers that have joined the network, within the ARP rate limit. A
+//! server's start does not wait for the announcement.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
@@ -16,12 +16,13 @@ use crate::records::held;
 
 /// The seconds between the rounds for a container, as in RFC 5227.
 const CONTAINER_PAUSES: &[u64] = &[2];
-/// A machine's own driver sends its ARP, so the rounds must last until it has booted.
+/// The seconds between the rounds for a virtual machine. Its own driver sends the ARP, so the
+/// rounds must continue until it has booted.
 const MACHINE_PAUSES: &[u64] = &[1, 2, 3, 4, 5, 5, 10, 10, 10, 15, 15];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Round {
-    /// The first rounds of all servers go before any repetition.
+    /// The round's number. The first rounds of all servers have priority over repetitions.
     number: usize,
     due_at: Duration,
 }

@@ -72,8 +72,8 @@ impl Service {
         session.cancelling(|context| archive::write(folder, manifest, session, context))
     }
 
-    /// Writes all manifests that can be written, so that a lost pool holds up no other. Returns the
-    /// first problem.
+    /// Writes the manifests, and continues after a failure, so that a lost pool blocks no other.
+    /// Returns the first problem.
     fn describe(&self, all: &[(String, Manifest)]) -> Result<(), Problem> {
         let mut stores = BTreeMap::new();
         let mut write = |(pool, manifest): &(String, Manifest)| {

@@ -1,4 +1,4 @@
-//! The request `Audio`: keeps the classifier for audio on the ports of servers, and reads it.
+//! Handles the request `Audio`: attaches the audio classifier to servers' ports, and reads it.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -19,7 +19,7 @@ pub(super) struct Audio(Mutex<State>);
 
 #[derive(Default)]
 struct State {
-    /// Loaded for the first server that runs.
+    /// The classifier's counters; `None` until they are loaded for the first running server.
     counters: Option<Result<AudioCounters, Problem>>,
     /// The ports that have the classifier, each with the position of its server.
     attached: BTreeMap<u32, usize>,

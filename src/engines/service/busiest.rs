@@ -1,5 +1,5 @@
-//! Finds the busiest processes of the whole machine, on request only. A scan that misses its
-//! deadline runs on, and the answer has the last list.
+//! Finds the busiest processes of the whole machine, on request only. If a scan misses its
+//! deadline, it continues in the background and the previous list is returned.
 
 use std::cmp::Reverse;
 use std::fs;
@@ -24,7 +24,7 @@ const CPU_SAMPLE_TIME: Duration = Duration::from_millis(500);
 const SCAN_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// A list younger than this is reused, so that many callers cost no more than one.
 const LIST_IS_FRESH: Duration = Duration::from_secs(2);
-/// How the topmost cgroup of a container begins; the container's name follows.
+/// The prefix of a container's topmost cgroup. The container's name follows it.
 const CONTAINER_CGROUP: &str = "/lxc.payload.";
 
 #[derive(Default)]
@@ -73,7 +73,7 @@ fn scan(server_dirs: &[ServerDir]) -> Vec<(engine_protocol::Process, Option<Serv
         let busy_millis = later.cpu_ticks.saturating_sub(earlier.cpu_ticks) * TICK_MILLIS;
         Some((u32::try_from(busy_millis * 1_000 / millis(since.elapsed()).max(1)).ok()?, id, later))
     }));
-    // Among idle processes, those come first that have worked most since their start.
+    // Break ties, as among idle processes, by the total CPU time.
     busy.sort_by_key(|(cpu_permille, _, stat)| Reverse((*cpu_permille, stat.cpu_ticks)));
     let describe = |(cpu_permille, id, stat): (u32, u32, Stat)| {
         let process = Process::open(id)?;
@@ -84,8 +84,8 @@ fn scan(server_dirs: &[ServerDir]) -> Vec<(engine_protocol::Process, Option<Serv
     busy.into_iter().filter_map(describe).take(TOP_PROCESSES).collect()
 }
 
-/// A process in a container is known by its cgroup, since it chooses its own command line. QEMU and
-/// the monitor of LXC have the server's name in theirs.
+/// Finds the server to which a process belongs. A container's process is identified by its cgroup,
+/// since it can fake its command line. QEMU and LXC's monitor have the server's name in theirs.
 fn server_of(process: &Process, server_dirs: &[ServerDir]) -> Option<ServerId> {
     let cgroups = process.read("cgroup")?;
     let found = match cgroups.split_once(&format!("{CONTAINER_CGROUP}palisade-")) {

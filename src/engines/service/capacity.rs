@@ -1,4 +1,4 @@
-//! What this host can give to servers, and the changes of its pools.
+//! Reports this host's capacity for servers, and changes its pools.
 
 use std::net::IpAddr;
 use std::thread;
@@ -38,7 +38,7 @@ impl Service {
                 Ok(())
             }
             PoolChange::Remove => {
-                // The name becomes a part of a path, so it must be that of a pool.
+                // The name becomes part of a path, so accept only the name of an existing pool.
                 if self.pools.get(name).is_ok() {
                     self.evict_cached_images(name, 0);
                 }

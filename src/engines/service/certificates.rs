@@ -20,7 +20,7 @@ use crate::problem::{IoContext, failed, invalid, missing};
 use crate::program;
 use crate::records::held;
 
-/// Long enough for a hook to wait until the name servers have its record.
+/// The timeout for a DNS hook: long enough to wait until the name servers have its record.
 const HOOK_TIMEOUT: Duration = Duration::from_secs(300);
 /// How long a challenge is answered if the host never ends its session.
 const MAX_CHALLENGE_TIME: Duration = Responder::LONGEST;
@@ -45,7 +45,7 @@ impl Service {
                 if set.is_ok() && session.send(Frame::End).is_ok() {
                     session.wait_for_cut(MAX_CHALLENGE_TIME);
                 }
-                // A hook that has failed may have set the record all the same.
+                // Clean up even after a failed hook, which may still have set the record.
                 if let Err(problem) = self.run_dns_hook(&hook, "cleanup", &name, &value)
                     && set.is_ok()
                 {
@@ -67,7 +67,7 @@ impl Service {
         {
             return Err(invalid("an order has up to 20 answers of letters, digits, dots, - and _"));
         }
-        // A frame with a guest's MAC address must leave no host but the guest's.
+        // Only the host that runs the guest may send frames with the guest's MAC address.
         let is_running = || server.is_none_or(|server| self.runs.is_live(server));
         let (addresses, bridges) = match server {
             Some(server) => {

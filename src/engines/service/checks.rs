@@ -159,7 +159,7 @@ fn validate_health_checks(health_checks: &[HealthCheck]) -> Result<(), Problem> 
     if health_checks.len() > MAX_HEALTH_CHECKS {
         return Err(invalid(format!("a host asks at most {MAX_HEALTH_CHECKS} servers at once")));
     }
-    // A command is checked where it runs, so that a bad one costs no other server its reply.
+    // A command is validated where it runs, so that a bad one does not fail the whole request.
     health_checks.iter().try_for_each(|health_check| match &health_check.probe {
         HealthProbe::Sip { nic, .. } => nic.as_ref().map_or(Ok(()), check_nic),
         HealthProbe::Gateway(nic) => check_nic(nic),
@@ -254,7 +254,7 @@ fn check_nic(nic: &NicConfig) -> Result<(), Problem> {
     if is_odd || nic.address.prefix_len() == 0 {
         return Err(invalid(format!("'{}' is not a server's address, such as 10.0.0.2/24", nic.address)));
     }
-    // On a bridge that the host makes, only a routed address has its gateway outside.
+    // On a bridge that the host creates, only a routed address may have an off-subnet gateway.
     let may_be_outside = nic.awaits_bridge || nic.address == address.into();
     let is_usable =
         gateway.is_ipv4() == address.is_ipv4() && !gateway.is_unspecified() && !gateway.is_loopback();

@@ -1,7 +1,7 @@
-//! Reads the counters of many servers at once, without a wait for a guest or a disk.
+//! Reads the counters of many servers at once, without waiting for a guest or a disk.
 //!
-//! The size of a volume may take a program, or wait for a disk. So sizes are read in the
-//! background, one at a time, and the answer has the last one.
+//! Measuring a volume may run a program or wait for a disk. Sizes are therefore measured in the
+//! background, one at a time, and the answer has the most recent ones.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -15,12 +15,12 @@ use crate::engine::{Guest, ServerDir};
 use crate::network::netlink::{self, Link};
 use crate::network::traffic::{self, Traffic};
 
-/// A volume is not counted more often than this.
+/// The minimum time between two measurements of a volume.
 const RECOUNT_AFTER: Duration = Duration::from_secs(15 * 60);
-/// One request starts no further count after this time.
+/// A request starts no further measurement after this time.
 const LONGEST_ROUND: Duration = Duration::from_secs(5);
 
-/// The lock that is held while volumes are counted.
+/// The lock that is held while volumes are measured.
 #[derive(Default)]
 pub(super) struct DiskCounts(Mutex<()>);
 
@@ -41,7 +41,7 @@ impl Service {
         counters
     }
 
-    /// Counts the volumes that are due, the oldest count first.
+    /// Measures the volumes that are due, starting with the least recently measured.
     fn count_disks(&self, servers: &[ServerId]) {
         let Ok(_counting) = self.disk_counts.0.try_lock() else { return };
         let began = Instant::now();

@@ -33,11 +33,11 @@ use crate::records::{self, held};
 /// The file in a server's folder that makes `port-up` call [`set_port_deadline`]. Its lines are
 /// this program, the service's folder and the server's id.
 const HOOK_FILE: &str = "lease";
-/// The file in the service's folder with the boot's id, and the numbers of its classifier.
+/// The file in the service's folder with the boot id, and the kernel's ids of the classifier.
 const CLASSIFIER_FILE: &str = "classifier.json";
 /// The maximum number of ports with a deadline: many times those of a full host.
 const MAX_PORTS: u32 = 16_384;
-/// How long after a failure the classifier is not loaded again.
+/// How long to wait before loading the classifier again after a failure.
 const RETRY_DELAY: Duration = Duration::from_secs(60);
 
 pub(super) struct Deadlines {
@@ -120,7 +120,7 @@ impl Deadlines {
         if state.without_script.is_empty() && state.load() { Expiry::Unplug } else { Expiry::Stop }
     }
 
-    /// The numbers under which the fence agent finds the classifier.
+    /// The kernel ids by which the fence agent finds the classifier.
     pub(super) fn classifier_ids(&self) -> Option<KernelIds> {
         let mut state = held(&self.state);
         state.load();
@@ -148,7 +148,7 @@ impl Deadlines {
         .any(|port| port.server == server && port.gate.is_open(since_boot()))
     }
 
-    /// Makes the kernel follow the leases. It writes no file.
+    /// Updates the deadlines in the kernel from the leases. It writes no file.
     pub(super) fn follow(&self) -> Result<(), Problem> {
         let mut state = held(&self.state);
         let wanted = self.leases.deadlines();
@@ -159,7 +159,7 @@ impl Deadlines {
         let State { classifier: Some(classifier), attached, .. } = &mut *state else {
             return self.set_expired_ports_down(&wanted);
         };
-        // The known ports go first, since the list of interfaces waits for a busy kernel.
+        // Update the known ports first, since listing the interfaces can block on a busy kernel.
         attached.retain(|port, server| wanted.get(server).is_none_or(|end| classifier.set(*port, end).is_ok()));
         // Read the known ports first, so that one which `port-up` adds meanwhile is not mistaken
         // for one that has gone.
@@ -195,8 +195,8 @@ impl Deadlines {
         outcome
     }
 
-    /// Sets down the ports whose lease has expired. This replaces a classifier that an earlier
-    /// service could load, and this one cannot.
+    /// Brings down the ports whose lease has expired. This is the fallback if an earlier service
+    /// could load the classifier and this one cannot.
     fn set_expired_ports_down(&self, wanted: &BTreeMap<ServerId, Deadline>) -> Result<(), Problem> {
         let links = netlink::links().failed_to("list the host's interfaces")?;
         let expired = wanted.iter().filter(|(_, deadline)| deadline.end <= since_boot());
@@ -257,7 +257,7 @@ impl Deadlines {
 }
 
 impl State {
-    /// Loads the classifier unless it is loaded, and returns whether it is there.
+    /// Loads the classifier if necessary, and returns whether it is loaded.
     fn load(&mut self) -> bool {
         if self.classifier.is_none() && self.failed_at.is_none_or(|at| at.elapsed() >= RETRY_DELAY) {
             match Classifier::load(MAX_PORTS).and_then(|loaded| loaded.check().map(|()| loaded)) {
@@ -273,7 +273,7 @@ impl State {
     }
 }
 
-/// Sets a port down that cannot get its deadline.
+/// Brings a port down because its deadline cannot be set.
 fn fail_closed(server: ServerId, port: &Link, error: &std::io::Error) -> Result<(), Problem> {
     if has_gone(error) || !port.is_up {
         return Ok(());
@@ -287,7 +287,7 @@ fn ports_of<'a>(server_dir: &ServerDir, links: &'a [Link]) -> Vec<&'a Link> {
     if !noted.is_empty() {
         return noted;
     }
-    // An earlier version has noted no ports.
+    // Ask the engine, since earlier versions did not record the ports.
     guest(server_dir).and_then(|guest| guest.ports(links).ok()).unwrap_or_default()
 }
 

@@ -32,7 +32,7 @@ pub(super) struct Record {
     /// During a move within this host: the pool of the server's other volume.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     second: Option<String>,
-    /// The epoch of the last such move whose other volume is gone.
+    /// The epoch of the last move within this host whose other volume has been removed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     dropped: Option<Epoch>,
 }
@@ -101,7 +101,8 @@ impl Epochs {
         self.change(epoch_token, note).map(drop)
     }
 
-    /// Records that a server uses its volume in this pool, if it had none or that was its second.
+    /// Records that a server uses its volume in this pool, if it had no volume on record or this
+    /// was its second volume.
     pub(super) fn record_use(&self, epoch_token: EpochToken, pool: &str) -> Result<(), Problem> {
         let note = |record: &mut Record| {
             if record.volume.is_none() || record.second.as_deref() == Some(pool) {
@@ -121,8 +122,8 @@ impl Epochs {
         self.change(epoch_token, note).map(drop)
     }
 
-    /// Refuses late requests of a move within this host. Returns `None` if its second volume is
-    /// gone already.
+    /// Checks the epoch before a move within this host drops its second volume, and refuses late
+    /// requests. Returns `None` if that volume is already gone.
     pub(super) fn admit_drop(&self, epoch_token: EpochToken) -> Result<Option<Record>, Problem> {
         let record = self.change(self.after(epoch_token)?, |_| Ok(()))?;
         Ok((record.dropped < Some(epoch_token.epoch)).then_some(record))

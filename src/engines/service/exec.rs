@@ -1,7 +1,7 @@
 //! The session `Exec`: runs a command in a container, and relays its input and output.
 //!
-//! One thread passes the client's frames to the command. The session's own thread passes the
-//! command's output on, and watches for the command's end and for a cut connection.
+//! One thread passes the client's frames to the command. The session's own thread relays the
+//! command's output, and watches for the command's exit and for a disconnect.
 
 mod input;
 mod relay;
@@ -76,7 +76,7 @@ impl Service {
     }
 }
 
-/// Shows the user a message of the service, in the place where the command's errors appear.
+/// Sends the user a message from the service, on the stream that carries the command's errors.
 fn send_message(session: &Session, exec: &Exec, text: &str) {
     let _gone = session.send(match exec.terminal {
         Some(_) => Frame::Data(format!("palisade: {text}\r\n").into()),
@@ -146,7 +146,7 @@ fn release_output(slave: OwnedFd) -> io::Result<()> {
     Ok(tcflow(&slave, Action::OOn)?)
 }
 
-/// Stops the thread that passes the input, and ends the command if its output could not be relayed.
+/// Stops the input thread, and terminates the command if its output could not be relayed.
 fn end(
     mut command: Attached,
     relayed: io::Result<()>,

@@ -26,7 +26,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const REPEAT_AFTER: Duration = Duration::from_secs(3);
 /// How long a new agent may take to answer.
 const START_TIMEOUT: Duration = Duration::from_secs(5);
-/// An agent that has let this many orders in a row time out is replaced.
+/// The agent is replaced after this many consecutive timeouts.
 const MAX_TIMEOUTS: u8 = 3;
 
 pub(super) struct FenceAgent {
@@ -50,7 +50,7 @@ impl FenceAgent {
         })
     }
 
-    /// Starts an agent, which ends the one before it.
+    /// Starts a new agent, which terminates the previous one.
     fn start(&self, directory: &Path) -> Result<(), Problem> {
         let mut command = Command::new(&self.program.0);
         command.args(["engines", "--fence-agent", "--directory"]).arg(directory).current_dir("/");
@@ -62,7 +62,7 @@ impl FenceAgent {
 }
 
 impl Service {
-    /// The request `Watch`.
+    /// Handles the request `Watch`: passes the orders to the agent, and returns its findings.
     pub(super) fn watch(&self, orders: Orders) -> Result<Findings, Problem> {
         *held(&self.fence_agent.orders) = Some((orders.clone(), since_boot()));
         let mut findings = self.instruct(orders)?;
@@ -119,7 +119,7 @@ impl Service {
     }
 }
 
-/// The likeliest owner of the rules that drop what a bridge forwards.
+/// Guesses which program owns the firewall rules that drop bridged traffic.
 fn bridge_filter() -> BridgeFilter {
     let has_ufw = fs::read_to_string("/etc/ufw/ufw.conf")
         .is_ok_and(|text| text.lines().any(|line| line == "ENABLED=yes"));

@@ -62,7 +62,8 @@ impl Service {
         let server_dir = self.server_dirs.of(file.server);
         let files = self.guest_files(&server_dir)?;
         download::send(&files, file, session)?;
-        // A wipe or a rollback takes files away under a download, which would then be incomplete.
+        // A wipe or a rollback during a download removes files, which leaves the download
+        // incomplete.
         let root = |files: &GuestFiles| files.find(Path::new("/")).ok().map(|root| root.identity());
         if self.guest_files(&server_dir).is_ok_and(|now| root(&now) == root(&files)) {
             return Ok(());
@@ -88,8 +89,8 @@ impl Service {
         download::send(&GuestFiles::of_volume(draft.path())?, file, session)
     }
 
-    /// Receives an upload, and returns what it has replaced; `None` for a machine, whose own
-    /// programs do the work.
+    /// Receives an upload, and returns what it has replaced. Returns `None` for a virtual machine,
+    /// where the guest's own programs install the files.
     pub(super) fn upload(&self, file: &GuestPath, session: &Session) -> Result<Option<Replaced>, Problem> {
         checked_path(&file.path)?;
         if self.is_machine(file.server)? {

@@ -1,4 +1,5 @@
-//! Keeps the filters of all ports in step with their servers and with the host's isolation.
+//! Keeps the packet filters of all ports up to date with their servers' settings and the host's
+//! isolation rules.
 
 use std::collections::BTreeSet;
 use std::sync::Mutex;
@@ -28,7 +29,7 @@ use crate::records::{self, held};
 const ISOLATION_FILE: &str = "isolation.json";
 /// How often the service checks whether chains or interfaces have changed.
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
-/// How often all filters are checked without such a change, which also retries a failed repair.
+/// How often all filters are checked even if nothing has changed. This retries a failed repair.
 const REPAIR_INTERVAL: Duration = Duration::from_secs(30);
 
 pub(super) struct Filters {
@@ -40,11 +41,11 @@ pub(super) struct Filters {
 
 struct State {
     isolation: Isolation,
-    /// The servers that have no process yet, and whose filters must stay all the same.
+    /// The starting servers. They have no process yet, but their filters must not be removed.
     starting: BTreeSet<ServerId>,
 }
 
-/// Marks a server as starting until it is dropped.
+/// A guard that marks a server as starting until the guard is dropped.
 pub(super) struct Starting<'a>(&'a Filters, ServerId);
 
 impl Drop for Starting<'_> {
@@ -101,7 +102,8 @@ impl Filters {
         self.apply(&state.isolation, server_dir, new)
     }
 
-    /// Changes the MAC address of a running server. Meanwhile its filter passes the old one too.
+    /// Changes the MAC address of a running server. During the change its filter allows both
+    /// addresses.
     pub(super) fn set_mac(&self, server_dir: &ServerDir, guest: &dyn Guest, mac: Mac) -> Result<(), Problem> {
         let Some(old) = PortFiles(&server_dir.folder).settings() else { return guest.set_mac(mac) };
         let apply = |settings| self.apply(&held(&self.state).isolation, server_dir, settings);
@@ -111,7 +113,7 @@ impl Filters {
         changed.and(applied)
     }
 
-    /// Lets a server to which some destinations are closed send INVITEs to these URIs for a minute.
+    /// Exempts INVITEs to these URIs from a server's blocked destinations for one minute.
     pub(super) fn spare(&self, server_dir: &ServerDir, uris: &[String]) -> Result<(), Problem> {
         if uris.is_empty() {
         return Ok(());

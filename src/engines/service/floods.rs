@@ -1,4 +1,4 @@
-//! Slows down a container that prints without end. LXC's monitor writes that output to the host's
+//! Throttles a container that floods its console. LXC's monitor writes that output to the host's
 //! own disk, outside the container's cgroup and so outside its limits.
 //!
 //! The kernel reports when the monitor renames a full log file, so quiet servers cost nothing.
@@ -20,13 +20,13 @@ use crate::problem::IoContext;
 use crate::records::held;
 use crate::{console, lxc};
 
-/// A monitor runs at full speed again when it has not filled a file for this long.
+/// A monitor's throttle is lifted when it has not filled a log file for this long.
 const CALM_AFTER: Duration = Duration::from_secs(5);
 const CHECK_INTERVAL: Timespec = Timespec { tv_sec: 1, tv_nsec: 0 };
 
 pub(super) struct Floods {
     renames: OwnedFd,
-    /// The server of each watched folder. The kernel ends a watch with its folder.
+    /// The server of each watched folder. The kernel removes a watch when its folder is deleted.
     watched: Mutex<BTreeMap<i32, ServerId>>,
 }
 
@@ -46,7 +46,7 @@ impl Floods {
         }
     }
 
-    /// Waits a moment for servers that have filled a file.
+    /// Waits briefly, and returns the servers that have filled a log file.
     fn next(&self) -> Vec<ServerId> {
         let _ready_or_late = poll(&mut [PollFd::new(&self.renames, PollFlags::IN)], Some(&CHECK_INTERVAL));
         let mut buffer = [MaybeUninit::uninit(); 4_096];
@@ -72,7 +72,7 @@ impl Service {
     pub(super) fn watch_output(self: &Arc<Self>) {
         for server_dir in self.server_dirs.all() {
             self.floods.watch(&server_dir);
-            // An earlier service may have ended during a flood.
+            // Lift any throttle, since an earlier service may have exited during a flood.
             lxc::slow_down_monitor(&server_dir, false);
         }
         let mut slowed = BTreeMap::new();

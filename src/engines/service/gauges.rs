@@ -28,11 +28,11 @@ pub(super) struct Readings(Mutex<BTreeMap<ServerId, Reading>>);
 
 #[derive(Default, Clone, Copy)]
 struct Reading {
-    /// The process of the run that was measured.
+    /// The PID of the main process of the run that was measured.
     run: u32,
     gauges: Gauges,
-    /// The last finding. A fault is reported only once it is found twice, since changes take a
-    /// moment.
+    /// The connection state at the last poll. A fault is reported only after two polls have found
+    /// it, since changes take a moment.
     found: Option<Connection>,
     /// The length of the server's output when that was last read.
     printed: u64,
@@ -108,7 +108,7 @@ fn connection(
     }
     let given = Vec::from_iter(nics.iter().flat_map(|nic| nic.addresses.iter().copied()));
     let losses = Losses::of(run.id, &given, &NicNames::read(&server_dir.folder))?;
-    // A guest may do without IPv6 beside its IPv4.
+    // A guest that has IPv4 counts as connected even without its IPv6.
     let is_whole = nics.iter().all(|nic| {
         let has_v4 = nic.addresses.iter().any(|network| network.addr().is_ipv4());
         let mut needed = nic.addresses.iter().filter(|network| network.addr().is_ipv4() == has_v4);

@@ -50,7 +50,7 @@ pub(super) fn running_state(server_dir: &ServerDir, guest: &dyn Guest) -> Runnin
 }
 
 fn running_state_with_links(server_dir: &ServerDir, guest: &dyn Guest, links: Option<&[Link]>) -> Running {
-    // The list of links may predate a start that has just finished, so a fresh one confirms it.
+    // The list of links may predate a start that has just finished, so confirm with a fresh list.
     let is_cut = links.is_some_and(|links| is_unplugged(server_dir, guest, links))
         && netlink::links().is_ok_and(|links| is_unplugged(server_dir, guest, &links));
     let lacks_filter = PortFiles(&server_dir.folder).needs_repair();
@@ -161,7 +161,7 @@ impl Service {
         }
     }
 
-    /// Continues a paused server, unless a full pool has paused it and is still full.
+    /// Resumes a paused server, unless a full pool has paused it and is still full.
     pub(super) fn resume(&self, guest: &dyn Guest, pool: &str) -> Result<(), Problem> {
         let Some(pause) = guest.state().pause else { return Ok(()) };
         if pause == Pause::Write {

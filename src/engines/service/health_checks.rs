@@ -35,9 +35,10 @@ use crate::process::wait_for;
 use crate::records::held;
 use crate::volume::launch::Launch;
 
-/// The time after which the request is answered. A reply that is missing then is unknown.
+/// The deadline for answering the request. Checks without a reply by then count as unknown.
 const REQUEST_TIMEOUT: Duration = Duration::from_millis(3_900);
-/// How long a check waits for a new private link. Without one, a container is checked from nearby.
+/// How long a check waits for a new private link. Without the link, a container is checked from
+/// nearby, which bypasses the route that phones take.
 const LINK_TIMEOUT: Duration = Duration::from_millis(600);
 /// How long a gateway has to answer: the time of three ARP requests.
 const GATEWAY_TIMEOUT: Duration = Duration::from_millis(2_500);
@@ -46,7 +47,7 @@ const COMMAND_TIMEOUT: Timespec = Timespec { tv_sec: 3, tv_nsec: 0 };
 /// The maximum number of commands that run at once.
 const MAX_COMMANDS: usize = 128;
 
-/// The servers in which a command runs, or is being killed.
+/// The servers in which a check's command is running or being killed.
 #[derive(Default)]
 pub(super) struct RunningChecks(Mutex<BTreeSet<ServerId>>);
 
@@ -66,7 +67,8 @@ impl Service {
             let sender = sender.clone();
             match (run.engine, probe) {
                 (_, HealthProbe::Sip { port: 0, .. }) => {}
-                // No request passes the port of a machine that the kernel has unplugged.
+                // Skip a machine without a lease, since the kernel lets no request through its
+                // port.
                 (EngineKind::Qemu, _) if self.require_lease(server).is_err() => {}
                 (_, HealthProbe::Sip { nic: Some(nic), port }) if nic.bridge.is_some() => {
                     nics.insert(number, nic.clone());
@@ -107,8 +109,8 @@ impl Service {
         replies
     }
 
-    /// Returns the target of a server whose private link is ready. Any other server is checked by a
-    /// thread of its own, which waits for the link first.
+    /// Returns the SIP target of a server whose private link is ready. Otherwise spawns a thread
+    /// that waits for the link and then runs the check.
     fn target_or_ask_later(
         self: &Arc<Self>,
         server: ServerId, run: &LiveRun,
@@ -169,7 +171,7 @@ impl Service {
         });
     }
 
-    /// Runs a health check on a server in a test boot. Fails if the host cannot set up the route to
+    /// Runs a health check on a server in a test boot. Fails if the host cannot set up a route to
     /// it.
     pub(super) fn ask_isolated(
         &self,
@@ -214,8 +216,8 @@ impl Service {
         number: usize, replies: Replies,
     ) {
         let mut running = held(&self.checks.0);
-        // Start no command if it would be frozen with its container, or if the last one has
-        // outlived its kill.
+        // Start no command if the container is frozen, or if the previous command has survived
+        // being killed.
         if run.pause.is_some() || running.contains(&server) {
             let _too_late = replies.send((number, HealthCheckResult::Silent.into()));
             return;
@@ -228,7 +230,7 @@ impl Service {
             if overdue.is_none() {
                 held(&service.checks.0).remove(&server);
             }
-            // The reply goes first, since a kill can take seconds.
+            // Send the reply first, since killing the command can take seconds.
             let _too_late = replies.send((number, reply.into()));
             drop(replies);
             if let Some(command) = overdue {
@@ -242,8 +244,8 @@ impl Service {
     }
 }
 
-/// Checks the targets, each of which has the number of its health check. The calling thread ends up
-/// in another network namespace, and must do nothing else.
+/// Checks the targets by SIP. Each comes with the number of its health check. The calling thread is
+/// left in another network namespace, and must not be reused.
 fn ask_by_sip(targets: Vec<(usize, Target)>, replies: &Replies) {
     let (numbers, targets): (Vec<_>, Vec<_>) = targets.into_iter().unzip();
     let found = round::ask_all(&targets, getrandom::u64().unwrap_or_default());
@@ -265,7 +267,7 @@ pub(super) fn route_inside(process: &Arc<OwnedFd>, nic: Option<&NicConfig>) -> S
     SipRoute { network: Arc::clone(process), from: address, to: address }
 }
 
-/// Whether a container has asked for the MAC address of a NIC's gateway, and has had no answer.
+/// Whether a container has tried and failed to resolve the MAC address of a NIC's gateway.
 pub(super) fn misses_gateway(process: &Arc<OwnedFd>, nic: &NicConfig) -> bool {
     let unanswered = route_inside(process, Some(nic)).enter(netlink::unanswered_neighbours);
     unanswered.is_ok_and(|listed| listed.is_ok_and(|all| all.contains(&nic.gateway)))

@@ -20,7 +20,7 @@ use crate::{console, records};
 
 const HOOK: Hook = Hook { name: "snapshot hook", path: "/etc/palisade/snapshot-hook" };
 /// The marker in a server's folder that exists from the start of the hook's `before` run until an
-/// `after` run has succeeded. It is empty unless one has failed.
+/// `after` run has succeeded. The file is empty unless a run has failed.
 const HOOK_STARTED_MARKER: &str = "snapshot-hook-started";
 /// How long one run of a hook may take.
 const DEFAULT_LIMIT_SECONDS: u32 = 30;
@@ -33,7 +33,7 @@ const CHUNK_BYTES: u64 = 1 << 20;
 /// How often a running hook is checked for a cancelled request and for its time limit.
 const CHECK_INTERVAL: Timespec = Timespec { tv_sec: 0, tv_nsec: 100_000_000 };
 
-/// A program that a container may have.
+/// A hook: an optional program in a container that the service runs.
 #[derive(Clone, Copy)]
 pub(super) struct Hook {
     pub(super) name: &'static str,
@@ -170,8 +170,9 @@ impl HookOutput {
         !matches!(result, Ok(0))
     }
 
-    /// Adds the hook's output to its server's output, and returns the end of an error message that
-    /// says so. The output may hold passwords, so only users who may enter the server can read it.
+    /// Appends the hook's output to its server's console log, and returns a phrase for the error
+    /// message that says so. The output may contain passwords, so only users who may enter the
+    /// server can read it.
     fn keep(&self, server_dir: &ServerDir, called: &str) -> &'static str {
         let text = String::from_utf8_lossy(&self.tail);
         let lines = format!("\n--- `{called}` has failed, and printed: ---\n{}\n", text.trim_end());

@@ -1,9 +1,9 @@
-//! Each pool's cache of what was unpacked for a path or a large template.
+//! Each pool's cache of unpacked images and large templates.
 //!
 //! An entry is an image whose id comes from the fingerprint of its source. Its record is the empty
-//! file `cache/unpacked/POOL/ID`, whose time is that of the entry's last use. The record is written
-//! before the snapshot and removed after it. Only a recorded snapshot is ever evicted, and no
-//! server is harmed by an eviction.
+//! file `cache/unpacked/POOL/ID`, whose modification time is the entry's last use. The record is
+//! written before the snapshot and removed after it. Only a recorded snapshot is ever evicted, and
+//! an eviction affects no server.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -54,8 +54,8 @@ impl Service {
         store.draft_from_image(server, image.snapshot(), context)
     }
 
-    /// Calls `create`. If the pool lacks space, it empties the pool's cache and calls `create`
-    /// again. When it fails, the space of what `create` has removed is free again.
+    /// Calls `create`. If the pool lacks space, empties the pool's cache and retries. After a
+    /// failure, the space of the files that `create` has removed is free again.
     pub(super) fn with_space<T>(
         &self,
         pool: &str,
@@ -79,7 +79,7 @@ impl Service {
 
     /// Empties the pool's cache if files of this many bytes might not fit otherwise.
     pub(super) fn make_space_for(&self, pool: &str, bytes: u64, context: &CallContext) -> Result<(), Problem> {
-        // Half as much again allows for partly filled blocks and for metadata.
+        // Add 50% for partly filled blocks and for metadata.
         let needed = bytes.saturating_add(bytes / 2);
         let store = self.pools.get(pool)?;
         if store.capacity()?.spare_bytes() < needed && self.evict_cached_images(pool, 0) {
@@ -122,7 +122,7 @@ impl Service {
     fn evict(&self, pool: &str, image: ImageId) -> Result<bool, Problem> {
         let (id, point) = image.snapshot();
         let Some(_lock) = self.locks.try_take(id, LockKind::Volume) else { return Ok(false) };
-        // A pool that is no longer mounted would look as if the snapshot were gone.
+        // Fail if the pool is no longer mounted, since the snapshot would then seem to be gone.
         self.free_bytes(pool)?;
         self.pools.get(pool)?.remove_snapshot(id, point)?;
         fs::remove_file(self.cache_records(pool).join(image.to_string())).failed_to("remove a record")?;

@@ -25,7 +25,7 @@ const CHECK_SOURCE: &str = r#"[ -e "$2" ] || exit 71; [ -f "$2" ] || [ -d "$2" ]
 const CHECK_TARGET: &str =
     r#"[ -d "$(dirname "$2")" ] || exit 71; [ ! -e "$2" ] || [ -f "$2" ] || [ -d "$2" ] || exit 73"#;
 const REFUSE_FOLDER: &str = r#"[ ! -d "$2" ] || exit 72"#;
-/// GNU tar ends with 1 if a file has changed while it was read.
+/// The script that packs a download. GNU tar exits with 1 if a file changed while it was read.
 const PACK: &str = r#"top=$(readlink -f "$2"); cd "$(dirname "$top")"
     tar -cf "$1/data" -- "$(basename "$top")" || { [ $? = 1 ] && tar --version | grep -q GNU; }"#;
 const UNPACK: &str = r#"mkdir "$1/top"; tar -xof "$1/data" -C "$1/top"; find "$1/top" -type f -exec chmod ug-s {} +
@@ -33,7 +33,7 @@ const UNPACK: &str = r#"mkdir "$1/top"; tar -xof "$1/data" -C "$1/top"; find "$1
     [ ! -e "$1/failed" ]"#;
 const INSTALL: &str = r#"cat "$1/data" >"$2""#;
 
-/// One copy. Dropping it removes its folder in the guest.
+/// One upload or download. Dropping it removes its temporary folder in the guest.
 struct Copy<'a> {
     agent: Agent,
     session: &'a Session,

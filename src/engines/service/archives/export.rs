@@ -14,7 +14,7 @@ use crate::service::session::Session;
 use crate::service::{Service, engine};
 use crate::stores::{flatten, layers};
 
-/// How the id of an export's temporary snapshot begins, so that no cluster adopts one.
+/// The id prefix of an export's temporary snapshot, which keeps a cluster from adopting it.
 const TEMPORARY_PREFIX: [u8; 8] = *b"exported";
 
 pub(super) fn is_temporary(point: RecoveryPointId) -> bool {
@@ -34,7 +34,7 @@ impl Service {
         self.send_snapshot(pool, point, manifest, session)
     }
 
-    /// Calls `read` with the files of a container as they are now, while it runs on.
+    /// Calls `read` with a copy of a container's current files. The container keeps running.
     pub(in crate::service) fn with_copy_of_volume<T>(
         &self,
         server: ServerId,
@@ -93,7 +93,7 @@ impl Service {
                 })?;
                 self.send_archive(copy.path(), manifest, session)
             }),
-            // The draft shares the snapshot's data, and stays whole if the snapshot is dropped.
+            // The draft shares the snapshot's data, and stays intact if the snapshot is deleted.
             StoreKind::Btrfs | StoreKind::Zfs | StoreKind::Rbd => {
                 let copy = session.cancelling(|context| self.open_snapshot(pool, (server, point), context))?;
                 self.send_archive(copy.path(), manifest, session)

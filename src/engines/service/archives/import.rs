@@ -26,14 +26,14 @@ use crate::service::{Service, engine};
 
 /// How long a task waits for its session to open.
 const OPENING_TIMEOUT: Duration = Duration::from_secs(60);
-/// How long a session outlives a cancelled wait. A host that only repeats its request is back
-/// sooner.
+/// How long a session stays open after the task has cancelled its wait. A host that is only
+/// retrying its request returns within this time.
 const ABANDON_DELAY: Duration = Duration::from_secs(5);
 /// How many ended imports are remembered for a task that asks late.
 const MAX_ENDED_IMPORTS: usize = 256;
 
-/// The open imports, which the limit of sessions bounds, and the last ended ones. The newest is
-/// first.
+/// The open imports and the most recently ended ones, newest first. The limit on sessions bounds
+/// the number of open ones.
 #[derive(Default)]
 pub(in crate::service) struct Imports(Mutex<VecDeque<Import>>);
 
@@ -96,8 +96,8 @@ impl Service {
         let result = self.while_wanted(epoch_token, session, |context| {
             let result = self.receive_volume(pool, disk_bytes, epoch_token, sent, session, context);
             if result.as_ref().is_err_and(|problem| problem.code == ProblemCode::NoSpace) {
-                // An upload cannot be retried from here, but the user's next one finds the freed
-                // space.
+                // Free space for the user's next attempt, since an upload cannot be retried from
+                // here.
                 self.evict_cached_images(pool, 0);
                 self.pools.get(pool)?.await_freed_space(context);
             }
@@ -144,8 +144,8 @@ impl Service {
         }
     }
 
-    /// Runs `work`, and interrupts it once the import is no longer wanted. The error then gives
-    /// that as the cause.
+    /// Runs `work`, and interrupts it if the import is cancelled or abandoned. The error then names
+    /// that cause.
     fn while_wanted(
         &self,
         epoch_token: EpochToken,

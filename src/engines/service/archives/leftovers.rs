@@ -24,7 +24,7 @@ pub(super) struct Leftover {
     pub(super) point: Option<RecoveryPointId>,
 }
 
-/// Removes a leftover when it is dropped.
+/// A guard that removes a leftover on drop.
 pub(super) struct Removal<'a> {
     service: &'a Service,
     record: PathBuf,
@@ -49,7 +49,7 @@ impl Service {
     fn remove_leftover(&self, record: &Path) -> Result<(), Problem> {
         // If the service was killed while it wrote the record, nothing was made.
         if let Ok(Some(Leftover { pool, server, point })) = records::read(record) {
-            // In a pool that is no longer mounted, the leftover would seem to be gone.
+            // Fail if the pool is no longer mounted, since the leftover would then seem to be gone.
             self.free_bytes(&pool)?;
             let store = self.pools.get(&pool)?;
             match point {

@@ -35,7 +35,7 @@ impl Service {
         };
         let arrival = session.cancelling(|context| {
             session.accept()?;
-            // The lock keeps the pass out of snapshots until it is whole.
+            // The lock keeps snapshots from seeing a half-applied pass.
             let _volume = self.locks.take(server, LockKind::Volume, context)?;
             let (pool, volume) = require_stopped().and_then(|()| self.container_volume(server))?;
             let incoming = Incoming { input: session.input(), has_changes, disk_bytes, reader: self.user };

@@ -1,4 +1,4 @@
-//! Lists what a pool holds, whether the cluster knows it or not.
+//! Lists the servers' data in a pool, including data that the cluster does not know.
 
 use std::path::Path;
 
@@ -47,7 +47,8 @@ impl Service {
         Ok(stored_servers)
     }
 
-    /// An image that cannot be read, such as a half-made one, does not hide the others.
+    /// Lists the servers in a Ceph pool. An unreadable image, such as a half-made one, does not
+    /// hide the others.
     fn stored_servers_in_ceph(&self, pool: &SharedPool, context: &CallContext) -> Result<Vec<StoredServer>, Problem> {
         let all = pool.foreign_servers()?;
         let read = |server: &ServerId| {
@@ -62,8 +63,8 @@ impl Service {
         context.check().map(|()| found)
     }
 
-    /// The snapshots in an image go where its server goes, so an image without a volume is left
-    /// out.
+    /// Describes a server's Ceph image. An image without a volume is left out, since the snapshots
+    /// in an image belong wherever its server is.
     fn stored_server_in_image(&self, pool: &SharedPool, server: ServerId) -> Result<Option<StoredServer>, Problem> {
         let found = pool.read_unused(server, |store, claimed| {
             self.stored_server(store, server).map(|stored_server| StoredServer { epoch: stored_server.epoch.max(claimed.next()), ..stored_server })

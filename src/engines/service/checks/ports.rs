@@ -1,4 +1,4 @@
-//! Validates what goes into the filters of the ports.
+//! Validates the settings for the packet filters on servers' ports.
 
 use std::ops::RangeInclusive;
 

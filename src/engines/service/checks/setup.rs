@@ -1,5 +1,5 @@
-//! Validates what a new guest is given. No error quotes a secret. Its accounts are
-//! checked by the template that takes them.
+//! Validates the setup of a new guest. No error quotes a secret. SIP accounts are validated by the
+//! template that uses them.
 
 use data_encoding::BASE64;
 use engine_protocol::GuestSetup;

@@ -50,7 +50,7 @@ pub(super) fn resize(master: &File, size: TerminalSize) -> io::Result<()> {
     Ok(tcsetwinsize(master, Winsize { ws_row: size.rows, ws_col: size.columns, ws_xpixel: 0, ws_ypixel: 0 })?)
 }
 
-/// Writes to a descriptor that never blocks. The bytes are dropped if the command has closed it.
+/// Writes to a non-blocking descriptor. The bytes are dropped if the command has closed it.
 fn write(mut target: &File, mut bytes: &[u8], is_over: &AtomicBool) {
     while !bytes.is_empty() && !is_over.load(Ordering::SeqCst) {
         match target.write(bytes) {
@@ -64,7 +64,7 @@ fn write(mut target: &File, mut bytes: &[u8], is_over: &AtomicBool) {
     }
 }
 
-/// Cuts the session of a client whose input has broken off, so that the command is ended.
+/// Disconnects a client whose input has ended abruptly, so that the command is terminated.
 fn cut(session: &Session, is_over: &AtomicBool) {
     if !is_over.load(Ordering::SeqCst) {
         session.shut_down(Shutdown::Both);

@@ -1,4 +1,4 @@
-//! Passes a command's output to the client, until the command ends. A cut connection is an error.
+//! Relays a command's output to the client until the command exits. A disconnect is an error.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -14,7 +14,7 @@ use crate::service::session::Session;
 
 /// The maximum size of one read, which is the usual capacity of a pipe.
 const CHUNK_BYTES: usize = 64 << 10;
-/// How often the start of a command with a terminal is looked for. No event reports it.
+/// How often the service polls for the start of a command with a terminal. No event reports it.
 const START_CHECK_INTERVAL: Duration = Duration::from_millis(4);
 /// After a command's end, its terminal is closed once the service has waited this long for output,
 /// or has relayed this many bytes. Only a daemon that keeps the terminal open reaches these limits.
@@ -94,7 +94,7 @@ pub(super) fn from_terminal(
     }
 }
 
-/// Waits until one of the descriptors is readable or closed, and returns for each whether it is.
+/// Waits until a descriptor is readable or closed, and returns which descriptors are.
 fn wait<const COUNT: usize>(
     session: &Session,
     watched: [Option<BorrowedFd<'_>>; COUNT],
@@ -111,8 +111,7 @@ fn wait<const COUNT: usize>(
     Ok(watched.map(|descriptor| descriptor.is_some() && ready.next() == Some(true)))
 }
 
-/// Sends what one read gives, and returns the number of bytes. Returns `None` if the source is
-/// closed.
+/// Reads once and sends the data. Returns the number of bytes, or `None` if the source is closed.
 fn send_chunk(
     mut source: impl Read,
     frame: fn(Vec<u8>) -> Frame,

@@ -20,9 +20,9 @@ use crate::records;
 use crate::service::session::Session;
 use crate::volume::files::{Found, GuestFiles, Storage};
 
-/// The most memory for the paths of the folders that are found and not yet sent.
+/// The memory limit for the paths of folders that were found but not yet sent.
 const MAX_WAITING_BYTES: usize = 16 << 20;
-/// The name of an archive's top entry if the path has no last name, as `/` has none.
+/// The name of an archive's top entry if the path has no file name, such as `/`.
 const DEFAULT_TOP_NAME: &str = "root";
 
 /// Writes one archive. It has at most one folder open, however deep the tree is.

@@ -35,8 +35,8 @@ use crate::volume::files::{Found, GuestFiles, Storage};
 const RECORD: &str = "upload.json";
 /// The maximum size of folder paths in the record, which must stay small enough to be read again.
 const MAX_RECORD_BYTES: usize = 3 << 20;
-/// An upload may fill a file system in memory up to this size. The kernel charges that memory to
-/// the service, so the container's own limit does not bound it.
+/// An upload may fill a tmpfs up to this size. The kernel charges that memory to the service, so
+/// the container's own limit does not apply.
 const MAX_MEMORY_BYTES: u64 = 256 << 20;
 
 #[derive(Serialize, Deserialize)]
@@ -174,7 +174,7 @@ fn stage(
             Entry::Link { target } => {
                 rustix::fs::symlinkat(target, &parent, name)?;
                 let link = open_below(&parent, name, OFlags::PATH)?;
-                // The guest may have put another file in the link's place by now.
+                // The guest may have replaced the link with another file by now.
                 if link.metadata()?.is_symlink() {
                     let uid = Some(Uid::from_raw(uid));
                     let gid = Some(Gid::from_raw(gid));
@@ -201,7 +201,7 @@ pub(super) fn remove_staged(server_dir: &ServerDir, files: &GuestFiles) -> Resul
     let mut result = Ok(());
     for encoded in folders {
         let folder = PathBuf::from(OsString::from_vec(BASE64.decode(encoded.as_bytes()).unwrap_or_default()));
-        // A folder that is gone has taken its staged files with it.
+        // If the folder is gone, its staged files are gone too.
         let Ok(found) = open_folder(files, &folder) else { continue };
         let removed = remove_entries(&found.handle, &prefix, MAX_DEPTH);
         result =

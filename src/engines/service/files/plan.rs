@@ -70,7 +70,7 @@ impl<'a> Plan<'a> {
         let is_folder = |path: &Path| files.find(path).is_ok_and(|found| found.metadata.is_dir());
         let top = match &spool.top_name {
             Some(name) if is_folder(path) => path.join(name),
-            // A final slash asks for a folder, so a file must not get that name.
+            // A trailing slash means a folder, so a file must not be stored under that name.
             _ if request.path.ends_with('/')
                 && !matches!(spool.entries.values().next(), Some(Entry::Folder { .. })) =>
             {

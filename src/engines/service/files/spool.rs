@@ -58,15 +58,15 @@ pub(super) enum Entry {
     Link { target: PathBuf },
 }
 
-/// Limits how many bytes the tar reader may take. That reader stops at an archive's end mark, so
-/// reaching the end of the input means that the archive is cut.
+/// Limits how many bytes the tar reader may consume. The reader stops at the end-of-archive marker,
+/// so reaching the end of the input means that the archive is truncated.
 struct ArchiveInput<'a, R> {
     input: R,
     allowance: &'a Cell<u64>,
 }
 
 impl Entry {
-    /// The bytes of the entry's contents.
+    /// The size of the entry's contents.
     pub(super) const fn bytes(&self) -> u64 {
         if let Self::File { bytes, .. } = self { *bytes } else { 0 }
     }

@@ -23,9 +23,9 @@ use crate::service::runs::LiveRun;
 use crate::service::test_boot::is_test_boot;
 use crate::service::{Service, guest, spawn_background};
 
-/// How long after a failure no link is made for the same NIC.
+/// How long to wait after a failure before creating a link for the same NIC again.
 const RETRY_DELAY: Duration = Duration::from_secs(20);
-/// How often a link on which no answer comes is compared with its container's NIC.
+/// How often a link that gets no answers is compared with its container's NIC.
 const COMPARISON_INTERVAL: Duration = Duration::from_secs(10);
 /// How long a container without a gateway is not checked from outside, since each answer makes it
 /// broadcast three ARP requests.
@@ -42,11 +42,11 @@ pub(super) struct Link {
     /// Counts the routes that were handed out, to rotate the source addresses.
     rotation: AtomicU8,
     compared_at: Mutex<Option<Instant>>,
-    /// When the pause began that a missing gateway has caused.
+    /// When checks from outside were paused because the gateway is missing.
     paused_at: Mutex<Option<Instant>>,
 }
 
-/// A change of any of these needs a new link.
+/// The properties for which a link was made. If any of them changes, a new link is needed.
 #[derive(PartialEq, Eq)]
 struct Key {
     /// The PID of the container's first process, or of QEMU.
@@ -59,7 +59,7 @@ struct Key {
 
 struct LinkNamespace {
     network: Arc<OwnedFd>,
-    /// `None` in a test boot.
+    /// The server's port; `None` in a test boot.
     end: Option<ServerPort>,
 }
 
@@ -85,7 +85,7 @@ impl Service {
         Ok(SipRoute::from_outside(network, nic.address.addr(), link.next_rotation()))
     }
 
-    /// Drops a link that no longer fits its container, which may get another port or MAC address
+    /// Drops a link that no longer matches its container, whose port or MAC address can change
     /// while it runs.
     pub(super) fn forget_link_if_outdated(self: &Arc<Self>, server: ServerId) {
         let link = held(&self.private_links.0).get(&server).cloned();
@@ -103,7 +103,7 @@ impl Service {
 }
 
 impl PrivateLinks {
-    /// The link to a NIC in the run with this PID. It may have yet to be opened.
+    /// Returns the link to a NIC in the run with this PID. The link may not be open yet.
     pub(super) fn of(&self, server: ServerId, engine: EngineKind, run: u32, nic: &NicConfig) -> Arc<Link> {
         let gateway = (engine == EngineKind::Qemu).then_some(nic.gateway);
         let key = Key { run, mac: nic.mac, gateway, is_isolated: nic.bridge.is_none() };
@@ -147,7 +147,8 @@ impl Link {
         self.made.get().is_some()
     }
 
-    /// Makes the link, or waits for the thread that does. Returns its network namespace.
+    /// Creates the link, or waits for the thread that is creating it. Returns its network
+    /// namespace.
     pub(super) fn open(&self, server_dir: &ServerDir, nic: &NicConfig) -> Result<Arc<OwnedFd>, Problem> {
         let warn = |problem: &Problem| tracing::warn!("vps" = %server_dir.server, "cannot ask a server through its port: {problem}");
         let made = self.made.get_or_init(|| self.make(server_dir, nic).inspect_err(warn));
@@ -157,7 +158,7 @@ impl Link {
     fn make(&self, server_dir: &ServerDir, nic: &NicConfig) -> Result<LinkNamespace, Problem> {
         let guest = guest(server_dir).ok_or_else(has_ended)?;
         if self.key.is_isolated {
-            // Any other server has its port among the host's own interfaces.
+            // Outside a test boot, the server's port is among the host's own interfaces.
             if !is_test_boot(server_dir) {
                 return Err(has_ended());
             }
@@ -212,7 +213,7 @@ impl Link {
 }
 
 impl ServerPort {
-    /// `given` is used if the server does not report its MAC address.
+    /// Reads a server's first NIC. `given` is used if the server does not report its MAC address.
     fn of(guest: &dyn Guest, given: Mac) -> Result<Self, Problem> {
         let links = netlink::links().failed_to("list the host's interfaces")?;
         let port =

@@ -32,7 +32,7 @@ struct Tally {
     /// The traffic of the present link, and that of all links to the port.
     of_link: Traffic,
     of_checks: Traffic,
-    /// The last result. A counter that goes back would be taken for a new one, and billed again.
+    /// The last result. It must never decrease, or it would look like a reset and be billed again.
     rest: Traffic,
 }
 
